@@ -118,10 +118,8 @@ pub(crate) const COLUMNS: [&str; 8] = [
 
 /// Returns a strategy's cells for [`COLUMNS`].
 pub(crate) fn cells(comparison: &Comparison, strategy: &Way, words: Words) -> [String; 8] {
-    let (figures, flooded) = (
-        words.figures(comparison, strategy),
-        words.flooded(comparison),
-    );
+    let figures = words.figures(comparison, strategy);
+    let flooded = words.flooded(comparison);
     let share = (flooded.messages > 0.0).then(|| figures.messages / flooded.messages * 100.0);
     let queries = (figures.questions > 0).then_some(figures.queries);
     [

@@ -151,8 +151,10 @@ fn samples(rows: &DataFrame) -> PolarsResult<Vec<Sample>> {
             rows.column(name)?.u64()?.into_no_null_iter(),
         ))
     };
-    let (at, latency) = (column(AT)?, column(LATENCY)?);
-    let (is_write, is_ok) = (column(IS_WRITE)?, column(IS_OK)?);
+    let at = column(AT)?;
+    let latency = column(LATENCY)?;
+    let is_write = column(IS_WRITE)?;
+    let is_ok = column(IS_OK)?;
     let sample = |row: usize| Sample {
         at_ns: at[row],
         latency_ns: latency[row],

@@ -98,7 +98,8 @@ fn plan(seed: u64) -> FaultPlan {
     let mut plan = FaultPlan::draw(seed, &menu);
     plan.network.bytes_per_second = None;
     plan.faults.clear();
-    let (short, mut rng) = (plan.clone(), SeededRng::new(seed, Domain::Workload, BOUTS));
+    let short = plan.clone();
+    let mut rng = SeededRng::new(seed, Domain::Workload, BOUTS);
     plan.horizon_ns = if seed < DAYS_FROM {
         2 * BOUT_NS
     } else {
@@ -271,10 +272,8 @@ impl Pauses<'_> {
 
     /// Waits until the next action is due. Returns `false` if there is none.
     async fn next(&mut self) -> bool {
-        let (now, rush) = (
-            self.world.now().as_nanos() as u64,
-            rush(self.world).as_nanos() as u64,
-        );
+        let now = self.world.now().as_nanos() as u64;
+        let rush = rush(self.world).as_nanos() as u64;
         let is_calm = now < rush && now % BOUTS_APART_NS > BOUT_NS;
         let pause = if is_calm {
             let next_bout = now.next_multiple_of(BOUTS_APART_NS).min(rush);

@@ -68,7 +68,8 @@ impl NodeClock {
             return self.counted + elapsed;
         }
         // Split into whole milliseconds and a remainder, so that neither product overflows within 584 years.
-        let (quotient, rest) = (elapsed / MILLION, elapsed % MILLION);
+        let quotient = elapsed / MILLION;
+        let rest = elapsed % MILLION;
         self.counted + quotient * self.rate + rest * self.rate / MILLION
     }
 
@@ -91,7 +92,8 @@ impl NodeClock {
             return self.since.saturating_add(ticks);
         }
         // Mirrors `oscillator`: every `rate` ticks take a million true nanoseconds.
-        let (quotient, rest) = (ticks / self.rate, ticks % self.rate);
+        let quotient = ticks / self.rate;
+        let rest = ticks % self.rate;
         self.since
             .saturating_add(quotient.saturating_mul(MILLION))
             .saturating_add((rest * MILLION).div_ceil(self.rate))

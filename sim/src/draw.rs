@@ -150,7 +150,9 @@ impl SeededRng {
             "invalid log-uniform range {low}..={high}"
         );
         // Bisecting at the geometric mean needs no exponential function. 20 iterations are precise enough.
-        let (mut bits, mut low, mut high) = (self.bits(), low as f64, high as f64);
+        let mut bits = self.bits();
+        let mut low = low as f64;
+        let mut high = high as f64;
         for _ in 0..20 {
             let middle = (low * high).sqrt();
             match bits & 1 {
@@ -331,7 +333,9 @@ mod tests {
         let mut rng = SeededRng::new(5, Domain::Workload, 0);
         let count = 200_000;
         let mut buckets = [0u64; 10];
-        let (mut sum, mut hits, mut above_mean) = (0.0, 0, 0);
+        let mut sum = 0.0;
+        let mut hits = 0;
+        let mut above_mean = 0;
         for _ in 0..count {
             buckets[rng.range(10, 20) as usize - 10] += 1;
             hits += u64::from(rng.chance(0.01));

@@ -12,7 +12,8 @@ pub fn first<T: Send>(
     count: usize,
     work: impl Fn(usize) -> Option<T> + Sync,
 ) -> Option<(usize, T)> {
-    let (next, best) = (AtomicUsize::new(0), AtomicUsize::new(usize::MAX));
+    let next = AtomicUsize::new(0);
+    let best = AtomicUsize::new(usize::MAX);
     let search = || {
         loop {
             let index = next.fetch_add(1, Ordering::Relaxed);

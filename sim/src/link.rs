@@ -519,7 +519,9 @@ impl Links {
                 } else {
                     self.base_loss
                 };
-                let (mut blocks, mut delayed_until, mut passes) = (0, 0, 1.0 - base_loss);
+                let mut blocks = 0;
+                let mut delayed_until = 0;
+                let mut passes = 1.0 - base_loss;
                 for fault in self.faults.values() {
                     match fault.effect(from, to, self.nodes) {
                         Effect::None => {}

@@ -38,7 +38,8 @@ impl<P: Borrow<FaultPlan>> RareStates<P> {
 
     /// Adds a run with the states it reached and their first times. Returns the number of new states.
     pub fn add(&mut self, plan: P, states: &BTreeMap<u32, u64>) -> usize {
-        let (plan, before) = (Arc::new(plan), self.entries.len());
+        let plan = Arc::new(plan);
+        let before = self.entries.len();
         for (&state, &at_ns) in states {
             let index = *self.indexes.entry(state).or_insert(self.entries.len());
             if index == self.entries.len() {

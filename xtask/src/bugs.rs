@@ -126,7 +126,8 @@ pub fn run_with(worker: &Worker, arguments: &Arguments) -> Result<Report, XtaskE
             "no matching planted bug in that scenario and lane".into(),
         ));
     }
-    let (output, count) = (Output::of(arguments.json), bugs.len() as u64);
+    let output = Output::of(arguments.json);
+    let count = bugs.len() as u64;
     let hunter = Hunter::new(worker, arguments);
     let bar = output.bar(count, "bugs");
     let parallel = arguments.jobs.unwrap_or_else(cargo::processors);

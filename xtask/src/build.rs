@@ -273,7 +273,8 @@ mod tests {
     #[test]
     fn long_runs_optimise_every_state_machine_and_scenario() {
         let read = |file| crate::read_text(&root().join(file)).unwrap();
-        let (manifest, optimised) = (read("Cargo.toml"), read(OPTIMISED));
+        let manifest = read("Cargo.toml");
+        let optimised = read(OPTIMISED);
         for line in manifest.lines() {
             if let Some(name) = line.strip_suffix(".opt-level = 0")
                 && (name.ends_with("-state") || name.ends_with("-scenario"))

@@ -266,7 +266,8 @@ impl Worker {
 
     /// Finds a small plan that fails in the same way. Returns `None` if the run cannot be shrunk.
     pub fn shrink(&self, cause: &Cause, seconds: u64) -> Option<Shrunk> {
-        let (lane, seconds) = (cause.lane.to_string(), seconds.to_string());
+        let lane = cause.lane.to_string();
+        let seconds = seconds.to_string();
         let source = match &cause.source {
             Source::Seed(seed) => ["--seed".to_owned(), seed.to_string()],
             Source::Plan(plan) => ["--replay".to_owned(), plan.display().to_string()],
@@ -288,8 +289,10 @@ impl Worker {
         parallel: usize,
     ) -> Result<Varied, XtaskError> {
         let file = temporary(&serde_json::to_vec(records).expect("records are plain data"))?;
-        let (lane, path) = (job.lane.to_string(), file.path().to_string_lossy());
-        let (millis, parallel) = (time.as_millis().to_string(), parallel.to_string());
+        let lane = job.lane.to_string();
+        let path = file.path().to_string_lossy();
+        let millis = time.as_millis().to_string();
+        let parallel = parallel.to_string();
         let mut arguments = vec!["vary", &job.scenario, "--lane", &lane, "--records", &path];
         arguments.extend(["--millis", &millis, "--jobs", &parallel]);
         if let Some(mutant) = &job.mutant {
@@ -319,7 +322,8 @@ impl Worker {
     }
 
     fn range(&self, command: &mut Command, job: &Job, left: &VecDeque<u64>) {
-        let (first, last) = (left[0], left[left.len() - 1]);
+        let first = left[0];
+        let last = left[left.len() - 1];
         command.args(["--from", &first.min(last).to_string()]);
         command.args(["--to", &(first.max(last) + 1).to_string()]);
         if job.order == Order::Down {

@@ -245,7 +245,8 @@ impl AdminTrail {
 
     async fn recover(&self) -> Vec<Entry> {
         loop {
-            let (directory, prefix) = (self.directory.clone(), self.prefix.clone());
+            let directory = self.directory.clone();
+            let prefix = self.prefix.clone();
             let read = move |disk: &mut dyn Disk| read_entries(disk, &directory, &prefix);
             match self.host.blocking(read).await {
                 Ok(entries) => return entries,

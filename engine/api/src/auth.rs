@@ -278,7 +278,8 @@ impl Authenticator {
         let stored = self.find(key.id()).await?;
         let stored = stored.ok_or_else(|| invalid("unknown API key"))?;
         self.check_key(&key, &stored)?;
-        let (grants, expires) = (stored.grants.clone(), stored.expires);
+        let grants = stored.grants.clone();
+        let expires = stored.expires;
         Ok(Identity::of(key.id(), Access { grants, expires }))
     }
 

@@ -266,7 +266,8 @@ impl Upload {
         timeout: Duration,
     ) -> Result<Bytes, Problem> {
         let announced = self.begin(host, limit).await?;
-        let (mut all, mut since) = (Vec::new(), host.now());
+        let mut all = Vec::new();
+        let mut since = host.now();
         while let Some(chunk) = self
             .next_chunk(
                 host,

@@ -129,11 +129,13 @@ impl Dispatcher {
 
     /// Runs an operation, and adds it to the audit table if it is administrative.
     fn run<'a>(&'a self, call: Call<'a>) -> ResponseFuture<'a> {
-        let (operation, log) = (call.operation, &self.backend.audit_log);
+        let operation = call.operation;
+        let log = &self.backend.audit_log;
         if operation.effect == Effect::Read || !log.is_administrative(operation.id) {
             return (operation.run)(call);
         }
-        let (actor, subject) = (call.actor, (operation.id, call.head.uri.path()));
+        let actor = call.actor;
+        let subject = (operation.id, call.head.uri.path());
         let change = async move { (operation.run)(call).await };
         Box::pin(log.administer(actor, subject, change, Outcome::of))
     }
@@ -261,7 +263,8 @@ impl Handler for Dispatcher {
             return Box::pin(async move {
                 let host = &self.backend.host;
                 let started_at = host.now();
-                let (uri, context) = (request.uri().clone(), trace_context(request.headers()));
+                let uri = request.uri().clone();
+                let context = trace_context(request.headers());
                 let result = self.forward(handler, request, remote).await;
                 let response = result.unwrap_or_else(|problem| grpc::error_response(&problem));
                 // Only the etcd API has such handlers.

@@ -102,7 +102,8 @@ impl PeerNetwork {
 
     async fn handshake_outbound(self, address: SocketAddr) -> io::Result<Stream> {
         let stream = self.0.host.network.connect(address).await?;
-        let (local, (generation, mutual)) = (stream.local_addr(), self.current());
+        let local = stream.local_addr();
+        let (generation, mutual) = self.current();
         let connector = TlsConnector::from(mutual.client);
         let name = address.ip().into();
         match connector.connect(name, stream).await {
@@ -234,7 +235,8 @@ impl ListenerSocket for PeerListener {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<(Stream, SocketAddr)>> {
         Box::pin(async move {
             let (stream, from) = self.inner.accept().await?;
-            let (local, network) = (stream.local_addr(), self.network.clone());
+            let local = stream.local_addr();
+            let network = self.network.clone();
             let state = State::Handshaking(Mutex::new(Box::pin(
                 network.clone().handshake_inbound(stream),
             )));

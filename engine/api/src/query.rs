@@ -61,7 +61,8 @@ impl Query {
                 continue;
             }
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let (name, value) = (name.replace('+', " "), value.replace('+', " "));
+            let name = name.replace('+', " ");
+            let value = value.replace('+', " ");
             let name = String::from_utf8(percent_decode(&name)?.to_vec())
                 .map_err(|_| Problem::bad_request("a query parameter name is not valid UTF-8"))?;
             if parameters.len() == MAX_PARAMETERS {

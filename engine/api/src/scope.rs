@@ -149,7 +149,8 @@ impl Grant {
     /// Whether it covers everything that `other` covers, including scopes added in the future. No list of explicit
     /// scopes therefore includes a wildcard.
     pub fn includes(&self, other: &Grant) -> bool {
-        let ((own, prefix), (other, others)) = (self.parts(), other.parts());
+        let (own, prefix) = self.parts();
+        let (other, others) = other.parts();
         if !others.starts_with(prefix) {
             return false;
         }

@@ -304,7 +304,9 @@ impl Connection {
         peer: SocketAddr,
         name: Option<ClientName>,
     ) -> hyper::Result<()> {
-        let (host, handler, limits) = (self.host.clone(), self.handler.clone(), self.limits);
+        let host = self.host.clone();
+        let handler = self.handler.clone();
+        let limits = self.limits;
         let has_request = Arc::new(AtomicBool::new(false));
         let request_seen = has_request.clone();
         let service = service_fn(move |request| {
@@ -351,7 +353,9 @@ impl Connection {
         peer: SocketAddr,
         name: Option<ClientName>,
     ) -> hyper::Result<()> {
-        let (host, handler, limits) = (self.host.clone(), self.handler.clone(), self.limits);
+        let host = self.host.clone();
+        let handler = self.handler.clone();
+        let limits = self.limits;
         let streams = Streams::new(&host);
         let tracker = streams.clone();
         let service = service_fn(move |request: Request<Incoming>| {
@@ -381,7 +385,8 @@ impl Connection {
             .keep_alive_interval(limits.head_timeout)
             .keep_alive_timeout(limits.write_timeout)
             .serve_connection(io, service);
-        let (host, phases) = (self.host.clone(), self.phases.clone());
+        let host = self.host.clone();
+        let phases = self.phases.clone();
         let mut connection = pin!(connection);
         let served = run(&mut self.phases, connection.as_mut(), |connection| {
             connection.graceful_shutdown();

@@ -123,7 +123,9 @@ impl Switch {
         }
         let is_events = original.headers().get(header::CONTENT_TYPE);
         let is_events = is_events.is_some_and(|kind| kind == "text/event-stream");
-        let (upgrade, body, own) = (self.upgrade, original.into_body(), host.clone());
+        let upgrade = self.upgrade;
+        let body = original.into_body();
+        let own = host.clone();
         let service = self.service;
         host.spawn("websocket", async move {
             let max_message_size = match &body {
@@ -335,7 +337,8 @@ impl Socket {
     }
 
     async fn flush_with(&mut self, mut message: Option<Message>) -> Result<(), Gone> {
-        let (host, write_timeout) = (self.host.clone(), self.write_timeout);
+        let host = self.host.clone();
+        let write_timeout = self.write_timeout;
         let sending = poll_fn(|context| self.poll_put(context, &mut message));
         let sent = host.timeout(write_timeout, sending);
         sent.await.map_err(|_| Gone)?.map_err(|_| Gone)

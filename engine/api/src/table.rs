@@ -136,7 +136,8 @@ pub const fn joined<const N: usize>(first: &[Path], second: &[Path]) -> [Path; N
 pub const fn one_path(paths: &[&'static str]) -> &'static str {
     let mut other = 1;
     while other < paths.len() {
-        let (first, another) = (paths[0].as_bytes(), paths[other].as_bytes());
+        let first = paths[0].as_bytes();
+        let another = paths[other].as_bytes();
         assert!(
             first.len() == another.len(),
             "operations on one line must have the same path"

@@ -77,7 +77,8 @@ impl TlsAcceptor {
         client_roots: Option<&str>,
     ) -> Result<TlsAcceptor, TlsError> {
         // PEM is ASCII (RFC 7468), but surrounding text in the file may be in any encoding.
-        let (chain, key) = (String::from_utf8_lossy(chain), String::from_utf8_lossy(key));
+        let chain = String::from_utf8_lossy(chain);
+        let key = String::from_utf8_lossy(key);
         let config = tls::server_verifying(host, &chain, &key, client_roots)?;
         Ok(TlsAcceptor::from_config(config))
     }
@@ -114,7 +115,8 @@ impl Acceptor for TlsAcceptor {
 
     fn accept_named(&self, stream: Stream) -> BoxFuture<'_, io::Result<NamedStream>> {
         Box::pin(async move {
-            let (local, peer) = (stream.local_addr(), stream.peer_addr());
+            let local = stream.local_addr();
+            let peer = stream.peer_addr();
             let (first, stream) = peek(stream).await?;
             // HTTP method names start with an upper-case letter.
             if first.is_ascii_uppercase() {
@@ -132,7 +134,8 @@ impl Acceptor for TlsAcceptor {
 
 /// Peeks at the first byte of a stream. Returns the byte and the unconsumed stream.
 pub(crate) async fn peek(stream: Stream) -> io::Result<(u8, Stream)> {
-    let (local, peer) = (stream.local_addr(), stream.peer_addr());
+    let local = stream.local_addr();
+    let peer = stream.peer_addr();
     // Larger reads bypass the buffer.
     let mut inner = BufReader::with_capacity(1, stream);
     let first = inner.fill_buf().await?.first().copied();
@@ -149,10 +152,8 @@ async fn reject_plaintext(mut stream: Stream) -> io::Result<()> {
         body.len() + 1
     );
     // A client does not read the response until it has sent its request head.
-    let (mut head, mut rest) = (
-        Vec::new(),
-        BufReader::new(&mut stream).take(MAX_PLAINTEXT_BYTES),
-    );
+    let mut head = Vec::new();
+    let mut rest = BufReader::new(&mut stream).take(MAX_PLAINTEXT_BYTES);
     while !head.ends_with(b"\r\n\r\n") && rest.read_until(b'\n', &mut head).await? > 0 {}
     rest.get_mut().write_all(response.as_bytes()).await?;
     rest.get_mut().shutdown().await?;
@@ -189,7 +190,8 @@ impl TlsConnector {
     /// # Errors
     /// [`TlsError`] if they cannot be parsed or do not match.
     pub fn with_certificate(&self, chain: &[u8], key: &[u8]) -> Result<TlsConnector, TlsError> {
-        let (chain, key) = (String::from_utf8_lossy(chain), String::from_utf8_lossy(key));
+        let chain = String::from_utf8_lossy(chain);
+        let key = String::from_utf8_lossy(key);
         let mut config = Arc::unwrap_or_clone(self.0.config().clone());
         tls::present_certificate(&mut config, &chain, &key)?;
         Ok(TlsConnector(Arc::new(config).into()))
@@ -201,7 +203,8 @@ impl TlsConnector {
     /// Fails if the handshake or the verification fails.
     pub async fn connect(&self, name: &str, stream: Stream) -> io::Result<Stream> {
         let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
-        let (local, peer) = (stream.local_addr(), stream.peer_addr());
+        let local = stream.local_addr();
+        let peer = stream.peer_addr();
         let inner = self.0.connect(name, stream).await.map_err(|error| {
             match error.get_ref().and_then(|cause| cause.downcast_ref()) {
                 Some(cause @ Error::InvalidCertificate(_)) => {

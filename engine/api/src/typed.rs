@@ -411,7 +411,8 @@ pub async fn run<T: Typed>(mut call: Call<'_>) -> Result<Response<ReplyBody>, Pr
         204 => Response::new(ReplyBody::Full(None)),
         _ => json_reply(&output.reply),
     };
-    let (headers, next) = (output.headers, output.next);
+    let headers = output.headers;
+    let next = output.next;
     Ok(finish(&call, response, headers, next, output.is_replayed))
 }
 
@@ -451,7 +452,8 @@ pub async fn run_with<'a, T: Typed, O>(
         204 => Response::new(ReplyBody::Full(None)),
         _ => json_reply(&output.reply),
     };
-    let (headers, next) = (output.headers, output.next);
+    let headers = output.headers;
+    let next = output.next;
     Ok(finish(&call, response, headers, next, output.is_replayed))
 }
 
@@ -494,7 +496,8 @@ async fn given_with(
     mut query: Query,
 ) -> Result<RawRequest, Problem> {
     let named = parameters_of(template).map(|name| (name.to_owned(), call.path.get(name)));
-    let (named, mut body) = (named.collect(), Bytes::new());
+    let named = named.collect();
+    let mut body = Bytes::new();
     if call.operation.request.is_some() {
         std::mem::take(&mut query).finish()?;
         body = call.json_body().await?;

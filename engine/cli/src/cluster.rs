@@ -266,7 +266,8 @@ fn write_key(host: &Host, file: &Path) -> Result<(), Failure> {
 /// Queries the endpoints in turn and returns the leader's, with its member list. If none is the leader, returns the first
 /// that responds.
 async fn find_leader(client: &Client) -> Result<(&str, ClusterReply), ClientError> {
-    let (mut known, mut failed) = (None, None);
+    let mut known = None;
+    let mut failed = None;
     for endpoint in client.endpoints() {
         match client.cluster(endpoint).await {
             Ok(reply) if reply.leader == Some(reply.node) => return Ok((endpoint, reply)),

@@ -534,7 +534,8 @@ impl Given {
         };
         for argument in self.operation.arguments() {
             if let Some(flag) = argument.flag {
-                let (member, flag) = (format!("`{}`", argument.member), format!("`--{flag}`"));
+                let member = format!("`{}`", argument.member);
+                let flag = format!("`--{flag}`");
                 problem.detail = problem.detail.replace(&member, &flag);
             }
         }

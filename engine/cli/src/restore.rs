@@ -245,7 +245,8 @@ impl Restore {
             return println!("the backup is intact: {}", describe(head));
         };
         let name = self.cluster_name.as_ref().unwrap_or(&head.cluster);
-        let (data, cluster) = (quoted(&directory.to_string_lossy()), quoted(name));
+        let data = quoted(&directory.to_string_lossy());
+        let cluster = quoted(name);
         let mut command = format!(
             "engine serve --data {data} --id {} --cluster-name {cluster}",
             self.id
@@ -290,7 +291,8 @@ fn warn_of_future(head: &Head, now: UnixTime) {
 }
 
 fn print_reset(reset: &Redated) {
-    let (from, to) = (rfc3339(reset.from), rfc3339(reset.to));
+    let from = rfc3339(reset.from);
+    let to = rfc3339(reset.to);
     println!("moved the cluster's time from {from} back to {to}");
     for (kind, count) in &reset.records {
         println!("  re-dated {kind}: {count}");

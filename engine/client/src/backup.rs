@@ -55,7 +55,8 @@ impl Client {
             query.consistency.as_str()
         );
         let call = Call::new(Method::GET, target, Effect::Read);
-        let (mut retries, mut restarts) = (Retries::new(self), 0);
+        let mut retries = Retries::new(self);
+        let mut restarts = 0;
         let mut too_old = 0;
         loop {
             let error = match self.open(&call).await {
@@ -97,7 +98,8 @@ impl Client {
         body: &mut hyper::body::Incoming,
         sink: &mut (dyn BackupSink + Send),
     ) -> io::Result<Result<(Head, u64), String>> {
-        let (mut decoder, mut head) = (Decoder::default(), None);
+        let mut decoder = Decoder::default();
+        let mut head = None;
         loop {
             let chunk = match self
                 .host()

@@ -209,12 +209,14 @@ impl Client {
             Err(error) if is_too_large(&error) => {}
             done => return done,
         }
-        let (mut deleted, mut batch_size) = (0, MAX_DELETE_BATCH);
+        let mut deleted = 0;
+        let mut batch_size = MAX_DELETE_BATCH;
         loop {
             query.limit = Some(batch_size);
             let page = self.range(&query).await?;
             let (Some(first), Some(last)) = (page.kvs.first(), page.kvs.last()) else {
-                let (revision, prev_kvs) = (page.revision, Vec::new());
+                let revision = page.revision;
+                let prev_kvs = Vec::new();
                 return Ok(DeleteReply {
                     revision,
                     deleted,

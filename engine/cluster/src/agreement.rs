@@ -86,7 +86,8 @@ impl Agreement {
             is_disk_full: false,
             summary: None,
         };
-        let (data, has_auth) = (config.node.data.clone(), own.has_auth());
+        let data = config.node.data.clone();
+        let has_auth = own.has_auth();
         let was_required = replica.host().blocking(move |disk| has_marker(disk, &data));
         let was_required = was_required.await?;
         let agreement = Agreement(Arc::new(Shared {
@@ -220,10 +221,8 @@ impl Agreement {
                 .map(|(peer, address)| self.query(*peer, address)),
         )
         .await;
-        let (has_response, is_complete) = (
-            reports.iter().any(Option::is_some),
-            is_current && reports.iter().all(Option::is_some),
-        );
+        let has_response = reports.iter().any(Option::is_some);
+        let is_complete = is_current && reports.iter().all(Option::is_some);
         let peer_has_auth = reports.iter().flatten().any(Report::has_auth);
 
         *lock(&self.0.reports) = peers.into_keys().zip(reports).collect();
@@ -256,7 +255,8 @@ impl Agreement {
 
     /// Returns another member whose disk is full, unless the voters that have space form a majority.
     fn indispensable_full_member(&self) -> Option<u64> {
-        let (replica, full_disks) = (&self.0.replica, self.full_disks());
+        let replica = &self.0.replica;
+        let full_disks = self.full_disks();
         let cluster = replica.cluster().borrow().clone();
         // If this node's own disk is full, it rejects writes anyway.
         let has_space = |node: &&u64| **node == self.0.node || full_disks.get(node) == Some(&false);

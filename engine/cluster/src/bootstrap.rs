@@ -49,14 +49,13 @@ pub async fn open(
     mutant: Option<Mutant>,
 ) -> Result<(DataDir, Start), JoinError> {
     let start = lineage(among_peers, config, mutant).await?;
-    let (path, identity) = (
-        config.node.data.clone(),
-        identity(config, start.lineage.clone()),
-    );
+    let path = config.node.data.clone();
+    let identity = identity(config, start.lineage.clone());
     let id = host.rng("folder").next_u64();
     let mut tries = 0;
     let data_dir = loop {
-        let (path, identity) = (path.clone(), identity.clone());
+        let path = path.clone();
+        let identity = identity.clone();
         let opened = host.blocking(move |disk| {
             let mut data_dir = DataDir::open(disk, &path, &identity)?;
             match data_dir.name(disk, id) {
@@ -99,7 +98,8 @@ pub async fn open_embedded(host: &Host, config: &Config) -> Result<DataDir, Data
 }
 
 fn identity(config: &Config, lineage: Lineage) -> Identity {
-    let (cluster, node) = (&config.cluster, config.node.id);
+    let cluster = &config.cluster;
+    let node = config.node.id;
     Identity::new(
         &cluster.name,
         cluster.identity(),

@@ -76,7 +76,8 @@ enum Built {
 
 impl Source {
     fn all(config: &Config) -> Vec<Source> {
-        let (tls, peers) = (config.tls.clone(), config.peer_tls.clone());
+        let tls = config.tls.clone();
+        let peers = config.peer_tls.clone();
         let clients = tls.cert.zip(tls.key).map(|(cert, key)| {
             let files = [cert, key].into_iter().chain(tls.client_ca);
             Source::Clients {
@@ -137,7 +138,8 @@ impl Source {
                 has_users,
                 ..
             } => {
-                let (chain, key) = (texts[0].as_str(), texts[1].as_str());
+                let chain = texts[0].as_str();
+                let key = texts[1].as_str();
                 let clients = roots.zip(Some(CertificateFilter::new(names, &[], crl)?));
                 let config = tls::server_restricted(host, [chain, key], clients, protocols)?;
                 let mut acceptor = TlsAcceptor::from_config(config);
@@ -214,7 +216,8 @@ impl Known {
         let soon = UnixTime::from_nanos(now.as_nanos() + EXPIRES_SOON.as_nanos() as u64);
         let (end, file) = self.earliest_expiry().filter(|(end, _)| *end < soon)?;
         let verb = if end < now { "expired" } else { "expires" };
-        let (port, at) = (self.source.port(), rfc3339(end));
+        let port = self.source.port();
+        let at = rfc3339(end);
         Some(if expiry(&self.texts) == Some(end) {
             format!("the certificate for {port} {verb} at {at}: replace its files")
         } else {
@@ -309,7 +312,8 @@ impl Credentials {
     }
 
     async fn reload_source(&self, source: Source) {
-        let (read, port) = (source.read(&self.host).await, source.port());
+        let read = source.read(&self.host).await;
+        let port = source.port();
         let mut all = self.known();
         let Some(known) = all.iter_mut().find(|known| known.source.port() == port) else {
             return;
@@ -354,10 +358,8 @@ impl Credentials {
     /// Returns an error for the first certificate in use that the other side would reject.
     pub fn certificate_error(&self) -> Option<CredentialError> {
         self.known().iter().find_map(|known| {
-            let (file, detail) = (
-                known.source.files()[0].clone(),
-                known.certificate_error.clone()?,
-            );
+            let file = known.source.files()[0].clone();
+            let detail = known.certificate_error.clone()?;
             Some(CredentialError { file, detail })
         })
     }

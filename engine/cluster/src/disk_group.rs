@@ -113,7 +113,8 @@ impl ReplicaStarter for ServiceReplica {
             let Some((replica, restart)) = &mut self.running else {
                 return pending().await;
             };
-            let (starter, name) = (&self.bootstrap.starter, self.start.spec.name);
+            let starter = &self.bootstrap.starter;
+            let name = self.start.spec.name;
             restart.changed().await.expect("`Groups` holds the sender");
             let reason = restart.borrow().clone();
             tracing::warn!(group = name, reason, "restarting the replica");

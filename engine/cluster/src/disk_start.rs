@@ -78,7 +78,8 @@ impl DiskStart {
         } else {
             String::new()
         };
-        let (watched, handle_sender) = (replica.clone(), self.handle_sender.clone());
+        let watched = replica.clone();
+        let handle_sender = self.handle_sender.clone();
         starter.host.spawn("disk-group-failure", async move {
             if let Ok(reason) = watched.failed().wait_for(Option::is_some).await
                 && !watched.starts_again()
@@ -164,9 +165,12 @@ impl DiskStart {
         &self,
         starter: &Starter,
     ) -> Result<(Box<dyn DiskMachine>, Option<String>), Obstacle> {
-        let (host, name, mut corruption) = (&starter.host, self.spec.name, None);
+        let host = &starter.host;
+        let name = self.spec.name;
+        let mut corruption = None;
         loop {
-            let (open, repairs) = (self.open.clone(), corruption.is_none());
+            let open = self.open.clone();
+            let repairs = corruption.is_none();
             let (file, reason) = match host.blocking(move |disk| open(disk, repairs)).await {
                 Ok(machine) => return Ok((machine, corruption)),
                 Err(SegmentsError::Damaged { file, why: reason })
@@ -212,7 +216,8 @@ impl DiskStart {
     /// Replaces a segment with another member's copy.
     async fn fetch(&self, starter: &Starter, file: &str) -> Fetched {
         let directory = self.directory(starter).join(self.spec.files);
-        let (copy, name) = (directory.join(FETCHED), file.to_owned());
+        let copy = directory.join(FETCHED);
+        let name = file.to_owned();
         let fetched = starter.first.fetch_file(self.spec.name, file, &copy).await;
         if fetched == Fetched::There
             && let Err(error) = starter
@@ -276,7 +281,8 @@ impl Starter {
 
 /// Fails if the group's files are marked or missing. Returns whether this node has had the group's data.
 async fn check_marks(starter: &Starter, name: &str) -> Result<bool, Obstacle> {
-    let (own, data) = (name.to_owned(), starter.data.clone());
+    let own = name.to_owned();
+    let data = starter.data.clone();
     let directory = starter.directory.join(name);
     let inspect = move |disk: &mut dyn Disk| -> io::Result<_> {
         let had_data = quarantine::noted_groups(disk, &data)?.contains(&own);
@@ -335,7 +341,9 @@ async fn refill(starter: &Starter, name: &str, reason: &str) -> Result<(), Obsta
         group = name,
         "moving the data to `quarantine`; the other members will send a new copy"
     );
-    let (data, name, reason) = (starter.data.clone(), name.to_owned(), reason.to_owned());
+    let data = starter.data.clone();
+    let name = name.to_owned();
+    let reason = reason.to_owned();
     let moved = starter
         .host
         .blocking(move |disk| quarantine::move_group(disk, &data, &name, &reason));
@@ -383,11 +391,9 @@ async fn can_refill(starter: &Starter, name: &str) -> Result<bool, Obstacle> {
 /// Records that this node has the group's data, as soon as it has applied an entry.
 fn note_data<S: StateMachine>(starter: &Starter, name: &str, replica: &ReplicaHandle<S>) {
     let name = name.to_owned();
-    let (host, data, mut applied) = (
-        starter.host.clone(),
-        starter.data.clone(),
-        replica.applied(),
-    );
+    let host = starter.host.clone();
+    let data = starter.data.clone();
+    let mut applied = replica.applied();
     starter.host.spawn("disk-group-note", async move {
         let group = name.clone();
         if applied.wait_for(|applied| *applied > 0).await.is_ok()

@@ -38,11 +38,9 @@ impl GroupBootstrap {
             first, settings, ..
         } = &self.starter;
         let host = first.host();
-        let (own, members, mut initial_members) = (
-            settings.raft.id,
-            first.cluster().borrow().members.clone(),
-            Vec::new(),
-        );
+        let own = settings.raft.id;
+        let members = first.cluster().borrow().members.clone();
+        let mut initial_members = Vec::new();
         for (member, address) in &members {
             if *member != own {
                 match host

@@ -237,7 +237,8 @@ impl Groups {
         if required.is_empty() {
             return None;
         }
-        let (known, corruptions) = (self.status().await, self.corruptions());
+        let known = self.status().await;
+        let corruptions = self.corruptions();
         required.into_keys().find_map(|name| {
             let status = known.iter().find(|(known, _)| *known == name);
             let reason = match status {
@@ -369,7 +370,9 @@ impl Groups {
         group: &ReplicaHandle<S>,
         tolerates_failure: bool,
     ) {
-        let (mut failed, groups, name) = (group.failed(), self.clone(), name.to_owned());
+        let mut failed = group.failed();
+        let groups = self.clone();
+        let name = name.to_owned();
         let group = group.clone();
         let own = host.clone();
         host.spawn("group-failure", async move {

@@ -137,7 +137,8 @@ pub(crate) async fn lineage(
     if let Err(error @ JoinError::LeftBehind { .. }) = &checked {
         // Persist the rejection. Otherwise, once the recovered members are unreachable, this node could form a quorum
         // with other stale nodes.
-        let (directory, reason) = (data_dir::replica_of(&config.node.data), error.to_string());
+        let directory = data_dir::replica_of(&config.node.data);
+        let reason = error.to_string();
         let marked = host
             .blocking(move |disk| mark_unusable(disk, &directory, &reason))
             .await;
@@ -203,7 +204,8 @@ pub fn persist_data_id(
     data_dir: &DataDir,
     mut status: watch::Receiver<Standing>,
 ) -> TaskHandle {
-    let (path, identity) = (data_dir.path().to_owned(), data_dir.identity().clone());
+    let path = data_dir.path().to_owned();
+    let identity = data_dir.identity().clone();
     let inner = host.clone();
     host.spawn("birth", async move {
         let known = status.wait_for(|status| status.birth != 0).await;
@@ -248,7 +250,8 @@ async fn adopt_lineage(
     let Some(newest) = theirs.max_by_key(|lineage| lineage.recovery.0).cloned() else {
         return Ok(None);
     };
-    let (path, lineage) = (config.node.data.clone(), newest.clone());
+    let path = config.node.data.clone();
+    let lineage = newest.clone();
     let is_taken = host.blocking(move |disk| {
         let mut data_dir = DataDir::open(disk, &path, &identity)?;
         let is_empty = reach_in(disk, &data_dir).is_ok_and(|reach| reach.last_index == 0);
@@ -316,7 +319,8 @@ async fn wait_before_bootstrap(
     configured: &Lineage,
     mutant: Option<Mutant>,
 ) -> Result<(), JoinError> {
-    let (id, address) = (config.node.id, config.node.peer_listen);
+    let id = config.node.id;
+    let address = config.node.peer_listen;
     let is_known = address.port() != 0 && !address.ip().is_loopback();
     let is_planted = planted!(mutant, BegunAtOnce);
     if !config.cluster.peers.is_empty() || !is_known || is_planted {
@@ -394,7 +398,8 @@ async fn query_peers(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec
         if peer == id {
             continue;
         }
-        let (host, send) = (host.clone(), send.clone());
+        let host = host.clone();
+        let send = send.clone();
         host.clone().spawn("lineage", async move {
             let call = meet(&host, id, peer, &address);
             // Skip members that are unreachable or whose version does not report a lineage.
@@ -548,7 +553,8 @@ mod tests {
     #[test]
     fn a_new_node_joins_what_the_majority_belongs_to() {
         let configured = lineage(&[3, 4], 0);
-        let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
+        let old = lineage(&[1, 2, 3], 0);
+        let new = lineage(&[1, 2, 3], 1);
         let joined = |responses: &[&Lineage]| {
             let responses = responses
                 .iter()
@@ -564,7 +570,8 @@ mod tests {
 
     #[test]
     fn a_recovery_separates_for_good() {
-        let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
+        let old = lineage(&[1, 2, 3], 0);
+        let new = lineage(&[1, 2, 3], 1);
         let strange = lineage(&[1], 1);
         assert!(check(&old, None, &[]).is_ok());
         let other = [peer_response(1, &strange, WORKING)];
@@ -592,7 +599,8 @@ mod tests {
 
     #[test]
     fn a_working_cluster_goes_on_whatever_was_recovered_beside_it() {
-        let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
+        let old = lineage(&[1, 2, 3], 0);
+        let new = lineage(&[1, 2, 3], 1);
         let responses = [
             peer_response(1, &new, WORKING),
             peer_response(2, &old, WORKING),
@@ -625,7 +633,8 @@ mod tests {
 
     #[test]
     fn a_recovered_node_does_not_go_on_beside_newer_data() {
-        let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
+        let old = lineage(&[1, 2, 3], 0);
+        let new = lineage(&[1, 2, 3], 1);
         let mut response = peer_response(2, &old, NOTHING);
         response.info.last = (2, 24);
         let rejected = check(&new, Some((2, 4)), std::slice::from_ref(&response));

@@ -272,7 +272,8 @@ impl Maintenance {
         let main = self.replica.status().await.ok();
         let groups = self.groups.status().await;
         let store = self.replica.read(Consistency::Stale).await;
-        let (size, data) = (store.map(|store| store.size()), self.data.clone());
+        let size = store.map(|store| store.size());
+        let data = self.data.clone();
         let writing_for = self.replica.writing_for();
         // A hung disk may block this call too, and the alarm must still be reported.
         let free_bytes = if writing_for < SLOW_WRITE {

@@ -63,7 +63,8 @@ pub(crate) fn move_group(
     reason: &str,
 ) -> io::Result<()> {
     let relative = Path::new("groups").join(name);
-    let (source, target) = (data.join(&relative), data.join(QUARANTINE).join(&relative));
+    let source = data.join(&relative);
+    let target = data.join(QUARANTINE).join(&relative);
     begin(disk, &source, &target, reason)?;
     move_files(disk, &source, &target, &|name| !is_mark(name))?;
 
@@ -101,7 +102,8 @@ pub(crate) fn move_first_group(
         }
     }
 
-    let (source, target) = (replica_of(data), replica_of(&data.join(QUARANTINE)));
+    let source = replica_of(data);
+    let target = replica_of(&data.join(QUARANTINE));
     begin(disk, &source, &target, reason)?;
     let is_of_replica =
         |name: &str| !is_mark(name) && name != EPOCHS_FILE && !name.starts_with(HAS_GROUP);

@@ -87,7 +87,8 @@ pub fn recover_with_mutant(
         .clone()
         .after(locked.recovery().next(random))
         .recovered(Recovered::New);
-    let (mark, was_marked) = (data_dir.join(UNPAUSED), is_unpaused(disk, data_dir));
+    let mark = data_dir.join(UNPAUSED);
+    let was_marked = is_unpaused(disk, data_dir);
     let result = write_durably(disk, data_dir, UNPAUSED, b"")
         .map_err(|error| DataDirError::Disk {
             path: mark.clone(),
@@ -136,7 +137,8 @@ pub async fn pause_on_lost_writes<'a>(
     data_dir: &Path,
     pause: impl Fn() -> BoxFuture<'a, Result<(), CallError>>,
 ) {
-    let (host, mut evidence) = (first.host(), first.lost_writes());
+    let host = first.host();
+    let mut evidence = first.lost_writes();
     if evidence.borrow().is_some() {
         evidence.mark_changed();
     }

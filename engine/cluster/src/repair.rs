@@ -55,10 +55,8 @@ impl Holders {
 
 /// Returns whether a majority of the members, not counting this node, has the data of a group. `None` names the first.
 pub(crate) async fn has_quorum_elsewhere(first: &ReplicaHandle<Kv>, name: Option<&str>) -> bool {
-    let (cluster, own) = (
-        first.cluster().borrow().clone(),
-        *first.disk().standing().borrow(),
-    );
+    let cluster = first.cluster().borrow().clone();
+    let own = *first.disk().standing().borrow();
     let number = name.map_or(Some(0), |name| Some(cluster.groups.get(name)?.number));
     let Some(number) = number else {
         return false;
@@ -141,7 +139,8 @@ async fn await_holders(host: &Host, config: &Config, reason: &str) {
         is_same_cluster(info) && identity.as_ref().is_none_or(is_same)
     };
 
-    let (members, began) = (config.members(), host.now());
+    let members = config.members();
+    let began = host.now();
     let mut warn_at = began;
     loop {
         let holders = Holders::query(host, (config.node.id, &members), 0, &has_same_data).await;

@@ -160,7 +160,9 @@ fn verify_parts(
 
 fn sha256(disk: &mut dyn Disk, path: &Path) -> io::Result<[u8; 32]> {
     let file = disk.open(path, OpenMode::Read)?;
-    let (mut hash, mut buffer, mut offset) = (Sha256::new(), vec![0; 1 << 18], 0);
+    let mut hash = Sha256::new();
+    let mut buffer = vec![0; 1 << 18];
+    let mut offset = 0;
     let hashed = loop {
         match disk.read_at(file, offset, &mut buffer) {
             Ok(0) => break Ok(hash.finalize().into()),

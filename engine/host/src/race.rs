@@ -17,7 +17,8 @@ pub enum First<A, B> {
 
 /// Waits for either future and drops the other. `one` is polled first, so it deterministically wins if both are ready.
 pub async fn first<A: Future, B: Future>(one: A, other: B) -> First<A::Output, B::Output> {
-    let (mut one, mut other) = (pin!(one), pin!(other));
+    let mut one = pin!(one);
+    let mut other = pin!(other);
     poll_fn(move |cx| {
         if let Poll::Ready(output) = one.as_mut().poll(cx) {
             return Poll::Ready(First::One(output));
@@ -29,7 +30,8 @@ pub async fn first<A: Future, B: Future>(one: A, other: B) -> First<A::Output, B
 
 /// Runs both futures concurrently and waits for both.
 pub async fn both(one: impl Future, other: impl Future) {
-    let (mut one, mut other) = (pin!(one), pin!(other));
+    let mut one = pin!(one);
+    let mut other = pin!(other);
     let is_one = matches!(first(one.as_mut(), other.as_mut()).await, First::One(_));
     if is_one {
         other.await;

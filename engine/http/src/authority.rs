@@ -173,7 +173,9 @@ impl Frames {
 
         let mut rewritten = block.priority;
         self.table.rewrite(&block.fields, &mut rewritten)?;
-        let (mut rest, mut kind, mut flags) = (&rewritten[..], HEADERS, block.flags);
+        let mut rest = &rewritten[..];
+        let mut kind = HEADERS;
+        let mut flags = block.flags;
         while flags & END_HEADERS == 0 {
             let payload = rest.split_off(..rest.len().min(MAX_FRAME_BYTES))?;
             let end = if rest.is_empty() { END_HEADERS } else { 0 };

@@ -164,7 +164,8 @@ impl Client {
         }
         let origin = Origin::of(call.url)?;
         let Inner { origins, exchanger } = &*self.inner;
-        let (host, config) = (&exchanger.host, &exchanger.config);
+        let host = &exchanger.host;
+        let config = &exchanger.config;
         let came = host.now();
         let politeness = origins.get(&origin, came)?;
         let mut was_stale = false;

@@ -191,10 +191,13 @@ impl Brotli {
 
     fn push(&mut self, input: &[u8], sink: &mut Sink<'_>) -> Flow {
         let mut output = [0; CHUNK_BYTES];
-        let (mut available_in, mut input_offset) = (input.len(), 0);
+        let mut available_in = input.len();
+        let mut input_offset = 0;
         // Trailing bytes are ignored, as with the other codings.
         while !self.is_complete {
-            let (mut available_out, mut written, mut total) = (output.len(), 0, 0);
+            let mut available_out = output.len();
+            let mut written = 0;
+            let mut total = 0;
             let result = BrotliDecompressStream(
                 &mut available_in,
                 &mut input_offset,

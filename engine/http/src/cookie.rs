@@ -149,7 +149,8 @@ fn parse(url: &Url, field: &str, now: UnixTime) -> Option<(Cookie, bool)> {
     let mut parts = field.split(';');
     let pair = parts.next()?;
     let (name, value) = pair.split_once('=').unwrap_or(("", pair));
-    let (name, value) = (trim(name), trim(value));
+    let name = trim(name);
+    let value = trim(value);
     if name.is_empty() && value.is_empty() || name.len() + value.len() > MAX_COOKIE_BYTES {
         return None;
     }
@@ -164,10 +165,13 @@ fn parse(url: &Url, field: &str, now: UnixTime) -> Option<(Cookie, bool)> {
         expires: None,
         created: 0,
     };
-    let (mut expires, mut max_age, mut has_path) = (None, None, false);
+    let mut expires = None;
+    let mut max_age = None;
+    let mut has_path = false;
     for attribute in parts {
         let (key, value) = attribute.split_once('=').unwrap_or((attribute, ""));
-        let (key, value) = (trim(key), trim(value));
+        let key = trim(key);
+        let value = trim(value);
         if value.len() > MAX_ATTRIBUTE_BYTES {
             continue;
         }
@@ -279,7 +283,10 @@ fn path_matches(path: &str, cookie_path: &str) -> bool {
 fn cookie_date(text: &str) -> Option<UnixTime> {
     let is_delimiter =
         |c: char| !(c.is_ascii_alphanumeric() || c == ':' || !c.is_ascii()) || c == '\x7f';
-    let (mut time, mut day, mut month, mut year) = (None, None, None, None);
+    let mut time = None;
+    let mut day = None;
+    let mut month = None;
+    let mut year = None;
     for token in text.split(is_delimiter).filter(|token| !token.is_empty()) {
         if time.is_none()
             && let Some(found) = time_of_day(token)
@@ -459,7 +466,8 @@ mod tests {
 
     #[test]
     fn promises() {
-        let (plain, tls) = ("http://a.test/", "https://a.test/");
+        let plain = "http://a.test/";
+        let tls = "https://a.test/";
         check(tls, &["k=v; Secure"], tls, Some("k=v"));
         check(tls, &["k=v; Secure"], plain, None);
         check(plain, &["k=v; Secure"], tls, None);

@@ -77,7 +77,8 @@ impl Exchanger {
         choose: &Choose<'_>,
     ) -> Result<Response, Missed> {
         let path = path_and_query(call.url)?;
-        let (origin, politeness) = (slot.origin, slot.politeness);
+        let origin = slot.origin;
+        let politeness = slot.politeness;
         let mut lease = self.pool.redeem(reservation, origin, politeness).await?;
         let began = self.host.now();
         slot.turn.start(began);
@@ -115,7 +116,8 @@ impl Exchanger {
             timeout: self.config.timeouts.body,
         };
         let read = reader.read(&head, body, choose(&head)).await;
-        let (about, is_reused) = (lease.about, lease.is_reused);
+        let about = lease.about;
+        let is_reused = lease.is_reused;
         let body = match read {
             Ok(body) => body,
             Err(error) => {

@@ -134,7 +134,8 @@ impl Deframer {
         let Some([flag, len @ ..]) = waiting.chunk().first_chunk::<PREFIX_BYTES>() else {
             return Ok(None);
         };
-        let (len, limit) = (u32::from_be_bytes(*len) as usize, self.limit);
+        let len = u32::from_be_bytes(*len) as usize;
+        let limit = self.limit;
         if *flag != 0 {
             let message = "grpc: compressed messages are not supported";
             return Err(Status::new(Status::UNIMPLEMENTED, message));
@@ -337,7 +338,8 @@ mod tests {
         let sent: [&[u8]; 4] = [b"one", b"", &[7; 40], b"z"];
         let body = sent.map(framed).concat();
         for size in 1..=body.len() {
-            let (mut deframer, mut found) = (Deframer::new(40), Vec::new());
+            let mut deframer = Deframer::new(40);
+            let mut found = Vec::new();
             for chunk in body.chunks(size) {
                 deframer.push(Bytes::copy_from_slice(chunk));
                 while let Some(message) = deframer.message().expect("within the limit") {
@@ -359,7 +361,8 @@ mod tests {
 
     #[test]
     fn a_status_survives_its_trailers() {
-        let (status, mut trailers) = (Status::new(3, "100 % \n wröng"), HeaderMap::new());
+        let status = Status::new(3, "100 % \n wröng");
+        let mut trailers = HeaderMap::new();
         Status::write(Err(&status), &mut trailers);
         assert_eq!(Status::read(&trailers), Some(Err(status)));
     }

@@ -642,7 +642,8 @@ impl Pool {
         let evicted = if is_over { state.take_oldest() } else { None };
         if !state.is_reaping && state.idle_count() > 0 {
             state.is_reaping = true;
-            let (host, pool) = (self.host.clone(), self.this.clone());
+            let host = self.host.clone();
+            let pool = self.this.clone();
             let idle = self.config.timeouts.idle;
             self.host.spawn("http-reaper", reap(host, pool, idle));
         }

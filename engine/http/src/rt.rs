@@ -75,7 +75,8 @@ impl<S> HostIo<S> {
             self.stalled = None;
             return progress;
         }
-        let (clock, timeout) = (&self.clock, self.write_timeout);
+        let clock = &self.clock;
+        let timeout = self.write_timeout;
         let stalled = self
             .stalled
             .get_or_insert_with(|| clock.sleep_until(clock.now().saturating_add(timeout)));
@@ -109,7 +110,8 @@ impl<S: AsyncRead + Unpin> Read for HostIo<S> {
 impl<S: AsyncRead + Unpin> HostIo<S> {
     /// Reads and discards incoming data until the peer closes, goes idle or exceeds the deadline.
     fn poll_linger(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        let (clock, timeout) = (&self.clock, self.write_timeout);
+        let clock = &self.clock;
+        let timeout = self.write_timeout;
         let after = |time| clock.sleep_until(clock.now().saturating_add(time));
         let (end, silence) = self
             .leaving

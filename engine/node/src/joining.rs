@@ -67,11 +67,9 @@ pub async fn probe_members(host: &Host, config: &EngineConfig) -> Result<Welcome
     let host = Credentials::load(host, &config.base(), None)
         .await?
         .among_peers();
-    let (own, is_same_cluster, mut welcome) = (
-        config.node.id,
-        same_cluster_check(&config.base()),
-        Welcome::Nobody,
-    );
+    let own = config.node.id;
+    let is_same_cluster = same_cluster_check(&config.base());
+    let mut welcome = Welcome::Nobody;
     for (peer, address) in config.members().into_iter().filter(|(id, _)| *id != own) {
         let info = host.timeout(TIMEOUT, meet(&host, own, peer, &address));
         let info = info.await;

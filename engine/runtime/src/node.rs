@@ -139,11 +139,10 @@ impl Node {
     /// cluster's data version, exports spans, and transfers leadership when the disk hangs or is full or the clock is wrong.
     /// The future never completes. For a long-running node, run it concurrently with the node and drop it before shutdown.
     pub fn tend(&self) -> BoxFuture<'static, Infallible> {
-        let (maintenance, etcd) = (self.parts.api.maintenance.clone(), self.etcd());
-        let (tables, background) = (
-            self.tables().clone(),
-            holdfast_cluster::api::background_work(&self.parts.api.dispatcher.parts),
-        );
+        let maintenance = self.parts.api.maintenance.clone();
+        let etcd = self.etcd();
+        let tables = self.tables().clone();
+        let background = holdfast_cluster::api::background_work(&self.parts.api.dispatcher.parts);
         Box::pin(async move {
             let host = maintenance.host.clone();
             let leases = supervision::run_task(&host, "kv", "etcd-leases", etcd.tend());
@@ -206,7 +205,8 @@ impl Node {
             }
             let launchers = config.services.launchers(config);
             load(host, config, &launchers, &Hooks::default()).await?;
-            let (cluster, path) = (&config.cluster, config.node.data.clone());
+            let cluster = &config.cluster;
+            let path = config.node.data.clone();
             let own = Identity::new(&cluster.name, cluster.identity(), config.node.id, []);
             host.blocking(move |disk| DataDir::check(disk, &path, &own))
                 .await?;
@@ -272,12 +272,15 @@ impl Node {
     /// accept writes then, but no later start would find them. While waiting, it also seals the directory against older
     /// programs once they could no longer read it.
     pub fn data_dir_lost(&self) -> BoxFuture<'static, String> {
-        let (host, path) = (self.host.clone(), self.data_dir.path().to_owned());
-        let (id, etcd) = (self.data_dir.identity().directory_id(), self.etcd());
+        let host = self.host.clone();
+        let path = self.data_dir.path().to_owned();
+        let id = self.data_dir.identity().directory_id();
+        let etcd = self.etcd();
         Box::pin(async move {
             loop {
                 host.sleep(DATA_DIR_POLL_INTERVAL).await;
-                let (data_dir, is_used) = (path.clone(), etcd.is_used());
+                let data_dir = path.clone();
+                let is_used = etcd.is_used();
                 let found = host.blocking(move |disk| {
                     if is_used {
                         Identity::seal(disk, &data_dir);

@@ -32,7 +32,8 @@ pub async fn open_tables(
         witness: hooks.witness.clone(),
     };
     let path = options.path.display().to_string();
-    let (now, rng) = (host.unix_time(), host.rng("tables"));
+    let now = host.unix_time();
+    let rng = host.rng("tables");
     let services = (catalog.tables)(&hooks.planted)
         .supervised_by(host.supervisor())
         .probed_by(host);
@@ -62,7 +63,8 @@ pub fn first_group_settings(
     hooks: &Hooks,
 ) -> Settings {
     let nanos = |duration: Duration| duration.as_nanos() as u64;
-    let (raft, limits) = (&config.raft, &config.limits);
+    let raft = &config.raft;
+    let limits = &config.limits;
     Settings {
         raft: Config {
             id: config.node.id,

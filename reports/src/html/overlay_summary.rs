@@ -45,7 +45,8 @@ fn coordinates(position: u32, radius: f64) -> (f64, f64) {
 /// Returns a curve between two points that bends towards the centre.
 fn chord(from: (f64, f64), to: (f64, f64)) -> String {
     let bend = |a: f64, b: f64| SIDE / 2.0 + ((a + b) / 2.0 - SIDE / 2.0) * 0.35;
-    let (x, y) = (bend(from.0, to.0), bend(from.1, to.1));
+    let x = bend(from.0, to.0);
+    let y = bend(from.1, to.1);
     format!(
         "M{:.1} {:.1}Q{x:.1} {y:.1} {:.1} {:.1}",
         from.0, from.1, to.0, to.1
@@ -99,10 +100,8 @@ fn ring(overlay: &Portrait) -> String {
 /// distinguishable.
 fn steps(walk: &Walk) -> String {
     let mut svg = String::new();
-    let (inner, outer) = (
-        coordinates(walk.target, RADIUS - 34.0),
-        coordinates(walk.target, RADIUS + 52.0),
-    );
+    let inner = coordinates(walk.target, RADIUS - 34.0);
+    let outer = coordinates(walk.target, RADIUS + 52.0);
     svg += &format!(
         "<path class=\"target\" d=\"M{:.1} {:.1}L{:.1} {:.1}\"><title>target {:08x}</title></path>",
         inner.0, inner.1, outer.0, outer.1, walk.target
@@ -185,7 +184,8 @@ fn frame(label: &str, top: &str, left: &str, right: &str) -> String {
 
 /// Converts fractions of the plot's width and height to chart coordinates.
 fn at(across: f64, up: f64) -> (f64, f64) {
-    let ((width, height), (x, y)) = (CHART, MARGIN);
+    let (width, height) = CHART;
+    let (x, y) = MARGIN;
     (
         x + across * (width - x - 10.0),
         height - y - up * (height - y - 10.0),
@@ -212,7 +212,8 @@ fn hops(overlay: &Portrait) -> String {
         );
     }
     let across = (overlay.usual_hops + 0.5) / count as f64;
-    let ((x, top), (_, bottom)) = (at(across, 1.0), at(across, 0.0));
+    let (x, top) = at(across, 1.0);
+    let (_, bottom) = at(across, 0.0);
     svg + &format!("<path class=\"mean\" d=\"M{x:.1} {top:.1}V{bottom:.1}\"/></svg>")
 }
 

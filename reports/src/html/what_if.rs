@@ -33,7 +33,8 @@ pub fn what_if(sweep: &Sweep, series: &[Series]) -> String {
 
 /// Returns the table row of one value.
 pub fn what_if_cells(series: &Series) -> Vec<String> {
-    let (overall, failovers) = (&series.overall, &series.failovers);
+    let overall = &series.overall;
+    let failovers = &series.failovers;
     let figure = |value: Option<f64>| value.map_or("-".to_owned(), three_digits);
     vec![
         grouped(failovers.len() as u64),

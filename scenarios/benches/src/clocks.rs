@@ -31,7 +31,8 @@ fn row<N: Ord + Clone + std::fmt::Debug>(label: &str, names: &[N]) -> Result<Ben
                 .map(|(at, name)| (name, number(at)))
                 .collect::<Vec<_>>()
         };
-        let (first, other) = (n % 7, 7 + n % 3);
+        let first = n % 7;
+        let other = 7 + n % 3;
         (
             clock((n & 1 == 1).then_some(first)),
             clock((n & 2 == 2).then_some(other)),
@@ -52,7 +53,8 @@ fn row<N: Ord + Clone + std::fmt::Debug>(label: &str, names: &[N]) -> Result<Ben
     if !order.eq(baseline.iter().map(|(a, b)| a.partial_cmp(b))) {
         return Err("the implementations order some pairs of clocks differently".into());
     }
-    let (mut times, mut baselines) = (Vec::new(), Vec::new());
+    let mut times = Vec::new();
+    let mut baselines = Vec::new();
     for _ in 0..ROUNDS {
         times.push(time(&ours));
         baselines.push(time(&baseline));

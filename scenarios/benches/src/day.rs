@@ -63,7 +63,9 @@ fn live(disk: &mut dyn Disk, directory: &Path) -> Result<u64> {
         value: vec![7; VALUE_BYTES].into(),
         return_previous: false,
     });
-    let (mut retention, mut peak, mut step) = (Retention::default(), 0, 0);
+    let mut retention = Retention::default();
+    let mut peak = 0;
+    let mut step = 0;
     while replica.state().machine().revision() <= STEPS {
         step += 1;
         let now = step * STEP_NS;

@@ -37,7 +37,8 @@ impl Engine {
         let (address, peers) = {
             // Keep both listeners open while choosing, so that the ports differ.
             let free = || TcpListener::bind("127.0.0.1:0");
-            let (clients, peers) = (free()?, free()?);
+            let clients = free()?;
+            let peers = free()?;
             (clients.local_addr()?, peers.local_addr()?)
         };
         let child = Command::new(&program)

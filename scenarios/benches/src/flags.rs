@@ -70,7 +70,8 @@ fn evaluations(packages: Option<&Path>) -> Result<Vec<BenchRow>> {
         &file,
         json!({"set": self::set(), "cases": cases}).to_string(),
     )?;
-    let (mut ours, mut baselines) = ([const { Vec::new() }; 4], [const { Vec::new() }; 4]);
+    let mut ours = [const { Vec::new() }; 4];
+    let mut baselines = [const { Vec::new() }; 4];
     for _ in 0..ROUNDS {
         for (flag, rates) in names.iter().zip(&mut ours) {
             let ((), seconds) = on_cpu(|| {
@@ -93,10 +94,8 @@ fn evaluations(packages: Option<&Path>) -> Result<Vec<BenchRow>> {
             .zip(results)
             .for_each(|(rates, rate)| rates.push(rate));
     }
-    let (unit, note) = (
-        "evaluations per CPU second",
-        format!("medians of {ROUNDS} rounds, cycling through {USERS} users"),
-    );
+    let unit = "evaluations per CPU second";
+    let note = format!("medians of {ROUNDS} rounds, cycling through {USERS} users");
     let rows = names.iter().zip(ours.into_iter().zip(baselines));
     let rows = rows.map(|(name, (ours, baseline))| {
         if baseline.is_empty() {
@@ -187,7 +186,8 @@ async fn rates(host: &Host, data: PathBuf) -> Result<[f64; 3]> {
     for round in 0..=TURNS {
         for (request, rates) in ways.iter().zip(&mut rates) {
             let requesters = connections.iter().map(|connection| {
-                let (mut connection, request) = (connection.clone(), request.clone());
+                let mut connection = connection.clone();
+                let request = request.clone();
                 host.spawn("asker", async move {
                     for _ in 0..REQUESTS / REQUESTERS {
                         let response = connection.send(request.clone()).await.expect("an answer");

@@ -34,7 +34,8 @@ async fn measured(host: &Host, directory: &Path) -> Result<Vec<BenchRow>> {
         .wait_for(|applied| *applied > 0)
         .await?;
     tokio::time::sleep(QUIET / 4).await;
-    let (share_before, memory_before) = (share().await, resident()?);
+    let share_before = share().await;
+    let memory_before = resident()?;
     let mut starting = Vec::new();
     for node in &nodes {
         for group in 0..GROUPS {
@@ -57,7 +58,8 @@ async fn measured(host: &Host, directory: &Path) -> Result<Vec<BenchRow>> {
         }
     }
     tokio::time::sleep(QUIET / 2).await;
-    let (share_after, memory_after) = (share().await, resident()?);
+    let share_after = share().await;
+    let memory_after = resident()?;
     let per_node = |value: f64| value / NODES as f64;
     let note = format!(
         "{GROUPS} quiesced groups of {NODES} replicas with a few keys each, relative to the same nodes without them, \

@@ -75,11 +75,13 @@ impl Case {
         };
         let client = Client::new(host, config, &Roots::Bundled)?;
         let bare = Bare::connect_many(host, address, self.plain, self.requesters).await?;
-        let (mut ours, mut baselines) = (Vec::new(), Vec::new());
+        let mut ours = Vec::new();
+        let mut baselines = Vec::new();
         // The first round is a warm-up and opens our client's connections.
         for round in 0..=ROUNDS {
             let through_client = (0..self.requesters).map(|_| {
-                let (client, request) = (client.clone(), Request::get(url.clone()));
+                let client = client.clone();
+                let request = Request::get(url.clone());
                 host.spawn("asker", async move {
                     for _ in 0..REQUESTS / self.requesters {
                         self.check(fetch(&client, &request).await);
@@ -88,7 +90,8 @@ impl Case {
             });
             let our = rate(REQUESTS, through_client.collect()).await?;
             let through_hyper = bare.iter().map(|sender| {
-                let (mut sender, url) = (sender.clone(), url.clone());
+                let mut sender = sender.clone();
+                let url = url.clone();
                 host.spawn("asker", async move {
                     for _ in 0..REQUESTS / self.requesters {
                         self.check(sender.send(get(&url)).await);
@@ -105,7 +108,8 @@ impl Case {
             Plain::Http1 => "HTTP/1.1",
             Plain::Http2 => "HTTP/2",
         };
-        let (requesters, bytes) = (self.requesters, self.bytes);
+        let requesters = self.requesters;
+        let bytes = self.bytes;
         Ok(baseline_row(
             &format!("{version}, {requesters} concurrent, {bytes} bytes"),
             median(ours),

@@ -180,7 +180,9 @@ async fn read(
     engine: &Engine,
     query: &str,
 ) -> Result<(usize, Vec<Timing>)> {
-    let (mut times, mut count, mut cursor) = (Vec::new(), 0, String::new());
+    let mut times = Vec::new();
+    let mut count = 0;
+    let mut cursor = String::new();
     loop {
         let page = format!("{path}/results?{query}{cursor}");
         let before = engine.share()?;

@@ -217,7 +217,8 @@ fn failure(error: &dyn std::error::Error) -> ExitCode {
 
 fn table(rows: &[BenchRow]) -> String {
     let longest = |text: fn(&BenchRow) -> usize| rows.iter().map(text).max().unwrap_or(0);
-    let (name, unit) = (longest(|row| row.name.len()), longest(|row| row.unit.len()));
+    let name = longest(|row| row.name.len());
+    let unit = longest(|row| row.unit.len());
     let mut text = String::new();
     for row in rows {
         text += &format!(

@@ -145,7 +145,8 @@ impl Runs {
         let middle = |of: fn(&checkers::Done) -> f64| {
             median(self.done.iter().map(|(done, _)| of(done)).collect())
         };
-        let (mut missed, mut alarms) = (BTreeSet::new(), BTreeSet::new());
+        let mut missed = BTreeSet::new();
+        let mut alarms = BTreeSet::new();
         for (done, _) in &self.done {
             let score = served
                 .expected

@@ -110,7 +110,8 @@ async fn rates(host: &Host, data: std::path::PathBuf) -> Result<[f64; 5]> {
                 RESPONSE_BYTES
             };
             let requesters = connections.iter().map(|connection| {
-                let (mut connection, request) = (connection.clone(), request.clone());
+                let mut connection = connection.clone();
+                let request = request.clone();
                 host.spawn("asker", async move {
                     for _ in 0..REQUESTS / REQUESTERS {
                         let response = connection.send(request.clone()).await;

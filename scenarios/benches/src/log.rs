@@ -63,7 +63,9 @@ impl Case {
         let mut sqlite = Sqlite::new(&dir.join("sqlite"))?;
         let host = host(runtime, dir);
         let mut log = runtime.block_on(host.blocking(|disk| open(disk).map(|(log, _)| log)))?;
-        let (mut limits, mut ours, mut baselines) = (Vec::new(), Vec::new(), Vec::new());
+        let mut limits = Vec::new();
+        let mut ours = Vec::new();
+        let mut baselines = Vec::new();
         // The first round is a warm-up.
         for round in 0..=ROUNDS {
             let limit = rate_for(TURN, || raw.write(self))?;
@@ -73,7 +75,8 @@ impl Case {
             });
             let rate;
             (log, rate) = runtime.block_on(appending);
-            let (rate, baseline) = (rate?, rate_for(TURN, || sqlite.insert(self))?);
+            let rate = rate?;
+            let baseline = rate_for(TURN, || sqlite.insert(self))?;
             if round > 0 {
                 limits.push(limit);
                 ours.push(rate);
@@ -90,7 +93,8 @@ impl Case {
         };
         let description =
             format!("medians of {ROUNDS} rounds of {TURN:?} each, one writer, wall-clock time");
-        let (ours, unit) = (median(ours), "records/s");
+        let ours = median(ours);
+        let unit = "records/s";
         let sqlite = format!(
             "{description}; SQLite {} in WAL mode with synchronous=FULL, {} per transaction, one prepared INSERT, including \
              automatic checkpoints",
@@ -236,11 +240,14 @@ fn recovery(runtime: &Runtime, dir: &Path, record_bytes: usize) -> Result<[Bench
     };
     let turns = RECOVERED_BYTES / (GROUP * record_bytes as u64);
     let bytes = turns * GROUP * record_bytes as u64;
-    let (sqlite, raw) = (dir.join("sqlite"), dir.join("raw"));
+    let sqlite = dir.join("sqlite");
+    let raw = dir.join("raw");
     fill(runtime, dir, case, turns)?;
     fill_sqlite(&sqlite, case, turns)?;
     std::fs::write(&raw, vec![7; bytes as usize])?;
-    let (mut ours, mut baselines, mut limits) = (Vec::new(), Vec::new(), Vec::new());
+    let mut ours = Vec::new();
+    let mut baselines = Vec::new();
+    let mut limits = Vec::new();
     for round in 0..=ROUNDS {
         let rates = [
             reading_rate(bytes, || recover(runtime, dir))?,

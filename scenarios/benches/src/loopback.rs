@@ -158,9 +158,11 @@ fn ours(is_direct: bool) -> Result<Measured> {
     let bytes_per_node = (resident()? - before) / NODES as f64;
     runtime.block_on(first.shutdown());
     let traffic = runtime.block_on(handle.status())?.traffic;
-    let (cpu, began) = (cpu_seconds(), Instant::now());
+    let cpu = cpu_seconds();
+    let began = Instant::now();
     let latencies = look_up(&runtime, &handle, NODES, LOOKUPS, 2)?;
-    let (cpu_seconds, seconds) = (cpu_seconds() - cpu, began.elapsed().as_secs_f64());
+    let cpu_seconds = cpu_seconds() - cpu;
+    let seconds = began.elapsed().as_secs_f64();
     let after = runtime.block_on(handle.status())?.traffic;
     let sent = (after.sent - traffic.sent) as f64;
     let sent_bytes = (after.sent_bytes - traffic.sent_bytes) as f64;
@@ -194,7 +196,8 @@ fn bare(bytes: usize) -> Result<f64> {
     let mut buffer = [0; 2_048];
     let began = cpu_seconds();
     for n in 0..COUNT {
-        let (from, to) = (n % NODES, (n * 7 + 3) % NODES);
+        let from = n % NODES;
+        let to = (n * 7 + 3) % NODES;
         sockets[from].send_to(&datagram, addresses[to])?;
         sockets[to].recv_from(&mut buffer)?;
     }
@@ -342,7 +345,8 @@ fn theirs(home: &Path) -> Result<Measured> {
         let address = |n: usize| format!("127.0.{number}.{n}:0");
         let addresses: Vec<String> = (1..=nodes).map(address).collect();
         let started = theirs.request(&json!({"do": "start", "addresses": addresses}))?;
-        let (host, port) = (format!("127.0.{number}.1"), &started["ports"][0]);
+        let host = format!("127.0.{number}.1");
+        let port = &started["ports"][0];
         theirs.request(&json!({"do": "join", "host": host, "port": port}))?;
         let end = Instant::now() + TIMEOUT;
         loop {

@@ -181,9 +181,15 @@ impl Case {
     }
 
     fn measure(&self) -> Result<Row> {
-        let (mut ends, mut events, mut cpu, mut build_cpu) = (Vec::new(), 0, 0.0, 0.0);
-        let (mut bytes, mut resident, mut contacts) = (0.0, 0.0, 0.0);
-        let (mut round, mut digest) = (0, 0u64);
+        let mut ends = Vec::new();
+        let mut events = 0;
+        let mut cpu = 0.0;
+        let mut build_cpu = 0.0;
+        let mut bytes = 0.0;
+        let mut resident = 0.0;
+        let mut contacts = 0.0;
+        let mut round = 0;
+        let mut digest = 0u64;
         while (ends.len() as u32) < self.lookups {
             let before = resident_bytes()?;
             let (mut overlay, seconds) = on_cpu(|| self.build(round));

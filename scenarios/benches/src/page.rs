@@ -48,7 +48,9 @@ pub fn rows() -> Result<Vec<BenchRow>> {
         megabytes / seconds
     };
     let page = || black_box(html.as_bytes());
-    let (mut rates, mut fulls, mut baselines) = (Vec::new(), Vec::new(), Vec::new());
+    let mut rates = Vec::new();
+    let mut fulls = Vec::new();
+    let mut baselines = Vec::new();
     // The first round is a warm-up.
     for round in 0..=ROUNDS {
         let measured = [

@@ -32,8 +32,10 @@ trait Group {
 /// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let row = |name: &str, batch: u64| {
-        let (mut ours, mut baselines) = (Vec::new(), Vec::new());
-        let (mut group, mut baseline) = (ours::Trio::new(), baseline::Trio::new());
+        let mut ours = Vec::new();
+        let mut baselines = Vec::new();
+        let mut group = ours::Trio::new();
+        let mut baseline = baseline::Trio::new();
         // The first round of each group is a warm-up.
         for round in 0..=ROUNDS {
             let rates = [

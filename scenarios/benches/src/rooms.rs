@@ -182,10 +182,12 @@ async fn measure(host: &Host, engine: &Engine, rooms: usize) -> Result<Measured>
     let watching = async {
         host.sleep(begin.saturating_duration_since(Instant::now()))
             .await;
-        let (share, cpu) = (engine.share()?, cpu_seconds());
+        let share = engine.share()?;
+        let cpu = cpu_seconds();
         host.sleep(end.saturating_duration_since(Instant::now()))
             .await;
-        let (after, clients) = (engine.share()?, cpu_seconds() - cpu);
+        let after = engine.share()?;
+        let clients = cpu_seconds() - cpu;
         Ok::<_, Box<dyn std::error::Error + Send + Sync>>(Measured {
             sights: Vec::new(),
             node: (after.ran - share.ran) / 1e3,

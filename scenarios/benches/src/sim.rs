@@ -65,7 +65,8 @@ fn search() -> BenchRow {
     const COUNT: usize = 1_000_000;
     let mut rng = SeededRng::new(1, Domain::Workload, 0);
     let mut history = Vec::with_capacity(COUNT);
-    let (mut state, mut now) = (0, 0);
+    let mut state = 0;
+    let mut now = 0;
     // Each operation takes effect at an instant between its call and its return.
     for _ in 0..COUNT {
         now += 10;
@@ -85,7 +86,10 @@ fn search() -> BenchRow {
 fn fast_lane(scenario: &dyn Scenario) -> Result<Vec<BenchRow>> {
     seeds(scenario, 0..5)?;
     ping_pong(0);
-    let (mut records, mut rates, mut speeds, mut baseline_rates) = (vec![], vec![], vec![], vec![]);
+    let mut records = vec![];
+    let mut rates = vec![];
+    let mut speeds = vec![];
+    let mut baseline_rates = vec![];
     for round in 0..ROUNDS {
         let first = 1_000 + round * SEEDS_PER_ROUND;
         let run = seeds(scenario, first..first + SEEDS_PER_ROUND)?;

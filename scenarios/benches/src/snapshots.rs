@@ -65,10 +65,8 @@ async fn measured(host: &Host, directory: &Path) -> Result<Vec<BenchRow>> {
     let quiet = quiet.end().await?;
 
     let beside_copy = Load::start(nodes[0].replica());
-    let (from, to) = (
-        configs[0].node.data.join("tables.db"),
-        directory.join("copy"),
-    );
+    let from = configs[0].node.data.join("tables.db");
+    let to = directory.join("copy");
     let copying = tokio::task::spawn_blocking(move || copy(&from, &to)).await??;
     let beside_copy = beside_copy.end().await?;
 
@@ -151,7 +149,8 @@ fn fill(tables: &Path) -> Result<()> {
 /// Copies a file durably. Returns the seconds that it took.
 fn copy(from: &Path, to: &Path) -> Result<f64> {
     let began = Instant::now();
-    let (mut source, mut target) = (File::open(from)?, File::create(to)?);
+    let mut source = File::open(from)?;
+    let mut target = File::create(to)?;
     let mut buffer = vec![0; 1 << 20];
     loop {
         match source.read(&mut buffer)? {
@@ -199,7 +198,8 @@ impl Load {
     fn start(replica: &ReplicaHandle<Kv>) -> Load {
         let ends = Arc::new(AtomicBool::new(false));
         let client = |_| {
-            let (replica, ends) = (replica.clone(), ends.clone());
+            let replica = replica.clone();
+            let ends = ends.clone();
             tokio::spawn(async move {
                 let mut durations = Vec::new();
                 while !ends.load(Ordering::Relaxed) {

@@ -288,7 +288,8 @@ impl World {
             return Err(Violation::new(property, message).at(at));
         };
         if models.iter().all(|model| model.counter != state.counter) {
-            let (expected, got) = (models[0].counter, state.counter);
+            let expected = models[0].counter;
+            let got = state.counter;
             let message = format!("key {key}: expected the counter {expected:?}, got {got:?}");
             return Err(Violation::new("counter", message).at(at));
         }
@@ -510,7 +511,8 @@ impl World {
                 let (found, _) = self.check_key(at, key)?;
                 let expected = self.nodes[&at].committed[key].allowed();
                 if found != expected {
-                    let (expected, found) = (values_of(expected), values_of(found));
+                    let expected = values_of(expected);
+                    let found = values_of(found);
                     let message =
                         format!("key {key}: expected the values {expected:?}, got {found:?}");
                     return Err(Violation::new("lost-update", message).at(at));

@@ -86,7 +86,8 @@ pub async fn work(world: World) -> u64 {
 async fn work_with(world: World, clients: u32) -> u64 {
     let history = SharedHistory::default();
     let start = |number| {
-        let (outside, history) = (world.clone(), history.clone());
+        let outside = world.clone();
+        let history = history.clone();
         world.client(&format!("client-{}", number + 1), move |host| {
             Writer::new(outside, &host, history, number).run()
         })

@@ -162,10 +162,8 @@ impl World {
             sizes.buffer_bytes = 200;
             sizes.fan = 2;
         }
-        let (mut schema, history_ns) = (
-            Schema::default(),
-            STEP_NS * rng.pick(&[0, 10, 40, 40, 1000]),
-        );
+        let mut schema = Schema::default();
+        let history_ns = STEP_NS * rng.pick(&[0, 10, 40, 40, 1000]);
         (0..5).for_each(|_| add_column(&mut schema, Value::Null, None));
         (schema.history, schema.sort_by) = (
             (history_ns / 1000) as i64,

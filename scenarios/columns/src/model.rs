@@ -169,16 +169,15 @@ pub(super) fn run_query(
     table: &Table,
     sql: &str,
 ) -> sql::Result<(Vec<Row>, u64)> {
-    let (statements, environment) = (parse(sql, Dialect::Postgres)?, Environment::default());
+    let statements = parse(sql, Dialect::Postgres)?;
+    let environment = Environment::default();
     let [(Statement::Query(select), _)] = &statements[..] else {
         unreachable!("only queries are expected");
     };
-    let (mut cursor, mut rows) = (
-        Planner::new(&Only(table), &environment)
-            .query(select)?
-            .run(),
-        Vec::new(),
-    );
+    let mut cursor = Planner::new(&Only(table), &environment)
+        .query(select)?
+        .run();
+    let mut rows = Vec::new();
     let mut context = Context {
         files: &mut DiskFiles::new(disk, Path::new(DIRECTORY)),
         budget: &Budget::new(1 << 30),

@@ -106,7 +106,8 @@ impl World {
             .push(Batch::of(COLUMNS[..width].iter().map(|(_, ty)| *ty), &rows))?
             .or(packer.file()?)
             .expect("there are rows");
-        let (upload, length) = (rng.bits().into(), rng.range(200, 2000) as usize);
+        let upload = rng.bits().into();
+        let length = rng.range(200, 2000) as usize;
         for (number, chunk) in file.chunks(length).enumerate() {
             let chunk = Command::Upload {
                 upload,
@@ -131,15 +132,13 @@ impl World {
     }
 
     fn delete(&mut self, writer: &mut Writer) -> Result<Effect, Stop> {
-        let (filter, table) = (
-            Filter::draw(&mut self.machine.draws),
-            writer
-                .draft
-                .catalog()
-                .find(&name())?
-                .1
-                .view(&name(), None)?,
-        );
+        let filter = Filter::draw(&mut self.machine.draws);
+        let table = writer
+            .draft
+            .catalog()
+            .find(&name())?
+            .1
+            .view(&name(), None)?;
         let log = &mut self.machine.log;
         log.call(|| format!("transaction {}: delete some matching rows", writer.number));
         self.check_query(&table, &writer.own, &filter)?;
@@ -169,10 +168,8 @@ impl World {
     }
 
     fn alter(&mut self, writer: &mut Writer) -> Result<Effect, Stop> {
-        let (mut schema, missing) = (
-            Schema::clone(writer.draft.catalog().find(&name())?.1.schema()),
-            draw_value(&mut self.machine.draws, 4),
-        );
+        let mut schema = Schema::clone(writer.draft.catalog().find(&name())?.1.schema());
+        let missing = draw_value(&mut self.machine.draws, 4);
         let log = &mut self.machine.log;
         let number = writer.number;
         if schema.columns.len() == COLUMNS.len() {

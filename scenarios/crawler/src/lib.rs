@@ -133,7 +133,8 @@ fn plan(seed: u64) -> FaultPlan {
     let mut rng = SeededRng::new(seed, Domain::Workload, ENTITY);
     if rng.chance(0.3) {
         let at = rng.range(5 * SECOND, plan.horizon_ns - 1);
-        let (targets, delta_ns) = (vec![Target::All], -1800 * SECOND as i64);
+        let targets = vec![Target::All];
+        let delta_ns = -1800 * SECOND as i64;
         plan.add(at, None, FaultKind::ClockStep { targets, delta_ns });
     }
     plan

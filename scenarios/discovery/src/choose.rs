@@ -144,7 +144,8 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
     let members = (0..count)
         .map(|member| {
             let has_static_peers = member <= count / 2;
-            let (writes, moves) = (rng.chance(0.7), rng.chance(mover));
+            let writes = rng.chance(0.7);
+            let moves = rng.chance(mover);
             let writes = member == 0 || moves || writes;
             Kind {
                 has_static_peers,

@@ -140,7 +140,8 @@ async fn simulate(stage: Stage, mutants: Mutants) -> u64 {
     let nodes = world.plan().nodes;
     let stops: Arc<Vec<Notify>> = Arc::new((0..nodes).map(|_| Notify::new()).collect());
     for node in 0..nodes {
-        let (stage, stops) = (stage.clone(), stops.clone());
+        let stage = stage.clone();
+        let stops = stops.clone();
         if node < stage.chosen.count() {
             let hooks = TestHooks {
                 blobs_mutant: mutants.blobs,
@@ -183,7 +184,8 @@ async fn simulate(stage: Stage, mutants: Mutants) -> u64 {
         })
         .collect();
     let operator = {
-        let (stage, stops) = (stage.clone(), stops.clone());
+        let stage = stage.clone();
+        let stops = stops.clone();
         world.client("operator", move |_| workload::operate(stage, stops))
     };
     corruption::inject_all(&world, &stage).await;

@@ -125,7 +125,8 @@ fn inspect(stage: &Stage, node: u32, member: &MemberHandle) {
             usage.bytes
         ));
     }
-    let (blobs, drafts) = (usage.blobs, usage.drafts.len());
+    let blobs = usage.blobs;
+    let drafts = usage.drafts.len();
     if blobs > limits.blobs || drafts > MAX_DRAFTS {
         fail(format!(
             "too many files on disk: {blobs} blobs and {drafts} temporary files"

@@ -176,7 +176,8 @@ impl Downloader {
         let target = PathBuf::from(DOWNLOADS).join(id.to_string());
         let settings = self.stage.chosen.fetching(TIMEOUT, self.mutant);
         let errors = self.stage.disk_errors(self.node);
-        let (host, client) = (&self.host, &self.client);
+        let host = &self.host;
+        let client = &self.client;
         let fetched = fetch(host, client, id, &providers, &target, &settings).await;
         mark_fetched(&self.stage, &fetched);
         match fetched {

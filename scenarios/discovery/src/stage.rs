@@ -192,7 +192,8 @@ impl Stage {
             return;
         }
         let path = blobs_directory().join(self.blobs[blob].id.to_string());
-        let (offset, mask) = (rng.range(0, length), rng.range(1, 256) as u8);
+        let offset = rng.range(0, length);
+        let mask = rng.range(1, 256) as u8;
         let rotten = self
             .world
             .disk(node, |disk| disk.rot(&path, offset, mask).is_ok());

@@ -53,7 +53,8 @@ pub(super) async fn lie(stage: Stage, host: Host, number: u32, machine: u32) {
     let Ok(dht) = Dht::start(&host, stage.chosen.dht(machine, false)).await else {
         return;
     };
-    let (announcer, blobs) = (dht.clone(), stage.blobs.clone());
+    let announcer = dht.clone();
+    let blobs = stage.blobs.clone();
     drop(host.spawn("claim", async move {
         for blob in blobs.iter() {
             let request = Request::Announce {
@@ -164,7 +165,8 @@ impl Teller {
             }
             let last = last.min(all - 1);
             let mut chunk = content[first as usize..=last as usize].to_vec();
-            let (mut reported_size, mut status) = (all, "206 Partial Content");
+            let mut reported_size = all;
+            let mut status = "206 Partial Content";
             let other = self.rng.range(0, MANNERS);
             match self.manner.unwrap_or(other) {
                 // Flip one bit.

@@ -25,7 +25,8 @@ pub(super) async fn write(world: World, host: Host) -> Drafts {
         let node = rng.range(0, world.plan().nodes.into()) as u32;
         let document = format!("draft-{}", steps.number() / STEPS_PER_DOCUMENT);
         let send = |method, target: String, change: Option<Value>| {
-            let (host, body) = (&host, change.map(|change| json!({"changes": [change]})));
+            let host = &host;
+            let body = change.map(|change| json!({"changes": [change]}));
             async move {
                 local::request(host, node, (method, &target), body)
                     .await
@@ -43,12 +44,11 @@ pub(super) async fn write(world: World, host: Host) -> Drafts {
             continue;
         }
 
-        let (key, copies) = (steps.number().to_string(), Copies::new(&world, node, 1));
+        let key = steps.number().to_string();
+        let copies = Copies::new(&world, node, 1);
         let target = format!("/v1/documents/{document}?w=1");
-        let (set, unset) = (
-            json!({"set": {"key": key, "value": "draft"}}),
-            json!({"unset": {"key": key}}),
-        );
+        let set = json!({"set": {"key": key, "value": "draft"}});
+        let unset = json!({"unset": {"key": key}});
         if send(Method::POST, target.clone(), Some(set)).await
             && send(Method::POST, target, Some(unset)).await
         {

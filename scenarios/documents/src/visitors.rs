@@ -94,10 +94,8 @@ async fn visit(world: World, host: Host, number: u32) -> Vec<(u64, Option<Copies
                 .await
                 .is_ok()
         } else {
-            let (began, edited) = (
-                world.now(),
-                host.timeout(ATTEMPT, edit(&host, node, &target, value)),
-            );
+            let began = world.now();
+            let edited = host.timeout(ATTEMPT, edit(&host, node, &target, value));
             let is_saved = edited.await == Ok(Some(()));
             let result = if is_saved { "saved" } else { "not saved" };
             world.log_call(began, || {

@@ -43,7 +43,8 @@ async fn lock_up(client: &mut Client) -> Option<i64> {
         };
         insist(client, Call::USER_ADD, user).await?;
         insist(client, Call::ROLE_ADD, Name { name: name.into() }).await?;
-        let (user, role) = (name.into(), name.into());
+        let user = name.into();
+        let role = name.into();
         let grant = AuthUserGrantRoleRequest { user, role };
         insist(client, Call::USER_GRANT_ROLE, grant).await?;
     }
@@ -85,12 +86,16 @@ impl Guest {
     /// Generates a request, and returns whether the guest is authorized to make it.
     fn request(&mut self) -> (TxnRequest, bool) {
         let keys = self.some_keys();
-        let (may_read, may_write) = (self.may(&READABLE, &keys), self.may(&WRITABLE, &keys));
-        let (start, range_end) = (key(keys.start), key(keys.end));
-        let (choice, flag) = (self.client.rng.range(0, 4), self.client.rng.chance(0.5));
+        let may_read = self.may(&READABLE, &keys);
+        let may_write = self.may(&WRITABLE, &keys);
+        let start = key(keys.start);
+        let range_end = key(keys.end);
+        let choice = self.client.rng.range(0, 4);
+        let flag = self.client.rng.chance(0.5);
         let (step, is_allowed): (RequestOp, bool) = match choice {
             0 => {
-                let (put, single) = (put(&mut self.client, start), keys.start..keys.start + 1);
+                let put = put(&mut self.client, start);
+                let single = keys.start..keys.start + 1;
                 let may_look = !put.prev_kv || self.may(&READABLE, &single);
                 (put.into(), may_look && self.may(&WRITABLE, &single))
             }

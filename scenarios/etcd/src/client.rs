@@ -208,7 +208,8 @@ impl Client {
         if let Some(channel) = &self.channels[node as usize] {
             return Ok(channel.clone());
         }
-        let (host, has_users) = (&self.host, self.book.open().has_users);
+        let host = &self.host;
+        let has_users = self.book.open().has_users;
         let user = self.user.filter(|_| has_users);
         let connect = async {
             let address = SocketAddr::new(World::ip(node), CLIENT_PORT);
@@ -313,7 +314,8 @@ impl Client {
         self.channel(node).await?;
         let invocation = {
             let book = self.book.open();
-            let (after, compacted) = (book.newest, book.compacted);
+            let after = book.newest;
+            let compacted = book.compacted;
             Invocation {
                 txn,
                 after,

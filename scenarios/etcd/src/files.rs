@@ -30,7 +30,8 @@ const OWN_MARKS: [&str; 4] = [
 
 /// This scenario's own marks, followed by those of `etcd`.
 const MARKS: &[&str] = &{
-    let (mut all, mut at) = ([""; OWN_MARKS.len() + super::MARKS.len()], 0);
+    let mut all = [""; OWN_MARKS.len() + super::MARKS.len()];
+    let mut at = 0;
     while at < all.len() {
         all[at] = match at.checked_sub(OWN_MARKS.len()) {
             None => OWN_MARKS[at],

@@ -98,11 +98,9 @@ impl History<'_> {
     }
 
     fn check_response(&self, completion: &Completion, claimed: &mut BTreeSet<i64>) -> Verdict {
-        let (invocation, revision, node) = (
-            &completion.invocation,
-            completion.revision,
-            completion.node + 1,
-        );
+        let invocation = &completion.invocation;
+        let revision = completion.revision;
+        let node = completion.node + 1;
         let mut response = completion.response.clone();
         let has_changed = strip(&mut response);
         let base = revision - i64::from(has_changed);
@@ -134,7 +132,8 @@ impl History<'_> {
                 brief(&invocation.txn)
             )
         })?;
-        let (events, received) = (events.unwrap_or_default(), self.events_at(revision));
+        let events = events.unwrap_or_default();
+        let received = self.events_at(revision);
         let is_its_own = !has_changed || (events == received && claimed.insert(revision));
         ensure(is_its_own, "linearizability", || {
             if events == received {
@@ -238,7 +237,8 @@ impl History<'_> {
 
     /// Checks that each response has exactly the events since the previous one, up to a revision boundary.
     fn check_watch(&self, watch: &Watch) -> Verdict {
-        let (request, node) = (&watch.request, watch.node + 1);
+        let request = &watch.request;
+        let node = watch.node + 1;
         let mut next = request.start_revision;
         for received in &watch.received {
             let (events, last, compacting) = match received {
@@ -256,7 +256,8 @@ impl History<'_> {
                 }
             }
             ensure(events == due, "watch", || {
-                let (id, problem) = (request.watch_id, event_difference(&due, events));
+                let id = request.watch_id;
+                let problem = event_difference(&due, events);
                 format!(
                     "watch {id} on node-{node}, after revision {} and up to {last}: {problem}, for {}",
                     next - 1,
@@ -276,7 +277,8 @@ impl History<'_> {
                 first.is_some_and(|first| first.key == turn.key),
                 "one-holder",
                 || {
-                    let (key, revision) = (&turn.key, turn.revision);
+                    let key = &turn.key;
+                    let revision = turn.revision;
                     let expected = first.map_or("none".into(), |first| brief(&first.key));
                     format!(
                         "the holder of {} at revision {revision}: expected {expected}, got {}",

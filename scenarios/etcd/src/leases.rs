@@ -21,7 +21,8 @@ fn promise(client: &Client, id: i64, sent: Duration, ttl: i64) -> Duration {
 }
 
 fn note(client: &Client, id: i64, field: fn(&mut Lease) -> &mut Option<Duration>) {
-    let (now, mut book) = (client.world.now(), client.book.open());
+    let now = client.world.now();
+    let mut book = client.book.open();
     field(book.leases.get_mut(&id).expect("it was requested")).get_or_insert(now);
 }
 
@@ -41,7 +42,8 @@ async fn grant(client: &mut Client) -> Option<(i64, Duration)> {
         book.leases.insert(id, Lease::default());
         id
     };
-    let (ttl, sent) = (client.between(1, 2), client.world.now());
+    let ttl = client.between(1, 2);
+    let sent = client.world.now();
     let request = LeaseGrantRequest { ttl, id };
     let granted = client
         .try_any(Call::LEASE_GRANT, &request, &[])
@@ -58,7 +60,8 @@ async fn grant(client: &mut Client) -> Option<(i64, Duration)> {
 
 async fn revoke(client: &mut Client, id: i64) {
     release(client, id);
-    let (request, gone) = (LeaseId { id }, [Error::LEASE_NOT_FOUND]);
+    let request = LeaseId { id };
+    let gone = [Error::LEASE_NOT_FOUND];
     // If this fails, the lease expires.
     let _ = client.try_any(Call::LEASE_REVOKE, &request, &gone).await;
 }
@@ -66,7 +69,8 @@ async fn revoke(client: &mut Client, id: i64) {
 /// Renews a lease, with a few attempts. Returns its new deadline.
 async fn renew(client: &mut Client, id: i64) -> Option<Duration> {
     for _ in 0..3 {
-        let (request, sent) = (LeaseId { id }, client.world.now());
+        let request = LeaseId { id };
+        let sent = client.world.now();
         match client.try_any(Call::LEASE_KEEP_ALIVE, &request, &[]).await {
             Ok(renewed) if renewed.ttl > 0 => return Some(promise(client, id, sent, renewed.ttl)),
             Ok(_) => {
@@ -187,22 +191,23 @@ async fn lock(client: &mut Client, lease: i64) -> Option<()> {
 }
 
 async fn campaign(client: &mut Client, lease: i64) -> Option<()> {
-    let (name, value) = (Bytes::from(ELECTION), client.value());
+    let name = Bytes::from(ELECTION);
+    let value = client.value();
     let request = CampaignRequest { name, lease, value };
     let won = queue(client, lease, Call::CAMPAIGN, &request).await?;
     let key = won.leader.clone().unwrap_or_default().key;
     take_turn(client, ELECTION, key, revision_of(&won.header));
-    let (leader, value) = (won.leader.clone(), client.value());
-    let (request, gone) = (
-        ProclaimRequest { leader, value },
-        [Error::ELECTION_NOT_LEADER],
-    );
+    let leader = won.leader.clone();
+    let value = client.value();
+    let request = ProclaimRequest { leader, value };
+    let gone = [Error::ELECTION_NOT_LEADER];
     let proclaimed = client.try_any(Call::PROCLAIM, &request, &gone).await;
     if proclaimed == Err(Error::ELECTION_NOT_LEADER) {
         miss(client, lease);
     }
     client.pause(700).await;
-    let (name, nobody) = (Bytes::from(ELECTION), [Error::ELECTION_NO_LEADER]);
+    let name = Bytes::from(ELECTION);
+    let nobody = [Error::ELECTION_NO_LEADER];
     if let Ok(reply) = (client.try_any(Call::LEADER, &LeaderRequest { name }, &nobody)).await {
         let revision = revision_of(&reply.header);
         (client.book.open().leaders).push((revision, reply.kv.unwrap_or_default()));

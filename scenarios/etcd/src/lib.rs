@@ -203,15 +203,14 @@ fn draw_plan(name: &str, seed: u64) -> FaultPlan {
     let mut plan = cluster::faults(seed, &cluster::menu(name, HORIZON_NS, 30_000 * MS));
     let mut rng = SeededRng::new(seed, Domain::Workload, FAULTS);
     if rng.chance(0.5) {
-        let (targets, delta_ns) = (
-            vec![Target::Leader],
-            rng.range(1, 60) as i64 * 1_000_000_000,
-        );
+        let targets = vec![Target::Leader];
+        let delta_ns = rng.range(1, 60) as i64 * 1_000_000_000;
         let at = rng.range(2_000 * MS, HORIZON_NS);
         plan.add(at, None, FaultKind::ClockStep { targets, delta_ns });
     }
     if rng.chance(0.5) && plan.nodes > 1 {
-        let (side, at) = (vec![Target::Leader], rng.range(2_000 * MS, 10_000 * MS));
+        let side = vec![Target::Leader];
+        let at = rng.range(2_000 * MS, 10_000 * MS);
         let until = at + rng.range(1_000 * MS, 4_000 * MS);
         plan.add(at, Some(until), FaultKind::Partition { side });
     }
@@ -276,7 +275,8 @@ impl Cast {
         play: impl FnOnce(Client) -> F + Send + 'static,
     ) -> Returned<()> {
         self.count += 1;
-        let (world, book) = (self.world.clone(), self.book.clone());
+        let world = self.world.clone();
+        let book = self.book.clone();
         let rng = SeededRng::new(world.plan().seed, Domain::Workload, SOMEBODY + self.count);
         let name = format!("{role}-{}", self.count);
         self.world.client(&name, move |host| async move {

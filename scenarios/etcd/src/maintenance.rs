@@ -12,7 +12,8 @@ use holdfast_etcd::{Call, Error, messages::*};
 pub async fn compact(mut client: Client) {
     let mut steps = client.world.steps(1..3_000);
     while client.next_step(&mut steps).await {
-        let (back, wants_deletion) = (client.between(0, 20), client.rng.chance(0.8));
+        let back = client.between(0, 20);
+        let wants_deletion = client.rng.chance(0.8);
         let revision = {
             let mut book = client.book.open();
             let fits = |revision: &i64| {
@@ -54,8 +55,10 @@ async fn compare_hash(client: &mut Client, node: u32, revision: i64) -> Option<i
         client.world.mark("hashes-compared");
     }
     client.check(hash == reply.hash, "equal-state", || {
-        let (node, other) = (node + 1, other + 1);
-        let (compacted, got) = (reply.compact_revision, reply.hash);
+        let node = node + 1;
+let other = other + 1;
+        let compacted = reply.compact_revision;
+let got = reply.hash;
         format!("revision {revision}, compacted at {compacted}: expected hash {hash} as on node-{other}, got {got} on node-{node}")
     })?;
     Some(reply.compact_revision)

@@ -26,7 +26,8 @@ pub struct States(Vec<Keys>);
 impl States {
     /// Replays the events of all revisions.
     pub fn of<'a>(revisions: impl Iterator<Item = &'a [Event]>) -> States {
-        let (mut keys, mut all) = (Keys::new(), vec![Keys::new()]);
+        let mut keys = Keys::new();
+        let mut all = vec![Keys::new()];
         for events in revisions {
             for event in events {
                 let pair = pair_of(event);

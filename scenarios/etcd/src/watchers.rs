@@ -107,7 +107,8 @@ impl Stream {
     }
 
     fn note(&mut self, client: &Client, response: &WatchResponse) -> Option<()> {
-        let (id, revision) = (response.watch_id, revision_of(&response.header));
+        let id = response.watch_id;
+        let revision = revision_of(&response.header);
         client.saw(revision);
         let advances = |(own, request): (&i64, &WatchCreateRequest)| {
             (id == ALL || *own == id) && request.start_revision <= revision
@@ -228,10 +229,8 @@ fn is_done(client: &Client, reached: impl Fn(i64) -> bool) -> bool {
 fn record_events(client: &Client, events: &[Event]) -> Option<()> {
     let seen_at = client.world.now();
     for events in events.chunk_by(|a, b| pair_of(a).mod_revision == pair_of(b).mod_revision) {
-        let (revision, recorded) = (
-            pair_of(&events[0]).mod_revision,
-            client.book.open().recorded(),
-        );
+        let revision = pair_of(&events[0]).mod_revision;
+        let recorded = client.book.open().recorded();
         client.check(revision <= recorded + 1, "watch", || {
             format!(
                 "expected revision {} in a watch of all keys, got revision {revision}",

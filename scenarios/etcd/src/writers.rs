@@ -101,7 +101,8 @@ fn step(client: &mut Client, free: &mut Vec<i64>, depth: u32) -> RequestOp {
 fn request(client: &mut Client) -> TxnRequest {
     let mut free = Vec::from_iter(0..KEYS);
     client.rng.shuffle(&mut free);
-    let (first, other) = (free[0], free[1]);
+    let first = free[0];
+    let other = free[1];
     match client.rng.range(0, 20) {
         0..4 => only(put(client, key(first))),
         4 => only(DeleteRangeRequest {
@@ -132,7 +133,8 @@ fn past_reads(txn: &TxnRequest, found: &mut Vec<RangeRequest>) {
 
 /// Sends one request, and checks that any error is justified.
 async fn send(client: &mut Client, node: u32) -> Option<()> {
-    let (txn, mut reads) = (request(client), Vec::new());
+    let txn = request(client);
+    let mut reads = Vec::new();
     past_reads(&txn, &mut reads);
     let known = client.book.open().newest;
     let error = match client.transact(node, txn).await {

@@ -47,10 +47,8 @@ async fn apply(client: &mut TestClient, edition: u64) -> Option<()> {
 
 /// Evaluates a flag for a user. Each user is pinned to one node, so that other nodes cannot mask a lost exposure.
 async fn evaluate(client: &mut TestClient, flag: &str, user: u64) -> Option<String> {
-    let (node, body) = (
-        user as usize % client.clients.len(),
-        json!({"context": {"targetingKey": format!("u{user}")}}),
-    );
+    let node = user as usize % client.clients.len();
+    let body = json!({"context": {"targetingKey": format!("u{user}")}});
     let response = client
         .send(
             Some(node),

@@ -138,11 +138,9 @@ impl Scenario for Experiments {
 }
 
 fn count_alarms(seed: u64, mutant: Option<Mutant>) -> Outcome {
-    let (began, case, mut trace) = (
-        cpu_ns(),
-        &CASES[(seed % CASES.len() as u64) as usize],
-        Trace::new(seed),
-    );
+    let began = cpu_ns();
+    let case = &CASES[(seed % CASES.len() as u64) as usize];
+    let mut trace = Trace::new(seed);
     let alarms = case.false_alarms(seed, TRIALS, mutant);
     trace.record(0, 0, 0, alarms.into(), 0);
     // A correct test exceeds six standard deviations by chance in fewer than one in a million seeds.
@@ -153,10 +151,8 @@ fn count_alarms(seed: u64, mutant: Option<Mutant>) -> Outcome {
         node: None,
         at_ns: None,
     });
-    let (now, marks) = (
-        DAYS * 86_400 * SECOND,
-        [(FAST_MARKS[0].to_owned(), alarms.into())].into(),
-    );
+    let now = DAYS * 86_400 * SECOND;
+    let marks = [(FAST_MARKS[0].to_owned(), alarms.into())].into();
     in_fast_lane(
         NAME,
         &FaultPlan::quiet(NAME, seed, 1, now),

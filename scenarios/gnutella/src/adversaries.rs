@@ -55,7 +55,8 @@ impl World {
         else {
             return;
         };
-        let (now, config) = (self.now(), node.servent.config().clone());
+        let now = self.now();
+        let config = node.servent.config().clone();
         let ends: Vec<End> = node
             .servent
             .peers()
@@ -83,10 +84,8 @@ impl World {
                     } else {
                         rng.range(1, 3) as u8
                     };
-                    let (kind, ttl) = (
-                        *rng.pick(&[kind::QUERY, kind::QUERY, kind::QUERY, kind::PING]),
-                        rng.range(1, 20) as u8,
-                    );
+                    let kind = *rng.pick(&[kind::QUERY, kind::QUERY, kind::QUERY, kind::PING]);
+                    let ttl = rng.range(1, 20) as u8;
                     let text = format!("flood{}", rng.range(0, 1_000));
                     Header {
                         ttl,
@@ -162,11 +161,9 @@ fn babble(header: Header, rng: &mut SeededRng) -> Vec<u8> {
     let payload: Vec<u8> = (0..length)
         .map(|_| (rng.bits() >> rng.range(56, 64)) as u8)
         .collect();
-    let (kind, ttl, hops) = (
-        *rng.pick(&kinds),
-        rng.magnitude(1, 256) - 1,
-        rng.magnitude(1, 256) - 1,
-    );
+    let kind = *rng.pick(&kinds);
+    let ttl = rng.magnitude(1, 256) - 1;
+    let hops = rng.magnitude(1, 256) - 1;
     let mut bytes = Header {
         kind,
         ttl: ttl as u8,

@@ -21,7 +21,8 @@ const EXTENSIONS: [&str; 5] = ["ogg", "ogg", "ogg", "pdf", "webm"];
 fn word(rank: u64) -> String {
     const CONSONANTS: &[u8] = b"bdfghklmnprstv";
     const VOWELS: &[u8] = b"aeiou";
-    let (mut rest, mut word) = (rank, String::new());
+    let mut rest = rank;
+    let mut word = String::new();
     while rest > 0 || word.len() < 4 {
         word.extend(
             [

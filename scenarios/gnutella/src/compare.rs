@@ -114,7 +114,8 @@ impl Stage {
                 .world
                 .act(node, |servent, _| servent.set_strategy(strategy));
         }
-        let (began, first) = (workload.world.now(), workload.world.meter.costs.len());
+        let began = workload.world.now();
+        let first = workload.world.meter.costs.len();
         let mut outcomes = vec![SearchOutcome::default(); self.questions.len()];
         let mut waiting = self.questions.iter().enumerate().peekable();
         while waiting.peek().is_some() || !workload.running.is_empty() {
@@ -171,10 +172,8 @@ impl Stage {
 
 fn outcome(inquiry: &Inquiry) -> SearchOutcome {
     let after = |(at, _): &(u64, _)| ((at - inquiry.began) / MILLISECOND) as u32;
-    let (first, enough) = (
-        inquiry.found.first(),
-        inquiry.found.get(usize::from(inquiry.criteria.results) - 1),
-    );
+    let first = inquiry.found.first();
+    let enough = inquiry.found.get(usize::from(inquiry.criteria.results) - 1);
     SearchOutcome {
         results: inquiry.found.len() as u32,
         hops: first.map(|(_, file)| file.source.hops.into()),

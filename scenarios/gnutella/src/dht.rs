@@ -41,7 +41,8 @@ fn key(word: &str) -> Id {
 }
 
 pub(crate) fn measure_strategy(workload: &Workload, questions: &[Question]) -> Way {
-    let (world, nodes) = (&workload.world, workload.makeup.nodes);
+    let world = &workload.world;
+    let nodes = workload.makeup.nodes;
     let setup = Setup {
         seed: world.seed,
         config: Arc::new(Config::default()),
@@ -97,7 +98,8 @@ fn announce(overlay: &mut Overlay, workload: &Workload, questions: &[Question]) 
         );
     }
     workload.rng.clone().shuffle(&mut all);
-    let (mut messages, mut count) = (0, 0_u32);
+    let mut messages = 0;
+    let mut count = 0_u32;
     // All announcements must be made before the first one expires.
     let pause = 600 * SECOND / all.len().max(1) as u64;
     for (node, info_hash) in all {
@@ -181,11 +183,10 @@ fn query_holders(
     holders: &[u32],
     mut now: u64,
 ) -> SearchOutcome {
-    let (world, links) = (&workload.world, workload.makeup.links);
-    let (keywords, needed) = (
-        oracle::keywords(&question.criteria),
-        u32::from(question.criteria.results),
-    );
+    let world = &workload.world;
+    let links = workload.makeup.links;
+    let keywords = oracle::keywords(&question.criteria);
+    let needed = u32::from(question.criteria.results);
     let mut outcome = SearchOutcome::default();
     for batch in holders.chunks(BATCH) {
         if outcome.results >= needed {

@@ -33,7 +33,8 @@ fn is_honest(world: &World, node: u32) -> bool {
 
 /// Returns the honest ultrapeers within `hops` hops of `start`, including `start`.
 pub(crate) fn ultrapeers_near(world: &World, start: u32, hops: u32) -> BTreeSet<u32> {
-    let (mut all, mut rim) = (BTreeSet::from([start]), vec![start]);
+    let mut all = BTreeSet::from([start]);
+    let mut rim = vec![start];
     for _ in 0..hops {
         let next = rim
             .iter()
@@ -109,7 +110,8 @@ pub(crate) fn copies(
     enough: usize,
     is_counted: impl Fn(u32, &Node) -> bool,
 ) -> usize {
-    let (keywords, mut copies) = (keywords(criteria), 0);
+    let keywords = keywords(criteria);
+    let mut copies = 0;
     for (_, node) in world
         .honest()
         .filter(|(index, node)| is_counted(*index, node))

@@ -483,8 +483,10 @@ impl Trial<'_> {
 
     /// Checks that a search in a stable network gets enough results, or all reachable ones.
     fn check_search(&mut self, number: usize) -> Checked {
-        let (node, criteria) = (self.workload.anybody(), self.question(number));
-        let (began, config) = (self.workload.world.now(), &self.workload.makeup.config);
+        let node = self.workload.anybody();
+        let criteria = self.question(number);
+        let began = self.workload.world.now();
+        let config = &self.workload.makeup.config;
         let is_settled = self.words_moved_at + config.table_period + 10 * SECOND < began
             && self.closed_at + SECOND < began;
         let reachable = oracle::reachable_results(&self.workload.world, node, &criteria);
@@ -517,7 +519,9 @@ impl Trial<'_> {
         reachable: usize,
         enough: usize,
     ) -> Checked {
-        let (world, node, began) = (&self.workload.world, inquiry.node, inquiry.began);
+        let world = &self.workload.world;
+        let node = inquiry.node;
+        let began = inquiry.began;
         let holder = |file: &Found| {
             world.addresses.index(file.source.address).filter(|node| {
                 world

@@ -145,7 +145,8 @@ impl Watch {
         self.directions
             .resize_with(self.directions.len().max(end.index() + 2), || None);
         for (end, heads) in [(end, 2), (end.far(), 1)] {
-            let (tap, under_way) = (Tap::after_heads(heads), VecDeque::new());
+            let tap = Tap::after_heads(heads);
+            let under_way = VecDeque::new();
             self.directions[end.index()] = Some(Direction {
                 tap,
                 under_way,
@@ -175,7 +176,8 @@ impl Watch {
 
     /// Records the delivery of the next chunk to `end`.
     pub fn delivered(&mut self, streams: &Streams<Due>, end: End) {
-        let (node, sender) = (streams.node(end), streams.node(end.far()));
+        let node = streams.node(end);
+        let sender = streams.node(end.far());
         let is_of_leaf = self.role(sender) == Role::Leaf;
         for (header, payload) in self
             .direction(end.far())
@@ -239,7 +241,8 @@ impl Watch {
         header: Header,
         payload: &[u8],
     ) -> Result<(), Broken> {
-        let (node, to) = (streams.node(end), streams.node(end.far()));
+        let node = streams.node(end);
+        let to = streams.node(end.far());
         let output = self.nodes[node as usize].0.output;
         let pings = self.direction(end.far()).pings;
         let direction = self.direction(end);
@@ -287,7 +290,8 @@ impl Watch {
         end: End,
         header: Header,
     ) -> Result<(), Broken> {
-        let (node, to) = (streams.node(end), streams.node(end.far()));
+        let node = streams.node(end);
+        let to = streams.node(end.far());
         if self.brought.contains(&(header.id, end)) {
             return Err((
                 "forwarded-back",
@@ -297,10 +301,8 @@ impl Watch {
                 ),
             ));
         }
-        let (config, goes_on) = (
-            self.nodes[node as usize].0.clone(),
-            self.role(to) == Role::Ultrapeer,
-        );
+        let config = self.nodes[node as usize].0.clone();
+        let goes_on = self.role(to) == Role::Ultrapeer;
         if goes_on
             && (header.ttl > config.max_ttl || header.ttl.saturating_add(header.hops) > MAX_LIFE)
         {

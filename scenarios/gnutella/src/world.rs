@@ -113,7 +113,8 @@ impl World {
         library: Library,
         adversary: Option<Adversary>,
     ) -> u32 {
-        let (index, now) = (self.nodes.len() as u32, self.now());
+        let index = self.nodes.len() as u32;
+        let now = self.now();
         let mut chance = Chance::new(self.seed, index, 0);
         if let Some(watch) = &mut self.watch {
             watch.began(config.clone(), adversary.is_none());
@@ -186,7 +187,8 @@ impl World {
     }
 
     fn execute_actions(&mut self, index: u32) {
-        let (at, mut out) = (self.now(), std::mem::take(&mut self.out));
+        let at = self.now();
+        let mut out = std::mem::take(&mut self.out);
         for action in out.actions.drain(..) {
             match action {
                 Action::Send { link, range } => {
@@ -312,7 +314,8 @@ impl World {
     }
 
     fn accept_call(&mut self, end: End) {
-        let (index, caller) = (self.streams.node(end), self.streams.node(end.far()));
+        let index = self.streams.node(end);
+        let caller = self.streams.node(end.far());
         // A dead or firewalled machine does not respond.
         if self
             .node(index)

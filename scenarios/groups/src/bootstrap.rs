@@ -23,11 +23,13 @@ pub(super) async fn bootstrap_twice(
     drills: &Drills<'_>,
     rng: &mut SeededRng,
 ) -> Result<(), Violation> {
-    let (world, host) = (drills.world, drills.host);
+    let world = drills.world;
+    let host = drills.host;
     let overrides = world.shared::<Overrides>();
     let chosen = rng.range(0, world.plan().nodes.into()) as u32;
     let others = Vec::from_iter((0..world.plan().nodes).filter(|node| *node != chosen));
-    let (single, cluster) = (client(host, &[chosen]), client(host, &others));
+    let single = client(host, &[chosen]);
+    let cluster = client(host, &others);
     let separate = || {
         let partition = Disturbance::OneWay {
             from: others.clone(),

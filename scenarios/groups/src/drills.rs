@@ -214,7 +214,8 @@ impl Drills<'_> {
         let leader = self.replica(before.leader, MAIN).map_err(violation)?;
         // Each outgoing connection has one such task.
         let connections = || self.world.tasks_started(before.leader, "replica-acks");
-        let (opened, (sent, received)) = (connections(), leader.peer_bytes());
+        let opened = connections();
+        let (sent, received) = leader.peer_bytes();
 
         // Its disk is healthy, so this must do nothing.
         leader.give_way();
@@ -235,7 +236,8 @@ impl Drills<'_> {
         for (before, after) in before.statuses.iter().zip(&after.statuses) {
             expect("the term of a healthy group", before.term, after.term)?;
             expect("the number of pending requests", 0, after.pending)?;
-            let (before, after) = (before.storage, after.storage);
+            let before = before.storage;
+            let after = after.storage;
             let is_counted = after.syncs > before.syncs
                 && after.commands - before.commands >= after.syncs - before.syncs
                 && after.sync_time > before.sync_time
@@ -253,14 +255,10 @@ impl Drills<'_> {
     /// A pause delays the commands of all groups on all nodes, until it expires or is ended.
     async fn pause_proposals(&self, rng: &mut SeededRng) -> Checked {
         let nodes = u64::from(self.world.plan().nodes);
-        let (node, group) = (
-            rng.range(0, nodes) as u32,
-            rng.range(0, MAIN as u64 + 1) as usize,
-        );
-        let (main, pause) = (
-            self.replica(0, MAIN).map_err(violation)?,
-            self.election_timeout,
-        );
+        let node = rng.range(0, nodes) as u32;
+        let group = rng.range(0, MAIN as u64 + 1) as usize;
+        let main = self.replica(0, MAIN).map_err(violation)?;
+        let pause = self.election_timeout;
         self.settle(group).await?;
 
         let is_ended = rng.chance(0.5);
@@ -429,7 +427,8 @@ impl Drills<'_> {
     /// Membership changes that make no sense are rejected, and change nothing.
     async fn reject_invalid_changes(&self) -> Checked {
         use MembershipError::{Invalid, IsMember, LastVoter, NotMember};
-        let (nodes, unknown) = (u64::from(self.world.plan().nodes), 99);
+        let nodes = u64::from(self.world.plan().nodes);
+        let unknown = 99;
         let address = format!("elsewhere:{PEER_PORT}");
         let add = |node, address: &str| GroupCommand::Add {
             node,

@@ -22,7 +22,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Changes the cluster's membership in some runs.
 pub(super) async fn change_members(drills: &Drills<'_>) {
-    let (world, host) = (drills.world, drills.host);
+    let world = drills.world;
+    let host = drills.host;
     let plan = world.plan();
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, ENTITY);
     if !rng.chance(SHARE) || plan.nodes < 3 {
@@ -51,7 +52,8 @@ fn check_no_parts(world: &World, node: u32) {
 
 /// Removes one member, and adds it back with an empty disk.
 async fn replace(drills: &Drills<'_>, chosen: u32, others: &[u32]) -> Result<(), String> {
-    let (world, host) = (drills.world, drills.host);
+    let world = drills.world;
+    let host = drills.host;
     let client = client(host, others);
     let removed = client.remove_member(u64::from(chosen) + 1).await;
     removed.map_err(|error| format!("cannot remove a member: {error}"))?;

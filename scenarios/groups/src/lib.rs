@@ -176,7 +176,8 @@ async fn simulate(world: World, run: Run) -> u64 {
     cluster::start_processes(&world, process);
     let programs: Vec<_> = (0..PROGRAMS)
         .map(|number| {
-            let (outside, handles) = (world.clone(), handles.clone());
+            let outside = world.clone();
+            let handles = handles.clone();
             world.client(&format!("program-{}", number + 1), move |host| {
                 write(outside, host, number, handles)
             })

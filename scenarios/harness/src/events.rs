@@ -394,7 +394,8 @@ mod tests {
     #[test]
     fn seeds_draw_valid_events_of_every_kind_and_point() {
         let menu = EventMenu::cluster(&["mail"]);
-        let (mut kinds, mut points) = (BTreeSet::new(), BTreeSet::new());
+        let mut kinds = BTreeSet::new();
+        let mut points = BTreeSet::new();
         for plan in (0..300).map(|seed| drawn(menu, seed)) {
             assert_eq!((plan.check(), menu.check(&plan.events)), (Ok(()), Ok(())));
             for event in plan.events {

@@ -106,7 +106,8 @@ impl FullLane {
         settings.marks = self.marks;
         settings.limit += FINAL_TIME;
 
-        let (run, events) = (run.clone(), plan.events.clone());
+        let run = run.clone();
+        let events = plan.events.clone();
         let mut ended = full::run(settings, move |world| async move {
             world.stop_at_first_failure();
             world.schedule(&events);

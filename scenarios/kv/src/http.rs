@@ -98,7 +98,8 @@ async fn read_pages(client: &Client, keys: KeySet) -> Result<Response, ClientErr
         limit: Some(PAGE),
         ..RangeQuery::default()
     };
-    let (mut all, mut revision) = (Vec::new(), None);
+    let mut all = Vec::new();
+    let mut revision = None;
     loop {
         let page = client.range(&query).await?;
         let first = *revision.get_or_insert(page.revision);

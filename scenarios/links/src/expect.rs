@@ -60,7 +60,8 @@ fn counts(job: &CheckJob, rows: &[LinkResult]) -> Result<(), Broken> {
     let broken = rows
         .iter()
         .filter(|row| row.verdict.is_some_and(|v| v.is_broken()));
-    let (broken, all) = (broken.count() as u64, rows.len() as u64);
+    let broken = broken.count() as u64;
+    let all = rows.len() as u64;
     if (job.total_links, job.broken_count, job.pending) != (all, broken, 0) {
         let message = format!(
             "the job reports {} links, {} broken, {} pending; the results have {all} links, {broken} broken",

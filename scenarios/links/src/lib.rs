@@ -136,7 +136,8 @@ fn set_clocks(plan: &mut FaultPlan) {
         let delta_ns = rng.range(5 * SECOND, 20 * SECOND) as i64;
         let back = rng.chance(0.3);
         if at_ns < plan.horizon_ns && plan.faults.len() < MAX_FAULTS {
-            let (targets, delta_ns) = (vec![Target::All], if back { -delta_ns } else { delta_ns });
+            let targets = vec![Target::All];
+            let delta_ns = if back { -delta_ns } else { delta_ns };
             plan.add(at_ns, None, FaultKind::ClockStep { targets, delta_ns });
         }
     }
@@ -194,7 +195,8 @@ fn menu() -> Menu {
 /// Runs a seed. Returns the number of links checked.
 async fn simulate(world: World, run: Run) -> u64 {
     let plan = world.plan();
-    let (stage, chosen) = (Stage::new(world.clone()), jobs::choose(&plan));
+    let stage = Stage::new(world.clone());
+    let chosen = jobs::choose(&plan);
     let web = Web::simulated_without(plan.seed, chosen.hosts, LEFT_OUT);
     let sites = Sites::new(&stage, &web);
     let process = Checker {
@@ -211,7 +213,9 @@ async fn simulate(world: World, run: Run) -> u64 {
         .iter_mut()
         .map(|spec| {
             spec.set_starts(&web, plan.seed);
-            let (stage, spec, jobs) = (stage.clone(), spec.clone(), jobs.clone());
+            let stage = stage.clone();
+            let spec = spec.clone();
+            let jobs = jobs.clone();
             world.client(&format!("person-{}", spec.number + 1), move |host| {
                 workload::run_job(stage, host, spec, jobs)
             })
@@ -219,7 +223,8 @@ async fn simulate(world: World, run: Run) -> u64 {
         .collect();
     let done = Arc::new(Notify::new());
     let reader = {
-        let (stage, done) = (stage.clone(), done.clone());
+        let stage = stage.clone();
+        let done = done.clone();
         world.client("reader", move |host| {
             workload::read_along(stage, host, jobs, done)
         })

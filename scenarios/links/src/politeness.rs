@@ -92,7 +92,8 @@ impl Conditions<'_> {
         };
         match crowds.iter().find(is_too_large) {
             Some(crowd) => {
-                let (peak, origin) = (crowd.under_way, &self.web.origins()[crowd.origin]);
+                let peak = crowd.under_way;
+                let origin = &self.web.origins()[crowd.origin];
                 let message = format!(
                     "one node has {peak} requests in flight to {}",
                     origin.base()
@@ -145,7 +146,8 @@ impl Conditions<'_> {
             let Some(before) = last.insert(record.origin, record) else {
                 continue;
             };
-            let (from, at) = (self.time(before), self.time(record));
+            let from = self.time(before);
+            let at = self.time(record);
             let own = self.web.origins()[record.origin].conduct().min_gap;
             let required = own.max(self.requested_gap(from, at));
             let slack =
@@ -230,7 +232,8 @@ impl Conditions<'_> {
             let Some(before) = entry.take_if(|before| !std::ptr::eq(*before, record)) else {
                 continue;
             };
-            let (from, at) = (self.time(before), self.time(record));
+            let from = self.time(before);
+            let at = self.time(record);
             let is_same = before.client == record.client
                 && !self.began.iter().any(|(began, whose)| {
                     *whose == record.client && from <= *began && *began <= at

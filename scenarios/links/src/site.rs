@@ -141,7 +141,8 @@ impl Sites {
             let pause = rng.exponential(CUT_PAUSE_NS);
             world.sleep(Duration::from_nanos(pause)).await;
             let lasts = Duration::from_nanos(rng.magnitude(50_000_000, LONGEST_CUT_NS));
-            let (from, until) = (world.now(), world.now() + lasts);
+            let from = world.now();
+            let until = world.now() + lasts;
             if until >= world.horizon() {
                 return;
             }

@@ -192,7 +192,8 @@ pub(super) fn fault(mark: u32, inputs: &[Tensor], outputs: &[Tensor]) -> Option<
             .sum();
         let label = i64::from(x[0] > SPLIT);
         if labels[row] != label {
-            let (feature, got) = (x[0], labels[row]);
+            let feature = x[0];
+            let got = labels[row];
             return Some(format!(
                 "expected label {label} for first feature {feature}, got {got}"
             ));
@@ -207,7 +208,8 @@ pub(super) fn fault(mark: u32, inputs: &[Tensor], outputs: &[Tensor]) -> Option<
         let expected = &own.expect("the row is valid")[1];
         let got = outputs[1].slice(row..row + 1);
         if !expected.is_identical(&got) {
-            let (expected, got) = (expected.data(), got.data());
+            let expected = expected.data();
+            let got = got.data();
             return Some(format!(
                 "expected product {expected:?}, as for the row alone, got {got:?}"
             ));

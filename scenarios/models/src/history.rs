@@ -102,7 +102,8 @@ impl History {
             revision,
             ..
         } = seen;
-        let (id, routes) = (&request.id, self.routes.get(revision));
+        let id = &request.id;
+        let routes = self.routes.get(revision);
         client.check(seen.id == *id, "answered-once", || {
             format!(
                 "expected the response to request {id}, got that to request {}",
@@ -170,10 +171,8 @@ impl History {
 
     /// Checks that no request is logged twice, and that the logged outputs match those that clients received.
     fn check_log(&self, client: &TestClient, log: &Logged) -> Option<()> {
-        let (mut requests, seen) = (
-            BTreeSet::new(),
-            BTreeMap::from_iter(self.seen.iter().map(|seen| (&seen.request.id, seen))),
-        );
+        let mut requests = BTreeSet::new();
+        let seen = BTreeMap::from_iter(self.seen.iter().map(|seen| (&seen.request.id, seen)));
         for entry in &log.items {
             let is_new = requests.insert((&entry.request, entry.shadow_of.is_some()));
             client.check(is_new, "logged-once", || {

@@ -171,7 +171,8 @@ pub fn adapt(node: u32, config: &mut EngineConfig) {
 pub async fn work(world: World) -> u64 {
     let history = Arc::new(Mutex::new(History::default()));
     let program = |number| {
-        let (own, history) = (world.clone(), history.clone());
+        let own = world.clone();
+        let history = history.clone();
         world.client(&format!("program-{number}"), move |host| async move {
             let mut client = TestClient::new(own, host, number);
             use_model(&mut client, &history, number).await;
@@ -179,7 +180,8 @@ pub async fn work(world: World) -> u64 {
         })
     };
     let mut clients = Vec::from_iter((1..=PROGRAMS).map(program));
-    let (own, shared) = (world.clone(), history.clone());
+    let own = world.clone();
+    let shared = history.clone();
     clients.push(world.client("operator", move |host| async move {
         let mut operator = Operator {
             client: TestClient::new(own, host, 0),

@@ -71,10 +71,8 @@ impl Operator<'_> {
 
     async fn add(&mut self) -> Option<Changed> {
         let mark = lock(self.history).marks.len() as u32 + 1;
-        let (role, percent) = (
-            self.client.rng.range(0, 4) * u64::from(mark > 1),
-            self.client.rng.range(20, 80),
-        );
+        let role = self.client.rng.range(0, 4) * u64::from(mark > 1);
+        let percent = self.client.rng.range(20, 80);
         let query = [
             String::new(),
             format!("?role=canary&percent={percent}"),
@@ -193,7 +191,8 @@ impl Operator<'_> {
 
 /// Generates a random request. In some rows, the first feature is exactly the split threshold.
 pub(super) fn draw(client: &mut TestClient, history: &Mutex<History>, id: String) -> Inference {
-    let (rng, history) = (&mut client.rng, lock(history));
+    let rng = &mut client.rng;
+    let history = lock(history);
     let rows = rng.range(1, 4) as usize;
     let feature = |_| {
         if rng.range(0, 8) == 0 {
@@ -292,7 +291,8 @@ async fn infer(
         }
         Err(error) => error,
     };
-    let (message, elapsed) = (error.to_string(), client.world.now() - began);
+    let message = error.to_string();
+    let elapsed = client.world.now() - began;
     match error.problem_kind()? {
         ProblemKind::BadRequest => {
             client.world.mark("one-request-failed");
@@ -351,7 +351,8 @@ pub(super) async fn use_model(
             let revision = seen.revision;
             let observed = before.max(seen.request.min_revision);
             client.check(revision >= observed, "no-way-back", || {
-                let (id, node) = (&seen.request.id, node + 1);
+                let id = &seen.request.id;
+let node = node + 1;
                 format!("request {id} to node-{node}: expected at least revision {observed}, got {revision}")
             })?;
             newest[node] = newest[node].max(revision);

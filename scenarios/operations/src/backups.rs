@@ -83,12 +83,14 @@ fn client(world: &World, host: &Host) -> Client {
 
 /// Writes until the last fault ends. After each new name, also overwrites one fixed key.
 pub(super) async fn write(world: World, host: Host, writer: u32) -> Vec<Write> {
-    let (client, mut writes) = (client(&world, &host), Vec::new());
+    let client = client(&world, &host);
+    let mut writes = Vec::new();
     let mut steps = world.steps(5..600);
     let kinds = &[Kind::Key, Kind::Row, Kind::Account][..2 + usize::from(has_ledger(&world))];
     while let Some(mut rng) = steps.next().await {
         let name = format!("{}{:06}", writer + 1, steps.number());
-        let (kind, called) = (*rng.pick(kinds), world.now());
+        let kind = *rng.pick(kinds);
+        let called = world.now();
         let is_done = match kind {
             Kind::Key => {
                 let put = client.put(name.as_bytes(), "there", Condition::None);
@@ -127,16 +129,19 @@ fn row(name: &str) -> PutRequest {
 
 /// Takes backups from random nodes until the last fault ends.
 pub(super) async fn take(world: World, host: Host) -> Vec<CompletedBackup> {
-    let (mut completed, mut has_failed) = (Vec::new(), false);
+    let mut completed = Vec::new();
+    let mut has_failed = false;
     let mut config = client(&world, &host).config().clone();
     let all = config.endpoints.clone();
     let mut steps = world.steps(200..3_000);
     while let Some(mut rng) = steps.next().await {
         config.endpoints = vec![rng.pick(&all).clone()];
-        let (client, called) = (Client::new(&host, config.clone()), world.now());
+        let client = Client::new(&host, config.clone());
+        let called = world.now();
         // If a linearizable backup fails, fall back to a stale one.
         for consistency in [Consistency::Linearizable, Consistency::Stale] {
-            let (mut bytes, is_stale) = (Vec::new(), consistency == Consistency::Stale);
+            let mut bytes = Vec::new();
+            let is_stale = consistency == Consistency::Stale;
             let query = BackupQuery {
                 blobs: false,
                 consistency,
@@ -270,7 +275,8 @@ async fn check(
     let node = Node::launch(host.clone(), config)
         .await
         .map_err(|error| error.to_string())?;
-    let (mut latest, mut missing) = (backup.called, Vec::new());
+    let mut latest = backup.called;
+    let mut missing = Vec::new();
     for write in writes {
         if is_there(&client, write)
             .await

@@ -169,7 +169,8 @@ async fn simulate(world: World, run: Run) -> u64 {
     for writer in writers {
         writes.extend(writer.await.unwrap_or_default());
     }
-    let (mut completed, outside) = (operator.await.unwrap_or_default(), world.clone());
+    let mut completed = operator.await.unwrap_or_default();
+    let outside = world.clone();
     cluster::settle(&world).await;
     let checker = world.client("judge", move |host| async move {
         let settled = outside.now() + TIMEOUT;

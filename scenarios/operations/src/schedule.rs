@@ -98,7 +98,9 @@ pub(super) async fn check(world: &World) -> Checked<Option<CompletedBackup>> {
         format!("{DIRECTORY} is not writable after the faults")
     })?;
 
-    let (began, mut seen, mut fresh) = (world.now(), names(world), Vec::new());
+    let began = world.now();
+    let mut seen = names(world);
+    let mut fresh = Vec::new();
     loop {
         let present = names(world);
         let is_new = |name: &&String| BackupName::parse(name).is_some() && !seen.contains(*name);

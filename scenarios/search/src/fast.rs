@@ -276,10 +276,8 @@ impl World {
 
     fn write(&mut self) -> (Write, Option<Effect>) {
         let rng = &mut self.machine.draws;
-        let (id, note) = (
-            format!("n{}", rng.range(0, self.ids)),
-            Note::draw(rng, self.is_extended),
-        );
+        let id = format!("n{}", rng.range(0, self.ids));
+        let note = Note::draw(rng, self.is_extended);
         let resize = Action::Update(serde_json::json!({"size": note.size}).to_string(), None);
         let (action, effect, new) = match (rng.range(0, 20), self.history.get(&id).cloned()) {
             (0, _) => (

@@ -107,7 +107,8 @@ pub fn adapt(node: u32, config: &mut SearchSection) {
 pub async fn work(world: World) -> u64 {
     let newest = Arc::new(AtomicU64::new(0));
     let start = |number| {
-        let (outside, newest) = (world.clone(), newest.clone());
+        let outside = world.clone();
+        let newest = newest.clone();
         world.client(&format!("client-{}", number + 1), move |host| {
             Searcher::new(outside, &host, newest).run()
         })
@@ -148,11 +149,9 @@ async fn create(client: &Client) -> Result<(), ClientError> {
 }
 
 fn request(pages: &Pages, size: u64) -> FindRequest {
-    let (q, sort, size) = (
-        Some(pages.query.to_string()),
-        Some(pages.order.to_owned()),
-        Some(size as usize),
-    );
+    let q = Some(pages.query.to_string());
+    let sort = Some(pages.order.to_owned());
+    let size = Some(size as usize);
     FindRequest {
         index: INDEX.into(),
         q,
@@ -330,7 +329,8 @@ impl Searcher {
         } else {
             Query::Sizes(from, from + 3)
         };
-        let (client, before) = (rng.pick(&self.clients), self.newest.load(Ordering::Relaxed));
+        let client = rng.pick(&self.clients);
+        let before = self.newest.load(Ordering::Relaxed);
         let body = json!({"query": query.json()});
         let after = match elastic(
             client,

@@ -453,10 +453,8 @@ impl History {
 
 /// Sorts pairs of note index and score. The sort is stable.
 fn sort(matches: &mut [(usize, f64)], notes: &[&Note], order: &str) {
-    let (tag, size) = (
-        |index: usize| (notes[index].tag.is_none(), notes[index].tag),
-        |index: usize| std::cmp::Reverse(notes[index].size),
-    );
+    let tag = |index: usize| (notes[index].tag.is_none(), notes[index].tag);
+    let size = |index: usize| std::cmp::Reverse(notes[index].size);
     match order {
         "_score" => matches.sort_by(|(_, left), (_, other)| (other + 0.0).total_cmp(&(left + 0.0))),
         "tag,size:desc" => matches.sort_by_key(|(index, _)| (tag(*index), size(*index))),

@@ -42,7 +42,8 @@ fn clause(view: &Arc<View>, query: &Query) -> Result<Clause, Error> {
                 .collect()
         }
         Query::Nearest(vector, k, filter) => {
-            let (filter, field) = (clause(view, filter)?, view.definition.known("place")?);
+            let filter = clause(view, filter)?;
+            let field = view.definition.known("place")?;
             search.matching(from_ref(&filter)).nearest(
                 field,
                 &vector.map(|number| number as f32),
@@ -91,16 +92,14 @@ impl Reader {
         } else {
             u64::MAX
         };
-        let (search, page) = (
-            Search(from_ref(&view)),
-            Page {
-                size,
-                sort: sort.collect(),
-                after: self.after.clone(),
-                counted,
-                ..Page::default()
-            },
-        );
+        let search = Search(from_ref(&view));
+        let page = Page {
+            size,
+            sort: sort.collect(),
+            after: self.after.clone(),
+            counted,
+            ..Page::default()
+        };
         let matching = search.matching(from_ref(&query));
         let found = matching.top(&page)?;
         let tags = search

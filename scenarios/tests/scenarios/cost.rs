@@ -120,7 +120,8 @@ async fn measure(world: World, host: Host) -> String {
             let after = totals(&world);
             let [syncs, writes, written, packets, sent] =
                 std::array::from_fn(|at| (after[at] - before[at]) as f64 / REQUESTS as f64);
-            let (written, sent) = (written / 1e3, sent / 1e3);
+            let written = written / 1e3;
+            let sent = sent / 1e3;
             writeln!(table, "{operation:22}{clients:7}{syncs:7.1}{writes:8.1}{written:12.1}{packets:9.0}{sent:9.1}").unwrap();
         }
     }

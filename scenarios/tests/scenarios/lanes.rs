@@ -29,11 +29,10 @@ fn timeline(path: &Path) -> Timeline {
 #[test]
 fn a_plan_of_the_full_lane_is_replayed_in_the_full_lane() {
     let directory = tempfile::tempdir().expect("a folder");
-    let (story, plan) = (
-        directory.path().join("t.json"),
-        directory.path().join("p.json"),
-    );
-    let (story_name, plan_name) = (story.display().to_string(), plan.display().to_string());
+    let story = directory.path().join("t.json");
+    let plan = directory.path().join("p.json");
+    let story_name = story.display().to_string();
+    let plan_name = plan.display().to_string();
     let run = ["run", "raft-kv", "--timeline", &story_name];
     let first = seeds(&[&run[..], &["--lane", "full", "--seed", "5"]].concat());
     assert_eq!((first.lane, &first.failure), (Lane::Full, &None));
@@ -202,7 +201,8 @@ fn a_lost_disk_and_every_operator_action_take_effect() {
     const SECOND: u64 = 1_000_000_000;
     let mut plan = Plan::from(FaultPlan::quiet("clocks", 1, 3, 30 * SECOND));
     plan.lane = Lane::Full;
-    let (targets, loss) = (vec![Target::Node(1)], Loss::Everything);
+    let targets = vec![Target::Node(1)];
+    let loss = Loss::Everything;
     plan.add(
         20 * SECOND,
         Some(21 * SECOND),

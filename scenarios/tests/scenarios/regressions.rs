@@ -94,7 +94,8 @@ fn each_planted_bug_violates_its_property_within_the_budget() {
         names
     );
 
-    let (found, problems) = (Mutex::new(BTreeMap::new()), Mutex::new(Vec::new()));
+    let found = Mutex::new(BTreeMap::new());
+    let problems = Mutex::new(Vec::new());
     let checked = Mutex::new(BTreeSet::new());
     first(bugs.len(), |index| {
         let bug = bugs[index];

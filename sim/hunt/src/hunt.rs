@@ -52,7 +52,8 @@ where
 {
     if let Some(file) = std::env::var_os(PLAN) {
         let plan = FaultPlan::load(file.as_ref()).unwrap_or_else(|error| panic!("{PLAN}: {error}"));
-        let (of, current) = (&plan.scenario, &menu.scenario);
+        let of = &plan.scenario;
+        let current = &menu.scenario;
         assert_eq!(
             of, current,
             "{PLAN}: the plan belongs to a different scenario"
@@ -92,7 +93,8 @@ pub fn replay<F>(
 where
     F: Future<Output = ()>,
 {
-    let (hunter, plan) = (Hunter::new(scenario, &[]), Plan::from(plan.clone()));
+    let hunter = Hunter::new(scenario, &[]);
+    let plan = Plan::from(plan.clone());
     let replayed = hunter.replay(&plan);
     let mut found = replayed.expect("a run in this process has a result")?;
     mark_turning_point(&hunter, &mut found);

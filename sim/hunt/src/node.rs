@@ -46,9 +46,12 @@ impl<M: Serialize + DeserializeOwned + Debug + 'static> Node<M> {
     ) where
         F: Future<Output = ()> + Send + 'static,
     {
-        let (outside, own) = (world.clone(), name.to_owned());
+        let outside = world.clone();
+        let own = name.to_owned();
         world.machine(name, move |host| {
-            let (world, name, program) = (outside.clone(), own.clone(), program.clone());
+            let world = outside.clone();
+            let name = own.clone();
+            let program = program.clone();
             async move { program(Node::new(world, name, host).await).await }
         });
     }
@@ -67,7 +70,8 @@ impl<M: Serialize + DeserializeOwned + Debug + 'static> Node<M> {
         T: Send + 'static,
         F: Future<Output = T> + Send + 'static,
     {
-        let (outside, own) = (world.clone(), name.to_owned());
+        let outside = world.clone();
+        let own = name.to_owned();
         world.client(name, move |host| async move {
             program(Node::new(outside, own, host).await).await
         })

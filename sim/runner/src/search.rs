@@ -124,7 +124,8 @@ pub trait Runner: Sync {
         let failure = run.record.failure.ok_or_else(not_reproduced)?;
 
         let deadline = now() + timeout;
-        let (calls, has_time) = (&run.timeline.calls, || now() < deadline);
+        let calls = &run.timeline.calls;
+        let has_time = || now() < deadline;
         let small = shrink_plan(plan, calls, failure.at_ns, &has_time, &mut |plans| {
             first(plans.len(), |index| {
                 let is_due = has_time() && self.accepts(&plans[index], &failure);
@@ -150,7 +151,8 @@ fn failure_time(runner: &(impl Runner + ?Sized), plan: &Plan, failure: &Failure)
 /// Adds the turning point of a failure to its timeline, if one is found in time.
 #[doc(hidden)]
 pub fn mark_turning_point(runner: &(impl Runner + ?Sized), found: &mut Found) {
-    let (plan, failure) = (found.plan_with_events(), &found.failure);
+    let plan = found.plan_with_events();
+    let failure = &found.failure;
     let deadline = now() + TURNING_POINT_TIMEOUT;
     let turn: Option<TurnInfo> = turn(&plan, failure.at_ns, &mut |forks| {
         count(forks.len(), |index| {

@@ -53,7 +53,8 @@ impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let seconds = |ns: u64| ns as f64 / 1e9;
         // Clients, like nodes, are indexed from 0 and displayed from 1.
-        let (client, called) = (self.client + 1, seconds(self.called));
+        let client = self.client + 1;
+        let called = seconds(self.called);
         write!(f, "client {client} at {called:.6} s: {}", self.call)?;
         match &self.returned {
             Some((at, response)) => write!(f, " -> {response} at {:.6} s", seconds(*at)),

@@ -380,7 +380,8 @@ pub fn linearizable(history: &[Operation]) -> Result<(), Violation> {
             Call::Get { key } => push(&mut by_key, *key, KeyCall::Get, operation),
             Call::Put { .. } | Call::PutMany { .. } => {
                 for (key, value) in operation.call.puts() {
-                    let (call, seen) = (KeyCall::Put(value), seen.get(&value));
+                    let call = KeyCall::Put(value);
+                    let seen = seen.get(&value);
                     push_write(&mut by_key, key, call, operation, seen);
                 }
             }

@@ -323,7 +323,8 @@ impl<'a, M: Model> Search<'a, M> {
             }
         }
         for position in [self.positions[operation].0, self.positions[operation].1] {
-            let (before, after) = (self.previous[position], self.next[position]);
+            let before = self.previous[position];
+            let after = self.next[position];
             self.next[before] = after;
             self.previous[after] = before;
         }
@@ -334,7 +335,8 @@ impl<'a, M: Model> Search<'a, M> {
             *self.ranks.entry(self.model.rank(returned)).or_default() += 1;
         }
         for position in [self.positions[operation].1, self.positions[operation].0] {
-            let (before, after) = (self.previous[position], self.next[position]);
+            let before = self.previous[position];
+            let after = self.next[position];
             self.next[before] = position;
             self.previous[after] = position;
         }
@@ -348,7 +350,8 @@ struct OperationSet(u128);
 impl OperationSet {
     /// Adds an operation to the set, or removes it.
     fn toggle(&mut self, i: usize) {
-        let (low, high) = (scatter(i as u64), scatter(!(i as u64)));
+        let low = scatter(i as u64);
+        let high = scatter(!(i as u64));
         self.0 ^= u128::from(high) << 64 | u128::from(low);
     }
 }

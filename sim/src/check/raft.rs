@@ -73,7 +73,8 @@ impl RaftChecker {
         // matching, checking the last entry covers all earlier ones.
         let last = self.applied.iter().rposition(|a| a.committed_in < term);
         if let Some(at) = last {
-            let (index, expected) = (at as Index + 1, self.applied[at].term);
+            let index = at as Index + 1;
+            let expected = self.applied[at].term;
             let found = term_at(index);
             if found != Some(expected) {
                 let found = found.map_or("none".into(), |term| format!("an entry of term {term}"));

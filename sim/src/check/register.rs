@@ -337,7 +337,9 @@ impl Registers {
         let Some(mutable) = put.mutable else {
             return true;
         };
-        let (key, salt, sequence) = (mutable.key, mutable.salt, mutable.sequence);
+        let key = mutable.key;
+        let salt = mutable.salt;
+        let sequence = mutable.sequence;
         let number = sequence.to_be_bytes();
         let name = word(&[key, salt, &number, put.value.bytes(), mutable.signature]);
         if self.signatures.len() >= MAX_CACHED {
@@ -617,10 +619,8 @@ impl Registers {
             let live = torrents.filter(move |(_, peers)| peers.values().any(|p| since < p.expires));
             live.map(|((_, info_hash), _)| *info_hash)
         };
-        let (min, max) = (
-            lives(at).count() as u64,
-            lives(at.saturating_sub(SWEEP_INTERVAL)).count() as u64,
-        );
+        let min = lives(at).count() as u64;
+        let max = lives(at.saturating_sub(SWEEP_INTERVAL)).count() as u64;
         let returned = samples.ids.count();
         let is_right = (min..=max).contains(&samples.total)
             && returned as u64 <= samples.total

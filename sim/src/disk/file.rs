@@ -67,7 +67,8 @@ fn page_ref(page: &Option<Arc<Page>>) -> &Page {
 /// Returns the bit mask of the sectors that hold bytes `from..to` of a page.
 fn sectors(from: usize, to: usize) -> u8 {
     debug_assert!(from < to && to <= PAGE);
-    let (first, last) = (from / SECTOR, (to - 1) / SECTOR);
+    let first = from / SECTOR;
+    let last = (to - 1) / SECTOR;
     ALL & (ALL << first) & (ALL >> (SECTORS - 1 - last))
 }
 
@@ -169,9 +170,11 @@ impl File {
         if self.slots.len() < pages(end) {
             self.slots.resize_with(pages(end), Slot::default);
         }
-        let (mut at, mut rest) = (offset as usize, bytes);
+        let mut at = offset as usize;
+        let mut rest = bytes;
         while !rest.is_empty() {
-            let (page, within) = (at / PAGE, at % PAGE);
+            let page = at / PAGE;
+            let within = at % PAGE;
             let count = (PAGE - within).min(rest.len());
             let touched = sectors(within, within + count);
             let slot = &mut self.slots[page];
@@ -207,7 +210,8 @@ impl File {
             return Err(io::ErrorKind::FileTooLarge.into());
         }
         // Zero everything past the new end, and mark it dirty if it may have held data.
-        let (first, within) = ((len / PAGE as u64) as usize, len as usize % PAGE);
+        let first = (len / PAGE as u64) as usize;
+        let within = len as usize % PAGE;
         for page in first..self.slots.len() {
             let slot = &mut self.slots[page];
             if slot.cache.is_none() && slot.durable.is_none() {
@@ -328,7 +332,8 @@ impl File {
 
     /// Restores the invariant that the cache holds zeros past the end.
     fn clear_past_end(&mut self) {
-        let (page, within) = ((self.len / PAGE as u64) as usize, self.len as usize % PAGE);
+        let page = (self.len / PAGE as u64) as usize;
+        let within = self.len as usize % PAGE;
         for (at, slot) in self.slots.iter_mut().enumerate().skip(page) {
             let from = if at == page { within } else { 0 };
             if page_ref(&slot.cache)[from..] != ZEROS[from..] {
@@ -342,7 +347,8 @@ impl File {
         if offset >= self.len {
             return false;
         }
-        let (page, within) = (offset as usize / PAGE, offset as usize % PAGE);
+        let page = offset as usize / PAGE;
+        let within = offset as usize % PAGE;
         if self.slots.len() <= page {
             self.slots.resize_with(page + 1, Slot::default);
         }

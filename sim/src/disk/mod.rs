@@ -607,7 +607,8 @@ impl Disk for SimDisk {
 
     fn close(&mut self, file: FileId) {
         if let Ok(handle) = self.handle(file) {
-            let (inode, holds_lock) = (handle.inode, handle.holds_lock);
+            let inode = handle.inode;
+            let holds_lock = handle.holds_lock;
             self.handles[file.0 as usize & (MAX_OPEN_FILES - 1)] = None;
             if holds_lock {
                 self.inode(inode).locked = false;
@@ -695,7 +696,8 @@ impl Disk for SimDisk {
     fn rename(&mut self, from: &Path, to: &Path) -> io::Result<()> {
         self.begin()?;
         self.spend(self.profile.write_ns);
-        let (from, to) = (self.names.locate(from)?, self.names.locate(to)?);
+        let from = self.names.locate(from)?;
+        let to = self.names.locate(to)?;
         let Some(moved) = self.names.lookup(from.directory, from.name) else {
             return Err(ErrorKind::NotFound.into());
         };

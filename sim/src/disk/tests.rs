@@ -168,7 +168,8 @@ fn names_are_lost_unless_their_directory_was_synced() {
 
 #[test]
 fn after_a_failed_sync_a_clean_one_promises_nothing() {
-    let (mut lost, mut dropped) = (0, 0);
+    let mut lost = 0;
+    let mut dropped = 0;
     for seed in 0..40 {
         let mut disk = overwritten(seed, &profile(1.0, 0.0, 0.0, 0.0), 1);
         let file = disk.open(path("f"), OpenMode::Write).unwrap();

@@ -22,7 +22,8 @@ pub(super) fn check<W: Workload>(
     pending: usize,
     result: Result<(), Rejection>,
 ) -> Result<(), Violation> {
-    let (raft, settings) = (running.replica.raft(), running.replica.settings());
+    let raft = running.replica.raft();
+    let settings = running.replica.settings();
     let leader = (running.monitor.leader()).filter(|_| raft.role() == Role::Leader);
     let is_transferring = leader.map_or(Some(false), |leader| leader.is_transferring());
 
@@ -50,7 +51,8 @@ pub(super) fn check<W: Workload>(
     if is_justified {
         return Ok(());
     }
-    let (id, role) = (raft.id(), raft.role());
+    let id = raft.id();
+    let role = raft.role();
     let message = format!(
         "node {id} responds to {request:?} with {result:?} as {role:?}, with {pending} requests pending"
     );

@@ -53,7 +53,8 @@ impl<S: StateMachine> Branch<S> {
 
     fn recover(&self, disk: &mut SimDisk, position: u64, promised: u64) -> Result<(), Violation> {
         let errors = disk.counts().errors;
-        let (options, template) = (self.options.clone(), self.template.clone());
+        let options = self.options.clone();
+        let template = self.template.clone();
         match Store::open(disk, Path::new(DIRECTORY), options, template) {
             Ok((_, recovered)) => {
                 let snapshot = recovered.snapshot.map_or(0, |file| file.meta.index);

@@ -37,7 +37,8 @@ impl<W: Workload> Cluster<W> {
 
     /// Returns the end of the current idle period, or the current time outside one.
     fn lull_ends_at(&self) -> u64 {
-        let (plan, period) = (&self.setup.plan, self.now / LULL_NS);
+        let plan = &self.setup.plan;
+        let period = self.now / LULL_NS;
         let is_lull = plan.has(SwarmOption::LongWaits)
             && draw(plan.seed, Domain::Scenario, LULLS, period).is_multiple_of(3);
         if is_lull {

@@ -197,7 +197,8 @@ impl<W: Workload> Cluster<W> {
     pub fn new(setup: Setup<W::Machine>, workload: W, timeline: bool) -> Self {
         let plan = &setup.plan;
         let seed = plan.seed;
-        let (nodes, clients) = (plan.nodes, setup.clients.clients);
+        let nodes = plan.nodes;
+        let clients = setup.clients.clients;
         let mut names: Vec<String> = (1..=nodes).map(|n| format!("node {n}")).collect();
         names.extend((1..=clients).map(|c| format!("client {c}")));
         let mut cluster = Cluster {
@@ -395,7 +396,8 @@ impl<W: Workload> Cluster<W> {
                     .record(self.now, node, 13, state.applied(), state.digest());
             }
         }
-        let (applied, digest) = (self.reference.applied(), self.reference.digest());
+        let applied = self.reference.applied();
+        let digest = self.reference.digest();
         self.trace.record(self.now, u32::MAX, 13, applied, digest);
         self.count_fault_effects();
     }
@@ -476,7 +478,9 @@ impl<W: Workload> Cluster<W> {
         let nodes = self.setup.plan.nodes;
         let state = &mut self.clients[client as usize];
         let call = state.next_attempt(nodes);
-        let (session, attempt, node) = (state.session(), state.attempt, state.node);
+        let session = state.session();
+        let attempt = state.attempt;
+        let node = state.node;
         let session = session.filter(|_| self.workload.is_command(&call));
         let give_up = self.gives_up_at();
         self.heap.push(give_up, Event::Client { client, attempt });

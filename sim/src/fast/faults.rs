@@ -184,7 +184,8 @@ impl<W: Workload> Cluster<W> {
     /// Returns whether a majority with intact disks would remain, allowing for membership changes and permanently
     /// faulty nodes.
     fn may_lose(&self, node: u32) -> bool {
-        let (group, members) = (self.reference.group(), self.reference.members());
+        let group = self.reference.group();
+        let members = self.reference.members();
         let is_settled = self.now >= self.regrouped + SETTLED_NS;
         let nodes = 0..self.nodes.len() as u32;
         // Version 1 treats an empty disk as that of a new member.
@@ -196,7 +197,8 @@ impl<W: Workload> Cluster<W> {
         let is_lost = |other: &u32| {
             *other == node || self.nodes[*other as usize].is_blank() || !self.is_in_core(*other)
         };
-        let (count, lost) = (group.voters.len(), voters.filter(is_lost).count());
+        let count = group.voters.len();
+        let lost = voters.filter(is_lost).count();
         lost * 2 < count
     }
 
@@ -214,7 +216,8 @@ impl<W: Workload> Cluster<W> {
         }
         let seed = self.setup.plan.chance();
         let mut rng = SeededRng::new(seed, Domain::Instant, u64::from(fault.id));
-        let (in_an_operation, at_a_vote) = (rng.chance(0.5), rng.chance(0.5));
+        let in_an_operation = rng.chance(0.5);
+        let at_a_vote = rng.chance(0.5);
         let half = (until - self.now) / 2;
         for &node in nodes {
             let left = rng.magnitude(1, WAIT_FOR_OPERATIONS) - 1;
@@ -385,7 +388,8 @@ impl<W: Workload> Cluster<W> {
         let incarnation = self.nodes[node as usize].incarnation;
         for active in self.strikes.iter().flatten() {
             if let Strike::Ambush { lives_ns, down_ns } = &active.strike {
-                let (at, back) = (self.now + lives_ns, self.now + lives_ns + down_ns);
+                let at = self.now + lives_ns;
+                let back = self.now + lives_ns + down_ns;
                 let death = Event::Assassinate { node, incarnation };
                 self.heap.push(at, death);
                 self.heap.push(back, Event::Restart { node });

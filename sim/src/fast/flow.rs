@@ -244,7 +244,8 @@ impl FlowModel {
         let Some(progress) = raft.progress().iter().find(|peer| peer.id() == id) else {
             return Ok(());
         };
-        let (after, follower) = (Position::of(progress), &self.followers[id as usize]);
+        let after = Position::of(progress);
+        let follower = &self.followers[id as usize];
         let is_met = match expected {
             Expected::Nothing(before) => after == before && follower.sent_after.is_none(),
             Expected::Pause(_) if !progress.is_paused() => false,
@@ -274,7 +275,8 @@ impl FlowModel {
     }
 
     fn check_window(&self, progress: &Progress) -> Checked {
-        let (id, follower) = (progress.id(), &self.followers[progress.id() as usize]);
+        let id = progress.id();
+        let follower = &self.followers[progress.id() as usize];
         let window = follower.window.unwrap_or(usize::MAX).min(self.max_messages);
         let count = follower.in_flight.len();
         let bytes: u64 = follower.in_flight.iter().map(|(_, bytes)| bytes).sum();

@@ -64,7 +64,8 @@ impl<W: Workload> Cluster<W> {
     }
 
     pub(super) fn arrive(&mut self, envelope: Envelope<W::Call, W::Answer>) {
-        let (from, to) = (envelope.from, envelope.to);
+        let from = envelope.from;
+        let to = envelope.to;
         if self.election_faults.are_on(self.now)
             && let EnvelopeBody::Peer(message) = &envelope.body
         {

@@ -251,10 +251,8 @@ impl<W: Workload> Cluster<W> {
         let Some(oldest) = running.and_then(|running| running.waiting.values().next()) else {
             return Ok(());
         };
-        let (age, timeout) = (
-            now - oldest.received_at,
-            self.setup.settings.request_timeout,
-        );
+        let age = now - oldest.received_at;
+        let timeout = self.setup.settings.request_timeout;
         if age <= timeout {
             return Ok(());
         }
@@ -338,12 +336,14 @@ impl<W: Workload> Cluster<W> {
             self.check(self.check_readable(node, entries));
             self.check(self.check_timestamps(node, entries));
         }
-        let (id, machine) = (u64::from(node) + 1, &mut self.nodes[node as usize]);
+        let id = u64::from(node) + 1;
+        let machine = &mut self.nodes[node as usize];
         let running = machine
             .running
             .as_mut()
             .expect("only a running node writes to storage");
-        let (raft, mut checked) = (running.replica.raft(), Ok(()));
+        let raft = running.replica.raft();
+        let mut checked = Ok(());
         if let StoreCommand::Persist {
             hard_state,
             entries,
@@ -495,7 +495,8 @@ impl<W: Workload> Cluster<W> {
         let term = raft.term();
         let entries = || raft.entries(from, index);
         let mut checked = self.checker.apply(u64::from(node) + 1, term, entries());
-        let (mut has_grown, mut changed) = (false, None);
+        let mut has_grown = false;
+        let mut changed = None;
         for entry in entries() {
             if GroupChange::of(entry).is_some() {
                 running.monitor.apply_change(raft, entry.index);
@@ -569,7 +570,8 @@ impl<W: Workload> Cluster<W> {
     fn check_time(&self, node: u32) -> Result<(), Violation> {
         let running = self.nodes[node as usize].running.as_ref();
         let state = running.expect("a running node").replica.state();
-        let (found, expected) = (state.last_time(), self.reference.last_time());
+        let found = state.last_time();
+        let expected = self.reference.last_time();
         if state.applied() != self.reference.applied() || found == expected {
             return Ok(());
         }
@@ -586,7 +588,9 @@ impl<W: Workload> Cluster<W> {
             return;
         };
         let raft = running.replica.raft();
-        let (commit, term, last) = (raft.commit(), raft.term(), raft.last_index());
+        let commit = raft.commit();
+        let term = raft.term();
+        let last = raft.last_index();
         let checked = self
             .checker
             .progress(u64::from(node) + 1, commit, term, last);

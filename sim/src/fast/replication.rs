@@ -85,7 +85,8 @@ impl ReplicationMonitor {
     }
 
     pub fn send(&mut self, raft: &Raft, message: &Message) -> Result<(), Violation> {
-        let (to, follower) = (message.to, &mut self.followers[message.to as usize]);
+        let to = message.to;
+        let follower = &mut self.followers[message.to as usize];
         if let Body::Append { commit, .. } = message.body {
             follower.sent_commit = commit;
         }
@@ -227,7 +228,8 @@ impl ReplicationMonitor {
     }
 
     fn check_follower(&mut self, raft: &Raft, progress: &Progress) -> Checked {
-        let (id, mode) = (progress.id(), progress.mode());
+        let id = progress.id();
+        let mode = progress.mode();
         let follower = &mut self.followers[id as usize];
         let is_throttled =
             mode == Mode::Probe || mode == Mode::Replicate && progress.is_window_full();

@@ -17,7 +17,8 @@ impl<W: Workload> Cluster<W> {
     pub(super) fn check_compaction(&self, node: u32, index: Index) -> Result<(), Violation> {
         let running = self.nodes[node as usize].running.as_ref();
         let running = running.expect("an event of a running node");
-        let (raft, keep) = (running.replica.raft(), self.setup.settings.keep_entries);
+        let raft = running.replica.raft();
+        let keep = self.setup.settings.keep_entries;
         let retained = (index + 1).saturating_sub(raft.first_index());
         if retained <= keep || raft.role() == Role::Leader || running.led.is_some() {
             return Ok(());

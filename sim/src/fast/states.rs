@@ -38,7 +38,8 @@ impl<W: Workload> Cluster<W> {
             Role::PreCandidate | Role::Candidate => 1,
             Role::Leader => 2,
         };
-        let (committed, term) = (self.reference.applied(), self.reference.applied_term());
+        let committed = self.reference.applied();
+        let term = self.reference.applied_term();
         let log = match raft.term_at(committed) {
             None => 0,
             Some(own) if own != term => 1,
@@ -88,7 +89,8 @@ fn row<W: Workload>(number: u32, node: &Node<W>) -> Vec<String> {
             ],
         },
     );
-    let (term, voted) = (node.durable.term, vote(node.durable.vote));
+    let term = node.durable.term;
+    let voted = vote(node.durable.vote);
     row.push(format!(
         "term {term}, voted for {voted}, log up to {}",
         node.promised

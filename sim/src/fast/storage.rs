@@ -357,7 +357,8 @@ impl<W: Workload> Cluster<W> {
         device.batches += 1;
         device.generation += 1;
         device.due = now + (written + sync) * machine.slowness.max(1);
-        let (at, generation) = (device.due, device.generation);
+        let at = device.due;
+        let generation = device.generation;
         self.heap.push(
             at,
             Event::Synced {
@@ -467,7 +468,8 @@ impl<W: Workload> Cluster<W> {
         }
         device.due = now + device.due.saturating_sub(now) / before * factor;
         device.generation += 1;
-        let (at, generation) = (device.due, device.generation);
+        let at = device.due;
+        let generation = device.generation;
         let event = if is_starting {
             Event::Started {
                 node,

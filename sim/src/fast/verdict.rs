@@ -64,7 +64,8 @@ impl<W: Workload> Cluster<W> {
     /// Returns the next call of a client that is about to stop: first its outstanding write and read, then the
     /// workload's final calls. It contacts the healthy nodes in turn, since an outcast may be unresponsive or stale.
     pub(super) fn closing_call(&mut self, client: u32) -> Option<W::Call> {
-        let (nodes, last) = (self.setup.plan.nodes, self.clients[client as usize].node);
+        let nodes = self.setup.plan.nodes;
+        let last = self.clients[client as usize].node;
         let mut turns = (1..=nodes).map(|step| (last + step) % nodes);
         let next = turns.find(|node| self.is_in_core(*node));
         let state = &mut self.clients[client as usize];
@@ -113,7 +114,8 @@ impl<W: Workload> Cluster<W> {
                 return self.violate(Violation::new("liveness", message));
             }
         }
-        let (group, desired) = (self.reference.group(), self.reference.members());
+        let group = self.reference.group();
+        let desired = self.reference.members();
         if desired.has_work(group) {
             let message = format!("the membership is still {group:?}, expected {desired:?}");
             return self.violate(Violation::new("liveness", message));
@@ -164,7 +166,8 @@ impl<W: Workload> Cluster<W> {
     /// Sends a random membership change request to a node.
     pub(super) fn regroup(&mut self, n: u64) {
         self.schedule_regrouping(n + 1);
-        let (seed, now) = (self.setup.plan.seed, self.now);
+        let seed = self.setup.plan.seed;
+        let now = self.now;
         let mut rng = SeededRng::new(seed, Domain::Scenario, OPERATOR + 1 + n);
         let all = 1..=u64::from(self.setup.plan.nodes);
         let group = self.reference.group().clone();
@@ -191,7 +194,8 @@ impl<W: Workload> Cluster<W> {
             return;
         }
         let machine = &mut self.nodes[recipient as usize];
-        let (mono, wall) = (machine.clock.monotonic(now), machine.clock.wall(now));
+        let mono = machine.clock.monotonic(now);
+        let wall = machine.clock.wall(now);
         let Some(running) = &mut machine.running else {
             return;
         };
@@ -199,7 +203,8 @@ impl<W: Workload> Cluster<W> {
             return;
         }
         // The log shows whether the change takes effect.
-        let (mono, wall) = (mono.as_nanos(), wall.as_nanos());
+        let mono = mono.as_nanos();
+        let wall = wall.as_nanos();
         let _ = running.replica.change_group(mono, wall, &command);
         self.trace.record(now, recipient, 16, n, old);
         self.drain(recipient);
@@ -223,7 +228,8 @@ impl<W: Workload> Cluster<W> {
         let seed = self.setup.plan.seed;
         let mut rng = SeededRng::new(seed, Domain::Scenario, ADMINISTRATOR + 1 + n);
         let nodes = u64::from(self.setup.plan.nodes);
-        let (any, to) = (rng.range(0, nodes) as u32, rng.range(0, nodes) + 1);
+        let any = rng.range(0, nodes) as u32;
+        let to = rng.range(0, nodes) + 1;
         let recipient = if rng.chance(0.7) {
             self.leader().unwrap_or(any)
         } else {

@@ -317,7 +317,8 @@ impl Core {
         let side = self.open_side(key, end);
         side.presence = Presence::Absent;
         side.error = Some(kind);
-        let (reader, writer) = (side.reader.take(), side.writer.take());
+        let reader = side.reader.take();
+        let writer = side.writer.take();
         self.effects.wake(reader);
         self.effects.wake(writer);
         self.settle(key);

@@ -110,7 +110,8 @@ impl Core {
 
     /// Hands a due order to the marshal task.
     pub(super) fn order_due(&mut self, order: Order) {
-        let (created, planned) = (self.nodes.len(), self.plan.nodes as usize);
+        let created = self.nodes.len();
+        let planned = self.plan.nodes as usize;
         if created < planned && matches!(order, Order::Step(_) | Order::Event(_)) {
             let message = format!(
                 "the plan is for {planned} machines, but the scenario created {created}; create `World::plan().nodes` \
@@ -140,7 +141,8 @@ impl Core {
         }
         self.counts.exits += 1;
         if let Some(after) = self.restart_after {
-            let (node, incarnation) = (gate.node, gate.incarnation);
+            let node = gate.node;
+            let incarnation = gate.incarnation;
             self.order_at(self.after(after), Order::Start { node, incarnation });
         }
     }

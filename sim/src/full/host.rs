@@ -53,7 +53,8 @@ impl Process {
         &self,
         act: impl FnOnce(World, Arc<Gate>) -> T + Send + 'static,
     ) -> BoxFuture<'static, T> {
-        let (world, gate) = (self.world.clone(), self.gate.clone());
+        let world = self.world.clone();
+        let gate = self.gate.clone();
         Box::pin(async move {
             if !gate.is_alive() {
                 pending::<()>().await;
@@ -191,7 +192,8 @@ impl Tasks for Process {
     }
 
     fn blocking(&self, job: Job) -> BoxFuture<'static, ()> {
-        let (world, gate) = (self.world.clone(), self.gate.clone());
+        let world = self.world.clone();
+        let gate = self.gate.clone();
         Box::pin(async move {
             // Keep the job alive: other tasks would notice if it were dropped before the process ends.
             if !gate.is_alive() || world.with(|core| core.nodes[gate.node as usize].power_failing) {
@@ -223,7 +225,8 @@ impl Probe for Process {
         if !self.gate.is_alive() || entropy::current_machine() != Some(self.gate.node) {
             return Injection::None;
         }
-        let (node, task) = (self.gate.node, entropy::current_task());
+        let node = self.gate.node;
+        let task = entropy::current_task();
         self.world.with(|core| core.reach_point(node, task, point))
     }
 

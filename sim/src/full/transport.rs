@@ -212,9 +212,11 @@ impl Core {
         };
         segment.flight = Flight::Arrived;
         let receipt = segment.receipt;
-        let (hash, has_bytes) = (bytes_hash(&segment.payload), !segment.payload.is_empty());
+        let hash = bytes_hash(&segment.payload);
+        let has_bytes = !segment.payload.is_empty();
         let receiver = &connection.sides[at as usize];
-        let (node, presence) = (receiver.node, receiver.presence);
+        let node = receiver.node;
+        let presence = receiver.presence;
         self.trace_segment(node, serial, from, number, hash);
         self.counts.segments += u64::from(presence != Presence::Absent);
         match presence {
@@ -342,7 +344,8 @@ impl Core {
         };
         let serial = connection.serial;
         let side = &connection.sides[at as usize];
-        let (node, presence) = (side.node, side.presence);
+        let node = side.node;
+        let presence = side.presence;
         self.trace_control(node, serial, from, control);
         match (control, presence) {
             (Control::Request, Presence::Absent) => self.requested(key),
@@ -380,7 +383,8 @@ impl Core {
         if side.opened {
             return self.reset_unknown(key, End::Server);
         }
-        let (node, local) = (side.node, side.local);
+        let node = side.node;
+        let local = side.local;
         if !self.kernel_runs(node) {
             return;
         }

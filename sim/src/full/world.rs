@@ -219,7 +219,8 @@ impl World {
             (node.gate.clone(), node.process.clone(), node.init.clone())
         });
         let main = init(host::host(self, &gate, &process));
-        let (world, exiting) = (self.clone(), gate.clone());
+        let world = self.clone();
+        let exiting = gate.clone();
         let process_main = Box::pin(async move {
             main.await;
             world.exit(&exiting);
@@ -444,7 +445,8 @@ impl World {
     /// Records a value that machine `node` promises, such as a decision or an acknowledged write. A different value for
     /// the same topic violates the property `promise`, even from the same machine after a restart.
     pub fn promise(&self, node: u32, topic: impl ToString, value: impl std::fmt::Debug) {
-        let (topic, value) = (topic.to_string(), format!("{value:?}"));
+        let topic = topic.to_string();
+        let value = format!("{value:?}");
         self.with(|core| core.promise(node, topic, value));
     }
 

@@ -11,7 +11,8 @@ fn links(change: impl FnOnce(&mut NetworkProfile)) -> Links {
 #[test]
 fn delays_have_their_least_and_their_mean() {
     let mut links = links(|_| {});
-    let (mut sum, count) = (0, 20_000);
+    let mut sum = 0;
+    let count = 20_000;
     for n in 0..count {
         let at = links.transmit(n * 100 * MS, 0, 1, 100).first().unwrap();
         let delay = at - n * 100 * MS;
@@ -140,7 +141,8 @@ fn partitions_leave_unnamed_clients_alone() {
 #[test]
 fn a_bridge_reaches_both_sides() {
     let mut links = links(|_| {});
-    let (side, bridge) = (vec![0], 1);
+    let side = vec![0];
+    let bridge = 1;
     links.disturb(1, Disturbance::Bridge { side, bridge });
     assert!(links.blocked(0, 2) && links.blocked(2, 0));
     assert!(!links.blocked(0, 1) && !links.blocked(1, 2));
@@ -151,7 +153,8 @@ fn overlapping_faults_compose_and_heal_one_by_one() {
     let mut links = links(|_| {});
     let side = vec![0];
     links.disturb(1, Disturbance::Partition { side });
-    let (from, to) = (vec![0], vec![1]);
+    let from = vec![0];
+    let to = vec![1];
     links.disturb(2, Disturbance::OneWay { from, to });
     links.disturb(3, Disturbance::Isolate { endpoints: vec![2] });
     links.heal(1);
@@ -167,7 +170,8 @@ fn overlapping_faults_compose_and_heal_one_by_one() {
 #[test]
 fn what_is_delayed_arrives_after_its_release() {
     let mut links = links(|profile| profile.order = PacketOrder::Independent);
-    let (from, to) = (vec![0], vec![1, 2]);
+    let from = vec![0];
+    let to = vec![1, 2];
     let until = 1_000 * MS;
     links.disturb(1, Disturbance::Hold { from, to, until });
     let first = links.transmit(5, 0, 1, 1).first().unwrap();
@@ -189,7 +193,8 @@ fn loss_adds_up_and_ends_with_calm() {
         profile.duplication = 1.0;
     });
     let probability = 0.5;
-    let (from, to) = (vec![0], vec![1]);
+    let from = vec![0];
+    let to = vec![1];
     links.disturb(
         9,
         Disturbance::Loss {

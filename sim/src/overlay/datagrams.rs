@@ -61,7 +61,8 @@ mod tests {
     #[test]
     fn a_buffer_is_used_again() {
         let mut datagrams = Datagrams::default();
-        let (a, b) = (datagrams.keep(b"a"), datagrams.keep(b"bb"));
+        let a = datagrams.keep(b"a");
+        let b = datagrams.keep(b"bb");
         assert_eq!(datagrams.len(), 2);
         let buffer = datagrams.take(a);
         assert_eq!(buffer, b"a");

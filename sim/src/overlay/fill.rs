@@ -19,7 +19,9 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     }
 
     fn fill_table(&mut self, node: u32, everybody: &Census) {
-        let (seed, now, addresses) = (self.setup.seed, self.now, self.addresses);
+        let seed = self.setup.seed;
+        let now = self.now;
+        let addresses = self.addresses;
         let peer = &mut self.peers[node as usize];
         let PeerKind::Honest(core) = &mut peer.kind else {
             return;

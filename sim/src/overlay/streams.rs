@@ -224,14 +224,17 @@ impl<E: Copy> Streams<E> {
 
     #[inline]
     fn signal(&mut self, end: End, make: impl FnOnce(&mut Datagrams) -> Signal) {
-        let (from, to) = (self.node(end), self.node(end.far()));
+        let from = self.node(end);
+        let to = self.node(end.far());
         let part = |node: u32| self.parts.get(node as usize).copied().unwrap_or(0);
         let far = &mut self.ends[end.far().index()];
         far.is_severed |= part(from) != part(to);
         if far.is_severed {
             return;
         }
-        let (seed, now, links) = (self.seed, self.now, self.links);
+        let seed = self.seed;
+        let now = self.now;
+        let links = self.links;
         let link = (u64::from(from) << 32) | u64::from(to);
         let mut delay = links.delay(seed, from, to);
         if links.jitter_ns > 0 {

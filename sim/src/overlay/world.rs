@@ -539,7 +539,8 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             PeerKind::Dead => self.wires.counts.unheard += 1,
             PeerKind::Honest(core) => {
                 self.wires.counts.delivered += 1;
-                let (hash, from_word) = (bytes_hash(bytes), u64::from(from));
+                let hash = bytes_hash(bytes);
+                let from_word = u64::from(from);
                 let trace = &mut self.wires.trace;
                 trace.record(now, to, kind::ARRIVE, hash, from_word);
                 self.watch.delivered(now, from, to, bytes);
@@ -559,7 +560,8 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             }
             PeerKind::Adversary => {
                 self.wires.counts.delivered += 1;
-                let (hash, from_word) = (bytes_hash(bytes), u64::from(from));
+                let hash = bytes_hash(bytes);
+                let from_word = u64::from(from);
                 let trace = &mut self.wires.trace;
                 trace.record(now, to, kind::ARRIVE, hash, from_word);
                 self.adversary

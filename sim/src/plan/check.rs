@@ -62,7 +62,8 @@ pub enum PlanError {
 
 impl PlanError {
     pub(super) fn malformed(file: &str, field: &str, error: &serde_json::Error) -> Self {
-        let (line, column) = (error.line(), error.column());
+        let line = error.line();
+        let column = error.column();
         let problem = match field.trim_matches(['.', '?']) {
             "" => error.to_string(),
             field => format!("{field}: {error}"),
@@ -163,7 +164,8 @@ impl FaultPlan {
     fn check_calls(&self) -> Result<(), FieldError> {
         let calls = self.calls.as_deref().unwrap_or_default();
         let end = self.horizon_ns + self.liveness_ns;
-        let (mut latest, mut numbers) = (0, BTreeMap::new());
+        let mut latest = 0;
+        let mut numbers = BTreeMap::new();
         for (index, call) in calls.iter().enumerate() {
             let field = |name| format!("calls[{index}].{name}");
             within(call.at_ns, latest, end, field("at_ns"))?;

@@ -200,10 +200,8 @@ fn power_cut(rng: &mut SeededRng) -> PowerCutProfile {
 
 /// Draws the drift bound: either typical of a quartz oscillator, or anything up to the menu's maximum.
 fn drift_bound(rng: &mut SeededRng, menu: &Menu) -> u32 {
-    let (usual, max) = (
-        u64::from(menu.max_drift_ppm.clamp(1, 200)),
-        u64::from(menu.max_drift_ppm),
-    );
+    let usual = u64::from(menu.max_drift_ppm.clamp(1, 200));
+    let max = u64::from(menu.max_drift_ppm);
     let large = rng.magnitude(usual, max.max(usual)) as u32;
     let largest = rng.chance(0.5);
     match rng.chance(0.5) {
@@ -214,12 +212,14 @@ fn drift_bound(rng: &mut SeededRng, menu: &Menu) -> u32 {
 }
 
 fn clocks(rng: &mut SeededRng, menu: &Menu, bound: u32, nodes: u32) -> Vec<ClockProfile> {
-    let (skewed, drifting) = (rng.chance(0.5), rng.chance(0.5));
+    let skewed = rng.chance(0.5);
+    let drifting = rng.chance(0.5);
     let extreme = rng.chance(0.3);
     let bound = i64::from(bound);
     (0..nodes)
         .map(|_| {
-            let (sign, offset) = (rng.chance(0.5), rng.unit() * menu.max_step_ns as f64);
+            let sign = rng.chance(0.5);
+            let offset = rng.unit() * menu.max_step_ns as f64;
             let drift = rng.range(0, 2 * bound as u64 + 1) as i64 - bound;
             let offset = if sign { offset } else { -offset };
             ClockProfile {

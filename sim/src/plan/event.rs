@@ -543,7 +543,8 @@ mod tests {
     fn a_spliced_plan_keeps_its_beginning() {
         const AT: u64 = 20 * SECOND;
         for seed in 1..40 {
-            let (first, second) = (with_events(seed), with_events(seed + 1));
+            let first = with_events(seed);
+            let second = with_events(seed + 1);
             let spliced = first.spliced(AT, 5, &second);
 
             assert_eq!(spliced.check(), Ok(()));

@@ -254,12 +254,15 @@ impl<'a> Episodes<'a> {
     /// and learns of the new term only later.
     fn late_responses(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
         let tempo = self.menu.tempo_ns;
-        let (leader, all) = (vec![Target::Leader], vec![Target::All]);
+        let leader = vec![Target::Leader];
+        let all = vec![Target::All];
         let back = at + rng.magnitude(2 * tempo, 10 * tempo);
-        let (from, to) = (all.clone(), leader.clone());
+        let from = all.clone();
+        let to = leader.clone();
         self.add(at, back, FaultKind::Hold { from, to });
         let mute = at + rng.magnitude(1 + tempo / 30, tempo);
-        let (from, to) = (leader, all);
+        let from = leader;
+        let to = all;
         self.add(mute, back, FaultKind::OneWay { from, to });
         let delivered_at = back + rng.magnitude(1 + tempo / 10, 10 * tempo);
         self.add(at, delivered_at, FaultKind::LateNews)
@@ -363,7 +366,8 @@ impl<'a> Episodes<'a> {
         rng.shuffle(&mut ends);
         let mut begin = at;
         for (node, end) in nodes.into_iter().zip(ends) {
-            let (mut from, mut to) = (vec![Target::Node(node)], vec![Target::All]);
+            let mut from = vec![Target::Node(node)];
+            let mut to = vec![Target::All];
             if rng.chance(0.5) {
                 std::mem::swap(&mut from, &mut to);
             }
@@ -448,7 +452,8 @@ impl<'a> Episodes<'a> {
         let mut nodes: Vec<Target> = (0..self.nodes).map(Target::Node).collect();
         rng.shuffle(&mut nodes);
         let side = nodes[..(nodes.len() / 2).max(1)].to_vec();
-        let (targets, loss) = (nodes.split_off(nodes.len() - 1), Loss::Everything);
+        let targets = nodes.split_off(nodes.len() - 1);
+        let loss = Loss::Everything;
         let lost = at + rng.magnitude(tempo, 8 * tempo);
         let back = lost + rng.magnitude(20 * MS, 500 * MS);
         let healed = back + rng.magnitude(1 + tempo / 30, 3 * tempo);
@@ -482,7 +487,8 @@ impl<'a> Episodes<'a> {
     /// Repeatedly partitions the leader while its clock is as slow, and the others' as fast, as allowed. The others'
     /// timeouts can then expire while the leader still considers its lease valid.
     fn slow_leader(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
-        let (tempo, max) = (self.menu.tempo_ns, self.drift as i32);
+        let tempo = self.menu.tempo_ns;
+        let max = self.drift as i32;
         let others = vec![Target::Follower; self.nodes.clamp(2, 10) as usize - 1];
         let mut strike = at;
         for _ in 0..rng.range(2, 5) {

@@ -26,8 +26,10 @@ pub fn turn(
         let plans: Vec<_> = (0..FORKS).map(fork).collect();
         broken(&plans)
     };
-    let (mut early, mut late) = (0, failed_at);
-    let (mut broken_before, mut broken) = (forks(early), forks(late));
+    let mut early = 0;
+    let mut late = failed_at;
+    let mut broken_before = forks(early);
+    let mut broken = forks(late);
     if broken_before * 2 >= FORKS || broken * 2 < FORKS {
         return None;
     }

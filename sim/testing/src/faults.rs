@@ -177,7 +177,8 @@ pub fn step_clock(machine: &str, milliseconds: i64) {
     ));
 
     // The caller's own clocks are read again after such a job.
-    let (world, number) = (call.world.clone(), group.machines[0]);
+    let world = call.world.clone();
+    let number = group.machines[0];
     let step_ns = milliseconds.saturating_mul(1_000_000);
     current().on_simulator(move || world.clock(number, |clock, _| clock.step(step_ns)));
 }

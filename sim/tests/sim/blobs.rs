@@ -106,7 +106,8 @@ impl World {
 
 #[test]
 fn a_power_cut_leaves_a_blob_whole_or_not_at_all() {
-    let (mut survived, mut stored) = (0, 0);
+    let mut survived = 0;
+    let mut stored = 0;
     for seed in 0..SEEDS {
         let mut world = World::new(seed);
         for _ in 0..CUTS {

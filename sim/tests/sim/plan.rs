@@ -145,7 +145,8 @@ fn drawn_plans_are_read_back_as_they_were_written() {
     menu.recipes.extend([Recipe::SyncError, Recipe::Ambush]);
     menu.outcasts = 0.5;
     menu.max_drift_ppm = 200_000;
-    let (mut outcasts, mut drifting) = (0, 0);
+    let mut outcasts = 0;
+    let mut drifting = 0;
     for seed in 0..300 {
         let plan = FaultPlan::draw(seed, &menu);
         let again = FaultPlan::from_json("p.json", &plan.to_json()).expect("a good plan");

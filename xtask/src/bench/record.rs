@@ -95,7 +95,8 @@ fn markdown(rows: &[BenchRow]) -> String {
             let footnote = footnotes.iter().position(|group| group.contains(clause));
             footnote.map_or_else(|| escaped(clause), |index| format!("({})", index + 1))
         }));
-        let (name, result) = (escaped(&line[0].name), escaped(&result(line)));
+        let name = escaped(&line[0].name);
+        let result = escaped(&result(line));
         text += &format!("| {name} | {result} | {} |\n", note.join("; "));
     }
     text.push('\n');

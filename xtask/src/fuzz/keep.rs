@@ -107,7 +107,8 @@ mod tests {
 
     #[test]
     fn what_reaches_nothing_new_goes_and_what_broke_something_stays() {
-        let (fixtures, fewest) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let fixtures = tempfile::tempdir().unwrap();
+        let fewest = tempfile::tempdir().unwrap();
         for name in ["old", "both", "crash-1", "timeout-2"] {
             std::fs::write(fixtures.path().join(name), name).unwrap();
         }

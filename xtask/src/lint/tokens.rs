@@ -78,7 +78,8 @@ fn is_word(c: char) -> bool {
 
 /// Returns the length of a block comment, including nested ones.
 fn block_comment(text: &str) -> usize {
-    let (mut depth, mut at) = (0, 0);
+    let mut depth = 0;
+    let mut at = 0;
     while at < text.len() {
         let rest = &text[at..];
         if rest.starts_with("/*") {

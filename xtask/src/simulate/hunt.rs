@@ -301,7 +301,8 @@ fn progress_line(target: &Target, records: &[SeedRecord], elapsed: Duration) -> 
         n => format!("{n} FAILED"),
     };
     let label = format!("{} {}", target.scenario, target.info.lane);
-    let (seeds, elapsed) = (records.len(), elapsed.as_secs_f64());
+    let seeds = records.len();
+    let elapsed = elapsed.as_secs_f64();
     format!("{label:<16} {seeds:>6} seeds in {elapsed:>5.1} s, {failed}")
 }
 
@@ -337,7 +338,8 @@ fn chunks(seeds: Range<u64>, length: u64) -> impl Iterator<Item = Range<u64>> + 
 impl Divergence {
     /// Returns the difference between two runs of one seed, if any. All record fields except CPU time must match.
     fn between(first: &SeedRecord, second: &SeedRecord) -> Option<Divergence> {
-        let (left, other) = (comparable(first), comparable(second));
+        let left = comparable(first);
+        let other = comparable(second);
         if left == other {
             return None;
         }

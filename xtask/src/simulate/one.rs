@@ -97,11 +97,14 @@ pub(super) fn failed_variant(
     plan: &str,
     outcome: &mut Outcome,
 ) -> Result<(), XtaskError> {
-    let (scenario, lane, mutant) = (&target.scenario, target.info.lane, outcome.mutant.clone());
+    let scenario = &target.scenario;
+    let lane = target.info.lane;
+    let mutant = outcome.mutant.clone();
     let name = format!("{scenario}-{lane}-varied");
     let file = format!("{name}.plan.json");
     let shown = outcome.folder.write(&file, plan.as_bytes())?;
-    let (path, timeline) = (outcome.folder.path(&file), timeline_file()?);
+    let path = outcome.folder.path(&file);
+    let timeline = timeline_file()?;
     let record = worker.replay(
         scenario,
         Some(lane),

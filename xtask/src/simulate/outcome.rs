@@ -280,7 +280,9 @@ impl Outcome {
         else {
             return Ok(());
         };
-        let (scenario, lane, seed) = (first.scenario.clone(), first.lane, first.seed);
+        let scenario = first.scenario.clone();
+        let lane = first.lane;
+        let seed = first.seed;
         let cause = Cause {
             scenario,
             lane,

@@ -71,7 +71,8 @@ pub(super) fn smaller(
 
 impl fmt::Display for Smaller {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (faults, calls) = (self.faults, self.calls);
+        let faults = self.faults;
+        let calls = self.calls;
         writeln!(
             f,
             "  shrunk to {} of {} faults and {} of {} calls:",

@@ -40,7 +40,8 @@ impl Drop for Killed {
 /// be taken, and has it keep a value.
 fn assert_serves(engine: &Path, configuration: &Path, work: &Path) {
     let address = || format!("127.0.0.1:{}", free_ports(1)[0]);
-    let (clients, peers) = (address(), address());
+    let clients = address();
+    let peers = address();
     let mut serve = Command::new(engine);
     serve.args([
         "serve",

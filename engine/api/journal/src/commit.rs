@@ -21,7 +21,8 @@ pub(crate) async fn run<M: Merge>(journal: &Journal) {
 
 /// Once the service is used, finds out whether all members support journals, and records that in the tables.
 async fn activate<M: Merge>(journal: &Journal) {
-    let (backend, support) = (&journal.0.backend, &journal.0.support);
+    let backend = &journal.0.backend;
+    let support = &journal.0.support;
     await_support(journal, |support| support != Support::Unused).await;
     loop {
         let read = backend.read_tables(Consistency::Stale, |reader| is_active(reader, M::SERVICE));

@@ -20,7 +20,8 @@ pub(crate) struct Health {
 
 impl Journal {
     fn alarms(&self) -> Vec<String> {
-        let (now, progress) = (self.0.backend.host.now(), self.positions());
+        let now = self.0.backend.host.now();
+        let progress = self.positions();
         let count = self.queue().len();
         let stranded = self.stranded_writes();
         let mut health = lock(&self.0.health);
@@ -89,7 +90,8 @@ impl Lifecycle for Journal {
 
     fn shutdown(&self, timeout: Duration) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let (host, last) = (&self.0.backend.host, self.positions().last);
+            let host = &self.0.backend.host;
+            let last = self.positions().last;
             self.0.is_urgent.send_replace(true);
             let flushed = async {
                 self.stored(last).await;

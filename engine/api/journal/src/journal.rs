@@ -131,7 +131,8 @@ impl Journal {
             .progress
             .send_modify(|progress| progress.stored = progress.last);
 
-        let (journal, messages) = (self.clone(), self.0.gossip.listen());
+        let journal = self.clone();
+        let messages = self.0.gossip.listen();
         context.services.push(Arc::new(self.clone()));
         context.spawn(M::SCHEMA.name, async move {
             let exchange = both(journal.announce(), journal.listen(messages));
@@ -288,7 +289,8 @@ impl Journal {
     pub(crate) fn change<T>(&self, change: impl FnOnce(&mut Queue) -> T) -> T {
         let mut queue = self.queue();
         let result = change(&mut queue);
-        let (last, committed) = (queue.last_position(), queue.committed_position());
+        let last = queue.last_position();
+        let committed = queue.committed_position();
         self.0.progress.send_if_modified(|progress| {
             let stored = progress.stored.max(committed);
             let new = Progress {

@@ -169,7 +169,8 @@ mod tests {
     fn queue(writes: &[(u64, u64)]) -> Queue {
         let mut queue = Queue::default();
         for &(actor, sequence) in writes {
-            let (key, payload) = ("key".to_owned(), Bytes::new());
+            let key = "key".to_owned();
+            let payload = Bytes::new();
             queue.push(Entry::new(actor, sequence, key, payload));
         }
         queue

@@ -92,7 +92,8 @@ impl Journal {
     /// # Errors
     /// `outcome-unknown` after a timeout. The write stays in the journal.
     pub async fn acknowledge(&self, ticket: Ticket, quorum: Quorum) -> Result<(), Problem> {
-        let (nodes, majority) = (self.count(quorum), self.count(Quorum::Majority));
+        let nodes = self.count(quorum);
+        let majority = self.count(Quorum::Majority);
         let host = &self.0.backend.host;
         self.0.is_urgent.send_replace(true);
         let stored = async {

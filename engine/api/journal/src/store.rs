@@ -167,7 +167,8 @@ impl Store {
     }
 
     fn quarantine(&self, disk: &mut dyn Disk) -> io::Result<()> {
-        let (source, target) = (self.directory.join(LOG), self.directory.join(QUARANTINE));
+        let source = self.directory.join(LOG);
+        let target = self.directory.join(QUARANTINE);
         disk.create_dir(&target)?;
         for name in names(disk, &source)? {
             disk.rename(&source.join(&name), &target.join(&name))?;

@@ -84,7 +84,8 @@ impl Directory {
     }
 
     pub async fn commit(&self, partial: &str, key: &str, existing: Existing) -> io::Result<()> {
-        let (partial, path) = (self.path(partial), self.path(key));
+        let partial = self.path(partial);
+        let path = self.path(key);
         let commit = move |disk: &mut dyn Disk| {
             with_file(disk, &partial, OpenMode::Write, |disk, file| {
                 disk.sync(file)

@@ -191,7 +191,8 @@ impl Bucket {
     }
 
     pub async fn put_part(&self, upload: &mut Multipart, bytes: Bytes) -> io::Result<()> {
-        let (credentials, number) = (self.credentials.as_ref(), upload.etags.len() as u16 + 1);
+        let credentials = self.credentials.as_ref();
+        let number = upload.etags.len() as u16 + 1;
         let action = self
             .bucket
             .upload_part(credentials, &upload.key, number, &upload.upload_id);

@@ -69,7 +69,9 @@ pub(super) struct FileBody {
 
 impl FileBody {
     fn read(&self) -> BoxFuture<'static, io::Result<Bytes>> {
-        let (host, path, at) = (self.host.clone(), self.file.path.clone(), self.at);
+        let host = self.host.clone();
+        let path = self.file.path.clone();
+        let at = self.at;
         let length = (self.file.bytes - at).min(CHUNK_BYTES) as usize;
         Box::pin(async move {
             let read = host.blocking(move |disk| {

@@ -380,7 +380,8 @@ impl Client {
             let is_named = |(name, _): &(HeaderName, String)| name == IDEMPOTENCY_KEY_HEADER;
             let is_named = ticket.is_some() || call.headers.iter().any(is_named);
             let is_repeatable = call.effect == Effect::Read || is_named;
-            let (mut unknown, mut rejection) = (None, None);
+            let mut unknown = None;
+            let mut rejection = None;
             let mut on_delay = shared.config.on_delay;
             let delayed = shared.host.now().saturating_add(REPORT_DELAY_AFTER);
             for attempt in 0.. {
@@ -449,7 +450,8 @@ impl Client {
         ticket: Option<Ticket>,
     ) -> BoxFuture<'a, Result<RawResponse, ClientError>> {
         Box::pin(async move {
-            let (host, connections) = (&self.shared.host, &self.shared.connections);
+            let host = &self.shared.host;
+            let connections = &self.shared.connections;
             let probe = host.probe().map(|probe| (probe, host.now()));
             let response = connections.exchange(endpoint, call, ticket).await;
             if let Some((probe, sent_at)) = probe {

@@ -109,7 +109,8 @@ mod tests {
         let boundaries = [0, 8, 13, 318, 324];
 
         for size in 1..=body.len() {
-            let (mut partial, mut offset) = (PartialMessage::default(), 0);
+            let mut partial = PartialMessage::default();
+            let mut offset = 0;
             for chunk in body.chunks(size) {
                 partial.advance(chunk);
                 offset += chunk.len();

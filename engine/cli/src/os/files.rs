@@ -34,10 +34,8 @@ pub fn files_within(path: &Path) -> io::Result<Vec<PathBuf>> {
 
 /// Reads a file, or standard input for `-`. Fails if it exceeds `limit` bytes.
 pub fn read_input(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
-    let (input, size) = (
-        open_input(path)?,
-        path.metadata().map_or(0, |file| file.len()),
-    );
+    let input = open_input(path)?;
+    let size = path.metadata().map_or(0, |file| file.len());
     let mut bytes = Vec::with_capacity(size.min(limit) as usize + 1);
     if size > limit || input.take(limit + 1).read_to_end(&mut bytes)? as u64 > limit {
         return Err(io::Error::other(format!(

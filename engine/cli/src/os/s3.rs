@@ -201,7 +201,8 @@ impl Download {
         if !is_url(url) {
             return Ok(None);
         }
-        let (mut object, directory) = (Object::open(url)?, scratch_dir()?);
+        let mut object = Object::open(url)?;
+        let directory = scratch_dir()?;
         let name = url.file_name().unwrap_or("object".as_ref());
         let path = directory.path().join(name);
         let bytes = io::copy(&mut object, &mut std::fs::File::create_new(&path)?)?;

@@ -110,7 +110,8 @@ impl State {
         let groups = self.groups.status().await.into_iter();
         let mut corruptions = self.groups.corruptions();
         let replies = groups.map(|(name, status)| {
-            let (role, message) = (role_name(status.role), corruptions.remove(&name));
+            let role = role_name(status.role);
+            let message = corruptions.remove(&name);
             GroupReply {
                 fault: message,
                 ..groups::reply((name, status), role)

@@ -49,9 +49,10 @@ impl Backups {
             let detail = "another backup is in progress on this node";
             return Err(Problem::new(ProblemKind::Overloaded, detail));
         };
-        let (node, origin) = (self.node.clone(), self.origin.clone());
-        let ((result_sender, result_receiver), (chunks, body)) =
-            (oneshot::channel(), mpsc::channel(BUFFERED_FRAMES));
+        let node = self.node.clone();
+        let origin = self.origin.clone();
+        let (result_sender, result_receiver) = oneshot::channel();
+        let (chunks, body) = mpsc::channel(BUFFERED_FRAMES);
         // Use a separate task, so that cleanup also runs if the client disconnects.
         self.node.host.spawn("backup", async move {
             match Backup::take(&node, origin, consistency, blobs).await {

@@ -13,7 +13,8 @@ pub(super) fn start(
     (pulse, address): (Arc<Pulse>, SocketAddr),
     planted: &Planted,
 ) -> Etcd {
-    let (mut own, node) = (config.etcd.clone(), config.node.id);
+    let mut own = config.etcd.clone();
+    let node = config.node.id;
     if own.name.is_empty() {
         own.name = format!("node-{node}");
     }

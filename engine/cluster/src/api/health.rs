@@ -159,7 +159,8 @@ impl Health for Readiness {
         let permit = permit.map_err(|problem| Status::resource_exhausted(problem.detail))?;
         let (sender, receiver) = mpsc::channel(1);
         let service = request.into_inner().service;
-        let (own, is_known) = (self.clone(), self.is_known(&service));
+        let own = self.clone();
+        let is_known = self.is_known(&service);
         let mut closing = self.backend.listeners.closing();
         self.backend.host.spawn("grpc-health", async move {
             let _permit = permit;

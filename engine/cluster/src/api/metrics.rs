@@ -190,7 +190,8 @@ impl State {
 }
 
 fn write_store(page: &mut Page, store: &Kv, quota: u64) {
-    let (size, (files, file_bytes)) = (store.size(), store.file_sizes());
+    let size = store.size();
+    let (files, file_bytes) = store.file_sizes();
     let gauges = [
         (
             "holdfast_kv_revision",

@@ -88,11 +88,9 @@ pub fn start(
     planted: &Planted,
     (pulse, address): (Arc<Pulse>, SocketAddr),
 ) -> Dispatcher {
-    let (host, replica, groups) = (
-        &maintenance.host,
-        maintenance.replica.clone(),
-        &maintenance.groups,
-    );
+    let host = &maintenance.host;
+    let replica = maintenance.replica.clone();
+    let groups = &maintenance.groups;
     let services = maintenance.catalog.services;
     let limits = &config.limits;
     let listeners = Listeners::new(limits.watches);
@@ -199,8 +197,10 @@ impl State {
 /// a removed node.
 pub fn background_work(parts: &Parts) -> BoxFuture<'static, ()> {
     let state: &State = parts.get().expect("`start` inserts the node's state");
-    let (backups, section) = (state.backups.clone(), state.schedule.clone());
-    let (backend, s3) = (state.backend.clone(), state.s3.clone());
+    let backups = state.backups.clone();
+    let section = state.schedule.clone();
+    let backend = state.backend.clone();
+    let s3 = state.s3.clone();
     Box::pin(async move {
         let report = |alarm| drop(backups.node.backup_alarm.send_replace(alarm));
         let backups = crate::backup::schedule::run(&backups, &section, &s3, report);

@@ -65,7 +65,8 @@ impl Backup {
         } = Cut::take(node, consistency).await?;
         let status = node.replica.status().await.map_err(unread)?;
         let is_stale = consistency == Consistency::Stale;
-        let (mut groups, mut files) = (BTreeMap::new(), Vec::new());
+        let mut groups = BTreeMap::new();
+        let mut files = Vec::new();
         for (name, Captured { position, file }) in captured {
             files.push((format!("{GROUP}{name}"), file));
             groups.insert(name, position);

@@ -112,10 +112,8 @@ impl Cut {
 }
 
 async fn has_old_member(node: &Maintenance) -> bool {
-    let (host, own) = (
-        node.replica.host(),
-        node.replica.disk().standing().borrow().id,
-    );
+    let host = node.replica.host();
+    let own = node.replica.disk().standing().borrow().id;
     let members = node.replica.cluster().borrow().members.clone();
     for (peer, address) in members.iter().filter(|(peer, _)| **peer != own) {
         let info = host

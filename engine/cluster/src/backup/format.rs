@@ -43,7 +43,8 @@ pub(super) struct Encoder {
 impl Encoder {
     /// Encodes the next frame. The head must come first.
     pub fn encode(&mut self, frame: &Frame) -> Bytes {
-        let (mut out, json) = (Vec::new(), &mut Vec::new());
+        let mut out = Vec::new();
+        let json = &mut Vec::new();
         let (kind, body): (u8, &[u8]) = match frame {
             Frame::Head(head) => {
                 out.extend(MAGIC.iter().chain(&FORMAT.to_le_bytes()));
@@ -245,7 +246,8 @@ mod tests {
     }
 
     fn decoded(bytes: &[u8], chunk: usize) -> Result<Vec<Frame>, BackupError> {
-        let (mut decoder, mut frames) = (Decoder::default(), Vec::new());
+        let mut decoder = Decoder::default();
+        let mut frames = Vec::new();
         for chunk in bytes.chunks(chunk) {
             decoder.feed(chunk);
             while let Some(frame) = decoder.frame()? {

@@ -171,7 +171,8 @@ fn fill(
     catalog: &Catalog,
     mut reset: Option<&mut Redated>,
 ) -> Result<(), Box<dyn Error>> {
-    let (data_dir, node) = (&target.folder, target.node);
+    let data_dir = &target.folder;
+    let node = target.node;
     write_durably(reader.disk, data_dir, RESTORING, b"")?;
     clear_parts(reader.disk, data_dir)?;
     let before = u64::from_str_radix(&head.cluster_id, 16)?;
@@ -190,11 +191,9 @@ fn fill(
         Some(reset) => reset_groups(reader.disk, head, (data_dir, cluster), reset)?,
         None => head.clone(),
     };
-    let (disk, first, mut groups) = (
-        &mut *reader.disk,
-        group_of(cluster, &[node]),
-        BTreeMap::new(),
-    );
+    let disk = &mut *reader.disk;
+    let first = group_of(cluster, &[node]);
+    let mut groups = BTreeMap::new();
     for (name, position) in &head.groups {
         let record = GroupRecord {
             number: position.number,
@@ -210,7 +209,8 @@ fn fill(
         )?;
         groups.insert(name.clone(), record);
     }
-    let (data_id, directory) = (target.birth.max(1), replica_of(data_dir));
+    let data_id = target.birth.max(1);
+    let directory = replica_of(data_dir);
     let main = Restored {
         groups,
         ..restored(keys, &head.main, data_id)
@@ -261,10 +261,8 @@ fn notify_services(
         mutant: None,
         witness: None,
     };
-    let (now, services) = (
-        holdfast_api::parse_rfc3339(&head.taken_at).unwrap_or(UnixTime::from_nanos(0)),
-        (catalog.tables)(&Default::default()),
-    );
+    let now = holdfast_api::parse_rfc3339(&head.taken_at).unwrap_or(UnixTime::from_nanos(0));
+    let services = (catalog.tables)(&Default::default());
     let mut tables = Tables::open(disk, now, services, options, ChaCha8Rng::seed_from_u64(0))?;
     tables.restored(disk, now)?;
     if let Some(reset) = reset {
@@ -487,7 +485,9 @@ impl Reader<'_> {
         if !hashed.is_multiple_of(SECTOR) || !(end..=end + SECTOR).contains(&hashed) {
             return Err(self.decoder.corrupt("unexpected data after the end frame"));
         }
-        let (mut hash, mut written, mut at) = (Sha256::new(), Vec::new(), 0);
+        let mut hash = Sha256::new();
+        let mut written = Vec::new();
+        let mut at = 0;
         while at < size {
             let read = read_at(&*self.file, at, &mut self.buffer).map_err(BackupError::Read)?;
             let before = hashed.saturating_sub(at).min(read as u64) as usize;

@@ -167,7 +167,8 @@ async fn write(
         .start(Actor::Anonymous, Consistency::Linearizable, None)
         .await;
     let mut chunks = started.map_err(|problem| problem.detail)?;
-    let (mut encryption, mut decoder) = (recipients.encrypt()?, super::Decoder::default());
+    let mut encryption = recipients.encrypt()?;
+    let mut decoder = super::Decoder::default();
     while let Some(chunk) = chunks.recv().await {
         let chunk = chunk.map_err(|_| "the backup was interrupted; see the node's log")?;
         decoder.feed(&chunk);

@@ -75,7 +75,8 @@ impl Config {
 
     /// Returns the first error about timeouts.
     pub fn check_times(&self) -> Option<String> {
-        let (raft, limits) = (&self.raft, &self.limits);
+        let raft = &self.raft;
+        let limits = &self.limits;
         if raft.heartbeat_interval.is_zero() || raft.election_timeout < raft.heartbeat_interval * 2
         {
             return Some(format!(
@@ -102,7 +103,8 @@ impl Config {
 
     /// Returns the first error about size limits.
     pub fn check_sizes(&self) -> Option<String> {
-        let (raft, limits) = (&self.raft, &self.limits);
+        let raft = &self.raft;
+        let limits = &self.limits;
         let ranges: [(&str, u64, u64, u64); 17] = [
             (
                 "limits.memory_bytes",

@@ -87,7 +87,8 @@ fn without_secrets(text: &str) -> String {
     for part in parts {
         let is_of_key = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
         let length = part.bytes().take_while(|byte| is_of_key(byte)).count();
-        let (id, rest) = (&part[..length.min(12)], &part[length..]);
+        let id = &part[..length.min(12)];
+        let rest = &part[length..];
         clean += &format!("hf_{id}{}{rest}", if length > 12 { "_..." } else { "" });
     }
     clean

@@ -146,14 +146,16 @@ impl Reading {
     }
 
     fn of_quota(&self) -> Option<Alarm> {
-        let (used, quota) = (self.size.bytes, self.quota);
+        let used = self.size.bytes;
+        let quota = self.quota;
         if quota == 0 || used < quota - quota / 5 {
             return None;
         }
         if used >= quota {
             return Some(alarm("quota", full(quota)));
         }
-        let (used, quota) = (format_bytes(used), format_bytes(quota));
+        let used = format_bytes(used);
+        let quota = format_bytes(quota);
         let detail = format!(
             "the keys use {used} of their quota of {quota}. Delete keys, or raise kv.quota_bytes"
         );
@@ -206,7 +208,8 @@ fn silent(status: &Status) -> impl Iterator<Item = &MemberStatus> {
 
 fn members_down(status: &Status) -> impl Iterator<Item = Alarm> {
     silent(status).map(|member| {
-        let (node, address) = (member.id, &member.address);
+        let node = member.id;
+let address = &member.address;
         let detail = format!(
             "node {node} is unreachable at {address}. Start it, or run `engine cluster add {node} HOST:PORT` if it has moved"
         );
@@ -309,7 +312,8 @@ mod tests {
                 (reading.main, reading.groups) = (Some(main), vec![("ledger".to_owned(), ledger)])
             })
         };
-        let (healthy, lacking) = (|| leader(0, Some(true)), || leader(0, Some(false)));
+        let healthy = || leader(0, Some(true));
+        let lacking = || leader(0, Some(false));
         assert_eq!(with(healthy(), lacking()), ["member-down"]);
         assert_eq!(with(lacking(), lacking()), ["member-down"], "told once");
         assert_eq!(

@@ -101,7 +101,8 @@ impl Rates {
     /// Returns the latency below which this many requests were served, like Prometheus' `histogram_quantile`.
     fn latency_at(&self, rank: f64) -> f64 {
         let empty = Latencies::default();
-        let (mut lower, mut below) = (0.0, 0.0);
+        let mut lower = 0.0;
+        let mut below = 0.0;
         for ((upper, _), count) in empty.buckets().zip(&self.buckets) {
             if upper.is_infinite() {
                 break;

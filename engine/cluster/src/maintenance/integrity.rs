@@ -64,7 +64,8 @@ impl Maintenance {
     /// Restarts a replica to replace its corrupt data, once the other members can do without it. The first group restarts
     /// with the node.
     pub(super) async fn repair(&self) {
-        let (groups, unrepaired) = (self.all_groups(), self.groups.corruptions());
+        let groups = self.all_groups();
+        let unrepaired = self.groups.corruptions();
         for (name, group) in groups {
             let reason = group
                 .corruption()

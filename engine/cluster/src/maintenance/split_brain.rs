@@ -29,7 +29,8 @@ impl SplitBrainDetector {
 
     /// Probes the peers if this node is the only member of its cluster, because it then has no other contact with them.
     pub async fn probe(&self, replica: &ReplicaHandle<Kv>) {
-        let (host, own) = (replica.host(), *replica.disk().standing().borrow());
+        let host = replica.host();
+        let own = *replica.disk().standing().borrow();
         let is_conflicting = |info: &Met| {
             let has_other_data = info.is_alone || info.birth != 0 && info.birth != own.birth;
             (self.same_cluster_check)(info) && info.has_leader && has_other_data

@@ -61,7 +61,9 @@ impl FromStr for Date {
     fn from_str(text: &str) -> Result<Date, String> {
         let read = || {
             let mut parts = text.trim().splitn(3, ['-', '/', '.']);
-            let (mut year, month, mut day) = (parts.next()?, parts.next()?, parts.next()?);
+            let mut year = parts.next()?;
+            let month = parts.next()?;
+            let mut day = parts.next()?;
             // With slashes and the year last, the order of day and month is ambiguous.
             if text.contains('.') && year.len() < 4 {
                 (year, day) = (day, year);

@@ -45,7 +45,8 @@ pub fn iban(text: &str) -> Result<String, String> {
     if !bytes.iter().all(u8::is_ascii_alphanumeric) {
         return invalid("it may contain only letters, digits and spaces");
     }
-    let (country, found) = (&compact[..2], compact.len());
+    let country = &compact[..2];
+    let found = compact.len();
     let Some((length, _)) = LENGTHS.iter().find(|(_, all)| all.contains(country)) else {
         return invalid(&format!("{country} is not a country that uses IBANs"));
     };

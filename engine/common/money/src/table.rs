@@ -152,7 +152,8 @@ impl Table {
         for record in records {
             let record = record?;
             if record.width > header.width && record.cells.len() > header.cells.len() {
-                let (found, named) = (record.cells.len(), header.cells.len());
+                let found = record.cells.len();
+                let named = header.cells.len();
                 let cause = format!(
                     "the row has {found} cells but the header has {named}: put quotes around values that contain {separator:?}"
                 );
@@ -247,8 +248,10 @@ fn find_header(
     shape: &Shape,
     options: &Options,
 ) -> Result<(u8, usize), SheetError> {
-    let (mut best, mut best_score) = (None, 0);
-    let (mut nearest, mut widest) = (None, 0);
+    let mut best = None;
+    let mut best_score = 0;
+    let mut nearest = None;
+    let mut widest = 0;
     for line in top_lines(text, separators) {
         for split in line.splits().rev() {
             let names = fields(&texts(&split.cells), options);

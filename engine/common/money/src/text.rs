@@ -32,7 +32,8 @@ pub fn latin(text: &str) -> String {
             continue;
         }
         let is_in_capitals = !word.contains(|c: char| c.is_lowercase() && c != 'ß');
-        let (start, mut last) = (plain.len(), ' ');
+        let start = plain.len();
+        let mut last = ' ';
         for c in word.nfc() {
             // The Greek ου is a digraph.
             match (last, c) {

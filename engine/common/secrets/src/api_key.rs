@@ -337,7 +337,8 @@ mod tests {
                 assert!(bad.parse::<ApiKey>().is_err(), "{bad}");
             }
         }
-        let (cut, longer) = (&good[..good.len() - 1], format!("{good}0"));
+        let cut = &good[..good.len() - 1];
+        let longer = format!("{good}0");
         for bad in ["", "hf_", cut, &longer, &good.to_uppercase()] {
             assert_eq!(bad.parse::<ApiKey>(), Err(MalformedKey::Form), "{bad}");
         }

@@ -39,7 +39,8 @@ pub fn spending(alpha: f64, fraction: f64, power: f64) -> f64 {
 /// unchanged. The result is as long as the shorter input.
 pub fn group_sequential_bounds(information: &[f64], spent: &[f64]) -> Vec<f64> {
     let mut survival = Survival::certain();
-    let (mut reached, mut used) = (0.0, 0.0);
+    let mut reached = 0.0;
+    let mut used = 0.0;
     let bounds = information.iter().zip(spent).map(|(&now, &spent)| {
         let side = 0.5 * finite(spent).min(1.0);
         let due = side - used;
@@ -111,7 +112,8 @@ impl Panel {
 
     /// Integrates the parabola against a normal density on whose scale the panel runs from `from` to `to`.
     fn weighted(&self, from: Edge, to: Edge) -> f64 {
-        let (centre, half) = (0.5 * (from.z + to.z), 0.5 * (to.z - from.z));
+        let centre = 0.5 * (from.z + to.z);
+        let half = 0.5 * (to.z - from.z);
         if half < 0.005 {
             // The closed form suffers from cancellation on a narrow panel, where Simpson's rule is accurate.
             let [first, middle, last] = self.values;
@@ -178,7 +180,8 @@ impl Survival {
     /// least that large, so smaller probabilities need only absolute accuracy.
     fn advanced(&self, before: f64, now: f64, share: f64) -> Self {
         // Given the new score z, the earlier score is normal with mean correlation · z and this standard deviation.
-        let (correlation, deviation) = ((before / now).sqrt(), ((now - before) / now).sqrt());
+        let correlation = (before / now).sqrt();
+        let deviation = ((now - before) / now).sqrt();
         let chance = |score: f64| self.averaged(correlation * score, deviation);
         let bound = self.panels.last().map_or(UNREACHABLE, |panel| panel.end);
         let end = ((bound + REACH * deviation) / correlation).min(UNREACHABLE);

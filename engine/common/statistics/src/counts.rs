@@ -23,7 +23,8 @@ pub fn proportion_p(control: (u64, u64), treatment: (u64, u64)) -> Option<f64> {
 /// Arms without units are excluded. Returns `None` if fewer than two remain, or an expected count is below 5.
 pub fn homogeneity_p(left: &[u64], other: &[u64]) -> Option<f64> {
     let sizes = [left, other].map(|counts| counts.iter().sum::<u64>() as f64);
-    let (mut statistic, mut arms) = (0.0, 0);
+    let mut statistic = 0.0;
+    let mut arms = 0;
     for (first, second) in left
         .iter()
         .zip(other)

@@ -85,7 +85,9 @@ impl Difference {
     /// Arms of weight 0 are excluded.
     pub fn contrast(terms: &[(f64, Estimate)]) -> Option<Self> {
         let terms = || terms.iter().filter(|(weight, _)| *weight != 0.0);
-        let (mut effect, mut variance, mut count) = (0.0, 0.0, 0_u64);
+        let mut effect = 0.0;
+        let mut variance = 0.0;
+        let mut count = 0_u64;
         for (weight, arm) in terms() {
             if arm.count < 2 || arm.variance < 0.0 {
                 return None;
@@ -156,7 +158,8 @@ impl Difference {
             z_bound.max(0.0)
         };
         let critical = Student::new(self.freedom).at_ln_tail(normal::ln_tail(z_bound.min(1e150)));
-        let (margin, effect) = (critical * self.stderr(), finite(self.effect));
+        let margin = critical * self.stderr();
+        let effect = finite(self.effect);
         // Rounding must not let the interval and the score disagree.
         if self.normal_score().abs() > z_bound {
             around(effect, margin.min(effect.abs().next_down()))
@@ -193,7 +196,8 @@ impl Difference {
     }
 
     fn outcome(&self, critical: f64, p_value: f64) -> Test {
-        let (effect, stderr) = (finite(self.effect), self.stderr());
+        let effect = finite(self.effect);
+        let stderr = self.stderr();
         Test {
             effect,
             ci: around(effect, critical * stderr),

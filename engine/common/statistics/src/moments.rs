@@ -150,10 +150,8 @@ impl Comoments {
     /// The limits of [`Moments::from_sums`] apply.
     pub fn from_sums(n: u64, y: (f64, f64), x: (f64, f64), products: f64) -> Self {
         let sum_y = y.0;
-        let (y, x) = (
-            Moments::from_sums(n, y.0, y.1),
-            Moments::from_sums(n, x.0, x.1),
-        );
+        let y = Moments::from_sums(n, y.0, y.1);
+        let x = Moments::from_sums(n, x.0, x.1);
         if y.count == 0 || x.count == 0 || !products.is_finite() {
             return Self::default();
         }

@@ -17,7 +17,8 @@ pub fn quantile(sorted: &[f64], q: f64) -> Option<f64> {
     }
     let position = q * sorted.len().checked_sub(1)? as f64;
     let index = position as usize;
-    let (mut value, part) = (sorted[index], position - index as f64);
+    let mut value = sorted[index];
+    let part = position - index as f64;
     if part > 0.0 {
         value += part * (sorted[index + 1] - value);
     }
@@ -86,7 +87,8 @@ pub fn clustered_quantile(sorted: &[f64], q: f64, below: &Comoments) -> Option<E
 /// Ties can push the measured fraction far above `q`, where fractions vary less. The variance then keeps the measured
 /// clustering effect but is rescaled to `q`, and is at least that of `n` independent values.
 fn rank_variance(q: f64, n: f64, share: &Estimate) -> Option<f64> {
-    let (expected, measured) = (q * (1.0 - q), share.value * (1.0 - share.value));
+    let expected = q * (1.0 - q);
+    let measured = share.value * (1.0 - share.value);
     if measured <= 0.0 {
         return None;
     }

@@ -176,7 +176,9 @@ mod tests {
     #[test]
     fn every_day_follows_the_one_before() {
         const NANOS_PER_DAY: u64 = 86_400_000_000_000;
-        let (mut year, mut month, mut day) = (1970, 1, 1);
+        let mut year = 1970;
+        let mut month = 1;
+        let mut day = 1;
         for days in 0..=u64::MAX / NANOS_PER_DAY {
             let at = Civil::of(days * NANOS_PER_DAY);
             assert_eq!((at.year, at.month, at.day), (year, month, day));

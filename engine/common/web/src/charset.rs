@@ -195,7 +195,9 @@ fn is_tag(rest: &[u8]) -> bool {
 /// Returns the encoding that a `<meta>` declares, and the remaining input.
 fn meta(rest: &[u8]) -> (Option<&'static Encoding>, &[u8]) {
     let mut attributes = Attributes { rest };
-    let (mut has_pragma, mut charset, mut is_from_content) = (false, None, false);
+    let mut has_pragma = false;
+    let mut charset = None;
+    let mut is_from_content = false;
     let mut seen: Vec<Vec<u8>> = Vec::new();
     for (name, value) in attributes.by_ref() {
         if seen.contains(&name) {

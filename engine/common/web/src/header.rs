@@ -118,7 +118,10 @@ pub fn links(value: &str, document: &Url, ordinal: u32, limits: &Limits) -> Vec<
         let mut parameters = Parameters {
             rest: &target[end + 1..],
         };
-        let (mut rel, mut hreflang, mut title, mut is_of_another) = (None, None, None, false);
+        let mut rel = None;
+        let mut hreflang = None;
+        let mut title = None;
+        let mut is_of_another = false;
         for (name, value) in &mut parameters {
             match name {
                 _ if name.eq_ignore_ascii_case("rel") => rel = rel.or(Some(value)),

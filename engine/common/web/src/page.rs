@@ -229,7 +229,8 @@ impl Sink<'_> {
             };
             bases.push(own);
         }
-        let (limits, encoding) = (self.limits, self.syntax.encoding);
+        let limits = self.limits;
+        let encoding = self.syntax.encoding;
         self.page.links = self
             .drafts
             .into_iter()

@@ -219,7 +219,8 @@ impl Robots {
         let mut any = Group::default();
         let mut sitemaps = Vec::new();
         // Whether the current group applies to this crawler, and to `*`.
-        let (mut is_own, mut is_any) = (false, false);
+        let mut is_own = false;
+        let mut is_any = false;
         let mut is_among_agents = false;
         for line in parse::lines(file) {
             match line {

@@ -54,7 +54,8 @@ impl Fingerprint {
         if self == other {
             return self.words > 0;
         }
-        let (fewer, more) = (self.words.min(other.words), self.words.max(other.words));
+        let fewer = self.words.min(other.words);
+        let more = self.words.max(other.words);
         fewer >= MIN_WORDS && more - fewer <= more / 10 && self.distance(other) <= NEAR_BITS
     }
 }
@@ -122,10 +123,8 @@ impl Shingles {
     }
 
     fn empty_lanes(&mut self) {
-        let (lanes, shingles) = (
-            std::mem::take(&mut self.lanes),
-            std::mem::take(&mut self.in_lanes),
-        );
+        let lanes = std::mem::take(&mut self.lanes);
+        let shingles = std::mem::take(&mut self.in_lanes);
         for (bit, weight) in self.weights.iter_mut().enumerate() {
             let ones = lanes[bit % 8].to_le_bytes()[bit / 8];
             *weight = weight.saturating_add(2 * i32::from(ones) - i32::from(shingles));

@@ -165,7 +165,8 @@ mod tests {
 
     #[test]
     fn white_space_collapses_within_a_limit() {
-        let (mut out, mut chars) = (String::new(), 0);
+        let mut out = String::new();
+        let mut chars = 0;
         for chunk in ["  a", " \n", "\tb", "c  d"] {
             push_collapsed(&mut out, &mut chars, chunk, 6);
         }

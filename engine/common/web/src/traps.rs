@@ -151,7 +151,8 @@ pub fn latest_year(url: &Url) -> Option<u32> {
 /// Appends `from` to `to` with its dates replaced. Returns whether there were any.
 fn copy_without_dates(from: &str, to: &mut String) -> bool {
     let bytes = from.as_bytes();
-    let (mut at, mut copied) = (0, 0);
+    let mut at = 0;
+    let mut copied = 0;
     while at < bytes.len() {
         let is_begin = at == 0 || !bytes[at - 1].is_ascii_alphanumeric();
         // Digits are ASCII, so both slices fall on character boundaries.
@@ -330,7 +331,8 @@ mod tests {
             let all = (0..100).map(|n| without_dates(&url(&path(n))).expect("a date"));
             all.collect::<std::collections::BTreeSet<_>>().len()
         };
-        let (month, year) = (|n: u32| n % 12 + 1, |n: u32| 2026 + n / 12);
+        let month = |n: u32| n % 12 + 1;
+        let year = |n: u32| 2026 + n / 12;
         assert_eq!(families(&|n| format!("/{}/{:02}", year(n), month(n))), 1);
         assert_eq!(families(&|n| format!("/{}/{}/1/", year(n), month(n))), 1);
         assert_eq!(

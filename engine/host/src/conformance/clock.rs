@@ -198,7 +198,8 @@ async fn the_wall_clock_is_plausible_and_advances(site: Site) {
         (2000..2200).contains(&year),
         "unix_time: nanoseconds since 1970, but the resulting year is {year}"
     );
-    let (moment, time) = (site.host.now(), site.host.unix_time());
+    let moment = site.host.now();
+    let time = site.host.unix_time();
     site.within_timeout(site.host.sleep(TICK * 10)).await;
     let by_time = site
         .host

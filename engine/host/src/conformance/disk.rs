@@ -140,7 +140,8 @@ async fn a_file_opened_for_reading_is_not_written(site: Site) {
 
 async fn a_rename_replaces_in_one_step(site: Site) {
     with_directory(site, "rename", |disk, directory| {
-        let (from, to) = (&directory.join("from"), &directory.join("to"));
+        let from = &directory.join("from");
+        let to = &directory.join("to");
         let new = write(disk, from, b"new");
         let old = write(disk, to, b"old");
         disk.rename(from, to).expect("rename");
@@ -184,7 +185,8 @@ async fn a_rename_replaces_in_one_step(site: Site) {
 
 async fn a_rename_crosses_directories(site: Site) {
     with_directory(site, "rename_across", |disk, directory| {
-        let (left, right) = (&directory.join("left"), &directory.join("right"));
+        let left = &directory.join("left");
+        let right = &directory.join("right");
         disk.create_dir(left).expect("create_dir");
         disk.create_dir(right).expect("create_dir");
         let file = write(disk, &left.join("file"), b"moved");

@@ -72,7 +72,8 @@ async fn both_ends_know_their_addresses(site: Site) {
         .within_timeout(listener.accept())
         .await
         .expect("accept");
-    let (near_local, near_peer) = (stream.local_addr(), stream.peer_addr());
+    let near_local = stream.local_addr();
+    let near_peer = stream.peer_addr();
     drop(stream);
     let (far_local, far_peer) = site.within_timeout(far).await;
     assert_eq!(

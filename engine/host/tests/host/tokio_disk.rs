@@ -32,7 +32,8 @@ fn host(runtime: &Runtime, root: &Path) -> Host {
 
 #[test]
 fn the_root_is_made_by_create_dir_of_the_empty_path() {
-    let (runtime, temporary) = (runtime(), tempfile::tempdir().expect("a directory"));
+    let runtime = runtime();
+    let temporary = tempfile::tempdir().expect("a directory");
     let root = temporary.path().join("not/yet/there");
     let host = host(&runtime, &root);
     let file = root.join("file");
@@ -56,9 +57,11 @@ fn the_root_is_made_by_create_dir_of_the_empty_path() {
 
 #[test]
 fn locks_exclude_other_hosts_until_the_owner_is_gone() {
-    let (runtime, root) = (runtime(), tempfile::tempdir().expect("a directory"));
+    let runtime = runtime();
+    let root = tempfile::tempdir().expect("a directory");
     let lock = |host: &Host| with(&runtime, host, |disk| disk.lock(Path::new("lock")));
-    let (first, second) = (host(&runtime, root.path()), host(&runtime, root.path()));
+    let first = host(&runtime, root.path());
+    let second = host(&runtime, root.path());
     lock(&first).expect("nobody has it");
     let error = lock(&second).expect_err("the first host has it");
     assert_eq!(error.kind(), io::ErrorKind::WouldBlock);
@@ -70,7 +73,8 @@ fn locks_exclude_other_hosts_until_the_owner_is_gone() {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_failed_sync_is_never_taken_back() {
-    let (runtime, root) = (runtime(), tempfile::tempdir().expect("a directory"));
+    let runtime = runtime();
+    let root = tempfile::tempdir().expect("a directory");
     let host = host(&runtime, root.path());
     with(&runtime, &host, |disk| {
         let device = PathBuf::from("/dev/null");
@@ -97,7 +101,8 @@ fn a_failed_sync_is_never_taken_back() {
 #[cfg(target_os = "linux")]
 fn a_name_that_is_not_utf_8_is_reported() {
     use std::os::unix::ffi::OsStrExt;
-    let (runtime, root) = (runtime(), tempfile::tempdir().expect("a directory"));
+    let runtime = runtime();
+    let root = tempfile::tempdir().expect("a directory");
     let host = host(&runtime, root.path());
     with(&runtime, &host, |disk| {
         let name = Path::new(std::ffi::OsStr::from_bytes(b"\xff"));

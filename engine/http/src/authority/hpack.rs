@@ -44,7 +44,9 @@ impl Table {
                 0x20.. => 5,
                 _ => 4,
             };
-            let (is_indexed, is_inserted, is_size_update) = (bits == 7, bits == 6, bits == 5);
+            let is_indexed = bits == 7;
+            let is_inserted = bits == 6;
+            let is_size_update = bits == 5;
             let index = integer(&mut block, bits)?;
             if is_size_update {
                 put_integer(first, bits, index, output);

@@ -66,7 +66,8 @@ fn every_encoding_of_an_authority_becomes_the_host() {
     // From RFC 7541, C.6.1.
     let coded = b"\x91\x9d\x29\xad\x17\x18\x63\xc7\x8f\x0b\x97\xc8\xe9\xae\x82\xae\x43\xd3";
     let coded_name = b"\x00\x88\xb8\x3b\x53\x39\xec\x32\x7d\x7f";
-    let (list, long) = ("#initially=[http://a:1;b:2]", "/".repeat(20_000));
+    let list = "#initially=[http://a:1;b:2]";
+    let long = "/".repeat(20_000);
     #[rustfmt::skip]
     let cases = [
         ([&b"\x41"[..], coded, b"\x40\x01x\x01a"].concat(), ["https://www.example.com", "a"]),

@@ -21,7 +21,8 @@ fn inflate(
     let mut output = [0; CHUNK_BYTES];
     let mut consumed = 0;
     loop {
-        let (before_in, before_out) = (inflater.total_in(), inflater.total_out());
+        let before_in = inflater.total_in();
+        let before_out = inflater.total_out();
         let status = inflater
             .decompress(&input[consumed..], &mut output, FlushDecompress::None)
             .map_err(|error| CodingError::invalid(coding, error))?;

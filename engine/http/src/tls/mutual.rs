@@ -105,7 +105,8 @@ impl Mutual {
     ) -> Result<Mutual, TlsError> {
         let chain = certificates("certificate chain", chain)?;
         let own = CertifiedKey::from_der(chain, private_key(key)?, &provider())?;
-        let (pinned, mut store) = (certificates("roots", roots)?, RootCertStore::empty());
+        let pinned = certificates("roots", roots)?;
+        let mut store = RootCertStore::empty();
         for root in &pinned {
             store.add(root.clone())?;
         }
@@ -129,7 +130,8 @@ impl Mutual {
         let server = ServerConfig::builder_with_details(provider(), HostTime::shared(host))
             .with_protocol_versions(&[&TLS13])?
             .with_client_cert_verifier(trust.clone());
-        let (presented, own) = (own.cert.clone(), Arc::new(own));
+        let presented = own.cert.clone();
+        let own = Arc::new(own);
         let (mut client, mut server) = if trust.is_raw() {
             let calling = AlwaysResolvesClientRawPublicKeys::new(own.clone());
             let called = AlwaysResolvesServerRawPublicKeys::new(own);
@@ -224,7 +226,8 @@ impl Trust {
                 filter,
             } => (store, pinned, filter),
         };
-        let (parsed, all) = (ParsedCertificate::try_from(own)?, self.algorithms.all);
+        let parsed = ParsedCertificate::try_from(own)?;
+        let all = self.algorithms.all;
         match verify_server_cert_signed_by_trust_anchor(&parsed, store, others, now, all) {
             // Common tools mark self-signed certificates as CA certificates. webpki has already checked the validity
             // period at this point.

@@ -18,9 +18,11 @@ struct Seen {
 
 async fn watching(env: &TestEnv, takes: Duration) -> (Site, Arc<Mutex<Seen>>) {
     let seen = Arc::new(Mutex::new(Seen::default()));
-    let (host, log) = (env.host.clone(), seen.clone());
+    let host = env.host.clone();
+    let log = seen.clone();
     let site = env.serve_slowly(Spoken::Http1, move |request| {
-        let (host, log) = (host.clone(), log.clone());
+        let host = host.clone();
+        let log = log.clone();
         async move {
             {
                 let mut log = log.lock().expect("no panic");
@@ -81,7 +83,8 @@ fn requests_of_an_origin_keep_their_distance_and_their_order() {
         // Another origin waits for nothing.
         let (other, _) = watching(&env, MS).await;
         let began = env.host.now();
-        let (cloned, two) = (client.clone(), other.url("/"));
+        let cloned = client.clone();
+        let two = other.url("/");
         let quick = env.host.spawn("quick", async move {
             is_ok(&get(&cloned, two).await, b"x");
         });
@@ -147,7 +150,9 @@ fn a_gap_may_be_set_while_others_wait() {
             ..ClientConfig::default()
         });
         let origin = Origin::of(&site.url("/")).expect("a web URL");
-        let (same, host, of) = (client.clone(), env.host.clone(), origin.clone());
+        let same = client.clone();
+        let host = env.host.clone();
+        let of = origin.clone();
         env.host.spawn("setter", async move {
             host.sleep(50 * MS).await;
             same.set_gap(&of, 60 * MS).expect("room");
@@ -163,10 +168,12 @@ fn a_gap_may_be_set_while_others_wait() {
 fn a_request_that_is_made_again_keeps_its_distance_too() {
     run(|env| async move {
         let starts = Arc::new(Mutex::new(Vec::new()));
-        let (host, log) = (env.host.clone(), starts.clone());
+        let host = env.host.clone();
+        let log = starts.clone();
         // Answers the first request of a connection, and closes it at the second without a word.
         let site = env.script(move |mut stream, _| {
-            let (host, log) = (host.clone(), log.clone());
+            let host = host.clone();
+            let log = log.clone();
             async move {
                 read_head(&mut stream).await;
                 log.lock().expect("no panic").push(host.now());
@@ -219,7 +226,8 @@ fn a_waiter_that_goes_gives_its_turn_back() {
         config.limits.max_per_origin = 1;
         let client = env.client(config);
         let first = {
-            let (client, url) = (client.clone(), site.url("/first"));
+            let client = client.clone();
+            let url = site.url("/first");
             env.host.spawn("first", async move {
                 is_ok(&get(&client, url).await, b"x");
             })
@@ -247,7 +255,8 @@ fn queues_are_bounded_in_length_and_time() {
         config.timeouts.queue = 100 * MS;
         let client = env.client(config);
         let send = || {
-            let (client, url) = (client.clone(), site.url("/"));
+            let client = client.clone();
+            let url = site.url("/");
             let outcome = Arc::new(Mutex::new(None));
             let slot = outcome.clone();
             let task = env.host.spawn("client", async move {

@@ -153,7 +153,8 @@ impl TestEnv {
             address: listener.local_addr(),
             connections: Arc::default(),
         };
-        let (host, connections) = (self.host.clone(), site.connections.clone());
+        let host = self.host.clone();
+        let connections = site.connections.clone();
         self.host.spawn("listener", async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let number = connections.fetch_add(1, Ordering::SeqCst);
@@ -200,9 +201,12 @@ impl TestEnv {
     where
         F: Future<Output = TestResponse> + Send + 'static,
     {
-        let (host, handler) = (self.host.clone(), Arc::new(handler));
+        let host = self.host.clone();
+        let handler = Arc::new(handler);
         self.script(move |stream, _| {
-            let (host, handler, spoken) = (host.clone(), handler.clone(), spoken.clone());
+            let host = host.clone();
+            let handler = handler.clone();
+            let spoken = spoken.clone();
             async move {
                 match spoken {
                     Spoken::Http1 => speak(host, stream, false, handler).await,

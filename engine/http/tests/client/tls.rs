@@ -82,7 +82,8 @@ async fn fetch_concurrently(
 ) {
     let tasks: Vec<_> = (0..times)
         .map(|_| {
-            let (client, url) = (client.clone(), url.clone());
+            let client = client.clone();
+            let url = url.clone();
             env.host.spawn("client", async move {
                 is_ok(&get(&client, url).await, body);
             })
@@ -324,10 +325,13 @@ fn a_slow_handshake_brings_no_two_requests_together() {
         config.alpn_protocols.clear();
         let acceptor = TlsAcceptor::from(Arc::new(config));
         let starts = Arc::new(Mutex::new(Vec::new()));
-        let (host, log) = (env.host.clone(), starts.clone());
+        let host = env.host.clone();
+        let log = starts.clone();
         // Only the first handshake is slow, and slower than the gap is long.
         let site = env.script(move |stream, number| {
-            let (host, log, acceptor) = (host.clone(), log.clone(), acceptor.clone());
+            let host = host.clone();
+            let log = log.clone();
+            let acceptor = acceptor.clone();
             async move {
                 if number == 0 {
                     host.sleep(300 * MS).await;

@@ -135,7 +135,8 @@ fn connections_are_bounded_and_idle_ones_make_room() {
         let peak = Arc::new(AtomicUsize::new(0));
         let tasks: Vec<_> = (0..30)
             .map(|n| {
-                let (client, url) = (client.clone(), sites[n % 5].url("/"));
+                let client = client.clone();
+                let url = sites[n % 5].url("/");
                 let peak = peak.clone();
                 env.host.spawn("client", async move {
                     is_ok(&get(&client, url).await, b"x");
@@ -388,7 +389,8 @@ fn http2_serves_all_on_one_connection() {
         let began = env.host.now();
         let tasks: Vec<_> = (0..20)
             .map(|n| {
-                let (client, url) = (client.clone(), site.url(&format!("/{n}")));
+                let client = client.clone();
+                let url = site.url(&format!("/{n}"));
                 env.host.spawn("client", async move {
                     is_ok(&get(&client, url).await, format!("/{n}").as_bytes());
                 })
@@ -410,7 +412,8 @@ fn a_shared_connection_that_falls_silent_serves_nobody_new() {
         let count = Arc::new(AtomicUsize::new(0));
         // The first two requests are never answered.
         let site = env.serve_slowly(Spoken::Http2, move |_| {
-            let (host, number) = (host.clone(), count.fetch_add(1, Ordering::SeqCst));
+            let host = host.clone();
+            let number = count.fetch_add(1, Ordering::SeqCst);
             async move {
                 if number < 1 {
                     host.sleep(Duration::from_secs(100)).await;
@@ -500,10 +503,12 @@ fn connections_end_with_their_client() {
     run(|env| async move {
         for (spoken, plain) in [(Spoken::Http1, Plain::Http1), (Spoken::Http2, Plain::Http2)] {
             let ended = Arc::new(AtomicUsize::new(0));
-            let (host, count) = (env.host.clone(), ended.clone());
+            let host = env.host.clone();
+            let count = ended.clone();
             let is_http2 = matches!(spoken, Spoken::Http2);
             let site = env.script(move |stream, _| {
-                let (host, count) = (host.clone(), count.clone());
+                let host = host.clone();
+                let count = count.clone();
                 async move {
                     let handler = Arc::new(|_| async { TestResponse::ok("x") });
                     speak(host, stream, is_http2, handler).await;
@@ -539,7 +544,8 @@ fn waiting_for_a_connection_is_in_no_timeout_but_the_queues() {
         config.timeouts.total = 300 * MS;
         let client = env.client(config);
         let first = {
-            let (client, url) = (client.clone(), first_site.url("/"));
+            let client = client.clone();
+            let url = first_site.url("/");
             env.host.spawn("first", async move {
                 is_ok(&get(&client, url).await, b"x");
             })

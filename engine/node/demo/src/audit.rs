@@ -140,7 +140,8 @@ impl Audit {
             "SELECT DISTINCT unit, variant FROM experiment_exposures WHERE experiment = '{RANKING}'"
         );
         for row in self.query(&exposures).await? {
-            let (unit, variant) = (text(&row[0]), text(&row[1]));
+            let unit = text(&row[0]);
+            let variant = text(&row[1]);
             let label = format!("the variant of {unit}");
             expect(&label, Some(variant), shown.get(unit).copied())?;
         }

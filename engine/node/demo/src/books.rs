@@ -12,11 +12,9 @@ impl Shop {
     pub(crate) async fn balance_sheet(&self) -> Result<Vec<(String, i64)>> {
         let currency = self.settings.currency;
         let sum = |part: fn(&Order) -> i64| self.record().orders.iter().map(part).sum::<i64>();
-        let (net, gross, goods) = (
-            sum(|order| order.net),
-            sum(Order::gross),
-            sum(Order::payout),
-        );
+        let net = sum(|order| order.net);
+        let gross = sum(Order::gross);
+        let goods = sum(Order::payout);
 
         let clearing = format!("assets:clearing:{currency}");
         self.book_statement(&[

@@ -93,7 +93,8 @@ impl Shop {
 
     /// Registers the seller, its bank account and its supplier, and creates the sales table.
     pub(crate) async fn open_books(&self) -> Result {
-        let (name, iban) = ("Demo Shop GmbH", "DE89370400440532013000");
+        let name = "Demo Shop GmbH";
+        let iban = "DE89370400440532013000";
         let seller = json!({
             "name": name, "street": "Marktplatz 1", "postcode": "20095", "city": "Hamburg", "country": "DE", "vat_id": "DE123456789",
         });

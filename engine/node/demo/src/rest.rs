@@ -86,7 +86,8 @@ impl Rest {
 
     /// Reads all pages of a list. The target must already have a query string.
     pub async fn list(&self, target: &str) -> Result<Vec<Value>> {
-        let (mut all, mut page) = (Vec::new(), self.get(target).await?);
+        let mut all = Vec::new();
+        let mut page = self.get(target).await?;
         loop {
             all.extend(page["items"].as_array().into_iter().flatten().cloned());
             let Some(next) = page["next"].as_str() else {

@@ -46,14 +46,16 @@ pub async fn play(shop: &Shop, stage: &mut impl Stage) -> Result {
         "the statement is imported and agrees with the ledger; the balance sheet has:",
     );
     for (account, amount) in sheet {
-        let (amount, currency) = (major(amount), shop.settings.currency);
+        let amount = major(amount);
+        let currency = shop.settings.currency;
         stage.tell("ledger", &format!("{account:<24}{amount:>9} {currency}"));
     }
     Ok(())
 }
 
 async fn open(shop: &Shop, stage: &mut impl Stage) -> Result {
-    let (pages, site) = (shop.crawl().await?, &shop.settings.site);
+    let pages = shop.crawl().await?;
+    let site = &shop.settings.site;
     stage.tell(
         "crawl",
         &format!("{pages} pages of {site}/ are in the search index `shop`"),
@@ -123,7 +125,8 @@ async fn edit(shop: &Shop, author: &str) -> Result {
 }
 
 async fn sum_up(shop: &Shop, stage: &mut impl Stage) -> Result {
-    let (orders, currency) = (shop.record().orders.clone(), shop.settings.currency);
+    let orders = shop.record().orders.clone();
+    let currency = shop.settings.currency;
     let sum =
         |part: fn(&Order) -> i64| format!("{} {currency}", major(orders.iter().map(part).sum()));
     let count = orders.len();

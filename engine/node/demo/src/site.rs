@@ -50,7 +50,8 @@ fn page(path: &str) -> Option<String> {
         return Some(layout("The demo shop", &list));
     }
     let product = PRODUCTS.iter().find(|product| product.path() == path)?;
-    let (price, rating) = (product.price, product.rating);
+    let price = product.price;
+    let rating = product.rating;
     let text = format!(
         "<p>It costs {price} before VAT. Its reviews give it {rating} of 5.</p>\n<p><a href=\"/\">All products</a></p>"
     );

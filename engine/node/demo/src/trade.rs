@@ -119,7 +119,8 @@ impl Shop {
 
     /// Bills the visitor, pays the workshop, and records the sale. The first two steps produce the ledger entries.
     async fn order(&self, visitor: &str, variant: &str, product: &Product) -> Result<Order> {
-        let (rest, currency) = (&self.rest, self.settings.currency);
+        let rest = &self.rest;
+        let currency = self.settings.currency;
         let id = visitor.replace("visitor", "order");
         let order = Order {
             id: id.clone(),
@@ -136,7 +137,8 @@ impl Shop {
             .await?;
         let payout = json!({"id": id, "recipient": "workshop", "amount": major(order.payout()), "currency": currency, "reference": product.name});
         rest.post("/v1/payouts", payout).await?;
-        let (now, net) = (rfc3339(self.host.unix_time()), major(order.net));
+        let now = rfc3339(self.host.unix_time());
+        let net = major(order.net);
         let row = json!([id, now, visitor, variant, product.name, net]);
         rest.sql("INSERT INTO sales VALUES ($1, $2, $3, $4, $5, $6)", row)
             .await?;

@@ -65,7 +65,8 @@ impl Launcher for BankBridge {
 /// Lets the ledger ask the bank book what is unfinished before it closes a period.
 fn period_checks(backend: Arc<Backend>, books: Arc<dyn Books>) -> PeriodChecks {
     PeriodChecks(Box::new(move |last_day| {
-        let (backend, books) = (backend.clone(), books.clone());
+        let backend = backend.clone();
+        let books = books.clone();
         Box::pin(async move { holdfast_bank::api::unfinished(&backend, &*books, last_day).await })
     }))
 }

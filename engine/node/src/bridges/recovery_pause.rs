@@ -27,7 +27,9 @@ impl Launcher for RecoveryPause {
                 .resources
                 .get()
                 .expect("the node has inserted it");
-            let (first, data, own) = (starter.first.clone(), starter.data.clone(), backend.clone());
+            let first = starter.first.clone();
+            let data = starter.data.clone();
+            let own = backend.clone();
             context
                 .tasks
                 .push(backend.host.spawn("pause-on-lost-writes", async move {

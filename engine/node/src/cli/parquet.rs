@@ -15,7 +15,8 @@ pub fn to_csv(file: Vec<u8>) -> Result<Vec<u8>, String> {
         let budget = Budget::new(GROUP_BYTES);
         let (fields, batches) =
             import_parquet(std::io::Cursor::new(file), &budget, Nested::AsJson)?;
-        let (mut encoder, mut csv) = (FileEncoder::new("csv", &fields)?, Vec::new());
+        let mut encoder = FileEncoder::new("csv", &fields)?;
+        let mut csv = Vec::new();
         for batch in batches {
             csv.extend(encoder.write(Some(&batch?))?);
         }

@@ -45,10 +45,8 @@ impl LoneCrawler {
                 .blocking(move |disk| open(disk))
                 .await
                 .map_err(|error| NodeError::Tables { path, error })?;
-            let (changed, mut replica) = (
-                tables.changed(),
-                replica_config(&config.base(), &data_dir, &Hooks::default()),
-            );
+            let changed = tables.changed();
+            let mut replica = replica_config(&config.base(), &data_dir, &Hooks::default());
             shorten_log(&mut replica.settings);
 
             let extras = Extras {

@@ -42,7 +42,8 @@ pub fn configure_restart(
 
 /// Sets the node ID and members in the configuration for a first start. Members already listed keep their IDs.
 pub fn configure_first_start(flags: &Flags, config: &mut EngineConfig) -> Result<(), String> {
-    let (name, advertised) = (&config.etcd.name, advertised(flags)?);
+    let name = &config.etcd.name;
+    let advertised = advertised(flags)?;
     let mut members = listed(flags, config)?;
     // As in etcd, the default follows --name even if a file specifies the default explicitly.
     if members.is_empty() || flags.text(CLUSTER) == Some("default=http://localhost:2380") {

@@ -161,7 +161,8 @@ impl EtcdSettings {
 
     fn peers(&mut self, flags: &Flags) -> Result<(), String> {
         let listening = Listening::of(flags, "listen-peer-urls")?;
-        let (node, tls) = (&mut self.config.node, &mut self.config.peer_tls);
+        let node = &mut self.config.node;
+        let tls = &mut self.config.peer_tls;
         let open = listening.sockets.iter().find(|socket| is_open(socket));
         set(
             &mut node.peer_listen,
@@ -205,7 +206,8 @@ impl EtcdSettings {
     }
 
     fn restrict_tls(&mut self, flags: &Flags) -> Result<(), String> {
-        let (tls, peers) = (&mut self.config.tls, &self.config.peer_tls);
+        let tls = &mut self.config.tls;
+        let peers = &self.config.peer_tls;
         let client_flags = ["client-crl-file", "client-cert-allowed-hostname"];
         let peer_flags = ["peer-crl-file", "peer-cert-allowed-cn"];
         for (names, file, required) in [
@@ -319,7 +321,8 @@ impl EtcdSettings {
 
     fn compaction(&mut self, flags: &Flags) -> Result<(), String> {
         const RETENTION: &str = "auto-compaction-retention";
-        let (kv, retention) = (&mut self.config.kv, flags.text(RETENTION));
+        let kv = &mut self.config.kv;
+        let retention = flags.text(RETENTION);
         match (flags.text("auto-compaction-mode"), retention) {
             (None | Some("periodic" | "revision"), None) => {}
             (None | Some("periodic"), Some(text)) => {
@@ -382,10 +385,8 @@ impl EtcdSettings {
 /// services are disabled. The REST API gets its highest limits, so that `engine kv import` accepts whatever etcd
 /// accepted.
 fn defaults(name: &str, quota: u64) -> String {
-    let (data, name) = (
-        toml::Value::from(format!("{name}.etcd")),
-        toml::Value::from(name),
-    );
+    let data = toml::Value::from(format!("{name}.etcd"));
+    let name = toml::Value::from(name);
     format!(
         "node = {{ data = {data}, listen = '127.0.0.1:2379', peer_listen = '127.0.0.1:2380' }}
          cluster.name = 'etcd-cluster'

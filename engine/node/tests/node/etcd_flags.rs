@@ -125,7 +125,9 @@ fn limits_and_compaction_reach_the_node() {
         "--quota-backend-bytes 8000 --max-txn-ops 9 --max-request-bytes 33554432 --heartbeat-interval 50 --election-timeout 500 \
          --auth-token-ttl 4 --bcrypt-cost 9 --experimental-watch-progress-notify-interval 5s --auto-compaction-retention 2",
     );
-    let (kv, etcd, raft) = (parsed.kv, parsed.etcd, parsed.raft);
+    let kv = parsed.kv;
+    let etcd = parsed.etcd;
+    let raft = parsed.raft;
     assert_eq!((kv.quota_bytes, kv.history_bytes), (8000, 8000));
     assert_eq!((etcd.max_txn_ops, etcd.request_bytes), (9, 7 << 20));
     assert_eq!(etcd.password_rounds, 50_000);
@@ -203,7 +205,8 @@ fn members_get_their_ids_from_their_urls_and_a_directory_keeps_them() {
     let (later, _) =
         flags("--initial-cluster x=http://x:1 --initial-cluster-token u").expect("read");
     let mut again = EtcdSettings::of(&later, &[]).expect("taken").config;
-    let (node, cluster) = (first.node.id, first.cluster.clone());
+    let node = first.node.id;
+    let cluster = first.cluster.clone();
     members::configure_restart(&later, &mut again, Remembered { node, cluster }).expect("resumed");
     assert_eq!((again.node.id, again.cluster), (node, first.cluster));
 }
@@ -295,7 +298,8 @@ fn a_file_says_what_flags_say() {
 fn every_flag_is_listed_once_and_in_its_class_in_the_manual() {
     let names: BTreeSet<&str> = FLAGS.iter().map(|flag| flag.name).collect();
     assert_eq!(names.len(), FLAGS.len());
-    let (manual, help) = (include_str!("../../../services/kv/flags/README.md"), help());
+    let manual = include_str!("../../../services/kv/flags/README.md");
+    let help = help();
     for flag in FLAGS {
         let heading = match flag.class {
             Class::Taken(_) => "Supported",

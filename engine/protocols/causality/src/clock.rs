@@ -102,8 +102,10 @@ impl<N: Ord> Clock<N> {
 
 impl<N: Ord> PartialOrd for Clock<N> {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        let (mut left, mut right) = (&self.0[..], &other.0[..]);
-        let (mut is_less, mut is_greater) = (false, false);
+        let mut left = &self.0[..];
+        let mut right = &other.0[..];
+        let mut is_less = false;
+        let mut is_greater = false;
         while let ([(a, m), left_rest @ ..], [(b, n), right_rest @ ..]) = (left, right) {
             // The names are usually equal, and testing for equality is faster than ordering them.
             match a == b {

@@ -113,10 +113,8 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
     /// Writes a value, replacing those covered by `context`. Returns its dot.
     pub fn put(&mut self, key: K, context: &Clock<u64>, value: V) -> (u64, u64) {
         let dot = (self.name, self.reflects.increment(self.name));
-        let (no_dots, last_wins) = (
-            planted!(self.mutant, NoDots),
-            planted!(self.mutant, LastWriteWins),
-        );
+        let no_dots = planted!(self.mutant, NoDots);
+        let last_wins = planted!(self.mutant, LastWriteWins);
         let siblings = self.keys.entry(key).or_default();
         if last_wins {
             siblings.values.clear();

@@ -262,7 +262,8 @@ impl From<&str> for Any {
 fn read_integer(reader: &mut Reader<'_>) -> Result<f64, Malformed> {
     let first = reader.byte()?;
     let mut number = u64::from(first & 0x3f);
-    let (mut shift, mut last) = (6, first);
+    let mut shift = 6;
+    let mut last = first;
     while last & 0x80 != 0 {
         if shift > 55 {
             return Err(Malformed::TooLarge);

@@ -220,7 +220,8 @@ impl Document {
     fn delete_all(&mut self, deletions: Deletions, missing: &mut Vec<Id>) -> Deletions {
         let mut rest = Deletions::default();
         for (client, ranges) in deletions.0 {
-            let (number, known) = (self.number(client), self.known(client));
+            let number = self.number(client);
+            let known = self.known(client);
             for (clock, length) in ranges {
                 let end = clock + length;
                 if let Some(client) = number

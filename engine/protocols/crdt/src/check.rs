@@ -8,8 +8,11 @@ impl Document {
     pub fn check(&self) {
         let mut listed = 0;
         for (number, list) in &self.lists {
-            let (mut left, mut next, mut length, mut items, mut marks) =
-                (NONE, list.first, 0, 0, 0);
+            let mut left = NONE;
+            let mut next = list.first;
+            let mut length = 0;
+            let mut items = 0;
+            let mut marks = 0;
             while next != NONE {
                 let item = &self.items[next as usize];
                 assert_eq!((item.left, item.list), (left, number as u32), "{item:?}");

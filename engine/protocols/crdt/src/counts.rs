@@ -166,7 +166,9 @@ impl Counts {
         right.counts[..rest.len()].copy_from_slice(&full.counts[rest.clone()]);
         right.width = rest.len() as u8;
         full.width = keep as u8;
-        let (is_leaf, parent, total) = (full.is_leaf, full.parent, right.total());
+        let is_leaf = full.is_leaf;
+        let parent = full.parent;
+        let total = right.total();
         let new = self.nodes.len() as u32;
         for child in &right.children[..right.width()] {
             if is_leaf {
@@ -206,7 +208,8 @@ impl Counts {
     /// Removes an item whose count is zero.
     pub fn remove(&mut self, leaf: u32, item: u32) {
         let node = &mut self.nodes[leaf as usize];
-        let (index, width) = (node.index_of(item), node.width());
+        let index = node.index_of(item);
+        let width = node.width();
         debug_assert_eq!(node.counts[index], 0, "the item's count must be zero");
         node.children.copy_within(index + 1..width, index);
         node.counts.copy_within(index + 1..width, index);
@@ -232,7 +235,9 @@ impl Counts {
 
     /// Returns the sum of the counts before an item.
     pub fn position(&self, leaf: u32, item: u32) -> u32 {
-        let (mut child, mut node, mut before) = (item, leaf, 0);
+        let mut child = item;
+        let mut node = leaf;
+        let mut before = 0;
         while node != NONE {
             let current = &self.nodes[node as usize];
             before += current.counts[..current.index_of(child)]
@@ -246,7 +251,9 @@ impl Counts {
     /// Returns whether the first item precedes the second. Each is given with its leaf.
     pub fn is_before(&self, this: (u32, u32), other: (u32, u32)) -> bool {
         let path = |(leaf, item): (u32, u32)| {
-            let (mut child, mut node, mut indexes) = (item, leaf, Vec::new());
+            let mut child = item;
+            let mut node = leaf;
+            let mut indexes = Vec::new();
             while node != NONE {
                 let current = &self.nodes[node as usize];
                 indexes.push(current.index_of(child));
@@ -292,7 +299,8 @@ mod tests {
                 });
                 plain.insert(index, (item, count));
                 let changed = draw(plain.len());
-                let (other, count) = (plain[changed].0, draw(5) as u32);
+                let other = plain[changed].0;
+                let count = draw(5) as u32;
                 counts.change(leaves[other as usize], other, count);
                 plain[changed].1 = count;
                 if count == 0 && draw(2) == 0 {

@@ -49,7 +49,8 @@ impl Document {
 
     /// Merges two adjacent deleted items if their clocks are consecutive and their origins match.
     fn absorb(&mut self, left: u32, right: u32) -> bool {
-        let (this, other) = (self.items[left as usize], self.items[right as usize]);
+        let this = self.items[left as usize];
+        let other = self.items[right as usize];
         let follows = this.kind == Kind::Deleted
             && other.kind == Kind::Deleted
             && other.origin == this.last()

@@ -41,7 +41,8 @@ impl Document {
                 let (before, end) =
                     earlier.text_at(self.clients[item.first.client as usize].id, clock);
                 let end = end.min(item.end());
-                let (is_there, was_there) = (item.kind == Kind::Text, before.is_some());
+                let is_there = item.kind == Kind::Text;
+                let was_there = before.is_some();
                 let source = if is_there {
                     Some((self, item))
                 } else {

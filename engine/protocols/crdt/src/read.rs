@@ -89,7 +89,8 @@ impl Reading {
     }
 
     fn attribute(self, key: &str, value: &Content) -> String {
-        let (key, value) = (self.text(key), plain(value, self));
+        let key = self.text(key);
+        let value = plain(value, self);
         if self.is_escaped {
             return format!(" {key}=\"{}\"", value.replace('"', "&quot;"));
         }

@@ -74,7 +74,8 @@ impl Document {
         steps: &mut Vec<Step>,
         types: &mut Vec<(u32, Option<u32>)>,
     ) {
-        let (client, mut clock) = (item.first.client, item.first.clock);
+        let client = item.first.client;
+        let mut clock = item.first.clock;
         while clock < item.end() {
             let old = earlier.item_at(Id {
                 clock,

@@ -243,7 +243,8 @@ impl Edit<'_> {
 
     /// Removes the existing members for `path`, and writes this author's new value, if any.
     fn replace_members(&mut self, map: &str, path: &[Value], value: Option<&Any>) {
-        let (own, prefix) = (self.own_member(path), prefix(path));
+        let own = self.own_member(path);
+        let prefix = prefix(path);
         let known = self.document().members_from(map, &prefix);
         let known: Vec<_> = known.map(|member| member.0.to_owned()).collect();
         for name in known.iter().filter(|name| value.is_none() || **name != own) {

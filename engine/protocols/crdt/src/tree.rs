@@ -153,9 +153,11 @@ impl Tree {
 
     /// Returns the node with the lowest ID in each cycle.
     fn cycles(&self) -> Vec<String> {
-        let (mut done, mut cycles) = (BTreeSet::new(), Vec::new());
+        let mut done = BTreeSet::new();
+        let mut cycles = Vec::new();
         for start in self.nodes.keys() {
-            let (mut path, mut next) = (Vec::new(), Some(start));
+            let mut path = Vec::new();
+            let mut next = Some(start);
             while let Some(id) = next.filter(|id| !done.contains(*id)) {
                 done.insert(id);
                 path.push(id);

@@ -422,7 +422,8 @@ impl Deletions {
             let client = reader.number()?;
             let ranges: &mut Vec<_> = all.entry(client).or_default();
             for _ in 0..reader.number()? {
-                let (clock, length) = (reader.count()?, reader.count()?);
+                let clock = reader.count()?;
+                let length = reader.count()?;
                 clock.checked_add(length).ok_or(Malformed::TooLarge)?;
                 ranges.push((clock, length));
             }

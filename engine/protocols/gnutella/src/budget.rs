@@ -44,13 +44,11 @@ mod tests {
 
     #[test]
     fn a_bucket_gives_its_burst_and_then_its_rate() {
-        let (mut bucket, rate) = (
-            Bucket::default(),
-            Rate {
-                every: 10,
-                burst: 3,
-            },
-        );
+        let mut bucket = Bucket::default();
+        let rate = Rate {
+            every: 10,
+            burst: 3,
+        };
         let admitted = (1_000..=1_100)
             .filter(|now| bucket.take(*now, rate, 1))
             .count();

@@ -48,7 +48,9 @@ fn key(word: &str) -> u32 {
 
 /// Returns the number of postings that satisfy `is_before`, using an exponential search outwards from `guess`.
 fn partition_near(sorted: &[u32], guess: usize, is_before: impl Fn(u32) -> bool) -> usize {
-    let (mut start, mut end, mut step) = (guess, guess, 8);
+    let mut start = guess;
+    let mut end = guess;
+    let mut step = 8;
     while start > 0 && !is_before(sorted[start - 1]) {
         (start, end, step) = (start.saturating_sub(step), start, step * 4);
     }
@@ -69,7 +71,8 @@ impl Library {
         files.truncate(MAX_FILES);
         files.shrink_to_fit();
         let index_mask = files.len().next_power_of_two() as u32 - 1;
-        let (mut postings, mut by_sha1) = (Vec::new(), Vec::with_capacity(files.len()));
+        let mut postings = Vec::new();
+        let mut by_sha1 = Vec::with_capacity(files.len());
         for (index, file) in (0..).zip(&files).filter(|(_, file)| fits_in_a_hit(file)) {
             let name = Folded::of_name(&file.name);
             postings.extend(

@@ -36,7 +36,8 @@ impl<T> Routes<T> {
 
     #[inline]
     pub fn get(&mut self, id: Guid) -> Option<&mut T> {
-        let (hash, is_it) = (hash(self.secret, id), |entry: &(Guid, T)| entry.0 == id);
+        let hash = hash(self.secret, id);
+        let is_it = |entry: &(Guid, T)| entry.0 == id;
         let found = self.young.find_mut(hash, is_it);
         found
             .or_else(|| self.old.find_mut(hash, is_it))

@@ -137,7 +137,8 @@ fn add_parts(name: &str, others: &mut String) {
         if cuts.is_empty() {
             continue;
         }
-        let (mut before, mut start) = (0, 0);
+        let mut before = 0;
+        let mut start = 0;
         for end in cuts.into_iter().chain([run.len()]) {
             others.extend([" ", &run[start..end]]);
             if start > 0 && run.as_bytes()[start].is_ascii_digit() {

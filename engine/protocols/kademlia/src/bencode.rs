@@ -355,7 +355,8 @@ impl<'a> Decoder<'a> {
                     continue;
                 };
                 let (start, length) = levels.last[levels.height - 1];
-                let (start, length) = (start as usize, length as usize);
+                let start = start as usize;
+                let length = length as usize;
                 let is_first = start == 0;
                 is_canonical &= is_first || self.input[start..start + length] < *key;
                 // The key ends at the current offset.

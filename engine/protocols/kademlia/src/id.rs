@@ -89,7 +89,8 @@ impl Id {
 
     /// Returns the distance between two ids: their XOR, interpreted as a number (BEP 5, "Overview").
     pub fn distance(self, other: Id) -> Distance {
-        let (a, b) = (self.words(), other.words());
+        let a = self.words();
+        let b = other.words();
         Distance(a.0 ^ b.0, a.1 ^ b.1, a.2 ^ b.2)
     }
 

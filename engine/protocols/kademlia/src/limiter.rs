@@ -153,7 +153,8 @@ impl Seen {
 impl Limiter {
     /// Returns whether to serve a query from `ip`. If not, the caller drops it silently.
     pub fn admit(&mut self, now: Nanos, ip: IpAddr, limits: &RateLimits) -> bool {
-        let (rate, burst) = (limits.queries_per_second, limits.query_burst);
+        let rate = limits.queries_per_second;
+        let burst = limits.query_burst;
         let source = Source::of(ip);
         let found =
             |sources: &[(Source, Seen)]| sources.binary_search_by_key(&source, |seen| seen.0);
@@ -190,7 +191,8 @@ impl Limiter {
     /// useless.
     pub fn admit_response(&mut self, now: Nanos, bytes: usize, limits: &RateLimits) -> bool {
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
-        let (rate, burst) = (limits.bytes_per_second, limits.byte_burst);
+        let rate = limits.bytes_per_second;
+        let burst = limits.byte_burst;
         self.sent.take(now, bytes, rate, burst)
     }
 

@@ -586,7 +586,8 @@ impl<A: Endpoint> Lookup<A> {
 
     /// Returns the hop count and the total round-trip time of the referral chain that led to a step.
     pub fn referral_chain(&self, step: Option<u16>) -> (u32, Nanos) {
-        let (mut hops, mut elapsed) = (0, 0);
+        let mut hops = 0;
+        let mut elapsed = 0;
         let mut at = step;
         while let Some(step) = at {
             let step = &self.steps[usize::from(step)];

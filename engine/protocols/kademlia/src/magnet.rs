@@ -107,7 +107,8 @@ impl FromStr for Magnet {
             return Err(MagnetError::TooLong);
         }
         let query = strip_prefix(text.as_bytes(), SCHEME).ok_or(MagnetError::NotMagnet)?;
-        let (mut key, mut salt) = (None, None);
+        let mut key = None;
+        let mut salt = None;
         for parameter in query.split(|byte| *byte == b'&') {
             let mut halves = parameter.splitn(2, |byte| *byte == b'=');
             let name = halves.next().unwrap_or_default();

@@ -82,7 +82,9 @@ impl Saved {
         let malformed = |_| SavedError::Malformed("the dictionary");
         let mut decoder = Decoder::new(body);
         decoder.dictionary().map_err(malformed)?;
-        let (mut id, mut v4, mut v6) = (None, Vec::new(), Vec::new());
+        let mut id = None;
+        let mut v4 = Vec::new();
+        let mut v6 = Vec::new();
         while let Some(key) = decoder.key().map_err(malformed)? {
             match (key, decoder.value().map_err(malformed)?) {
                 (b"id", Value::Bytes(bytes)) => id = Id::from_slice(bytes),

@@ -99,7 +99,9 @@ impl<A: Endpoint> Node<A> {
         rng: &mut dyn RngCore,
         out: &mut Outbox<A>,
     ) {
-        let (now, from, ip) = (context.now, context.from, context.from.ip_address());
+        let now = context.now;
+        let from = context.from;
+        let ip = context.from.ip_address();
         let mut rng = rng;
         let config = self.config.clone();
         let planted = Mutant::store(config.mutant);

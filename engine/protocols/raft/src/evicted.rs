@@ -61,9 +61,12 @@ impl Evicted {
 
     /// Adds the next entries of the log, and returns their payload size.
     pub fn extend(&mut self, entries: impl Iterator<Item = Entry>) -> u64 {
-        let (old_runs, mut total) = (self.runs.len(), 0);
+        let old_runs = self.runs.len();
+        let mut total = 0;
         for entry in entries {
-            let (last, term, mut bytes) = (entry.index, entry.term, entry.payload.len() as u64);
+            let last = entry.index;
+            let term = entry.term;
+            let mut bytes = entry.payload.len() as u64;
             total += bytes;
             if self.runs.len() > old_runs
                 && let Some(run) = self.runs.pop_back_if(|run| run.term == term)

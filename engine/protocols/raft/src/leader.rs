@@ -36,7 +36,8 @@ impl Raft {
         });
         let mut events = Vec::new();
         for progress in &mut self.progress {
-            let (node, is_silent) = (progress.id, !progress.has_new_ack() && progress.id != own);
+            let node = progress.id;
+            let is_silent = !progress.has_new_ack() && progress.id != own;
             progress.checked = (progress.round, progress.matched);
             progress.is_receiving = false;
             if std::mem::replace(&mut progress.is_silent, is_silent) != is_silent {
@@ -177,7 +178,8 @@ impl Raft {
     /// Sends entries that begin at a follower's next index.
     fn send_entries(&mut self, at: usize, prev_term: Term, entries: Vec<Entry>) {
         let progress = &mut self.progress[at];
-        let (prev_index, commit) = (progress.next - 1, self.log.commit);
+        let prev_index = progress.next - 1;
+        let commit = self.log.commit;
         let bytes = entries.iter().map(|e| e.payload.len() as u64).sum();
         progress.sent(entries.len(), bytes, self.reads.round());
         progress.sent_commit = commit;
@@ -238,7 +240,8 @@ impl Raft {
             "the snapshot must cover all compacted entries"
         );
         progress.become_snapshot(meta.index);
-        let (to, index) = (progress.id, meta.index);
+        let to = progress.id;
+        let index = meta.index;
         self.push(Output::Event(Event::SnapshotNeeded { to, index }));
         self.send(to, Body::Snapshot { meta });
         true

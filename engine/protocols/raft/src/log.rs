@@ -128,7 +128,8 @@ impl RaftLog {
     /// Returns entries starting at `from`, up to `max_bytes` of payload. The first entry is included even if it is
     /// larger.
     pub fn slice(&self, from: Index, to: Index, max_bytes: u64) -> Vec<Entry> {
-        let (mut bytes, mut count) = (0, 0);
+        let mut bytes = 0;
+        let mut count = 0;
         for entry in self.range(from, to) {
             bytes += entry.payload.len() as u64;
             if bytes > max_bytes && count > 0 {

@@ -37,7 +37,8 @@ pub fn committed(voters: &[NodeId], mut acked: impl FnMut(NodeId) -> Option<Inde
 /// Tallies the votes of `voters`. An empty set of voters counts as won.
 pub fn vote_result(voters: &[NodeId], mut vote: impl FnMut(NodeId) -> Option<bool>) -> VoteResult {
     let quorum = voters.len() / 2 + 1;
-    let (mut yes, mut missing) = (0, 0);
+    let mut yes = 0;
+    let mut missing = 0;
     for id in voters {
         match vote(*id) {
             Some(true) => yes += 1,

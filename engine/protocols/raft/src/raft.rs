@@ -296,7 +296,8 @@ impl Raft {
         if is_from_peer && is_catch_up(&message) {
             self.handle_catch_up(now, message);
         } else if is_from_peer && is_well_formed(&message) {
-            let (from, term) = (message.from, message.term);
+            let from = message.from;
+            let term = message.term;
             self.wake_for(now, &message);
             match message.body {
                 Body::Ask { incarnation } => self.handle_join_query(now, from, term, incarnation),
@@ -481,7 +482,8 @@ impl Raft {
         self.wake(now);
         let result = match (self.role, self.leader) {
             (Role::Leader, _) => {
-                let (from, incarnation) = (self.config.id, self.incarnation);
+                let from = self.config.id;
+                let incarnation = self.incarnation;
                 self.take_read(
                     now,
                     Read {
@@ -622,7 +624,8 @@ impl Raft {
         self.role = Role::Leader;
         self.leader = Some(self.config.id);
         self.seen_proposals = SeenProposals::default();
-        let (last, stable) = (self.log.last_index(), self.log.stable);
+        let last = self.log.last_index();
+        let stable = self.log.stable;
         // The log may contain an unapplied membership change from a previous leader.
         self.pending_change = last;
         let configuration = self.configuration.clone();

@@ -87,10 +87,8 @@ fn assemble(
         return Ok(Some(fragment.part));
     }
 
-    let (actor, sequence) = (
-        fragment.part.actor.cast_signed(),
-        fragment.part.sequence.cast_signed(),
-    );
+    let actor = fragment.part.actor.cast_signed();
+    let sequence = fragment.part.sequence.cast_signed();
     change.execute(
         "INSERT OR IGNORE INTO journal_fragments (service, actor, sequence, start, bytes) VALUES (?1, ?2, ?3, ?4, ?5)",
         params![service, actor, sequence, fragment.start as i64, &fragment.part.payload[..]],

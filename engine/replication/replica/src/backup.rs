@@ -79,7 +79,9 @@ impl<S: StateMachine> Restored<S> {
         options: StoreOptions,
         file: &Path,
     ) -> Result<(), StoreError> {
-        let (group, node, on_disk) = (options.group, options.node, self.on_disk);
+        let group = options.group;
+        let node = options.node;
+        let on_disk = self.on_disk;
         let (mut store, _) = Store::open(disk, directory, options, self.machine.clone())?;
         let mut state = State::restored(self, node);
         state.seal();

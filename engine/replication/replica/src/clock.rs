@@ -65,7 +65,8 @@ impl ClusterClock {
 
     /// Returns the last command's timestamp if it is in the future.
     pub fn future_timestamp(&self) -> Option<UnixTime> {
-        let (last, now) = (self.last_command.load(Relaxed), self.unix_time().as_nanos());
+        let last = self.last_command.load(Relaxed);
+        let now = self.unix_time().as_nanos();
         // The leader may be ahead of the median, and this node behind it.
         let margin = 2 * MAX_CLOCK_OFFSET.as_nanos() as u64;
         (last > now.saturating_add(margin)).then_some(UnixTime::from_nanos(last))
@@ -99,7 +100,8 @@ impl ClusterClock {
     }
 
     fn peer_times(&self) -> BTreeMap<NodeId, u64> {
-        let (now, mut times) = (self.now().as_nanos(), self.offsets().clone());
+        let now = self.now().as_nanos();
+        let mut times = self.offsets().clone();
         for time in times.values_mut() {
             *time = time.wrapping_add(now);
         }
@@ -110,7 +112,8 @@ impl ClusterClock {
     /// proves just the earlier one wrong.
     fn median(&self, mut times: Vec<u64>) -> u64 {
         times.sort_unstable();
-        let (earlier, later) = (times[(times.len() - 1) / 2], times[times.len() / 2]);
+        let earlier = times[(times.len() - 1) / 2];
+        let later = times[times.len() / 2];
 
         let last_command = self.last_command.load(Relaxed);
         let is_past = |time| time < last_command && !is_close(time, last_command);
@@ -128,7 +131,8 @@ impl Clock for ClusterClock {
     }
 
     fn unix_time(&self) -> UnixTime {
-        let (own, now) = (self.local_time(), self.now().as_nanos());
+        let own = self.local_time();
+        let now = self.now().as_nanos();
         let agrees = |offset: &u64| is_close(offset.wrapping_add(now), own);
         if self.offsets().values().all(agrees) {
             return UnixTime::from_nanos(own);

@@ -262,7 +262,8 @@ impl<S: StateMachine> DiskTask<S> {
     }
 
     async fn close(self) {
-        let (machine, now) = (self.machine, self.host.unix_time());
+        let machine = self.machine;
+        let now = self.host.unix_time();
         if let Err(error) = self
             .host
             .blocking(move |disk| machine.close(disk, now))

@@ -104,8 +104,10 @@ impl<S: StateMachine> ReplicaHandle<S> {
             snapshot_chunk_bytes: config.snapshot_chunk_bytes,
             mutant: settings.mutant,
         };
-        let (directory, initial_members) = (config.directory.clone(), record.founders.clone());
-        let (recovery, template) = (link.recovery, machine.clone());
+        let directory = config.directory.clone();
+        let initial_members = record.founders.clone();
+        let recovery = link.recovery;
+        let template = machine.clone();
         let recovered = self.host.blocking(move |disk| {
             recover_too(
                 disk,

@@ -537,7 +537,8 @@ mod tests {
 
     #[test]
     fn a_group_follows_the_newest_members_that_it_received() {
-        let (mut members, group) = (Members::default(), three());
+        let mut members = Members::default();
+        let group = three();
         let mut follow = |since, nodes: &[NodeId]| {
             let address = |node: &NodeId| (*node, format!("node-{node}:7481"));
             let command = GroupCommand::Follow {
@@ -559,7 +560,8 @@ mod tests {
 
     #[test]
     fn data_keep_their_data_id_and_their_groups() {
-        let (mut members, group) = (able(), three());
+        let mut members = able();
+        let group = three();
         for data_id in [7, 8] {
             let marked = members.apply(GroupCommand::Mark { birth: data_id }, &group, 1);
             assert_eq!((marked, members.data_id()), (Ok(()), 7));
@@ -599,7 +601,8 @@ mod tests {
 
     #[test]
     fn a_member_leaves_when_the_one_that_replaces_it_has_the_data() {
-        let (mut members, mut group) = (able(), three());
+        let mut members = able();
+        let mut group = three();
         members
             .apply(replace(3, 4), &group, 1)
             .expect("it may come");
@@ -644,7 +647,8 @@ mod tests {
 
     #[test]
     fn two_nodes_may_replace_one() {
-        let (mut members, group) = (able(), three());
+        let mut members = able();
+        let group = three();
         members
             .apply(replace(3, 4), &group, 1)
             .expect("it may come");
@@ -664,13 +668,16 @@ mod tests {
 
     #[test]
     fn a_member_that_was_added_and_replaced_does_not_come_again() {
-        let (mut members, mut group) = (able(), three());
+        let mut members = able();
+        let mut group = three();
         members
             .apply(replace(3, 4), &group, 1)
             .expect("it may come");
         group.voters = vec![1, 2, 4];
         members.note(&group);
-        let (old, new, address) = (4, 5, "node-5:7481".to_owned());
+        let old = 4;
+        let new = 5;
+        let address = "node-5:7481".to_owned();
         let next = GroupCommand::Replace { old, new, address };
         members.apply(next, &group, 1).expect("so may the next one");
         group.voters = vec![1, 2, 5];
@@ -720,7 +727,8 @@ mod tests {
 
     #[test]
     fn a_member_that_moves_is_found_at_its_new_address() {
-        let (mut members, group) = (able(), three());
+        let mut members = able();
+        let group = three();
         let moved = GroupCommand::Add {
             node: 2,
             address: "elsewhere:7481".into(),

@@ -253,7 +253,8 @@ mod tests {
     #[test]
     fn recoveries_come_one_after_the_other() {
         let none = RecoveryId::default();
-        let (first, other) = (none.next(u64::MAX), none.next(1 << 16));
+        let first = none.next(u64::MAX);
+        let other = none.next(1 << 16);
         assert!(none.is_none() && !first.is_none());
         assert!(none.is_before(first) && !first.is_before(none));
         assert!(first != other && !first.is_before(other) && !other.is_before(first));

@@ -54,7 +54,8 @@ impl SegmentFiles {
             PinnedPart::Bytes((manifest.len() as u64).to_le_bytes().to_vec()),
             PinnedPart::Bytes(manifest),
         ];
-        let (segments, files) = (version.segments.clone(), self.clone());
+        let segments = version.segments.clone();
+        let files = self.clone();
         let path = |segment: &Segment| self.directory.join(segment.file_name());
         parts.extend(segments.iter().map(path).map(PinnedPart::File));
         // Verify the files first, because the receiving member would accept corrupt ones as valid.

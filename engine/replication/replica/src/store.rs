@@ -353,7 +353,8 @@ impl<S: StateMachine> Store<S> {
                 self.done.push(StoreDone::Persisted { id });
             }
             StoreCommand::TakeSnapshot { meta, state } => {
-                let (group, mutant) = (self.options.group, self.options.mutant);
+                let group = self.options.group;
+                let mutant = self.options.mutant;
                 let file = snapshot::write(disk, &self.directory, group, &meta, &state, 0, mutant)?;
                 self.done.push(StoreDone::SnapshotTaken(file));
             }
@@ -496,14 +497,16 @@ impl<S: StateMachine> Store<S> {
             .as_mut()
             .expect("the transfer was started above");
         incoming.write(disk, offset, bytes)?;
-        let (mut file, mut received) = (file, incoming.received);
+        let mut file = file;
+        let mut received = incoming.received;
         let mut complete = None;
         if incoming.is_complete() {
             let incoming = self
                 .incoming
                 .take()
                 .expect("the transfer was started above");
-            let (group, mutant) = (self.options.group, self.options.mutant);
+            let group = self.options.group;
+            let mutant = self.options.mutant;
             match incoming.finish(disk, group, &self.template, mutant) {
                 Ok((own, state)) => (file, complete) = (own, Some(Box::new(state))),
                 // The snapshot was corrupted in transit or locally, and the leader resends it. A local file may be the

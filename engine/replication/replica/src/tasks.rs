@@ -200,7 +200,8 @@ impl Schedule {
         replica: &DiskHandle,
         mut task: impl Task + 'static,
     ) -> TaskHandle {
-        let (own_host, replica) = (host.clone(), replica.clone());
+        let own_host = host.clone();
+        let replica = replica.clone();
         host.spawn(self.name, async move {
             self.run(&own_host, &replica, &mut task).await;
         })

@@ -548,7 +548,8 @@ impl Sender {
     /// the connection has closed, fails without taking a message. Followers rarely message each other, and a message to a
     /// restarted peer, which may be the deciding vote, must not be lost on a dead connection.
     async fn next_message(&mut self, reader: &mut TaskHandle) -> io::Result<Option<Message>> {
-        let (host, idle) = (self.link.host.clone(), self.link.idle);
+        let host = self.link.host.clone();
+        let idle = self.link.idle;
         let next = poll_fn(|cx| {
             if Pin::new(&mut *reader).poll(cx).is_ready() {
                 return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
@@ -712,7 +713,8 @@ struct Acks {
 impl Acks {
     /// Counts acknowledgements until the connection closes.
     async fn listen(self, mut read: ReadHalf<Stream>) {
-        let (ack_state, peer) = (&self.ack_state, self.peer);
+        let ack_state = &self.ack_state;
+        let peer = self.peer;
         let mut buffer = [0; 256];
         loop {
             let bytes = match read.read(&mut buffer).await {

@@ -211,7 +211,8 @@ impl Worker {
         let (events, mut queue) = mpsc::unbounded_channel();
         let bounds = self.settings.bounds;
         let watcher = self.host.spawn(self.service, {
-            let (events, mut changed) = (events.clone(), self.tables.changed_for(self.service));
+            let events = events.clone();
+            let mut changed = self.tables.changed_for(self.service);
             async move {
                 // There is one event per observed change, so at most one per command.
                 while changed.changed().await.is_ok() && events.send(Event::Changed).is_ok() {}
@@ -367,7 +368,8 @@ impl Shift<'_> {
                 "outbox effect started"
             );
             if planted!(settings.mutant, RowForgottenAtStart) {
-                let (tables, ids) = (self.worker.tables.clone(), vec![id]);
+                let tables = self.worker.tables.clone();
+                let ids = vec![id];
                 self.worker.host.spawn(self.worker.service, async move {
                     let _ = tables.call(&Call::Forget { ids }).await;
                 });
@@ -417,7 +419,8 @@ impl Shift<'_> {
             let settled = std::mem::replace(&mut self.results, rest);
             self.oldest_result = (!self.results.is_empty()).then_some(now);
             self.batches += 1;
-            let (tables, events) = (self.worker.tables.clone(), self.events.clone());
+            let tables = self.worker.tables.clone();
+            let events = self.events.clone();
             let call = Call::Settle {
                 service: self.worker.service.to_owned(),
                 epoch: self.lease.epoch,
@@ -470,7 +473,8 @@ impl Shift<'_> {
             return;
         }
         self.renewing = true;
-        let (tables, events) = (self.worker.tables.clone(), self.events.clone());
+        let tables = self.worker.tables.clone();
+        let events = self.events.clone();
         let call = Call::Renew {
             service: self.worker.service.to_owned(),
             epoch: self.lease.epoch,

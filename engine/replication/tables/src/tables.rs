@@ -198,7 +198,9 @@ impl Tables {
     /// Notifies all services that the tables were restored from a backup. This modifies the tables outside the log, so
     /// it must happen before any replica uses them.
     pub fn restored(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), Error> {
-        let (index, revoked, services) = (self.applied, Cell::new(0), &self.services.by_name);
+        let index = self.applied;
+        let revoked = Cell::new(0);
+        let services = &self.services.by_name;
         let database = self.database.as_mut().expect("the database is open");
         database.transaction(disk, now, |transaction| {
             for (name, service) in services {
@@ -217,7 +219,9 @@ impl Tables {
         disk: &mut dyn Disk,
         now: UnixTime,
     ) -> Result<Vec<(&'static str, usize)>, Error> {
-        let (index, revoked, services) = (self.applied, Cell::new(0), &self.services.by_name);
+        let index = self.applied;
+        let revoked = Cell::new(0);
+        let services = &self.services.by_name;
         let database = self.database.as_mut().expect("the database is open");
         database.transaction(disk, now, |transaction| {
             let mut records = Vec::new();
@@ -232,7 +236,8 @@ impl Tables {
     /// Returns a held file that is verified against `checksums` before it is sent.
     fn checked_file(&self, path: &Path, checksums: PageChecksums) -> PinnedFile {
         let file = PinnedFile::new(path);
-        let (pinned, corruption) = (file.clone(), self.corruption.clone());
+        let pinned = file.clone();
+        let corruption = self.corruption.clone();
         let is_database = path == self.options.path;
         file.checked(move |disk| {
             let Err(error) = checksums.verify(disk) else {

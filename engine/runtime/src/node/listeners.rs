@@ -46,7 +46,8 @@ impl Listeners {
     ) -> Servers {
         let mut limits = config.http_limits();
         let clients = self.clients.into_iter().map(|listener| {
-            let (acceptor, stats) = (acceptor.cloned(), stats.clone());
+            let acceptor = acceptor.cloned();
+            let stats = stats.clone();
             Server::start(host, listener, acceptor, limits, stats, api.clone())
         });
         let clients = clients.collect();

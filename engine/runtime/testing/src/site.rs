@@ -97,7 +97,8 @@ fn serve(stream: TcpStream, state: &(Mutex<State>, Condvar)) {
             return;
         }
         let mut words = line.split(' ').map(str::to_owned);
-        let (method, path) = (words.next(), words.next().unwrap_or_default());
+        let method = words.next();
+        let path = words.next().unwrap_or_default();
         let mut header = String::new();
         while reader.read_line(&mut header).unwrap_or(0) > 2 {
             header.clear();

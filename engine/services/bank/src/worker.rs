@@ -63,7 +63,8 @@ pub(crate) fn spawn(
     books: Arc<dyn Books>,
     failures: Failures,
 ) -> TaskHandle {
-    let (host, tables) = (backend.host.clone(), backend.tables.clone());
+    let host = backend.host.clone();
+    let tables = backend.tables.clone();
     let booking = Booking {
         backend,
         books,

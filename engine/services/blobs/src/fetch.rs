@@ -196,7 +196,9 @@ impl Drop for OpenFiles {
         if !self.are_open {
             return;
         }
-        let (host, part, lock) = (self.host.clone(), self.part, self.lock);
+        let host = self.host.clone();
+        let part = self.part;
+        let lock = self.lock;
         let closing = async move {
             let closed = host.blocking(move |disk| {
                 disk.close(part);
@@ -240,8 +242,11 @@ impl Part {
     ) -> Result<Part, FetchError> {
         // The file name includes the ID, so partial data of another blob is never resumed.
         let path = with_suffix(target, format_args!("{id}.part"));
-        let (limit, host) = (settings.blob_bytes, host.clone());
-        let (settings, target, own) = (*settings, target.to_owned(), host.clone());
+        let limit = settings.blob_bytes;
+        let host = host.clone();
+        let settings = *settings;
+        let target = target.to_owned();
+        let own = host.clone();
         let opened = host.blocking(move |disk| {
             let lock = disk.lock(&path).map_err(|error| match error.kind() {
                 io::ErrorKind::WouldBlock => FetchError::InUse { target },
@@ -358,7 +363,9 @@ impl Part {
 
     async fn write(&mut self, provider: SocketAddr, bytes: Bytes) -> Result<(), FetchError> {
         self.sources.insert(Some(provider));
-        let (file, at, chunk) = (self.files.part, self.bytes, bytes.clone());
+        let file = self.files.part;
+        let at = self.bytes;
+        let chunk = bytes.clone();
         let written = self
             .host
             .blocking(move |disk| write_all_at(disk, file, at, &chunk));
@@ -380,7 +387,8 @@ impl Part {
 
     /// Durably renames the verified file to the target.
     async fn finish(&self, target: &Path) -> Result<(), FetchError> {
-        let (file, target) = (self.files.part, target.to_owned());
+        let file = self.files.part;
+        let target = target.to_owned();
         let path = self.path.clone();
         let finished = self.host.blocking(move |disk| {
             let directory = match target.parent() {
@@ -401,7 +409,8 @@ impl Part {
     /// Closes the files, and removes the part file if it is empty.
     async fn close(mut self) {
         self.files.are_open = false;
-        let (part, lock) = (self.files.part, self.files.lock);
+        let part = self.files.part;
+        let lock = self.files.lock;
         let litter = (self.bytes == 0).then(|| self.path.clone());
         let closed = self.host.blocking(move |disk| {
             if let Some(path) = litter {
@@ -446,7 +455,9 @@ fn content_range(headers: &HeaderMap) -> Option<(u64, u64, u64)> {
         let is_number = text.bytes().all(|byte| byte.is_ascii_digit());
         text.parse::<u64>().ok().filter(|_| is_number)
     };
-    let (start, end, all) = (number(start)?, number(end)?, number(all)?);
+    let start = number(start)?;
+    let end = number(end)?;
+    let all = number(all)?;
     (start <= end).then_some((start, end, all))
 }
 

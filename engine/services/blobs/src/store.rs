@@ -502,7 +502,8 @@ pub(crate) fn verified_checksums(
     path: &Path,
     info: BlobInfo,
 ) -> io::Result<Option<Checksums>> {
-    let (mut hasher, mut checksums) = (Sha256::new(), Checksums::default());
+    let mut hasher = Sha256::new();
+    let mut checksums = Checksums::default();
     let file = disk.open(path, OpenMode::Read)?;
     let scanned = scan(disk, file, info.bytes, &mut |chunk| {
         hasher.update(chunk);

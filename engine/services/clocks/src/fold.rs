@@ -312,7 +312,8 @@ mod tests {
     fn the_cache_is_bounded_and_drops_committed_keys() {
         let mut node = Node::default();
         for key in (0..40).map(|number| number.to_string()) {
-            let (context, value) = (Clock::default(), Some(value(1)));
+            let context = Clock::default();
+            let value = Some(value(1));
             (0..MIN_WRITES).for_each(|_| node.append(&key, &Write::Count(1)));
             node.append(&key, &Write::Replace { context, value });
             let pending = node.pending(&key, 0);

@@ -72,10 +72,8 @@ impl Keys {
     /// Reads a key from the tables and its pending writes. They include every write that as many nodes have stored as, added to
     /// this quorum, exceed the number of members. A read of exactly a majority sees only committed writes, and is linearizable.
     pub async fn read(&self, key: &str, quorum: Quorum) -> Result<KeyState, Problem> {
-        let (nodes, majority) = (
-            self.journal.count(quorum),
-            self.journal.count(Quorum::Majority),
-        );
+        let nodes = self.journal.count(quorum);
+        let majority = self.journal.count(Quorum::Majority);
         let consistency = if nodes >= majority && quorum != Quorum::Nodes(1) {
             Consistency::Linearizable
         } else {

@@ -160,15 +160,14 @@ where
         let is_stream = ["keys", "buckets"]
             .into_iter()
             .any(|name| query.bytes(name).is_some_and(|value| value == "stream"));
-        let (host, effect) = (&call.backend.host, call.operation.effect);
-        let (kind, began) = (
-            if effect == Effect::Read {
-                P::ReadTimeout
-            } else {
-                P::OutcomeUnknown
-            },
-            host.now(),
-        );
+        let host = &call.backend.host;
+        let effect = call.operation.effect;
+        let kind = if effect == Effect::Read {
+            P::ReadTimeout
+        } else {
+            P::OutcomeUnknown
+        };
+        let began = host.now();
         match host.timeout(timeout, handler(call)).await {
             // Timers fire late. The result of a change is still worth more than an error.
             Ok(result) if effect == Effect::Change || host.now().since(began) <= timeout => result,
@@ -258,7 +257,8 @@ async fn found(
 async fn list(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     check_options(&call, options::OF_KEY_LISTS)?;
     let (bucket, _) = parts(&call)?;
-    let (mut names, mut after) = (Vec::new(), bucket.clone());
+    let mut names = Vec::new();
+    let mut after = bucket.clone();
     loop {
         let from = after.clone();
         let read = move |reader: Reader<'_>| keys_and_counters(reader, &from, MAX_KEYS);
@@ -439,7 +439,8 @@ async fn write(
     (context, value): (Clock<u64>, Option<Stored>),
     options: &Options,
 ) -> Result<(), Problem> {
-    let (backend, keys) = (call.backend, Keys::of(call.parts));
+    let backend = call.backend;
+    let keys = Keys::of(call.parts);
     let caller = call.caller(value.as_ref().map_or(&[], |value| &value.bytes))?;
     let mut preconditions = options::preconditions(&call.head.headers, key)?;
     let is_conditional = !preconditions.is_empty() || caller.idempotency.is_some();
@@ -489,7 +490,8 @@ async fn write(
 }
 
 async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let (name, bytes) = (name(&call)?, call.read_body().await?);
+    let name = name(&call)?;
+    let bytes = call.read_body().await?;
     let request_headers = &call.head.headers;
     let mut query = Query::parse(call.head.uri.query())?;
     let returns = query.switch("returnbody")?;

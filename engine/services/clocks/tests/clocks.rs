@@ -377,7 +377,8 @@ fn small_quorums_work_in_a_minority_and_merge_later() {
     let Some(mut nodes) = Engine::cluster("clocks-minority", 5) else {
         return;
     };
-    let (near, far) = (nodes[0].port, nodes[1].port);
+    let near = nodes[0].port;
+    let far = nodes[1].port;
     let send = |port, line: &str, body: &str| request(port, line, &[PLAIN], body.as_bytes());
     let props = request(
         near,

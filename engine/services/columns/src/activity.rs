@@ -64,7 +64,8 @@ pub(crate) struct Activities(Mutex<Vec<Weak<Activity>>>);
 
 impl Activities {
     pub fn add(&self, identity: &Identity, random: u64, started: i64) -> Arc<Activity> {
-        let (pid, secret) = ((random >> 33) as i32, random as i32);
+        let pid = (random >> 33) as i32;
+        let secret = random as i32;
         let activity = Arc::new(Activity {
             pid,
             secret,

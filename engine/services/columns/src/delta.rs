@@ -72,7 +72,8 @@ pub fn file_queries(table: &TableReply, first_row: u64) -> Vec<String> {
 impl Published {
     /// Applies the next log entry.
     pub fn read(&mut self, entry: &str) -> Result<(), String> {
-        let (mut mark, mut changes_table) = (None, false);
+        let mut mark = None;
+        let mut changes_table = false;
         for line in entry.lines().filter(|line| !line.trim().is_empty()) {
             let action: Value = serde_json::from_str(line).map_err(|error| {
                 format!("{LOG}/{} is corrupt: {error}", entry_name(self.entries))

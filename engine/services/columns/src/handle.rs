@@ -147,15 +147,11 @@ impl Columns {
         options: ColumnsOptions,
         own: Vec<OwnTable>,
     ) -> Columns {
-        let ((background_tasks, open), rng) = (
-            mpsc::unbounded_channel(),
-            Mutex::new(StdRng::from_rng(&mut backend.host.rng("columns"))),
-        );
-        let (budget, jobs, merging) = (
-            Budget::new(options.query_bytes),
-            Arc::new(Semaphore::new(JOBS)),
-            Semaphore::new(1),
-        );
+        let (background_tasks, open) = mpsc::unbounded_channel();
+        let rng = Mutex::new(StdRng::from_rng(&mut backend.host.rng("columns")));
+        let budget = Budget::new(options.query_bytes);
+        let jobs = Arc::new(Semaphore::new(JOBS));
+        let merging = Semaphore::new(1);
         Columns(Arc::new(Shared {
             workers: Arc::new(Semaphore::new(backend.host.parallelism())),
             activities: Activities::default(),
@@ -321,11 +317,12 @@ impl Columns {
         spool: Spool,
         ends: &[u64],
     ) -> Result<Vec<Arc<File>>> {
-        let (spool, mut offset) = (Arc::new(spool), 0);
+        let spool = Arc::new(spool);
+        let mut offset = 0;
         for end in ends {
             while offset < *end {
-                let (spool, length) =
-                    (spool.clone(), (end - offset).min(self.chunk_bytes() as u64));
+                let spool = spool.clone();
+                let length = (end - offset).min(self.chunk_bytes() as u64);
                 let bytes = self
                     .host()
                     .blocking(move |disk| spool.read(disk, offset, length as usize))

@@ -82,11 +82,9 @@ impl Columns {
         work: impl FnOnce(&Job<'_, '_>) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         // This future is dropped when the client disconnects. The job holds its permit until it detects that.
-        let (waiting, columns, turn) = (
-            Arc::new(()),
-            self.clone(),
-            self.jobs.clone().acquire_owned().await,
-        );
+        let waiting = Arc::new(());
+        let columns = self.clone();
+        let turn = self.jobs.clone().acquire_owned().await;
         let waiter = Arc::downgrade(&waiting);
         let execution = if limits.is_inline {
             Execution::Inline

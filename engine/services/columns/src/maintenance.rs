@@ -74,13 +74,12 @@ impl Task for Maintenance<'_> {
 impl Columns {
     /// Removes the spool files and uploads of finished requests, for as long as the node runs.
     pub fn clear_up(&self) -> BoxFuture<'static, ()> {
-        let (columns, background_tasks) = (
-            self.clone(),
-            self.task_receiver
-                .lock()
-                .expect("no panic under this lock")
-                .take(),
-        );
+        let columns = self.clone();
+        let background_tasks = self
+            .task_receiver
+            .lock()
+            .expect("no panic under this lock")
+            .take();
         Box::pin(async move {
             let Some(mut background_tasks) = background_tasks else {
                 return;
@@ -132,12 +131,11 @@ impl Columns {
 
     /// Merges files until no merge is due, and frees the space of the old ones.
     pub(crate) async fn merge(&self, urge: Urge) -> Result<()> {
-        let (_turn, options) = (self.merging.acquire().await, &self.options);
-        let (sizes, mutant, worth_saving) = (
-            options.sizes,
-            options.mutant,
-            if urge == Urge::Usual { WORTH_SAVING } else { 1 },
-        );
+        let _turn = self.merging.acquire().await;
+        let options = &self.options;
+        let sizes = options.sizes;
+        let mutant = options.mutant;
+        let worth_saving = if urge == Urge::Usual { WORTH_SAVING } else { 1 };
         while let Some(replica) = self.group.group.begun() {
             let catalog = self.with_store(Consistency::Stale, move |store, disk| {
                 if store.obsolete_bytes() >= worth_saving {

@@ -72,10 +72,8 @@ impl Files for QueryFiles<'_> {
     fn spawn(&mut self, task: Task) {
         let columns = self.columns.clone();
         self.columns.host().spawn("columns-worker", async move {
-            let (permit, shared) = (
-                columns.workers.clone().acquire_owned().await,
-                columns.clone(),
-            );
+            let permit = columns.workers.clone().acquire_owned().await;
+            let shared = columns.clone();
             let failure = columns.host().blocking(move |disk| {
                 let mut files = QueryFiles::new(&shared, disk, 0);
                 // The query notices that the task has ended without a result, and fails.

@@ -41,10 +41,8 @@ impl Returned {
     }
 
     pub fn of(job: &Job<'_, '_>, query: Query) -> Result<Returned> {
-        let (mut returned, mut cursor) = (
-            Returned::new((query.fields.clone(), query.types.clone())),
-            query.run(),
-        );
+        let mut returned = Returned::new((query.fields.clone(), query.types.clone()));
+        let mut cursor = query.run();
         while let Some(batch) = job.next(&mut cursor)? {
             returned.push(job, batch)?;
         }
@@ -119,7 +117,8 @@ impl ResultStream {
         query: Query,
         memory: Reservation,
     ) -> ResultStream {
-        let (fields, types) = (query.fields.clone(), query.types.clone());
+        let fields = query.fields.clone();
+        let types = query.types.clone();
         let running = Some(Running {
             cursor: query.run(),
             left: None,
@@ -160,10 +159,8 @@ impl ResultStream {
 
     /// Computes the next `count` rows. They are dropped unless `keeps` is set.
     pub async fn take(&mut self, count: usize, keeps: bool) -> Result<(Returned, usize)> {
-        let (mut returned, running) = (
-            Returned::new((self.fields.clone(), self.types.clone())),
-            self.running.take(),
-        );
+        let mut returned = Returned::new((self.fields.clone(), self.types.clone()));
+        let running = self.running.take();
         let Some(mut running) = running else {
             return Ok((returned, 0));
         };
@@ -221,7 +218,8 @@ impl ResultStream {
         let (bytes, rows, running) = self
             .columns
             .job(self.limits.clone(), move |job| {
-                let (mut bytes, mut rows) = (Vec::new(), 0);
+                let mut bytes = Vec::new();
+                let mut rows = 0;
                 let mut encoder = running.encoder.take().ok_or_else(|| {
                     ErrorKind::Internal.because("the result has no output format")
                 })?;

@@ -60,10 +60,8 @@ impl PageCursor {
             sql,
             params![self.job, self.origin, self.after, PAGES],
             |row| {
-                let (page, facts) = (
-                    decode(row.get_ref(1)?.as_blob()?)?,
-                    decode(row.get_ref(2)?.as_blob()?)?,
-                );
+                let page = decode(row.get_ref(1)?.as_blob()?)?;
+                let facts = decode(row.get_ref(2)?.as_blob()?)?;
                 Ok(Listed {
                     url: row.get(0)?,
                     page,
@@ -152,7 +150,8 @@ async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
     let is_page = |listed: &Listed| {
         !orphans::is_list(&listed.facts) && !orphans.contains(&url_hash(&listed.url))
     };
-    let (mut survey, mut cursor) = (Survey::default(), start.clone());
+    let mut survey = Survey::default();
+    let mut cursor = start.clone();
     while let pages @ [.., last] = &read(cursor.clone()).await?[..] {
         cursor.after.clone_from(&last.url);
         pages
@@ -162,7 +161,9 @@ async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
     }
     let news = job.told.options.news.clone();
     let ranked = host.blocking(move |_| survey.rank(news)).await;
-    let (mut writer, mut files, mut cursor) = (Writer::new(&base, gzip), Vec::new(), start);
+    let mut writer = Writer::new(&base, gzip);
+    let mut files = Vec::new();
+    let mut cursor = start;
     let pack =
         |file: File| host.blocking(move |_| (file.name.clone(), Bytes::from(file.into_bytes())));
     loop {
@@ -216,7 +217,8 @@ impl Published {
         job: &Job,
         base: Option<Url>,
     ) -> Result<Arc<Sitemap>, Problem> {
-        let (host, key) = (&handle.backend.host, (job.number, base));
+        let host = &handle.backend.host;
+        let key = (job.number, base);
         let mut all = self.0.lock().await;
         let is_running = job.told.status == crate::Status::Running;
         let holds = |cached: &&CachedSitemap| {

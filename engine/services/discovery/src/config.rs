@@ -74,7 +74,8 @@ impl DiscoverySection {
                     .to_owned(),
             );
         }
-        let (min, max) = (Duration::from_secs(1), Duration::from_secs(2 * 3_600));
+        let min = Duration::from_secs(1);
+        let max = Duration::from_secs(2 * 3_600);
         if !(min..=max).contains(&self.interval) {
             return Some(format!(
                 "discovery.interval is {}; it must be from 1s to 2h, because DHT items expire after 2h",

@@ -223,7 +223,8 @@ impl Keeper {
         }
         let key = key_of(&config, secret.as_ref())?;
         let name = ItemName::new(key, config.base.cluster.identity());
-        let (path, file_name) = (file.clone(), name.clone());
+        let path = file.clone();
+        let file_name = name.clone();
         let known = host
             .blocking(move |disk| load(disk, &path, &file_name))
             .await;
@@ -277,7 +278,8 @@ impl Keeper {
         // Jitter keeps members that start together from writing at the same time.
         let mut next = self.within(Duration::from_secs(1).min(self.interval));
         let mut failed = 0;
-        let (mut status, mut led) = (self.replica.disk().standing(), 0);
+        let mut status = self.replica.disk().standing();
+        let mut led = 0;
         loop {
             let woken = first(requests.recv(), leads_anew(&mut status, &mut led));
             let poll_at = next.min(self.host.now().saturating_add(POLL_INTERVAL));

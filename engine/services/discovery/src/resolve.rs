@@ -133,7 +133,8 @@ pub async fn find_members(
     let secret = secret_of(host, config).await?;
     let key = key_of(config, secret.as_ref())?;
     let name = ItemName::new(key, config.base.cluster.identity());
-    let (directory, file_name) = (config.base.node.data.clone(), name.clone());
+    let directory = config.base.node.data.clone();
+    let file_name = name.clone();
     let looked = host.blocking(move |disk| {
         let members = data_dir::members_of(disk, &directory)?;
         let saved = load(disk, &data_dir::roster_file(&directory), &file_name);
@@ -293,7 +294,8 @@ impl RosterValidator {
         let listed = || roster.members().keys().copied().collect();
         match self.has_data {
             _ if !roster.members().contains_key(&self.node) => {
-                let (found, node) = (listed(), self.node);
+                let found = listed();
+                let node = self.node;
                 return Err(ResolveError::NotListed { found, node });
             }
             // An existing single-node cluster may continue, but discovery never creates one.
@@ -310,7 +312,8 @@ impl RosterValidator {
 
 /// Saves the discovered list for the next startup.
 pub(super) async fn save(host: &Host, file: &Path, signed: &SignedRoster) {
-    let (file, bytes) = (file.to_owned(), signed.to_file());
+    let file = file.to_owned();
+    let bytes = signed.to_file();
     let shown = file.display().to_string();
     let written = host.blocking(move |disk| {
         let directory = file.parent().unwrap_or(Path::new("."));

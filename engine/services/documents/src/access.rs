@@ -140,7 +140,8 @@ async fn is_revoked(rooms: &Rooms, claims: &Claims, origin: Origin) -> Result<bo
         return Ok(true);
     }
 
-    let (name, user) = (claims.document.clone(), claims.user.clone());
+    let name = claims.document.clone();
+    let user = claims.user.clone();
     let read = backend.read_tables_as(Execution::Inline, Consistency::Stale, move |reader| {
         lifecycle::is_revoked(reader, &name, &user, origin.last_revocation)
     });

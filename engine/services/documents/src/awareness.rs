@@ -64,7 +64,8 @@ impl Awareness {
         let mut reader = Reader(message);
         let mut new = Vec::new();
         for _ in 0..reader.number()? {
-            let (client, clock) = (reader.number()?, reader.number()?);
+            let client = reader.number()?;
+            let clock = reader.number()?;
             let state = reader.text()?;
             let is_new = match self.0.get(&client) {
                 None => self.0.len() < MAX_CLIENTS,
@@ -177,7 +178,8 @@ mod tests {
     fn a_node_gossips_only_about_its_own_clients() {
         let now = Moment::from_nanos(0);
         let mut all = Awareness::default();
-        let (near, far) = (encode_state(7, 1, "{}"), encode_state(8, 1, "{}"));
+        let near = encode_state(7, 1, "{}");
+        let far = encode_state(8, 1, "{}");
         assert_eq!(all.take_in(&far, now, ELSEWHERE), Ok(Some(far)));
         assert_eq!(all.near(), None);
         assert_eq!(all.take_in(&near, now, 1), Ok(Some(near.clone())));

@@ -58,7 +58,8 @@ impl Task for Consumer {
                 Sink::Webhook { .. } => "webhook".to_owned(),
                 Sink::Search { index, .. } => format!("search/{index}"),
             };
-            let (name, offset) = (consumer.clone(), feed::offset(&self.rooms));
+            let name = consumer.clone();
+            let offset = feed::offset(&self.rooms);
             let read = backend.read_tables(Consistency::Stale, move |reader| {
                 let sql = "SELECT number FROM document_cursors WHERE consumer = ?1";
                 let after = reader.first(sql, [name], |row| row.get(0))?.unwrap_or(0);
@@ -128,7 +129,8 @@ impl Consumer {
 
     /// Returns the JSON to index for a document, or `None` if it does not exist.
     async fn source(&self, name: String) -> Result<Option<String>, Problem> {
-        let (backend, key) = (self.rooms.backend(), name.clone());
+        let backend = self.rooms.backend();
+        let key = name.clone();
         let Some(encoded) = backend
             .read_tables(Consistency::Stale, move |reader| store::read(reader, &key))
             .await?

@@ -83,7 +83,8 @@ impl Replica {
                 journal.pending(&self.name, self.position)
             });
             let position = pending.last().map_or(self.position, |last| last.position);
-            let (name, after) = (self.name.clone(), self.number);
+            let name = self.name.clone();
+            let after = self.number;
             let execution = if is_far_behind {
                 Execution::Blocking
             } else {
@@ -101,7 +102,8 @@ impl Replica {
                     }
                 }
                 let stored = store::read_after(reader, &name, after)?;
-                let (tombstone, last) = (store::tombstone(reader, &name)?, store::last(reader)?);
+                let tombstone = store::tombstone(reader, &name)?;
+                let last = store::last(reader)?;
                 Ok(Some((tombstone, stored, last, unmerged)))
             });
 

@@ -180,7 +180,8 @@ impl Room {
 
     /// Loads the document. Returns false if the node has no memory for it.
     async fn load(&mut self) -> Result<bool, Problem> {
-        let (rooms, name) = (self.rooms.clone(), self.replica.name.clone());
+        let rooms = self.rooms.clone();
+        let name = self.replica.name.clone();
         let backend = rooms.backend();
         let size = backend.read_tables_as(Execution::Inline, Consistency::Stale, move |reader| {
             store::size(reader, &name)
@@ -325,7 +326,8 @@ impl Room {
                 (STEP_1, known) => self.handle_sync(id, StateVector::decode(known)?).await?,
                 (step, update) => {
                     self.handle_update(id, update).await?;
-                    let (position, document) = (self.position(), &self.replica.document);
+                    let position = self.position();
+                    let document = &self.replica.document;
                     let member = self.members.get_mut(&id).expect("the sender is a member");
                     member.end_sync_if(position, |known| {
                         let own = (step != STEP_2).then(|| document.state_vector());
@@ -352,7 +354,8 @@ impl Room {
                 self.send(To::One(id), HEARTBEAT);
             }
             SAVE_STATUS => {
-                let (position, echo) = (self.position(), message(&[SAVE_STATUS], reader.buffer()?));
+                let position = self.position();
+                let echo = message(&[SAVE_STATUS], reader.buffer()?);
                 self.member(id).await_storage(position, echo)?;
             }
             // Ignore other message types.
@@ -425,7 +428,8 @@ impl Room {
             if extent.inserts && !self.try_resize(self.replica.document.size() + update.len()) {
                 return Err(Close::OVERLOADED);
             }
-            let (before, user) = (self.before_apply(), &self.members[&id].access.user);
+            let before = self.before_apply();
+            let user = &self.members[&id].access.user;
             self.replica
                 .accept(self.rooms.journal(), update, user.as_deref())?;
             self.after_apply(before, update);

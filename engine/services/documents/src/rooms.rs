@@ -198,7 +198,8 @@ impl Rooms {
         self.0.journal.activate();
         host.spawn("document", Room::new(self.clone(), name).run(events));
         if !std::mem::replace(&mut open.is_fed, true) {
-            let (rooms, gossip) = (self.clone(), self.0.gossip.listen());
+            let rooms = self.clone();
+            let gossip = self.0.gossip.listen();
             let position = self.0.journal.progress().borrow().last;
             host.spawn("documents", async move {
                 let from_peers = both(

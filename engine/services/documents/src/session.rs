@@ -239,7 +239,8 @@ impl Session {
                 access.clone(),
                 self.durability,
             );
-            let (room, (joined, has_joined)) = (self.rooms.enter(name), oneshot::channel());
+            let room = self.rooms.enter(name);
+            let (joined, has_joined) = oneshot::channel();
             if room.send(Event::Join(id, member, joined)).await.is_ok() && has_joined.await.is_ok()
             {
                 self.documents.insert(

@@ -87,7 +87,8 @@ impl ExperimentsHandle {
         design: Design,
         stopped: Option<i64>,
     ) -> Result<Report, Problem> {
-        let (store, design) = (self.store()?, Arc::new(design));
+        let store = self.store()?;
+        let design = Arc::new(design);
         let _turn = self.analysing.lock().await;
         let known = self.now() - design.plan.delay.unwrap_or_default().0;
         let horizon = stopped.map_or(Horizon::Running(known), Horizon::Stopped);

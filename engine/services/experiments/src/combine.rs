@@ -92,7 +92,8 @@ mod tests {
     /// Uploads each letter concurrently. `x` is invalid, `W` has other columns, and `q` is cancelled in its transaction.
     /// Returns the transactions and the acknowledged letters.
     fn upload(letters: &str) -> (String, String) {
-        let (combiner, log) = (&Combiner::default(), &RefCell::new(Vec::new()));
+        let combiner = &Combiner::default();
+        let log = &RefCell::new(Vec::new());
         let store = |csv: Vec<u8>| async move {
             log.borrow_mut()
                 .push(String::from_utf8(csv.clone()).unwrap());

@@ -139,7 +139,8 @@ async fn watch(handle: &ExperimentsHandle, record: &Record) -> Result<Duration, 
     }
 
     let micros = |time: i64| Duration::from_micros(time.cast_unsigned());
-    let (every, delay) = (design.look_every(), design.plan.delay.unwrap_or_default().0);
+    let every = design.look_every();
+    let delay = design.plan.delay.unwrap_or_default().0;
     let until_look =
         micros(every - (handle.now() - delay - design.start.unwrap_or(0)).rem_euclid(every));
     let phase = match next.map(|(time, _)| time - handle.now()) {

@@ -117,7 +117,8 @@ pub(crate) fn of_events(
     options: &FileOptions,
     mutant: Option<Mutant>,
 ) -> Result<(Batches, Summary), Fault> {
-    let (mut upload, mut text) = (Upload::default(), String::new());
+    let mut upload = Upload::default();
+    let mut text = String::new();
     let mut remaining = options
         .table
         .max_unpacked_bytes
@@ -127,10 +128,8 @@ pub(crate) fn of_events(
         if row.name == ALIAS_EVENT || row.name.starts_with("$sql/") {
             return Err(format!("the event name `{}` is reserved", row.name));
         }
-        let (value, json) = (
-            row.value.map(|value| format!("{value:?}")),
-            to_json(attributes.all()),
-        );
+        let value = row.value.map(|value| format!("{value:?}"));
+        let json = to_json(attributes.all());
         // Each row repeats the names of its columns, so a small file can grow without bound.
         remaining = remaining
             .checked_sub(json.as_ref().map_or(0, |json| json.len() as u64))
@@ -200,7 +199,9 @@ pub(crate) fn of_exposures(
 ) -> Result<(Batches, Summary), Fault> {
     let mut flag = None;
     loop {
-        let (mut upload, mut admissions, mut excluded) = (Upload::default(), BTreeMap::new(), 0);
+        let mut upload = Upload::default();
+        let mut admissions = BTreeMap::new();
+        let mut excluded = 0;
         let mut summary = options.read(Kind::Exposures, file, &mut |row, attributes| {
             let id = only.map_or_else(|| experiment_of(row), Ok)?;
             let (id, design) = designs.get_key_value(id).expect("each has a design");

@@ -46,7 +46,8 @@ impl Progress {
 impl ExperimentsHandle {
     /// Returns an experiment's design with its current traffic. The record must have been read before.
     pub(crate) async fn current_design(&self, record: &Record) -> Result<Design, Problem> {
-        let (mut design, id) = (record.design(self.mutant)?, record.id.clone());
+        let mut design = record.design(self.mutant)?;
+        let id = record.id.clone();
         let raises = self
             .backend
             .read_tables(Consistency::Stale, move |tables| raises(tables, &id))
@@ -59,16 +60,13 @@ impl ExperimentsHandle {
 
     /// Reads an experiment's phases and pauses. The record must have been read before.
     pub(crate) async fn progress(&self, record: &Record) -> Result<Progress, Problem> {
-        let (mut design, flags) = (record.design(self.mutant)?, self.flags);
-        let (id, set, names) = (
-            record.id.clone(),
-            design.set().to_owned(),
-            Vec::from_iter(design.flags().map(str::to_owned)),
-        );
-        let (started, stopped) = (
-            record.started.unwrap_or(i64::MAX),
-            record.stopped.unwrap_or(i64::MAX),
-        );
+        let mut design = record.design(self.mutant)?;
+        let flags = self.flags;
+        let id = record.id.clone();
+        let set = design.set().to_owned();
+        let names = Vec::from_iter(design.flags().map(str::to_owned));
+        let started = record.started.unwrap_or(i64::MAX);
+        let stopped = record.stopped.unwrap_or(i64::MAX);
         let read = self.backend.read_tables(Consistency::Stale, move |tables| {
             let mut pauses = Vec::new();
             for flag in &names {

@@ -82,7 +82,8 @@ impl ExperimentsHandle {
         }
         let compile = || {
             let mut parts = terms.splitn(3, ' ');
-            let (started, first_slot) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+            let started = parts.next()?.parse().ok()?;
+            let first_slot = parts.next()?.parse().ok()?;
             let mut design = Design::read(parts.next()?).ok()?;
             design.mutant = self.mutant;
             let assigner = Assignment {
@@ -97,7 +98,8 @@ impl ExperimentsHandle {
                 assigner,
             }))
         };
-        let (compiled, mut pending) = (compile(), self.pending());
+        let compiled = compile();
+        let mut pending = self.pending();
         if compiled.is_none() {
             tracing::error!(
                 experiment = id,
@@ -133,10 +135,8 @@ impl ExperimentsHandle {
         if cluster == Some(None) {
             return;
         }
-        let (hash, mut pending) = (
-            xxh3_64(format!("{id}\n{unit}\n{cluster:?}").as_bytes()),
-            self.pending(),
-        );
+        let hash = xxh3_64(format!("{id}\n{unit}\n{cluster:?}").as_bytes());
+        let mut pending = self.pending();
         if pending.seen.contains(&hash) {
             return;
         }
@@ -157,7 +157,8 @@ impl ExperimentsHandle {
             .segments()
             .iter()
             .filter_map(|name| Some((name.as_str(), named(context, name)?)));
-        let (cluster, attributes) = (cluster.flatten(), to_json(segments));
+        let cluster = cluster.flatten();
+        let attributes = to_json(segments);
         let cells = [
             Some(&*unit),
             Some(&variant),

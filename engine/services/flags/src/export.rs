@@ -37,8 +37,8 @@ impl Export {
         version: u64,
         library: Library,
     ) -> Export {
-        let (mut exported, mut definition) =
-            (flags.give(definition, library), definition.to_owned());
+        let mut exported = flags.give(definition, library);
+        let mut definition = definition.to_owned();
         let mut simplified = Vec::new();
         let may_have_overlays = !holds.is_empty() || Shipped::may_be_in(&definition);
         loop {

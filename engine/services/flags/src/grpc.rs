@@ -321,7 +321,8 @@ impl<const SERVICE: usize> Face<SERVICE> {
         let listener = self.backend.listeners.admit();
         let listener = listener.map_err(|problem| Status::resource_exhausted(problem.detail))?;
         let (updates, receiver) = mpsc::channel(WAITING);
-        let (flags, host) = (self.flags.clone(), self.backend.host.clone());
+        let flags = self.flags.clone();
+        let host = self.backend.host.clone();
         let mut closing = self.backend.listeners.closing();
         let mut changed = self.flags.changed();
         let timeout = self.backend.limits.write_timeout;

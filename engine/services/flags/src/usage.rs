@@ -78,11 +78,9 @@ impl Usage {
 
     /// Records that a library has fetched a set.
     pub fn note_fetch(&self, set: &str, library: Library) {
-        let (key, now, mut state) = (
-            (set.to_owned(), library.to_string()),
-            self.backend.host.now(),
-            self.state(),
-        );
+        let key = (set.to_owned(), library.to_string());
+        let now = self.backend.host.now();
+        let mut state = self.state();
         if state
             .recorded
             .get(&key)
@@ -112,7 +110,8 @@ impl Usage {
             })
         });
         let mut names = stored.await?;
-        let (state, now) = (self.state(), self.backend.host.now());
+        let state = self.state();
+        let now = self.backend.host.now();
         let local = state
             .recorded
             .iter()

@@ -75,7 +75,8 @@ async fn handle_connection(
 
 /// Reads enough to identify the protocol, and for `GIV` up to the empty line. Returns `None` for an unknown protocol.
 async fn greeting(stream: &mut Stream) -> Option<(Caller, Vec<u8>)> {
-    let (mut read, mut buffer) = (Vec::new(), [0; 512]);
+    let mut read = Vec::new();
+    let mut buffer = [0; 512];
     while read.len() < MAX_GREETING_BYTES {
         let count = stream
             .read(&mut buffer)

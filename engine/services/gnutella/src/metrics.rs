@@ -67,11 +67,9 @@ impl Gnutella {
     /// Writes the metrics for Prometheus.
     pub fn write_metrics(&self, page: &mut Page) {
         let shared = self.shared();
-        let (links, catalog, counters) = (
-            self.peers().links,
-            shared.shares.catalog(),
-            &shared.counters,
-        );
+        let links = self.peers().links;
+        let catalog = shared.shares.catalog();
+        let counters = &shared.counters;
         page.family(
             "holdfast_gnutella_links",
             Kind::Gauge,

@@ -36,7 +36,8 @@ fn servent_of(greeting: &[u8]) -> Option<[u8; 16]> {
 impl Pushes {
     /// Hands a stream to the download that requested it, or closes it.
     pub fn deliver(&self, greeting: &[u8], stream: Stream) {
-        let (servent, mut waiting) = (servent_of(greeting), lock(&self.0));
+        let servent = servent_of(greeting);
+        let mut waiting = lock(&self.0);
         if let Some(at) = waiting
             .iter()
             .position(|(id, taker)| Some(*id) == servent && !taker.is_closed())

@@ -83,7 +83,8 @@ impl Gnutella {
         address.set_port(listener.local_addr().port());
         let own = settings.clone();
         let opened = host.blocking(move |disk| {
-            let (shares, downloads) = (Shares::open(disk, &own)?, Downloads::open(disk, &own)?);
+            let shares = Shares::open(disk, &own)?;
+            let downloads = Downloads::open(disk, &own)?;
             Ok::<_, StartError>((
                 shares,
                 downloads,
@@ -169,7 +170,8 @@ impl Gnutella {
     where
         F: Future<Output = Result<(), Error>> + Send + 'static,
     {
-        let (change, (done, outcome)) = (change(self.shared().clone()), oneshot::channel());
+        let change = change(self.shared().clone());
+        let (done, outcome) = oneshot::channel();
         self.shared().spawn(
             "gnutella-change",
             async move { drop(done.send(change.await)) },

@@ -48,7 +48,8 @@ impl Signal {
         name: &'static str,
         task: impl Future<Output = ()> + Send + 'static,
     ) -> TaskHandle {
-        let (signal, task) = (self.clone(), Box::pin(task));
+        let signal = self.clone();
+        let task = Box::pin(task);
         host.spawn(name, async move {
             first(signal.raised(), task).await;
         })

@@ -51,7 +51,8 @@ pub(crate) async fn serve(shared: Arc<Shared>, stream: Stream, client: Ipv4Addr,
         slot: Mutex::default(),
     });
     let service = service_fn(move |request: http::Request<_>| {
-        let (upload, head) = (upload.clone(), request.into_parts().0);
+        let upload = upload.clone();
+        let head = request.into_parts().0;
         async move {
             let mut response = upload.respond(&head).await;
             response

@@ -53,7 +53,8 @@ impl Filter {
         before: i64,
         limit: usize,
     ) -> Result<(Vec<i64>, i64), SqlError> {
-        let (row_id, limit) = (|row: &holdfast_tables::Row<'_>| row.get(0), limit as i64);
+        let row_id = |row: &holdfast_tables::Row<'_>| row.get(0);
+        let limit = limit as i64;
         let mut floor = 0;
         let found: Vec<i64> = if let Some(search) = &self.search {
             floor = (before - SEARCHED).max(0);
@@ -208,10 +209,8 @@ fn top_warning(tables: Reader<'_>, now: u64) -> Result<Option<String>, SqlError>
         else {
             continue;
         };
-        let (seconds, reason) = (
-            now.saturating_sub(task.since) / 1_000_000_000,
-            task.reason.unwrap_or_default(),
-        );
+        let seconds = now.saturating_sub(task.since) / 1_000_000_000;
+        let reason = task.reason.unwrap_or_default();
         let description = match state {
             TaskState::Running if seconds < SLOW_SECONDS => continue,
             TaskState::Running => format!(

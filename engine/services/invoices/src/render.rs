@@ -450,7 +450,8 @@ pub fn validate_claimed(file: &[u8]) -> Result<Verdict, String> {
     }
 
     let report = verdict.report;
-    let (is_valid, syntax) = (report.is_valid(), report.syntax.to_string());
+    let is_valid = report.is_valid();
+    let syntax = report.syntax.to_string();
     let findings = report.findings.into_iter().map(|finding| Finding {
         rule: finding.rule.to_owned(),
         is_fatal: finding.is_fatal,

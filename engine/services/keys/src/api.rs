@@ -297,7 +297,8 @@ fn row(key: &ApiKeyInfo) -> String {
         (None, Some(at)) => format!("expires {at}"),
         (None, None) => "no expiry".to_owned(),
     };
-    let (scopes, name) = (key.scopes.join(" "), &key.name);
+    let scopes = key.scopes.join(" ");
+    let name = &key.name;
     format!("{}\t{scopes}\t{state}\t{name}\n", key.id)
 }
 

@@ -81,7 +81,9 @@ impl TigerBeetleServer {
                 tracing::warn!(%from, "too many connections to the ledger");
                 continue;
             }
-            let (server, open, metrics) = (self.clone(), open.clone(), metrics.clone());
+            let server = self.clone();
+            let open = open.clone();
+            let metrics = metrics.clone();
             self.host.spawn("ledger-client", async move {
                 let end = server.serve_connection(stream, &metrics).await;
                 tracing::debug!(%from, ?end, "ledger client disconnected");

@@ -115,11 +115,13 @@ fn statuses_of(text: &str) -> Option<RangeInclusive<u16>> {
         (100..=999).contains(&status).then_some(status)
     };
     if let Some((first, last)) = text.split_once("..=").or_else(|| text.split_once('-')) {
-        let (first, last) = (number(first)?, number(last)?);
+        let first = number(first)?;
+        let last = number(last)?;
         return (first <= last).then_some(first..=last);
     }
     if let Some((first, end)) = text.split_once("..") {
-        let (first, end) = (number(first)?, number(end)?);
+        let first = number(first)?;
+        let end = number(end)?;
         return (first < end).then(|| first..=end - 1);
     }
     let status = number(text)?;

@@ -88,7 +88,8 @@ impl Directory {
         paths: &[Named],
         working: &Path,
     ) -> io::Result<Option<Directory>> {
-        let (paths, working) = (paths.to_vec(), working.to_owned());
+        let paths = paths.to_vec();
+        let working = working.to_owned();
         host.blocking(move |disk| find(disk, &paths, &working))
             .await
     }
@@ -141,7 +142,8 @@ impl Directory {
             site: site.filter(|_| checks_external).cloned(),
             directory: self,
         };
-        let (stats, handler) = (Arc::new(ServerStats::default()), Arc::new(handler));
+        let stats = Arc::new(ServerStats::default());
+        let handler = Arc::new(handler);
         let server = Server::start(host, listener, None, LIMITS, stats, handler);
         Ok(Served {
             places: paths,
@@ -428,7 +430,8 @@ impl Files {
         {
             return Found::Nothing;
         }
-        let (root, tops) = (self.directory.root.clone(), self.directory.tops.clone());
+        let root = self.directory.root.clone();
+        let tops = self.directory.tops.clone();
         let read = move |disk: &mut dyn Disk| match lookup(disk, &root, &path, is_source) {
             Found::Nothing => {
                 let mut tops = tops.iter().map(|top| below_root(&top.join(&path)));

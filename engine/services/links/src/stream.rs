@@ -84,10 +84,8 @@ impl ReportStream {
             return Ok(None);
         }
         let (mut results, newly_broken) = self.page().await?;
-        let (last, is_full) = (
-            results.last().map(|last| last.id),
-            results.len() == MAX_PAGE,
-        );
+        let last = results.last().map(|last| last.id);
+        let is_full = results.len() == MAX_PAGE;
         if let Some(paths) = &self.paths {
             results.retain_mut(|result| paths.show(result));
         }
@@ -109,9 +107,12 @@ impl ReportStream {
     /// Reads the next page of results. The future borrows nothing, so it is `Send` even though the stream is not
     /// `Sync`.
     fn page(&self) -> impl Future<Output = Result<Page, ReportError>> + Send + use<> {
-        let (id, filter, after) = (self.job.id, self.filter, self.after);
+        let id = self.job.id;
+        let filter = self.filter;
+        let after = self.after;
         let has_previous = self.job.previous.is_some();
-        let (host, tables) = (self.host.clone(), self.tables.clone());
+        let host = self.host.clone();
+        let tables = self.tables.clone();
         let read = Arc::new(move |reader: Reader<'_>| {
             let Some(results) = query::results(reader, id, filter, after, MAX_PAGE)? else {
                 return Ok(None);

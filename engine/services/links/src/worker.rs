@@ -111,7 +111,8 @@ impl LinksWorker {
             settings.choice.open.clone(),
             settings.mutant,
         );
-        let (probes, choice) = (Probes::new(nonce), settings.choice.clone());
+        let probes = Probes::new(nonce);
+        let choice = settings.choice.clone();
         let checker = Checker::new(client, robots, probes, choice, settings.mutant);
         let pool = PoolSettings {
             in_flight: settings.in_flight,

@@ -87,7 +87,8 @@ impl Upload {
             );
             inherited.push("sample");
         }
-        let (number, inherited) = (version.number, inherited.join(" and the "));
+        let number = version.number;
+        let inherited = inherited.join(" and the ");
         (!inherited.is_empty()).then(|| format!("inherited the {inherited} of version {number}"))
     }
 }
@@ -237,9 +238,8 @@ fn check_golden(
             .signature()
             .output(name)
             .map_err(|reason| format!("golden outputs: {reason}"))?;
-        let (got, form) = (&outputs[at], |tensor: &Tensor| {
-            format!("{} {:?}", tensor.datatype(), tensor.shape())
-        });
+        let got = &outputs[at];
+        let form = |tensor: &Tensor| format!("{} {:?}", tensor.datatype(), tensor.shape());
         if form(got) != form(expected) {
             return Err(format!(
                 "output `{name}` is {}, but the golden output is {}",
@@ -248,11 +248,9 @@ fn check_golden(
             ));
         }
         if let Some(at) = got.difference(expected, tolerance) {
-            let (row, got, expected) = (
-                at / got.row_len().max(1) + 1,
-                got.data().show(at),
-                expected.data().show(at),
-            );
+            let row = at / got.row_len().max(1) + 1;
+            let got = got.data().show(at);
+            let expected = expected.data().show(at);
             return Err(format!(
                 "output `{name}` has {got} in row {row}, but the golden output has {expected} (tolerance {tolerance:e})"
             ));
@@ -279,7 +277,9 @@ fn pack_sample(model: &dyn Model, inputs: &[Tensor]) -> Result<Bytes, String> {
     }
     let outputs =
         run(model, inputs).map_err(|reason| format!("the model fails on the sample: {reason}"))?;
-    let (inputs, outputs, mut bytes) = (Packed::of(inputs), Packed::of(&outputs), Vec::new());
+    let inputs = Packed::of(inputs);
+    let outputs = Packed::of(&outputs);
+    let mut bytes = Vec::new();
     Entry {
         inputs,
         outputs,

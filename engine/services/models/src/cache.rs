@@ -238,14 +238,16 @@ impl ModelCache {
     }
 
     async fn load(&self, name: &str, number: u64) -> Result<Arc<Runner>, Unloaded> {
-        let (slot, host) = (self.slot(name, number), &self.store.backend.host);
+        let slot = self.slot(name, number);
+        let host = &self.store.backend.host;
         let unloadable = |reason: &str| {
             Unloaded::Unloadable(format!(
                 "version {number} of `{name}` cannot be loaded: {reason}"
             ))
         };
         let loaded = slot.get_or_try_init(async || {
-            let (began, mut version) = (host.now(), self.store.version(name, number).await?);
+            let began = host.now();
+let mut version = self.store.version(name, number).await?;
             self.runtimes.named(&version.runtime).map_err(|reason| unloadable(&reason))?;
             if !self.reserve(name, &version) {
                 return Err(unloadable("the loaded models would exceed models.loaded_bytes; unload one, or raise the limit"));
@@ -284,7 +286,8 @@ impl ModelCache {
         if let Some(old) = old.as_ref().filter(is_done) {
             return Ok(old.clone());
         }
-        let (mut runners, mut faults) = (BTreeMap::new(), BTreeMap::new());
+        let mut runners = BTreeMap::new();
+        let mut faults = BTreeMap::new();
         for number in model.routed().into_iter().filter(|_| !model.is_unloaded) {
             match self.load(&model.name, number).await {
                 Ok(runner) => drop(runners.insert(number, runner)),
@@ -306,15 +309,13 @@ impl ModelCache {
             let salt = format!("{}/{}", model.name, share.map_or(0, |share| share.version));
             Salted::new(Algorithm::Murmur3, &salt)
         });
-        let (name, new) = (
-            model.name.clone(),
-            Arc::new(Served {
-                model,
-                runners,
-                faults,
-                salts,
-            }),
-        );
+        let name = model.name.clone();
+        let new = Arc::new(Served {
+            model,
+            runners,
+            faults,
+            salts,
+        });
         let mut state = lock(&self.state);
         let is_newer = state.served.get(&name).is_none_or(|old| {
             (old.model.revision, old.runners.len()) < (new.model.revision, new.runners.len())
@@ -344,7 +345,8 @@ impl ModelCache {
 
     /// Applies each table change to the cache. Completes when the replica stops.
     pub async fn follow(self: &Arc<Self>, mut changed: watch::Receiver<u64>) {
-        let (host, mut seen) = (&self.store.backend.host, 0);
+        let host = &self.store.backend.host;
+        let mut seen = 0;
         let mut consistency = Consistency::Stale;
         loop {
             changed.mark_unchanged();

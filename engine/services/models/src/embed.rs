@@ -79,7 +79,8 @@ impl Server {
             return Err(not_embedding(name));
         }
 
-        let (mut version, mut all) = (version.to_owned(), Embeddings::default());
+        let mut version = version.to_owned();
+        let mut all = Embeddings::default();
         for chunk in texts.chunks(CHUNK) {
             let data = Data::Bytes(chunk.iter().map(|text| text.as_bytes().to_vec()).collect());
             let input = Tensor::new(vec![chunk.len()], data).expect("there is a text for each row");

@@ -107,7 +107,8 @@ fn matrix(
 
 /// Converts numbers to the type of an input. Floats may be rounded; any other change of value is an error.
 fn convert(name: &str, data: &Data, spec: &Spec) -> Result<Data, Mismatch> {
-    let (from, to) = (data.datatype(), spec.datatype);
+    let from = data.datatype();
+    let to = spec.datatype;
     if from == to {
         return Ok(data.clone());
     }

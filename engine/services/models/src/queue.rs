@@ -94,7 +94,8 @@ impl<T> Queue<T> {
     /// Takes the highest-priority batch that is full or has waited long enough. Drops expired and cancelled requests.
     pub fn next(&mut self, now: Moment, tuning: &Tuning, is_live: impl Fn(&T) -> bool) -> Step<T> {
         let delay = Duration::from_micros(tuning.delay_micros);
-        let (mut batches, mut dead) = (Vec::<Forming<'_>>::new(), Vec::new());
+        let mut batches = Vec::<Forming<'_>>::new();
+        let mut dead = Vec::new();
         for (key, request) in &self.waiting {
             if now >= request.deadline || !is_live(&request.item) {
                 dead.push(*key);
@@ -195,7 +196,8 @@ mod tests {
 
     /// Returns the refused requests, and then the steps at a time until the queue waits or rests.
     fn steps(requests: Vec<Waiting<char>>, millis: u64) -> String {
-        let (mut queue, is_live) = (Queue::new(None), |item: &char| *item != 'x');
+        let mut queue = Queue::new(None);
+        let is_live = |item: &char| *item != 'x';
         let rejected = requests
             .into_iter()
             .flat_map(|request| queue.push(request, &TUNING, is_live));

@@ -196,10 +196,8 @@ impl Runner {
     }
 
     fn is_short(&self, inputs: &[Tensor], bytes: usize) -> bool {
-        let (specs, rows) = (
-            &self.version.signature.inputs,
-            inputs.iter().map(Tensor::rows).max(),
-        );
+        let specs = &self.version.signature.inputs;
+        let rows = inputs.iter().map(Tensor::rows).max();
         // The model's cost estimate is valid only for rows of a known size.
         let mut sizes = specs.iter().map(|spec| spec.shape.as_ref());
         let is_known = sizes

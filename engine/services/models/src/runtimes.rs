@@ -151,7 +151,8 @@ fn faster<'a>(
     };
     // Repeats a run for as long as `is_undecided` holds for the fastest time.
     let measure = |model: &dyn Model, is_undecided: &dyn Fn(Duration) -> bool| {
-        let (mut outputs, mut fastest) = (Vec::new(), Duration::MAX);
+        let mut outputs = Vec::new();
+        let mut fastest = Duration::MAX;
         for _ in 0..RUNS {
             let start = host.now();
             outputs = run(model, &inputs).ok()?;

@@ -201,15 +201,14 @@ impl Server {
             mutant,
         } = options;
         runtimes.insert(0, Arc::new(exact));
-        let (host, part_bytes) = (backend.host.clone(), section.part_bytes);
-        let (store, mut chance) = (
-            Store {
-                group,
-                backend,
-                part_bytes,
-            },
-            host.rng("models"),
-        );
+        let host = backend.host.clone();
+        let part_bytes = section.part_bytes;
+        let store = Store {
+            group,
+            backend,
+            part_bytes,
+        };
+        let mut chance = host.rng("models");
         Arc::new(Server {
             cache: Arc::new(ModelCache::new(store, Runtimes(runtimes), &section, mutant)),
             journal: Journal::new(chance.next_u64()),
@@ -321,7 +320,8 @@ impl Server {
         let heritage = self.heritage(name).await?;
         let live = heritage.as_ref().map(|heritage| heritage.version.number);
         let has_golden = upload.golden.is_some();
-        let (host, runtimes) = (self.host.clone(), self.cache.runtimes.clone());
+        let host = self.host.clone();
+        let runtimes = self.cache.runtimes.clone();
         let admitted = self
             .host
             .blocking(move |_| runtimes.admit(&host, upload, heritage));
@@ -374,13 +374,11 @@ impl Server {
             .zip(sample)
             .into_iter()
             .chain([(version.file.clone(), file)]);
-        let (order, mut caller) = (
-            Order::Publish {
-                version,
-                place: placement,
-            },
-            Some(caller),
-        );
+        let order = Order::Publish {
+            version,
+            place: placement,
+        };
+        let mut caller = Some(caller);
         let mut published = None;
         if planted!(self.cache.mutant, PublishedFirst) {
             published = Some(store.order(caller.take(), name, &order).await?);
@@ -436,10 +434,8 @@ impl Server {
         version: &str,
         request: Request,
     ) -> Result<Reply, Problem> {
-        let (began, options) = (
-            self.host.now(),
-            RequestOptions::of(&request, self.section.timeout)?,
-        );
+        let began = self.host.now();
+        let options = RequestOptions::of(&request, self.section.timeout)?;
         let min_revision = if planted!(self.cache.mutant, RevisionIgnored) {
             0
         } else {
@@ -491,7 +487,8 @@ impl Server {
         request: Request,
         options: &RequestOptions,
     ) -> Result<Reply, Problem> {
-        let (model, signature) = (&served.model, &runner.version.signature);
+        let model = &served.model;
+        let signature = &runner.version.signature;
         // The shadow arranges the inputs for itself, since its categories may have other codes.
         let shadow = shadow
             .filter(|number| options.is_logged && *number != runner.version.number)
@@ -591,17 +588,16 @@ impl Server {
         let Ok(runner) = self.cache.runner(&copy.served, copy.number).await else {
             return;
         };
-        let (began, model) = (self.host.now(), &copy.served.model);
+        let began = self.host.now();
+        let model = &copy.served.model;
         let Ok((inputs, _)) = arrange(runner.layout(), copy.inputs) else {
             return runner.tally.record_rejection(ProblemKind::BadRequest);
         };
-        let (inputs, urgency) = (
-            Arc::new(inputs),
-            Urgency {
-                priority: u64::MAX,
-                timeout: self.section.timeout,
-            },
-        );
+        let inputs = Arc::new(inputs);
+        let urgency = Urgency {
+            priority: u64::MAX,
+            timeout: self.section.timeout,
+        };
         match runner.predict(&inputs, &model.tuning, urgency).await {
             Ok((outputs, _)) => {
                 let rows = inputs.first().map_or(1, Tensor::rows);

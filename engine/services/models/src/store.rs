@@ -118,7 +118,8 @@ impl Store {
             Problem::new(ProblemKind::Unavailable, detail)
         };
         while (all.len() as u64) < blob.bytes {
-            let (hash, start) = (blob.sha256.clone(), all.len() as i64);
+            let hash = blob.sha256.clone();
+            let start = all.len() as i64;
             let part = self.read(Consistency::Stale, move |reader| {
                 let sql = "SELECT bytes FROM model_blobs WHERE hash = ?1 AND start = ?2";
                 reader.first(sql, params![hash, start], |row| row.get::<_, Vec<u8>>(0))

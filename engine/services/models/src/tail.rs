@@ -30,7 +30,9 @@ fn pages_after(reader: Reader<'_>, name: &str, last: Position) -> Result<Vec<Pag
              coalesce((SELECT min(place) FROM model_pages WHERE name = ?1 AND place > ?2), ?2) ORDER BY place",
             params![name, from, READ_BYTES],
             |row| {
-                let (position, writer, first) = (row.get(0)?, row.get(1)?, row.get(2)?);
+                let position = row.get(0)?;
+let writer = row.get(1)?;
+let first = row.get(2)?;
                 Ok((Position { place: position, writer, first }, row.get(3)?))
             },
         )
@@ -90,7 +92,8 @@ impl Server {
                 let mut signatures = BTreeMap::new();
                 for (position, page) in pages {
                     for entry in Vec::from_iter(Entry::all(&page)) {
-                        let (writer, number) = (position.writer as u64, entry.number);
+                        let writer = position.writer as u64;
+                        let number = entry.number;
                         let id = Id { writer, number };
                         let prediction = self.view(&name, id, entry, &mut signatures).await;
                         predictions.push((name.clone(), prediction));

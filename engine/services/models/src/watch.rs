@@ -132,7 +132,9 @@ fn compared(
     first: (&Signature, &[Tensor]),
     second: (&Signature, &[Tensor]),
 ) -> Vec<OutputAgreement> {
-    let (mut both, mut firsts, mut seconds) = (Signature::default(), Vec::new(), Vec::new());
+    let mut both = Signature::default();
+    let mut firsts = Vec::new();
+    let mut seconds = Vec::new();
     for (spec, tensor) in first.0.outputs.iter().zip(first.1) {
         if let Some(other) = second
             .0
@@ -262,7 +264,9 @@ impl Server {
             Some(id) => self.store().prediction(name, id).await?.0,
             None => i64::MAX,
         };
-        let (mut found, mut bytes, mut skipped_to) = (Vec::new(), 0, filter.before);
+        let mut found = Vec::new();
+        let mut bytes = 0;
+        let mut skipped_to = filter.before;
         let search = self.store().search(name, position, |id, entry| {
             let matches = version.is_none_or(|version| version == entry.version)
                 && filter
@@ -282,7 +286,8 @@ impl Server {
             }
         });
         search.await?;
-        let (mut all, mut signatures) = (Vec::new(), BTreeMap::new());
+        let mut all = Vec::new();
+        let mut signatures = BTreeMap::new();
         for (id, entry) in found {
             all.push(self.view(name, id, entry, &mut signatures).await);
         }
@@ -311,10 +316,8 @@ impl Server {
                 &version.unwrap_or_else(|| entry.version.to_string()),
             )
             .await?;
-        let (now, names) = (
-            &runner.version,
-            first.inputs.iter().map(|spec| spec.name.clone()),
-        );
+        let now = &runner.version;
+        let names = first.inputs.iter().map(|spec| spec.name.clone());
         let inputs = now
             .signature
             .arrange(names.zip(entry.inputs.tensors()).collect());
@@ -323,12 +326,10 @@ impl Server {
             priority: PRIORITY,
             timeout: self.section.timeout,
         };
-        let ((outputs, _), logged) = (
-            runner
-                .predict(&inputs, &served.model.tuning, urgency)
-                .await?,
-            entry.outputs.tensors(),
-        );
+        let (outputs, _) = runner
+            .predict(&inputs, &served.model.tuning, urgency)
+            .await?;
+        let logged = entry.outputs.tensors();
         let pairs = || outputs.iter().zip(&logged);
         let is_identical =
             outputs.len() == logged.len() && pairs().all(|(now, then)| now.is_identical(then));
@@ -395,11 +396,10 @@ impl Server {
     ) -> Result<(PredictionExplanation, bool), Problem> {
         let served = self.current(name).await?;
         let (_, entry) = self.store().prediction(name, id).await?;
-        let (runner, inputs) = (
-            self.named_runner(&served, &entry.version.to_string())
-                .await?,
-            entry.inputs.tensors(),
-        );
+        let runner = self
+            .named_runner(&served, &entry.version.to_string())
+            .await?;
+        let inputs = entry.inputs.tensors();
         let has_rows = runner
             .version
             .signature
@@ -488,7 +488,8 @@ impl Server {
     /// Compares the latest shadow's most recent outputs with those of the version that served the clients.
     pub(crate) async fn shadowing(&self, name: &str, limit: usize) -> Result<Shadowing, Problem> {
         let shadow = self.current(name).await?.model.shadow;
-        let (mut gathering, mut versions) = (Gathering::default(), None);
+        let mut gathering = Gathering::default();
+        let mut versions = None;
         let search = self
             .store()
             .search(name, i64::MAX, |_, entry| match &entry.beside {
@@ -508,10 +509,8 @@ impl Server {
                 "the log has no shadow runs: start a shadow with `engine models shadow {name} VERSION`"
             ))
         })?;
-        let (first, second) = (
-            self.store().version(name, beside).await?,
-            self.store().version(name, version).await?,
-        );
+        let first = self.store().version(name, beside).await?;
+        let second = self.store().version(name, version).await?;
         let outputs = compared(
             (&first.signature, &primary_outputs),
             (&second.signature, &shadowed),

@@ -35,7 +35,8 @@ pub fn backlog<'a>(
     tables: &'a TablesHandle,
     own: &WorkerFailures,
 ) -> BoxFuture<'a, Option<Backlog>> {
-    let (now, own) = (now(host), own.all());
+    let now = now(host);
+    let own = own.all();
     Box::pin(async move {
         tables
             .read(Consistency::Stale, move |tables| read(tables, now, own))
@@ -51,14 +52,12 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
             .one(sql, [], |row| row.get::<_, i64>(0))
             .map(i64::cast_unsigned)
     };
-    let (findings, entries) = (
-        count(
-            "SELECT count(*) FROM (SELECT 1 FROM payouts_findings WHERE is_open = 1 LIMIT 10000)",
-        )?,
-        (store::last_entry(tables)? - control.booked)
-            .clamp(0, 10_000)
-            .cast_unsigned(),
-    );
+    let findings = count(
+        "SELECT count(*) FROM (SELECT 1 FROM payouts_findings WHERE is_open = 1 LIMIT 10000)",
+    )?;
+    let entries = (store::last_entry(tables)? - control.booked)
+        .clamp(0, 10_000)
+        .cast_unsigned();
     let waiting = vec![
         ("entries", entries),
         (
@@ -145,7 +144,8 @@ fn of_files(tables: Reader<'_>, now: i64) -> Result<Vec<String>, SqlError> {
         else {
             continue;
         };
-        let (id, name) = (&file.id, file.name.as_deref().unwrap_or("not written"));
+        let id = &file.id;
+        let name = file.name.as_deref().unwrap_or("not written");
         warnings.push(match state {
             FileState::Cut => format!("file {id} has not been written: see the leader's log for the cause"),
             FileState::Written => format!("file {id} has not been sent. If a member has an outbox, run `check` on that member for the cause. \
@@ -177,7 +177,8 @@ fn overdue(
 }
 
 fn of_rail(tables: Reader<'_>, terms: &Terms, now: i64) -> Result<Vec<String>, SqlError> {
-    let (rail, mut warnings) = (&terms.rail.id, Vec::new());
+    let rail = &terms.rail.id;
+    let mut warnings = Vec::new();
     for (status, grace) in [
         (Status::Sent, SLOW),
         (Status::Accepted, SLOW),
@@ -187,7 +188,8 @@ fn of_rail(tables: Reader<'_>, terms: &Terms, now: i64) -> Result<Vec<String>, S
         let Some(attempt) = overdue(tables, terms, status, (i64::MIN, now - grace))? else {
             continue;
         };
-        let (name, due) = (attempt.end_to_end(), time(attempt.due.unwrap_or_default()));
+        let name = attempt.end_to_end();
+        let due = time(attempt.due.unwrap_or_default());
         warnings.push(match status {
             Status::AwaitingApproval => format!("{name} was due to be sent at {due}, but still awaits an approval: approve or cancel it"),
             Status::Approved if !terms.is_enabled() => format!("{name} was due to be sent at {due}, but rail `{rail}` is disabled"),

@@ -216,7 +216,8 @@ impl<'a> Proposer<'a> {
         }
         let mut facts = facts.into_iter().peekable();
         while facts.peek().is_some() {
-            let (mut some, mut weight) = (Vec::new(), 0);
+            let mut some = Vec::new();
+            let mut weight = 0;
             while let Some(fact) = facts.next_if(|_| weight < AT_ONCE) {
                 weight += weight_of(&fact);
                 some.push(fact);

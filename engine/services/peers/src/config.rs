@@ -62,7 +62,8 @@ pub struct DhtSection {
 
 impl Default for DhtSection {
     fn default() -> Self {
-        let (settings, config) = (Settings::default(), Config::default());
+        let settings = Settings::default();
+        let config = Config::default();
         DhtSection {
             enabled: false,
             ipv4: true,
@@ -220,7 +221,8 @@ mod tests {
         assert_eq!(section.fault(), None);
         let nodes = section.settings(PathBuf::new()).nodes;
         let at = |node: &LocalNode| {
-            let (v4, v6) = (node.v4.map(SocketAddr::V4), node.v6.map(SocketAddr::V6));
+            let v4 = node.v4.map(SocketAddr::V4);
+            let v6 = node.v6.map(SocketAddr::V6);
             [v4, v6].map(|address| address.map(|address| address.to_string()))
         };
         let at: Vec<_> = nodes.iter().map(at).collect();

@@ -513,7 +513,8 @@ impl Driver {
         let tables: Vec<(usize, Vec<u8>)> = locals
             .map(|(number, local)| (number, local.saved().encode()))
             .collect();
-        let (host, mutant) = (self.host.clone(), self.mutant);
+        let host = self.host.clone();
+        let mutant = self.mutant;
         Some(Box::pin(async move {
             host.blocking(move |disk| saves::save(disk, &directory, &tables, mutant))
                 .await

@@ -11,7 +11,8 @@ use serde_json::Value;
 /// Validates the definition of a new index. Returns the level that it needs.
 pub(crate) fn validate_new(definition: &Value) -> Result<Level, String> {
     let options = Options::of("index definition", definition)?;
-    let (settings, mappings) = (options.value("settings"), options.value("mappings"));
+    let settings = options.value("settings");
+    let mappings = options.value("mappings");
     let is_extended = Definition::validate_new(settings, mappings)?;
     let aliases = Options::of("aliases", options.value("aliases"))?.others();
     let mut alias_options = aliases
@@ -35,7 +36,8 @@ impl Reach<'_> {
     /// Creates an index. `definition` has `settings`, `mappings` and `aliases`.
     pub async fn create(self, name: &str, definition: Value) -> Result<(), SearchError> {
         let level = self.validate_creation(name, &definition).await?;
-        let (name, text) = (name.to_owned(), definition.to_string());
+        let name = name.to_owned();
+        let text = definition.to_string();
         self.require_current_analysis(vec![(name.clone(), definition)])
             .await?;
         self.require(level).await?;
@@ -54,7 +56,8 @@ impl Reach<'_> {
         name: &str,
         definition: &Value,
     ) -> Result<Level, SearchError> {
-        let (name, own) = (name.to_owned(), definition.clone());
+        let name = name.to_owned();
+        let own = definition.clone();
         let composed = self
             .with_store(move |store, _| Ok(store.with_templates(&name, &own)?.into_owned()))
             .await?;
@@ -77,7 +80,8 @@ impl Reach<'_> {
         let text = change.to_string();
         let indexes = self.describe(names, Absent::Refused).await?;
         let validate = move || {
-            let (settings, mappings) = (&change["settings"], &change["mappings"]);
+            let settings = &change["settings"];
+            let mappings = &change["mappings"];
             let mut level = Level::Original;
             for index in indexes {
                 if index.definition.needs_version_29(settings, mappings) {

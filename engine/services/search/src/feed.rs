@@ -111,10 +111,8 @@ impl SearchHandle {
                 }
                 continue;
             };
-            let (settings, mappings) = (
-                existing.definition.settings(),
-                existing.definition.mappings(),
-            );
+            let settings = existing.definition.settings();
+            let mappings = existing.definition.mappings();
             let mut meta = mappings["_meta"].clone();
             complete_meta(&mut meta, &definition["mappings"]["_meta"])?;
             let fields = missing(
@@ -206,13 +204,12 @@ impl SearchHandle {
         value: &str,
     ) -> Result<Vec<String>, Problem> {
         let reach = self.for_service(backend);
-        let (views, query, now) = (
-            [reach.view(index, None).await?],
-            json!({"term": {field: value}}),
-            reach.now(),
-        );
+        let views = [reach.view(index, None).await?];
+        let query = json!({"term": {field: value}});
+        let now = reach.now();
         let find = move || {
-            let (search, clause) = (Search(&views), [read_query(&views[0], &query, now)?]);
+            let search = Search(&views);
+            let clause = [read_query(&views[0], &query, now)?];
             let matches = search.matching(&clause).addresses()?;
             matches
                 .into_iter()

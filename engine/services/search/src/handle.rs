@@ -208,7 +208,8 @@ impl<'a> Reach<'a> {
         } else {
             self.consistency
         };
-        let (group, host) = (&self.handle.group, &self.backend.host);
+        let group = &self.handle.group;
+        let host = &self.backend.host;
         let found = group.call(host, consistency, |access| in_store(access, operation));
         Ok(found.await?.transpose()?)
     }

@@ -75,7 +75,8 @@ impl Indexes {
     /// # Errors
     /// Fails if files are corrupt, including corruption that was recorded earlier, or on a disk error.
     pub fn open(disk: &mut dyn Disk, options: IndexesOptions) -> Result<Indexes, SegmentsError> {
-        let (directory, identity) = (options.store.directory.clone(), options.store.identity);
+        let directory = options.store.directory.clone();
+        let identity = options.store.identity;
         let noted = marked_corrupt(disk, &directory)?.filter(|_| options.mends);
         let open = if options.mends {
             Store::open

@@ -77,7 +77,8 @@ impl Verifier {
 
     /// Fails if a segment's gap is not the end of the log.
     fn check_gap(&self, disk: &mut dyn Disk, first: u64, gap: &Gap) -> Result<(), LogError> {
-        let (position, next) = (gap.cursor.position, self.remaining.last().copied());
+        let position = gap.cursor.position;
+        let next = self.remaining.last().copied();
         let mut durable_next = self.durable_next;
         for (segment, offset) in [(first, gap.offset)]
             .into_iter()

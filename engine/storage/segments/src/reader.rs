@@ -65,8 +65,10 @@ impl SegmentReader {
             return Ok(Vec::new());
         }
         // Read all blocks at once, then compact their content in place.
-        let (block, stride) = (BLOCK_BYTES as u64, BLOCK_BYTES + CHECKSUM);
-        let (first, count) = (offset / block, end.div_ceil(block) - offset / block);
+        let block = BLOCK_BYTES as u64;
+        let stride = BLOCK_BYTES + CHECKSUM;
+        let first = offset / block;
+        let count = end.div_ceil(block) - offset / block;
         let content = (self.segment.length - first * block).min(count * block);
         let mut bytes = vec![0; content as usize + count as usize * CHECKSUM];
         let at = self.start + SEGMENT_MAGIC.len() as u64 + first * stride as u64;
@@ -80,7 +82,8 @@ impl SegmentReader {
             }
             Err(error) => return Err(error.into()),
         }
-        let (mut skipped, mut filled) = ((offset % block) as usize, 0);
+        let mut skipped = (offset % block) as usize;
+        let mut filled = 0;
         for start in (0..bytes.len()).step_by(stride) {
             let checksum = bytes.len().min(start + stride) - CHECKSUM;
             if crc32c::crc32c(&bytes[start..checksum]).to_le_bytes()
@@ -143,7 +146,8 @@ pub(crate) fn gather<B: Deref<Target = [u8]>>(
     let mut content = Vec::with_capacity(end.saturating_sub(offset) as usize);
     let mut at = offset;
     while at < end {
-        let (number, within) = (at / BLOCK_BYTES as u64, (at % BLOCK_BYTES as u64) as usize);
+        let number = at / BLOCK_BYTES as u64;
+        let within = (at % BLOCK_BYTES as u64) as usize;
         let block = block(number)?;
         let last = block.len().min(within + (end - at) as usize);
         content.extend(&block[within..last]);

@@ -245,7 +245,8 @@ impl Segments {
         if self.has_failed {
             return Err(SegmentsError::Failed);
         }
-        let (mutant, directory) = (self.options.mutant, &self.options.directory);
+        let mutant = self.options.mutant;
+        let directory = &self.options.directory;
         let name = State::file_name(self.state + 1);
         let published = (|| {
             // Sync the directory entries of new segments first, because a version with missing segments would be

@@ -54,14 +54,16 @@ impl Block {
     pub fn entry(&self, index: usize) -> Option<Entry<'_>> {
         let start = index.checked_sub(1).map_or(Some(0), |at| self.end(at))?;
         let mut rest = self.bytes.get(start..self.end(index)?)?;
-        let (key_bytes, number) = (varint::read(&mut rest)?, varint::read(&mut rest)?);
+        let key_bytes = varint::read(&mut rest)?;
+        let number = varint::read(&mut rest)?;
         let (key, value) = rest.split_at_checked(usize::try_from(key_bytes).ok()?)?;
         Some(Entry { key, number, value })
     }
 
     /// Returns the index of the first entry at or after `sort_key`, or `count` if there is none.
     pub fn search(&self, sort_key: (&[u8], u64)) -> Option<usize> {
-        let (mut low, mut high) = (0, self.count);
+        let mut low = 0;
+        let mut high = self.count;
         while low < high {
             let middle = low.midpoint(high);
             if self.entry(middle)?.sort_key() < sort_key {

@@ -131,9 +131,8 @@ mod tests {
 
     #[test]
     fn a_block_in_use_stays_and_no_block_is_ever_wrong() {
-        let (cache, block) = (Cache::new(1_000), |n: u64| {
-            vec![n as u8; 1 + n as usize * 37 % 120]
-        });
+        let cache = Cache::new(1_000);
+        let block = |n: u64| vec![n as u8; 1 + n as usize * 37 % 120];
         cache.put((1, 0), b"in use");
         for number in 0..500 {
             cache.put((2, number), &block(number));

@@ -30,7 +30,8 @@ impl KeyHash {
     fn bits(self, bytes: usize) -> impl Iterator<Item = (usize, u8)> {
         let lines = bytes / LINE_BYTES;
         let line = ((u128::from(self.0) * lines as u128) >> 64) as usize;
-        let (bits, probes) = (mix(self.0), if lines == 0 { 0 } else { PROBES });
+        let bits = mix(self.0);
+        let probes = if lines == 0 { 0 } else { PROBES };
         (0..probes).map(move |probe| {
             let bit = (bits >> (9 * probe)) as usize % (8 * LINE_BYTES);
             (line * LINE_BYTES + bit / 8, 1 << (bit % 8))

@@ -17,7 +17,8 @@ struct First<'a>(Cursor<'a>);
 
 impl Ord for First<'_> {
     fn cmp(&self, other: &Self) -> Ordering {
-        let (own, other) = (self.0.entry(), other.0.entry());
+        let own = self.0.entry();
+        let other = other.0.entry();
         (other.map(|entry| entry.sort_key())).cmp(&own.map(|entry| entry.sort_key()))
     }
 }

@@ -24,7 +24,8 @@ fn model(rng: &mut ChaCha8Rng, entries: usize) -> Model {
 }
 
 fn bytes_of(model: &Model) -> Vec<u8> {
-    let (mut writer, mut file) = (Writer::new(model.len() as u64), Vec::new());
+    let mut writer = Writer::new(model.len() as u64);
+    let mut file = Vec::new();
     let mut write = |at: u64, bytes: &[u8]| {
         assert_eq!(at, file.len() as u64);
         file.extend_from_slice(bytes);
@@ -45,7 +46,8 @@ fn open(bytes: Vec<u8>, cache: &Cache) -> io::Result<SortedFile> {
 
 fn read_all(files: &[SortedFile]) -> io::Result<Model> {
     let cursors: io::Result<_> = files.iter().map(|file| file.seek(b"", 0)).collect();
-    let (mut merged, mut all) = (Merged::new(cursors?), Model::new());
+    let mut merged = Merged::new(cursors?);
+    let mut all = Model::new();
     while let Some(entry) = merged.entry() {
         let key = (entry.key.to_vec(), entry.number);
         assert!(all.last_key_value().is_none_or(|(last, _)| *last < key));
@@ -80,7 +82,8 @@ fn a_file_finds_what_a_map_finds() {
 
 #[test]
 fn merged_files_give_all_entries_in_order() {
-    let (all, cache) = (model(&mut ChaCha8Rng::seed_from_u64(1), 900), Cache::new(0));
+    let all = model(&mut ChaCha8Rng::seed_from_u64(1), 900);
+    let cache = Cache::new(0);
     let part = |first| all.clone().into_iter().skip(first).step_by(3).collect();
     let parts = [part(0), Model::new(), part(1), part(2)];
     let files = parts.map(|part| open(bytes_of(&part), &cache).unwrap());

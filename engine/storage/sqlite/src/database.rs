@@ -322,7 +322,8 @@ impl Database {
     /// Returns the memory that the page cache uses.
     #[allow(unsafe_code, reason = "rusqlite does not wrap sqlite3_db_status")]
     pub fn cache_bytes(&self) -> u64 {
-        let (mut current, mut peak) = (0, 0);
+        let mut current = 0;
+        let mut peak = 0;
         // SAFETY: the connection is open, and the call only writes to the two integers. It leaves them 0 if it fails.
         unsafe {
             let handle = self.connection.handle();

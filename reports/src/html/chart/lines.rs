@@ -63,7 +63,9 @@ impl Lines<'_> {
         let mut body = text((14.0, 47.0), "start", "faint", self.subtitle);
         for (index, (range, name)) in bands.into_iter().enumerate() {
             let [left, right] = [range.start, range.end].map(|x| AREA.x(self.x.scale.position(x)));
-            let (top, width, height) = (AREA.top, (right - left).max(2.0), AREA.bottom - AREA.top);
+            let top = AREA.top;
+            let width = (right - left).max(2.0);
+            let height = AREA.bottom - AREA.top;
             body += &format!(
                 "<rect class=\"band\" x=\"{left:.1}\" y=\"{top}\" width=\"{width:.1}\" height=\"{height}\"/>"
             );
@@ -84,13 +86,15 @@ impl Lines<'_> {
         let caption = text((-AREA.y(0.5), 24.0), "middle", "", &self.y.caption());
         body += &format!("<g transform=\"rotate(-90)\">{caption}</g>");
         if let Some((value, [left, right])) = self.divide {
-            let (x, y) = (AREA.x(self.x.scale.position(value)), AREA.top - 6.0);
+            let x = AREA.x(self.x.scale.position(value));
+            let y = AREA.top - 6.0;
             body += &segment((x, y - 8.0), (x, AREA.bottom), "rule");
             body += &text((x - 8.0, y), "end", "group", left);
             body += &text((x + 8.0, y), "start", "group", right);
         }
         for (series, line) in self.lines.iter().enumerate() {
-            let (x, y) = (AREA.right + 20.0, AREA.top + 12.0 + 26.0 * series as f64);
+            let x = AREA.right + 20.0;
+            let y = AREA.top + 12.0 + 26.0 * series as f64;
             let key = segment((x, y), (x + 28.0, y), "line") + &marker(series, (x + 14.0, y));
             body += &coloured(series, &(self.line(series, line) + &key));
             body += &text((x + 36.0, y + 5.0), "start", "", line.name);

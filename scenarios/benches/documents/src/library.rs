@@ -67,13 +67,15 @@ pub fn replay<L: Library>(trace: &Trace) -> Result<Taken> {
     let other = other?;
     trace.check(&other.text())?;
     // Depending on the library, either an author's or the reader's replica has the smaller encoding.
-    let (written, read) = (copies[0].store()?, other.store()?);
+    let written = copies[0].store()?;
+    let read = other.store()?;
     let stored = if written.len() < read.len() {
         written
     } else {
         read
     };
-    let (mut loads, began) = (0, cpu_seconds());
+    let mut loads = 0;
+    let began = cpu_seconds();
     let load = loop {
         let text = L::open(reader, &stored)?.text();
         loads += 1;

@@ -73,7 +73,8 @@ async fn echo(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()>
 
 async fn send_requests(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()> {
     for trip in 0..TRIPS {
-        let (sent, mut back) = ([trip as u8; BYTES], [0; BYTES]);
+        let sent = [trip as u8; BYTES];
+        let mut back = [0; BYTES];
         stream.write_all(&sent).await?;
         stream.flush().await?;
         stream.read_exact(&mut back).await?;

@@ -50,7 +50,8 @@ impl Server {
     fn command(&self, at: usize, client: u16, peers: &[u16], history: History) -> Command {
         let (Server::Ours(program, _) | Server::Etcd(program)) = self;
         let mut command = Command::new(program);
-        let (id, peer) = (at + 1, peers[at]);
+        let id = at + 1;
+        let peer = peers[at];
         let peers = peers.iter().zip(1..);
         match self {
             Server::Ours(_, settings) => {
@@ -107,7 +108,8 @@ impl Drop for Cluster {
 impl Cluster {
     /// Starts the members and waits until each has accepted a put.
     pub async fn start(host: &Host, server: &Server, history: History) -> Result<Cluster> {
-        let (clients, peers) = (free_ports(MEMBERS), free_ports(MEMBERS));
+        let clients = free_ports(MEMBERS);
+        let peers = free_ports(MEMBERS);
         let address = |port: &u16| (Ipv4Addr::LOCALHOST, *port).into();
         let mut cluster = Cluster {
             host: host.clone(),

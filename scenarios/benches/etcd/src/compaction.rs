@@ -48,7 +48,8 @@ async fn write_history(channels: &[Channel], options: &Options) -> Result<()> {
     let old = (options.history_megabytes << 20) / size;
     let batch = (BATCH.1 / size).clamp(1, BATCH.0);
     let keys = (old / 10).clamp(batch, KEYS);
-    let (value, writers) = (Bytes::from(vec![b'h'; size]), channels.len());
+    let value = Bytes::from(vec![b'h'; size]);
+    let writers = channels.len();
     let mut tasks = JoinSet::<Result<()>>::new();
     for (writer, channel) in channels.iter().cloned().enumerate() {
         let value = value.clone();
@@ -105,7 +106,8 @@ async fn compact(cluster: &Cluster, channel: &Channel, freed: Option<f64>) -> Re
         revision: last.header.ok_or("the response has no header")?.revision,
         physical: true,
     };
-    let (before, began) = (cluster.disk_megabytes().await?, Instant::now());
+    let before = cluster.disk_megabytes().await?;
+    let began = Instant::now();
     send(channel, Call::COMPACT, request).await?;
     while let Some(freed) = freed
         && cluster.disk_megabytes().await? > before - 0.9 * freed
@@ -125,8 +127,11 @@ pub async fn measure(cluster: &Cluster, time: Duration, freed: Option<f64>) -> R
     let began = Instant::now();
     let idle = puts_while(&channels, || began.elapsed() < time).await?;
 
-    let (before, began, is_done) = (cluster.cpu_seconds()?, Instant::now(), Cell::new(false));
-    let (mut elapsed, mut busy) = (Ok(Duration::ZERO), Ok(Vec::new()));
+    let before = cluster.cpu_seconds()?;
+    let began = Instant::now();
+    let is_done = Cell::new(false);
+    let mut elapsed = Ok(Duration::ZERO);
+    let mut busy = Ok(Vec::new());
     let compaction = async {
         elapsed = compact(cluster, &channels[0], freed).await;
         is_done.set(true);
@@ -136,8 +141,11 @@ pub async fn measure(cluster: &Cluster, time: Duration, freed: Option<f64>) -> R
         busy = puts_while(&channels, goes_on).await
     })
     .await;
-    let (elapsed, busy, cpu) = (elapsed?, busy?, cluster.cpu_seconds()? - before);
-    let (idle, longest) = (percentile(idle, 99), percentile(busy.clone(), 100));
+    let elapsed = elapsed?;
+    let busy = busy?;
+    let cpu = cluster.cpu_seconds()? - before;
+    let idle = percentile(idle, 99);
+    let longest = percentile(busy.clone(), 100);
     let busy = percentile(busy, 99);
     Ok(vec![
         ("put p99 relative to baseline", busy / idle, "times"),

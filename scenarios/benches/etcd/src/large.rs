@@ -45,7 +45,8 @@ fn value(number: u64) -> Bytes {
 }
 
 async fn fill(channels: &[Channel], keys: u64) -> Result<()> {
-    let (mut tasks, writers) = (JoinSet::<Result<()>>::new(), channels.len());
+    let mut tasks = JoinSet::<Result<()>>::new();
+    let writers = channels.len();
     for (writer, channel) in (0..).zip(channels.iter().cloned()) {
         tasks.spawn(async move {
             for first in (writer * BATCH..keys).step_by(writers * BATCH as usize) {
@@ -95,12 +96,14 @@ async fn read(channel: &Channel, number: u64) -> Result<()> {
 
 /// Reads scattered keys for `time`. Returns the latency of each read in milliseconds.
 async fn read_many(channels: &[Channel], keys: u64, time: Duration) -> Result<Vec<f64>> {
-    let (mut tasks, began) = (JoinSet::<Result<Vec<f64>>>::new(), Instant::now());
+    let mut tasks = JoinSet::<Result<Vec<f64>>>::new();
+    let began = Instant::now();
     for (reader, channel) in (0..READERS).zip(channels.iter().cycle().cloned()) {
         tasks.spawn(async move {
             let mut waits = Vec::new();
             while began.elapsed() < time {
-                let (at, sent) = (reader + waits.len() as u64 * READERS, Instant::now());
+                let at = reader + waits.len() as u64 * READERS;
+                let sent = Instant::now();
                 read(&channel, at * 1_000_003 % keys).await?;
                 waits.push(milliseconds(sent.elapsed()));
             }
@@ -181,7 +184,8 @@ pub async fn round(
     }
     let rate = options.store_megabytes as f64 / timed(fill(&channels, keys)).await?;
     note("write throughput with two members", rate, "MB/s");
-    let (began, mut written) = (Instant::now(), 0);
+    let began = Instant::now();
+    let mut written = 0;
     let seconds = match first(
         start_late(cluster),
         rewrite(&channels[0], keys, &mut written),

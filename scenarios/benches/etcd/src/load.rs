@@ -90,12 +90,15 @@ async fn saturate(
     requests: std::sync::Arc<[Vec<u8>]>,
 ) -> Result<Vec<Figure>> {
     let channels = cluster.connect(CONNECTIONS).await?;
-    let (servers, own, began) = (cluster.cpu_seconds()?, cpu_seconds(), Instant::now());
+    let servers = cluster.cpu_seconds()?;
+    let own = cpu_seconds();
+    let began = Instant::now();
     let mut tasks = JoinSet::<Result<Vec<f64>>>::new();
     for (client, channel) in channels.iter().cycle().take(clients).cloned().enumerate() {
         let requests = requests.clone();
         tasks.spawn(async move {
-            let (mut waits, mut sent) = (Vec::new(), Instant::now());
+            let mut waits = Vec::new();
+            let mut sent = Instant::now();
             while sent - began < time {
                 let request = &requests[(client + waits.len() * clients) % requests.len()];
                 let response = channel.call(method.path(), request).await?;
@@ -115,7 +118,8 @@ async fn saturate(
     }
     let count = waits.len() as f64;
     let rate = count / began.elapsed().as_secs_f64();
-    let (servers, own) = (cluster.cpu_seconds()? - servers, cpu_seconds() - own);
+    let servers = cluster.cpu_seconds()? - servers;
+    let own = cpu_seconds() - own;
     Ok(vec![
         ("throughput", rate, "1/s"),
         ("p50", percentile(waits.clone(), 50), "ms"),

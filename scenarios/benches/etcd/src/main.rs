@@ -207,7 +207,8 @@ async fn rows(host: &Host, options: &Options) -> Result<Vec<BenchRow>> {
             let middle =
                 |side: &Vec<Vec<Figure>>| median(side.iter().map(|all| all[at].1).collect());
             let name = format!("{}: {name}", measure.name());
-            let (value, note) = (middle(&sides[0]), std::mem::take(&mut note));
+            let value = middle(&sides[0]);
+            let note = std::mem::take(&mut note);
             rows.push(match sides.get(1) {
                 Some(etcd) => beside(&name, value, unit, ("etcd 3.5.1", middle(etcd)), &note),
                 None => alone(&name, value, unit, &note),

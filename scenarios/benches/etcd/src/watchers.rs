@@ -65,10 +65,8 @@ async fn follow(mut replies: Replies, versions: usize, began: Instant) -> Result
     while delays.len() < seen.len() * versions {
         let response = next(&mut replies).await?;
         let last = seen.get_mut(response.watch_id as usize);
-        let (last, now) = (
-            last.ok_or("response for an unknown watcher")?,
-            began.elapsed(),
-        );
+        let last = last.ok_or("response for an unknown watcher")?;
+        let now = began.elapsed();
         for event in response.events {
             let mut pair = event.kv.ok_or("an event has no key")?;
             *last += 1;
@@ -88,7 +86,9 @@ async fn follow(mut replies: Replies, versions: usize, began: Instant) -> Result
 
 pub async fn round(cluster: &Cluster, time: Duration, round: u16) -> Result<Vec<Figure>> {
     let puts = time.as_secs() as usize * RATE as usize;
-    let (began, mut tasks, mut senders) = (Instant::now(), JoinSet::new(), Vec::new());
+    let began = Instant::now();
+    let mut tasks = JoinSet::new();
+    let mut senders = Vec::new();
     for (stream, channel) in cluster.connect(STREAMS).await?.iter().enumerate() {
         let (requests, replies) = open(channel, round, stream).await?;
         senders.push(requests);

@@ -40,11 +40,9 @@ fn main() -> Result<()> {
                 .map(str::to_owned),
         );
     }
-    let (directory, runtime, all) = (
-        tempfile::tempdir()?,
-        tokio::runtime::Runtime::new()?,
-        entries.clone(),
-    );
+    let directory = tempfile::tempdir()?;
+    let runtime = tokio::runtime::Runtime::new()?;
+    let all = entries.clone();
     let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
     let mut rows = runtime.block_on(host.blocking(move |disk| compare(disk, &all)))?;
     rows.extend(million::rows(&entries)?);
@@ -98,8 +96,10 @@ fn race(
 ) -> Result<BenchRow> {
     let mut rates = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
-        let ((ours, our_time), (bare, bare_time)) = (on_cpu(&mut ours), on_cpu(&mut bare));
-        let (ours, bare) = (ours?, bare?);
+        let (ours, our_time) = on_cpu(&mut ours);
+        let (bare, bare_time) = on_cpu(&mut bare);
+        let ours = ours?;
+        let bare = bare?;
         if ours.abs_diff(bare) > bare / 10 {
             return Err(format!(
                 "{name}: result mismatch: {ours} with Holdfast, {bare} with {BASELINE}"
@@ -130,7 +130,9 @@ fn compare(disk: &mut dyn Disk, entries: &[String]) -> Result<Vec<BenchRow>> {
          id, and checksums, fsyncs and merges its segments. tantivy only appends to one in-memory segment",
         entries.len()
     );
-    let (mut ours, mut bare, mut round) = (None, None, 0);
+    let mut ours = None;
+    let mut bare = None;
+    let mut round = 0;
     let index_ours = || {
         round += 1;
         ours.insert(Ours::new(disk, &format!("round-{round}"))?)

@@ -26,10 +26,8 @@ pub fn rows(entries: &[String]) -> Result<Vec<BenchRow>> {
         let entry = |turn: usize| {
             entries[(id * 9 + turn).wrapping_mul(0x9e37_79b9_7f4a_7c15) % entries.len()].as_str()
         };
-        let (word, text) = (
-            |index| entry(0).split(' ').nth(index),
-            (1..9).map(entry).map(gloss).collect::<Vec<_>>().join(". "),
-        );
+        let word = |index| entry(0).split(' ').nth(index);
+        let text = (1..9).map(entry).map(gloss).collect::<Vec<_>>().join(". ");
         writeln!(
             lines,
             "{}",
@@ -47,13 +45,11 @@ pub fn rows(entries: &[String]) -> Result<Vec<BenchRow>> {
             "--json",
         ])
         .parse()?;
-    let (seconds, sample) = (
-        began.elapsed().as_secs_f64(),
-        KINDS
-            .into_iter()
-            .flat_map(|kind| queries(entries, kind))
-            .step_by(8),
-    );
+    let seconds = began.elapsed().as_secs_f64();
+    let sample = KINDS
+        .into_iter()
+        .flat_map(|kind| queries(entries, kind))
+        .step_by(8);
     let count = sample
         .map(|query| node.out(&["search", "query", "words", &query, "--facets", "kind"]))
         .filter(|output| !output.starts_with('0'))

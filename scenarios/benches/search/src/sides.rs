@@ -110,11 +110,10 @@ impl Bare {
     }
 
     pub fn write(&mut self, documents: &[(usize, String)]) -> Result<u64> {
-        let (index, schema) = (self.searcher.index(), self.searcher.schema());
-        let (mut writer, field) = (
-            index.writer_with_num_threads(1, 500 << 20)?,
-            schema.get_field("id")?,
-        );
+        let index = self.searcher.index();
+        let schema = self.searcher.schema();
+        let mut writer = index.writer_with_num_threads(1, 500 << 20)?;
+        let field = schema.get_field("id")?;
         for (id, json) in documents {
             if self.searcher.num_docs() > 0 {
                 writer.delete_term(Term::from_field_text(field, &id.to_string()));
@@ -129,10 +128,8 @@ impl Bare {
     }
 
     pub fn search(&self, text: &str, mode: SearchMode) -> Result<u64> {
-        let (query, best) = (
-            self.parser.parse_query(text)?,
-            TopDocs::with_limit(10).order_by_score(),
-        );
+        let query = self.parser.parse_query(text)?;
+        let best = TopDocs::with_limit(10).order_by_score();
         Ok(match mode {
             SearchMode::Best => self.searcher.search(&query, &best)?.len(),
             SearchMode::Counted => self.searcher.search(&query, &(best, Count))?.1,

@@ -220,8 +220,11 @@ fn linkchecker(text: &str) -> Result<Vec<String>> {
         let found = head.iter().position(|column| column == name);
         found.ok_or(format!("column {name} not found"))
     };
-    let (written, parent, base) = (column("urlname")?, column("parentname")?, column("base")?);
-    let (valid, warning) = (column("valid")?, column("warningstring")?);
+    let written = column("urlname")?;
+    let parent = column("parentname")?;
+    let base = column("base")?;
+    let valid = column("valid")?;
+    let warning = column("warningstring")?;
     let mut broken = BTreeSet::new();
     for row in rows.filter(|row| row.len() == head.len()) {
         if row[valid] == "False" || row[warning].contains("Anchor") {
@@ -239,7 +242,9 @@ fn linkchecker(text: &str) -> Result<Vec<String>> {
 
 /// Parses rows of semicolon-separated, optionally quoted values. Skips comment lines.
 fn rows_of(text: &str) -> Vec<Vec<String>> {
-    let (mut rows, mut row, mut value) = (Vec::new(), Vec::new(), String::new());
+    let mut rows = Vec::new();
+    let mut row = Vec::new();
+    let mut value = String::new();
     let mut quoted = false;
     let lines = text.split_inclusive('\n');
     let lines = lines.filter(|line| !line.starts_with("# "));

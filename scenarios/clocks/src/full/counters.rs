@@ -102,7 +102,8 @@ impl Counters {
     /// Runs the clients until the last fault has ended.
     pub async fn work(&self, world: &World) {
         let start = |number| {
-            let (outside, counters) = (world.clone(), self.clone());
+            let outside = world.clone();
+            let counters = self.clone();
             world.client(&format!("counting-{number}"), move |host| async move {
                 counters.run(&outside, &host).await;
             })
@@ -247,7 +248,8 @@ impl Counters {
         let listed = get(&client, "/buckets/site/keys?keys=true".to_owned()).await?;
         let count = self.lock().len();
         for counter in 0..count {
-            let (name, called) = (format!("counter-{counter}"), world.now());
+            let name = format!("counter-{counter}");
+            let called = world.now();
             let reply = or_null(get(&client, format!("/buckets/site/counters/{name}")).await)?;
             self.check_reply(world, counter, &reply, called);
             let is_listed = listed["keys"]

@@ -295,10 +295,8 @@ impl State {
             {
                 return Err((400, "EntityTooSmall"));
             }
-            let (bytes, metadata) = (
-                Vec::from_iter(parts.values().cloned()).concat(),
-                metadata.clone(),
-            );
+            let bytes = Vec::from_iter(parts.values().cloned()).concat();
+            let metadata = metadata.clone();
             self.store(key, bytes.into(), metadata);
         }
         self.uploads.remove(id);

@@ -93,7 +93,8 @@ async fn simulate(world: World, run: Run) -> u64 {
     let bucket = Bucket::start(&world, 0.03);
 
     let start = |number: usize| {
-        let (outside, bucket) = (world.clone(), bucket.clone());
+        let outside = world.clone();
+        let bucket = bucket.clone();
         world.client(&format!("writer-{}", number + 1), move |host| async move {
             let mut client = TestClient::new(outside, host, number as u64);
             let states = write(&mut client, &bucket, TABLES[number]).await;
@@ -123,7 +124,8 @@ async fn simulate(world: World, run: Run) -> u64 {
 async fn write(client: &mut TestClient, bucket: &Bucket, table: &str) -> Option<Vec<Batches>> {
     let create = format!("CREATE TABLE IF NOT EXISTS {table} (batch int, n int) ORDER BY n");
     execute::<serde_json::Value>(client, None, &create, None).await?;
-    let (mut batches, mut states) = (Batches::new(), vec![Batches::new()]);
+    let mut batches = Batches::new();
+    let mut states = vec![Batches::new()];
     let mut steps = client.world.steps(5..1_200);
     while let Some(rng) = steps.next().await {
         client.rng = rng;
@@ -178,7 +180,8 @@ async fn check(
     states: &[Batches],
 ) -> Option<()> {
     let world = &client.world;
-    let (deadline, last) = (world.now() + CATCH_UP, states.last()?);
+    let deadline = world.now() + CATCH_UP;
+    let last = states.last()?;
     loop {
         let versions = reader::versions(&bucket.lock(), table);
         client.check(versions.is_ok(), "durability", || {

@@ -33,7 +33,8 @@ pub(super) fn versions(bucket: &State, table: &str) -> Result<Vec<Batches>, Stri
     let prefix = format!("tables/public/{table}/_delta_log/");
     let is_entry = |key: &&String| key.starts_with(&prefix) && key.ends_with(".json");
 
-    let (mut files, mut versions) = (BTreeMap::new(), Vec::new());
+    let mut files = BTreeMap::new();
+    let mut versions = Vec::new();
     for version in 0..bucket.objects.keys().filter(is_entry).count() {
         let entry = read(&format!("_delta_log/{version:020}.json"))?;
         for action in serde_json::Deserializer::from_slice(entry).into_iter::<Value>() {

@@ -28,7 +28,8 @@ fn edit(
 fn check_long_text(rng: &mut SeededRng) -> Checked {
     let length = *rng.pick(&[8, 100, 100, 100, 100, 100, 1_200, 3_000]);
     let mut model = String::from_iter((0..length).map(|_| char::from(rng.range(97, 123) as u8)));
-    let (root, mut text) = (TypeRef::from("array"), TypeRef::from("unset"));
+    let root = TypeRef::from("array");
+    let mut text = TypeRef::from("unset");
     let mut unsplit = Document::default();
     edit(&mut unsplit, |edit| {
         edit.push_type(&root, 0, Shape::Text)
@@ -94,7 +95,8 @@ fn check_long_text(rng: &mut SeededRng) -> Checked {
 
 /// Checks that a text has one marker wherever bold starts or ends, and no other.
 fn check_markers(rng: &mut SeededRng) -> Checked {
-    let (mut document, text) = (Document::default(), TypeRef::from("text"));
+    let mut document = Document::default();
+    let text = TypeRef::from("text");
     let mut bold = Vec::new();
     for _ in 0..16 {
         let is_bold = rng.chance(0.5);

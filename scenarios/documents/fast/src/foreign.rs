@@ -117,7 +117,8 @@ fn draw_element(kind: u8, rng: &mut SeededRng) -> Element {
             (bytes, Some(Content::Value(any)))
         }
         SUBDOCUMENT => {
-            let (guid, (bytes, options)) = (number.to_string(), draw_any(rng));
+            let guid = number.to_string();
+            let (bytes, options) = draw_any(rng);
             (
                 [string(&guid), bytes].concat(),
                 Some(Content::Document { guid, options }),
@@ -141,7 +142,8 @@ fn encode(elements: &[Element], sent: &[usize], deletions: &[(usize, usize)]) ->
     let mut runs = Vec::new();
     let mut next = sent.first().copied().unwrap_or(0);
     for clocks in sent.chunk_by(continues) {
-        let (first, kind) = (clocks[0], elements[clocks[0]].kind);
+        let first = clocks[0];
+        let kind = elements[clocks[0]].kind;
         if first > next {
             runs.push(vec![SKIP, (first - next) as u8]);
         }
@@ -248,7 +250,9 @@ pub(crate) fn check(rng: &mut SeededRng) -> Result<Vec<Vec<u8>>, Violation> {
     };
 
     let mut document = Document::default();
-    let (mut received, mut deleted, mut updates) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+    let mut received = BTreeSet::new();
+    let mut deleted = BTreeSet::new();
+    let mut updates = Vec::new();
     for part in 1..=PARTS {
         let ranges = [(); 2].map(|()| draw_range(rng, count));
         let is_sent = |clock: &usize| {

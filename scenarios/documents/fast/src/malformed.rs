@@ -86,7 +86,8 @@ impl<'a> Input<'a> {
     /// Reads a run and returns its length.
     fn run(&mut self) -> Option<u64> {
         let info = self.take(1)?[0];
-        let (kind, origins) = (info % 32, (info >> 6).count_ones());
+        let kind = info % 32;
+        let origins = (info >> 6).count_ones();
         if kind == 0 || kind == 10 {
             return self.clock();
         }
@@ -121,7 +122,9 @@ impl<'a> Input<'a> {
     fn update(mut self) -> Option<BTreeSet<u64>> {
         let mut clients = BTreeSet::new();
         self.repeat(|input| {
-            let (runs, client, start) = (input.number()?, input.number()?, input.clock()?);
+            let runs = input.number()?;
+            let client = input.number()?;
+            let start = input.clock()?;
             let end = (0..runs).try_fold(start, |clock, _| Some(clock + input.run()?))?;
             clients.extend((end > start).then_some(client));
             (end <= MAX_CLOCK).then_some(())
@@ -205,10 +208,8 @@ pub(crate) fn check(document: &mut Document, updates: &[&[u8]], rng: &mut Seeded
     let vector = document.state_vector().encode();
     for _ in 0..CORRUPTIONS / 20 {
         let bytes = corrupt(&vector, rng);
-        let (expected, got) = (
-            Input(&bytes).reads_as_state_vector(),
-            StateVector::decode(&bytes).is_ok(),
-        );
+        let expected = Input(&bytes).reads_as_state_vector();
+        let got = StateVector::decode(&bytes).is_ok();
         expect(
             PROPERTY,
             "whether a damaged state vector is read",

@@ -191,7 +191,8 @@ pub(crate) fn check(order: Order, rng: &mut SeededRng) -> Checked {
             continue;
         }
 
-        let (source, target) = (&typists[from], &typists[at]);
+        let source = &typists[from];
+        let target = &typists[at];
         let known = if rng.chance(0.5) {
             target.document.state_vector()
         } else {

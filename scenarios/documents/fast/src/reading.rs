@@ -39,11 +39,9 @@ fn check_xml(rng: &mut SeededRng) -> Checked {
     let plain = json!({"$yjs": "text", "delta": [{"insert": text[0]}]});
     let node = json!({"$yjs": "element", "name": name[0], "members": {key[0]: value[0], "y": 1, "z": plain}, "children": [span]});
     let expected = [(0, 0), (1, 2)].map(|(form, quoted)| {
-        let (name, mark, attribute) = (
-            name[form],
-            mark[form],
-            format!("{}=\"{}\"", key[form], value[quoted]),
-        );
+        let name = name[form];
+        let mark = mark[form];
+        let attribute = format!("{}=\"{}\"", key[form], value[quoted]);
         let content = format!("<{mark} {attribute}>{}</{mark}>", text[form]);
         Some(Content::Xml(format!(
             "<{name} {attribute} y=\"1\" z=\"{}\">{content}</{name}>",
@@ -51,7 +49,8 @@ fn check_xml(rng: &mut SeededRng) -> Checked {
         )))
     });
 
-    let (mut document, type_ref) = (Document::default(), TypeRef::from(ROOT));
+    let mut document = Document::default();
+    let type_ref = TypeRef::from(ROOT);
     let mut edit = document.edit(1);
     expect(
         "refusal",
@@ -82,7 +81,8 @@ fn check_xml(rng: &mut SeededRng) -> Checked {
 fn check_depth(rng: &mut SeededRng) -> Checked {
     let depth = MAX_DEPTH - 1 + rng.range(0, 4) as usize;
     let shape = *rng.pick(&[Shape::Array, Shape::Map, Shape::XmlElement("p")]);
-    let (mut document, root) = (Document::default(), TypeRef::from(ROOT));
+    let mut document = Document::default();
+    let root = TypeRef::from(ROOT);
     let mut edit = document.edit(1);
     let innermost = (0..depth).try_fold(root.clone(), |type_ref, _| match shape {
         Shape::Map => edit.set_type(&type_ref, "k", shape),
@@ -246,7 +246,8 @@ fn check_pending(rng: &mut SeededRng) -> Checked {
 
 /// Checks that an embedded string is not merged with the text around it.
 fn check_embedded_string() -> Checked {
-    let (mut document, type_ref) = (Document::default(), TypeRef::from(ROOT));
+    let mut document = Document::default();
+    let type_ref = TypeRef::from(ROOT);
     let mut edit = document.edit(1);
     let result = edit.write(&type_ref, 0, "ac");
     let result = result.and_then(|()| edit.embed(&type_ref, 1, &json!("b")));

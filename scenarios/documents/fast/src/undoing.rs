@@ -11,11 +11,9 @@ fn undo_after_edits(
     records: bool,
     sets_again: bool,
 ) -> Result<Document, EditError> {
-    let (mut document, text, map) = (
-        Document::default(),
-        TypeRef::from("text"),
-        TypeRef::from("map"),
-    );
+    let mut document = Document::default();
+    let text = TypeRef::from("text");
+    let map = TypeRef::from("map");
     // What an edit has recorded must not reach the next one.
     let mut edit = document.edit(1);
     edit.remember();

@@ -25,7 +25,8 @@ const DELETED: SessionEnd = SessionEnd::Closed(4404);
 
 pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
     let nodes = users.shuffled_nodes(rng);
-    let (isolated, majority) = (nodes[0], &nodes[1..]);
+    let isolated = nodes[0];
+    let majority = &nodes[1..];
 
     // The isolated node either has the document, or creates its own under the same name.
     let is_shared = rng.chance(0.5);

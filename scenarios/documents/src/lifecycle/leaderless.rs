@@ -8,7 +8,9 @@ use serde_json::{Value, json};
 
 pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
     let nodes = users.shuffled_nodes(rng);
-    let (lagging, current, others) = (nodes[0], nodes[1], &nodes[2..]);
+    let lagging = nodes[0];
+    let current = nodes[1];
+    let others = &nodes[2..];
     users.commit(lagging, write("obsolete", "a")).await?;
     users.commit(lagging, write("notes", "0")).await?;
 

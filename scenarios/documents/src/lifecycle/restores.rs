@@ -73,7 +73,8 @@ async fn change(users: &Users, rng: &mut SeededRng, model: &mut Documents) -> Ch
 
 pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
     let nodes = users.shuffled_nodes(rng);
-    let (mut mirror, mut backed_up) = (Mirror::default(), Documents::new());
+    let mut mirror = Mirror::default();
+    let mut backed_up = Documents::new();
     change(users, rng, &mut backed_up).await?;
     let backup = users.operator.back_up(nodes[0]).await?;
 

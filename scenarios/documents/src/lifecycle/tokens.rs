@@ -25,7 +25,8 @@ fn token_in(body: &[u8]) -> String {
 
 pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
     let nodes = users.shuffled_nodes(rng);
-    let (isolated, majority) = (nodes[0], &nodes[1..]);
+    let isolated = nodes[0];
+    let majority = &nodes[1..];
     let issue = |node, user| async move {
         let response = users.expect_success(node, &request(user)).await;
         response.map(|body| token_in(&body))

@@ -154,7 +154,8 @@ fn service_bug(run: &Run) -> Option<holdfast_gnutella_service::Mutant> {
 fn run_fast(run: &Run) -> Outcome {
     let began = cpu_ns();
     let plan = run.source.steps_plan(NAME);
-    let (seed, mut script) = (plan.seed, Script::new(&plan));
+    let seed = plan.seed;
+    let mut script = Script::new(&plan);
     let tried = trial::run_script(
         seed,
         None,

@@ -44,7 +44,8 @@ pub(super) fn start(stage: &Arc<Stage>, rare: usize) {
                 .expect("the port is free");
             for caller in 0.. {
                 if let Ok((stream, _)) = listener.accept().await {
-                    let (stage, own_host) = (own.clone(), host.clone());
+                    let stage = own.clone();
+                    let own_host = host.clone();
                     let rng = SeededRng::new(stage.world.plan().seed, Domain::Scenario, caller);
                     drop(host.spawn("front", async move {
                         drop(respond(&stage, &own_host, stream, manner, rng).await)
@@ -80,7 +81,8 @@ async fn respond(
         .iter()
         .find(|file| head.contains(&file.hash.to_string()));
     let mut bytes = file.ok_or(io::ErrorKind::NotFound)?.bytes.clone();
-    let (mut length, offset) = (bytes.len(), rng.range(0, bytes.len() as u64) as usize);
+    let mut length = bytes.len();
+    let offset = rng.range(0, bytes.len() as u64) as usize;
     if manner == Manner::Dishonest {
         match rng.range(0, 8) {
             0 => bytes.truncate(offset),

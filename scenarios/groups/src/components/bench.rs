@@ -53,7 +53,8 @@ impl<'a> Bench<'a> {
 
     /// Kills a member and starts it with the same disk, listening at `listen`.
     pub async fn restart(&mut self, index: usize, listen: SocketAddr) -> Result<(), StartError> {
-        let (id, disk) = (index as u64 + 1, self.members[index].disk().inner.clone());
+        let id = index as u64 + 1;
+        let disk = self.members[index].disk().inner.clone();
         self.members[index] = Member::new(self.drills.host, disk);
         let config = ReplicaConfig {
             listen,

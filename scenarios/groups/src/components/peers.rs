@@ -107,8 +107,10 @@ async fn response(host: &Host, stream: &mut Stream, timeout: Duration) -> Checke
 /// A replica serves a caller only as far as its handshake entitles it, and closes a connection at an invalid frame.
 pub(super) async fn accept_connections(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
     let (bench, [_, callee, caller]) = Bench::start(drills).await?;
-    let (host, replica) = (drills.host, &bench.replicas[callee]);
-    let (from, to) = (caller as u64 + 1, callee as u64 + 1);
+    let host = drills.host;
+    let replica = &bench.replicas[callee];
+    let from = caller as u64 + 1;
+    let to = callee as u64 + 1;
     bench.members[caller].kill();
     let data_id = replica.disk().standing().borrow().birth;
     let valid = Hello {
@@ -171,7 +173,8 @@ pub(super) async fn accept_connections(drills: &Drills<'_>, rng: &mut SeededRng)
                 CLUSTER, CLUSTER, CLUSTER, GOSSIP, GOSSIP, QUERYING, FETCHING, UNKNOWN_ID,
             ]),
         };
-        let (last_term, last_index) = (handshake.last.0, handshake.last.1 + rng.range(0, 2));
+        let last_term = handshake.last.0;
+        let last_index = handshake.last.1 + rng.range(0, 2);
         let expected = hello.response(to, last_index > handshake.last.1);
         let mut bytes = frame(&hello);
         if expected == Some(FILE) {
@@ -396,8 +399,11 @@ pub(super) async fn await_former_members(drills: &Drills<'_>, rng: &mut SeededRn
     let first = RecoveryId::default().next(rng.bits());
     let recoveries = [RecoveryId::default(), first, first.next(rng.bits())];
     for _ in 0..24 {
-        let (own, theirs) = (rng.range(0, 3) as usize, rng.range(0, 3) as usize);
-        let (recovery, term, is_leader) = (recoveries[own], rng.range(0, 2), rng.chance(0.7));
+        let own = rng.range(0, 3) as usize;
+        let theirs = rng.range(0, 3) as usize;
+        let recovery = recoveries[own];
+        let term = rng.range(0, 2);
+        let is_leader = rng.chance(0.7);
         let to = *rng.pick(&[1, 1, 1, UNKNOWN_ID]);
         let hello = Hello {
             cluster: CLUSTER ^ recoveries[theirs].0,

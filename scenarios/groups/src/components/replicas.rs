@@ -19,7 +19,8 @@ use std::{path::Path, time::Duration};
 /// Messages reach exactly their recipients, in order, and also a member that has restarted at another address.
 pub(super) async fn gossip(drills: &Drills<'_>) -> Checked {
     let (mut bench, [leader, moving, other]) = Bench::start(drills).await?;
-    let (host, id) = (drills.host, moving as u64 + 1);
+    let host = drills.host;
+    let id = moving as u64 + 1;
     let sender = bench.replicas[leader].gossip();
     let mut listeners = [moving, other].map(|index| bench.replicas[index].gossip().listen());
     let mut messages = Vec::from_iter((0..100).map(|number| Bytes::from(vec![number])));
@@ -357,7 +358,8 @@ async fn catch_up(bench: &Bench<'_>, leader: usize, follower: usize) -> Checked 
 /// A scrub keeps its pace, tolerates a transient error, and finds a corrupt snapshot.
 async fn scrub(bench: &Bench<'_>, index: usize, rng: &mut SeededRng) -> Checked {
     const BYTES_PER_SECOND: u64 = 10_000;
-    let (member, replica) = (&bench.members[index], &bench.replicas[index]);
+    let member = &bench.members[index];
+    let replica = &bench.replicas[index];
     let files = member.disk().inner.files();
     let snapshot = files.iter().rfind(|(path, _)| path.contains("snapshot-"));
     let (path, bytes) = snapshot.ok_or_else(|| violation("there is no snapshot".into()))?;
@@ -370,7 +372,8 @@ async fn scrub(bench: &Bench<'_>, index: usize, rng: &mut SeededRng) -> Checked 
             .expect("the byte exists")
     };
 
-    let (host, began) = (bench.drills.host, bench.drills.host.now());
+    let host = bench.drills.host;
+    let began = bench.drills.host.now();
     let is_transient = rng.chance(0.5);
     let repair = async {
         if is_transient {

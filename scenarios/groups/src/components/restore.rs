@@ -59,8 +59,9 @@ pub(super) async fn run(host: &Host) -> Checked {
 }
 
 fn restore() -> Checked<SimDisk> {
-    let (mut disk, journal, source) =
-        (empty_disk(), Journal::default(), directory().join("source"));
+    let mut disk = empty_disk();
+    let journal = Journal::default();
+    let source = directory().join("source");
     journal.lock().applied = ON_DISK;
     journal.lock().commands = vec![0];
     disk.create_dir(directory()).expect("the disk is healthy");
@@ -107,7 +108,8 @@ async fn capture(member: &Member, replica: &ReplicaHandle<Kv>) -> Checked {
 
 /// A committed command outlasts the request timeout, but not without limit. An error stops the work queued behind it.
 async fn slow_down(member: &Member, replica: &ReplicaHandle<Kv>) -> Checked {
-    let (disk, timed_out) = (replica.disk(), Err(Rejection::TimedOut.into()));
+    let disk = replica.disk();
+    let timed_out = Err(Rejection::TimedOut.into());
     for (timeouts, expected) in [(5, Ok(())), (30, timed_out)] {
         member.journal.lock().apply_time = timeouts * REQUEST_TIMEOUT;
         disk.propose("slow".into()).await.ok();

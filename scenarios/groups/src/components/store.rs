@@ -231,7 +231,8 @@ fn compact(stored: &mut Stored, index: u64, value_bytes: u64) -> Checked {
         stored.files("snapshot-").len(),
     )?;
 
-    let (offset, checksum) = (file.bytes - 4, file.checksum.to_le_bytes());
+    let offset = file.bytes - 4;
+    let checksum = file.checksum.to_le_bytes();
     let done = stored.execute(
         "reading a chunk",
         &StoreCommand::ReadChunk {

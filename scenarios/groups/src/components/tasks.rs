@@ -121,7 +121,8 @@ pub(super) async fn run(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
     let (bench, [leader, follower, other]) = Bench::start(drills).await?;
     follow_schedule(&bench, other, rng).await?;
 
-    let (host, is_cancellable) = (drills.host, rng.chance(0.5));
+    let host = drills.host;
+    let is_cancellable = rng.chance(0.5);
     let mut schedule = Schedule::on_leader("led", PERIOD).delayed();
     if !is_cancellable {
         schedule = schedule.uncancellable();
@@ -167,7 +168,8 @@ pub(super) async fn run(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
 }
 
 async fn follow_schedule(bench: &Bench<'_>, member: usize, rng: &mut SeededRng) -> Checked {
-    let (host, (wakeup, changes)) = (bench.drills.host, watch::channel(()));
+    let host = bench.drills.host;
+    let (wakeup, changes) = watch::channel(());
     let schedule = Schedule::on_every_node("any", PERIOD).woken_by(changes, MIN_INTERVAL);
     let mut task = Watched::spawn(host, bench.replicas[member].disk(), schedule);
     let mut reply = task.expect_run(host.now(), Duration::ZERO).await?;

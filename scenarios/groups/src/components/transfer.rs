@@ -163,7 +163,8 @@ impl Transfer {
         stored: &mut Stored,
         rng: &mut SeededRng,
     ) -> Checked<Option<u64>> {
-        let (total, size) = (self.file.bytes, self.chunk_bytes);
+        let total = self.file.bytes;
+        let size = self.chunk_bytes;
         let window = if self.case == Case::Reordered { 90 } else { 4 };
         while self.received < goal {
             let offset = (self.received / size + rng.range(0, window)).saturating_sub(1) * size;

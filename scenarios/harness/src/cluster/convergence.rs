@@ -145,7 +145,9 @@ async fn compare_groups(operator: &Operator, client: &Client) -> Result<(), Viol
             let key = (part.clone(), reply.index);
             let (other, expected) = first.entry(key).or_insert((node, reply.digest.clone()));
             if *expected != reply.digest {
-                let (index, digest, other) = (reply.index, reply.digest, name(*other));
+                let index = reply.index;
+                let digest = reply.digest;
+                let other = name(*other);
                 let message = format!(
                     "at entry {index}, the digest of `{part}` is {digest}, but {expected} on {other}"
                 );

@@ -111,7 +111,8 @@ impl Minority {
 
     /// Loses all other members for good, and recovers the cluster from the absent one.
     pub async fn recover(&self, mutant: Option<Mutant>) -> Checked {
-        let (operator, node) = (&self.operator, self.node);
+        let operator = &self.operator;
+        let node = self.node;
         let world = &operator.world;
         operator.note("restore", node, "erases the other disks and recovers");
         for other in self.healthy() {
@@ -166,7 +167,8 @@ impl Minority {
     }
 
     pub async fn inject(&self) -> Checked {
-        let (operator, node) = (&self.operator, self.node);
+        let operator = &self.operator;
+        let node = self.node;
         let world = &operator.world;
         let others = operator.client(operator.nodes().filter(|other| *other != node));
         match self.fault {
@@ -214,7 +216,8 @@ impl Minority {
 
     /// Ends the fault, so that the cluster can [settle](super::settle).
     pub async fn repair(&self) -> Checked {
-        let (operator, node) = (&self.operator, self.node);
+        let operator = &self.operator;
+        let node = self.node;
         let world = &operator.world;
         match self.fault {
             Fault::Absent if world.is_running(node) => {}

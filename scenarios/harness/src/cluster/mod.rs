@@ -87,7 +87,8 @@ pub fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
     configure_node(&mut config, node, nodes);
     // A repair would hide a bug that corrupts data.
     config.scrub.repair = false;
-    let (raft, settings) = (&chosen.settings.raft, &chosen.settings);
+    let raft = &chosen.settings.raft;
+    let settings = &chosen.settings;
     config.raft.election_timeout = Duration::from_nanos(raft.election_timeout);
     config.raft.heartbeat_interval = Duration::from_nanos(raft.heartbeat_interval);
     config.raft.pre_vote = raft.pre_vote;

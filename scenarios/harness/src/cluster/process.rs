@@ -97,7 +97,8 @@ pub fn start_processes(world: &World, process: impl Process) {
         });
     let old_version = old_versions.min();
     for node in 0..world.plan().nodes {
-        let (outside, process) = (world.clone(), process.clone());
+        let outside = world.clone();
+        let process = process.clone();
         world.machine(&name(node), move |host| {
             run(outside.clone(), host, node, process.clone())
         });

@@ -20,7 +20,8 @@ pub struct CorruptBlock {
 
 impl fmt::Display for CorruptBlock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (path, offset) = (self.path.display(), self.offset);
+        let path = self.path.display();
+        let offset = self.offset;
         write!(f, "{path} changes in the block at byte {offset}")
     }
 }

@@ -130,7 +130,8 @@ async fn simulate(world: World, run: Run) -> u64 {
 }
 
 async fn work(world: &World) -> Result<u64, Violation> {
-    let (own, outside) = (world.clone(), Outside::serve(world));
+    let own = world.clone();
+    let outside = Outside::serve(world);
     let first_half = world.client("bookkeeper", move |host| async move {
         let mut bookkeeper = Bookkeeper::new(&own, &host, outside);
         Box::pin(bookkeeper.start(&host)).await.map(|()| bookkeeper)

@@ -20,7 +20,8 @@ impl Model {
     /// Pays as much of an invoice as possible, from the oldest overpaid invoice first.
     pub(super) fn transfer_credit(&mut self, index: usize) {
         for source in self.overpaid() {
-            let (from, to) = (&self.invoices[source], &self.invoices[index]);
+            let from = &self.invoices[source];
+            let to = &self.invoices[index];
             let amount = from.overpaid().min(to.open());
             let is_same_account = (&from.document.customer, &from.document.currency)
                 == (&to.document.customer, &to.document.currency);

@@ -15,7 +15,8 @@ impl Model {
     /// Returns the rules of a profile that a document violates because it lacks a field.
     pub fn missing_fields(&self, document: &Document, is_peppol: bool) -> Vec<&'static str> {
         let fields = &document.fields;
-        let (seller, buyer) = (&fields["seller"], &fields["buyer"]);
+        let seller = &fields["seller"];
+        let buyer = &fields["buyer"];
         let has_buyer_id = !self.buyer_id(document).is_null();
         let lacks_locality =
             |address: &Value| address["city"].is_null() || address["postcode"].is_null();

@@ -120,7 +120,8 @@ impl Model {
         let mut rates = BTreeMap::<_, (i64, i64)>::new();
         let mut accounts = BTreeMap::<_, i64>::new();
         for invoice in &self.invoices {
-            let (document, weight) = (&invoice.document, invoice.weight(period));
+            let document = &invoice.document;
+            let weight = invoice.weight(period);
             let fields = &document.fields;
             let country = text(first(&[
                 &fields["delivery_address"]["country"],

@@ -224,7 +224,8 @@ impl Interpreter {
         let message = match response {
             Ok(_) => format!("{subject}: expected {expected}, got success"),
             Err(problem) if expected.starts_with('!') => {
-                let (kind, detail) = (problem.kind.slug(), problem.detail);
+                let kind = problem.kind.slug();
+                let detail = problem.detail;
                 format!("{subject}: expected {expected}, got ! {kind} {detail}")
             }
             Err(problem) => format!("{subject}: expected success, got {problem}"),

@@ -225,7 +225,8 @@ impl Sheet {
         };
         let common_rate = *rng.pick(&[19, 7, 20]);
         for name in &["Design", "Support", "Hosting"][..rng.range(2, 4) as usize] {
-            let (quantity, price) = (rng.range(1, 18) as i64, 20 * rng.range(50, 900) as i64);
+            let quantity = rng.range(1, 18) as i64;
+            let price = 20 * rng.range(50, 900) as i64;
             let base = quantity * price / 2;
             let discount = i64::from(sheet.has(DiscountPercent)) * base / 10
                 + i64::from(sheet.has(DiscountAmount)) * 150;

@@ -59,10 +59,8 @@ fn csv(transfers: &[Transfer], layout: &str) -> String {
         } = transfer;
         let iban = transfer.iban.as_deref().unwrap_or_default();
         let day = date(transfer.day);
-        let (signed, size) = (
-            decimal(transfer.amount, 2),
-            decimal(transfer.amount.abs(), 2),
-        );
+        let signed = decimal(transfer.amount, 2);
+        let size = decimal(transfer.amount.abs(), 2);
         let is_debit = transfer.amount < 0;
         match layout {
             "csv" => format!("{day};{signed};{currency};{payer};{iban};{text};booked\n"),

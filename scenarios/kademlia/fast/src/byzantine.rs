@@ -359,7 +359,8 @@ impl Adversary for ByzantineNodes {
                 self.record(Lie::Flood);
             }
             Lie::Reflect => {
-                let (victim, to) = (self.any_honest(), self.any_honest());
+                let victim = self.any_honest();
+                let to = self.any_honest();
                 let target = Id::random(&mut self.chance());
                 let count = if self.rng.chance(VOLLEYS) {
                     REFLECTED

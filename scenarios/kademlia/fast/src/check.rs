@@ -100,7 +100,9 @@ pub fn allowed(count: u64, p: f64) -> u64 {
     }
     // Sum the terms of the Poisson distribution until the remaining tail is negligible.
     let mean = count as f64 * p;
-    let (mut term, mut below, mut max) = ((-mean).exp(), 0.0, 0);
+    let mut term = (-mean).exp();
+    let mut below = 0.0;
+    let mut max = 0;
     while 1.0 - below > UNLIKELY && max < count {
         below += term;
         max += 1;
@@ -332,7 +334,9 @@ fn check_table(node: u32, world: &World) -> Result<(), Violation> {
     let Some(core) = world.node(node) else {
         return Ok(());
     };
-    let (own, table, config) = (core.id(), core.table(), core.config());
+    let own = core.id();
+    let table = core.table();
+    let config = core.config();
     let structure = |message: String| Err(Violation::new("structure", message));
     let last = table.depth();
     let mut counts = vec![0; last as usize + 1];
@@ -443,7 +447,8 @@ pub fn check_refreshed(then: &Depths, world: &World) -> Result<(), Violation> {
 /// Checks that nodes that have just joined have filled their distant buckets (Maymounkov and Mazières 2002, section 2.3).
 /// A bucket that splits off after the join waits for the next refresh.
 pub fn check_joined(world: &World, nodes: Range<u32>) -> Result<(), Violation> {
-    let (mut buckets, mut sparse) = (0, 0);
+    let mut buckets = 0;
+    let mut sparse = 0;
     for core in nodes.filter_map(|node| world.node(node)) {
         for depth in 0..core.table().depth() {
             let is_inside = |id: &Id| core.id().shared_bits(*id) == depth;

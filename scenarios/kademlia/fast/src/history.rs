@@ -435,7 +435,8 @@ mod tests {
             .expect("no rival");
         let of = |at| histories.demand(at, target);
         assert!(of(19).is_none());
-        let (before, after) = (of(29).expect("ended"), of(30).expect("ended"));
+        let before = of(29).expect("ended");
+        let after = of(30).expect("ended");
         assert_eq!((before.sequence, after.sequence), (Some(3), Some(5)));
         assert!(before.is_met(Some(Some(3))) && before.is_met(Some(Some(4))));
         assert!(!before.is_met(Some(Some(2))) && !before.is_met(None));
@@ -456,7 +457,8 @@ mod tests {
             let mut histories = Histories::new(LIFETIME);
             let (target, a) = signed(4, b"i1e", Some(3));
             let (_, b) = signed(5, b"i2e", cas);
-            let (a, b) = (histories.put(1, target, &a), histories.put(2, target, &b));
+            let a = histories.put(1, target, &a);
+            let b = histories.put(2, target, &b);
             let make_end = |stored, queried| End {
                 stored,
                 ..end(9, 8, queried)

@@ -215,7 +215,8 @@ impl Inspector {
             let message = format!("replied to a malformed query from {to}");
             self.fail(at, from, "refuses-malformed", message);
         }
-        let (rate, burst) = (self.rates.queries_per_second, self.rates.query_burst);
+        let rate = self.rates.queries_per_second;
+        let burst = self.rates.query_burst;
         let pair = self.seen(from).pair(question.from);
         if pair.has_responded {
             return;
@@ -443,11 +444,14 @@ impl Inspector {
 /// Slots are first come, first served. There is no room if the id or the address is taken, the bucket is full, or the
 /// bucket has reached its limit for the subnet. Only contacts in the table count.
 fn has_room_for(core: &Node<SocketAddrV4>, address: SocketAddrV4, id: Id) -> Option<String> {
-    let (own, table, config) = (core.id(), core.table(), core.config());
+    let own = core.id();
+    let table = core.table();
+    let config = core.config();
     let depth = |id: Id| own.shared_bits(id).min(table.depth());
     let bucket = depth(id);
     let network = |address: SocketAddrV4| u32::from(*address.ip()) >> 8;
-    let (mut occupied, mut of_network) = (0, 0);
+    let mut occupied = 0;
+    let mut of_network = 0;
     for contact in table.contacts() {
         if contact.id == id || contact.address.ip() == address.ip() {
             return None;

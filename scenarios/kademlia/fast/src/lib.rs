@@ -132,7 +132,8 @@ pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
     let plan = run.source.steps_plan(NAME);
     let seed = plan.seed;
     let chosen = choose::choose(seed, mutant);
-    let (nodes, name) = (chosen.nodes, chosen.trial.name());
+    let nodes = chosen.nodes;
+    let name = chosen.trial.name();
     let (usual_hops, _) = check::usual_hops(chosen.nodes, 0, chosen.config.k);
     let mut trial = trial::Run::new(seed, chosen, run.black_box);
     trial.script = Script::new(&plan);

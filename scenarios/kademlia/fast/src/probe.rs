@@ -410,7 +410,8 @@ impl Probes {
                 self.put(from, &token, &value, None, grant.victim, post);
             }
             Subject::Own(salt) => {
-                let (salt, key) = (SALTS[salt], self.key.clone());
+                let salt = SALTS[salt];
+                let key = self.key.clone();
                 let sequence = self.rng.range(0, self.sequence as u64 + 2) as i64;
                 self.sequence = self.sequence.max(sequence);
                 let value = value(self.rng.range(0, 3));

@@ -223,7 +223,8 @@ impl Storage {
     /// Sets the bounds for subsequent lookups. Without Byzantine nodes, `floor` is the probability that a lookup is
     /// diverted from all holders, beyond missing each independently.
     pub fn expect(&mut self, expected: Option<Expected>, floor: f64) {
-        let (has_byzantine_nodes, is_calm) = (self.histories.has_byzantine_nodes, self.is_calm);
+        let has_byzantine_nodes = self.histories.has_byzantine_nodes;
+        let is_calm = self.is_calm;
         self.misses = expected.map(|e| Misses::of(&e, floor, has_byzantine_nodes, is_calm));
     }
 
@@ -387,7 +388,8 @@ impl Storage {
     fn read(&mut self, world: &mut World, rng: &mut SeededRng) {
         let index = rng.range(0, self.writings.len() as u64) as usize;
         let writing = &self.writings[index];
-        let (key, salt) = (self.keys[writing.key].public(), writing.salt);
+        let key = self.keys[writing.key].public();
+        let salt = writing.salt;
         self.get(world, item::mutable_target(key, salt), salt, true);
     }
 
@@ -630,7 +632,8 @@ impl Storage {
     /// late.
     fn check_queried(&self, end: &Finished<SocketAddrV4>) -> Result<(), Violation> {
         let rejected: u32 = end.refusals.iter().map(|(_, count)| *count).sum();
-        let (queried, count) = ((end.stored + rejected) as usize, end.closest.len());
+        let queried = (end.stored + rejected) as usize;
+        let count = end.closest.len();
         if queried * 2 < count && !self.histories.has_byzantine_nodes {
             let message = format!(
                 "only {queried} of {count} nodes responded to the put of {}",

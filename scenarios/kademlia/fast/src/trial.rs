@@ -321,7 +321,8 @@ impl Run {
             Trial::Stores(befalls) => self.store(befalls),
             Trial::Idle => {
                 self.keep(is_reliable);
-                let (began, before) = (self.world.now(), self.world.counts().sent);
+                let began = self.world.now();
+                let before = self.world.counts().sent;
                 self.advance(20 * MINUTE);
                 let depths = check::Depths::of(&self.world);
                 self.advance(20 * MINUTE);
@@ -580,7 +581,8 @@ impl Run {
             let Event::Finished(end) = ended.event else {
                 continue;
             };
-            let (found, queries) = (end.closest.len(), end.steps.len());
+            let found = end.closest.len();
+            let queries = end.steps.len();
             let result = format!(
                 "the lookup of {} finds {found} nodes with {queries} queries",
                 end.target
@@ -598,7 +600,8 @@ impl Run {
                 painter.ended(ended.node, &end, self.tally.missed == missed);
             }
         }
-        let (now, world) = (self.world.now(), &self.world);
+        let now = self.world.now();
+        let world = &self.world;
         // Drop the lookups of nodes that have died, since they never finish.
         self.pending.retain(|(node, _), pending| {
             world.node(*node).is_some() && world.watch().began_at(*node) <= pending.at

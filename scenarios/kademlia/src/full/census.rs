@@ -138,7 +138,8 @@ impl Census {
     ) {
         let mut over = std::pin::pin!(self.host.sleep(WAIT));
         let transaction = self.transaction.to_be_bytes();
-        let (stage, sockets) = (&self.stage, &mut self.sockets);
+        let stage = &self.stage;
+        let sockets = &mut self.sockets;
         let mut buffer = vec![0; 2 * ITEM_REPLY_LIMIT_BYTES];
         std::future::poll_fn(|cx| {
             for socket in sockets.iter_mut() {

@@ -128,7 +128,8 @@ impl Checker {
     }
 
     async fn find_closest(&mut self) {
-        let (mut total, mut missing) = (0, 0);
+        let mut total = 0;
+        let mut missing = 0;
         let mut last = String::new();
         for handle in self.some(LOOKING) {
             let target = self.client.some_id();
@@ -222,7 +223,8 @@ impl Checker {
             if now + NEARLY > placed.at + item_lifetime() {
                 continue;
             }
-            let (mut have, mut uncertain) = (0, placed.uncertain);
+            let mut have = 0;
+            let mut uncertain = placed.uncertain;
             for (address, (_, start)) in &placed.queried {
                 match stored.get(address) {
                     Some(found) if found.start == *start => {
@@ -469,7 +471,9 @@ impl Checker {
 
     fn record_marks(&self) {
         let world = &self.stage.world;
-        let (plan, counts, chosen) = (world.plan(), world.counts(), &self.stage.chosen);
+        let plan = world.plan();
+        let counts = world.counts();
+        let chosen = &self.stage.chosen;
         let is_cut = |kind: &FaultKind| matches!(kind, FaultKind::Partition { .. });
         for (happened, mark) in [
             (

@@ -107,7 +107,8 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
     let well_known = rng.range(1, u64::from(WELL_KNOWN) + 1) as u32;
     let kinds = (0..plan.nodes)
         .map(|node| {
-            let (family, is_read_only) = (rng.unit(), rng.chance(read_only));
+            let family = rng.unit();
+            let is_read_only = rng.chance(read_only);
             let families = match family {
                 _ if !has_v6 => [true, false],
                 _ if node < WELL_KNOWN => [true, true],

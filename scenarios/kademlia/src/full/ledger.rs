@@ -85,7 +85,8 @@ impl Span {
 
     /// Whether a node that retains records for `lifetime` may still have this one.
     fn may_live(&self, stage: &Stage, lifetime: Duration) -> bool {
-        let (now, horizon) = (stage.world.now(), stage.world.horizon());
+        let now = stage.world.now();
+        let horizon = stage.world.horizon();
         let is_republished = self
             .publisher
             .is_some_and(|publisher| stage.start_of(publisher.0) == publisher.1);

@@ -208,11 +208,13 @@ fn inspect(stage: &Stage, node: u32, settings: &Settings, status: &Status) {
             fail(format!("the routing table is too large: {table:?}"));
         }
         if family.queries > MAX_UNDER_WAY || family.lookups > config.lookups + OWN_LOOKUPS {
-            let (queries, lookups) = (family.queries, family.lookups);
+            let queries = family.queries;
+            let lookups = family.lookups;
             fail(format!("{queries} queries and {lookups} lookups in flight"));
         }
         if family.items > config.items.items || family.torrents > config.peers.torrents {
-            let (items, torrents) = (family.items, family.torrents);
+            let items = family.items;
+            let torrents = family.torrents;
             fail(format!("{items} items and {torrents} torrents are stored"));
         }
         if family.bytes > CORE_BYTES {

@@ -90,7 +90,8 @@ async fn simulate(stage: Stage, chosen: Chosen, mutants: Mutants) -> u64 {
     let stops: Arc<Vec<Notify>> = Arc::new((0..nodes).map(|_| Notify::new()).collect());
     for node in 0..nodes {
         let settings = chosen.settings(node, mutants.core, mutants.driver);
-        let (stage, stops) = (stage.clone(), stops.clone());
+        let stage = stage.clone();
+        let stops = stops.clone();
         world.machine(&name(node), move |host| {
             lifecycle::live(stage.clone(), host, node, settings.clone(), stops.clone())
         });
@@ -104,7 +105,8 @@ async fn simulate(stage: Stage, chosen: Chosen, mutants: Mutants) -> u64 {
         })
         .collect();
     let operator = {
-        let (stage, stops) = (stage.clone(), stops.clone());
+        let stage = stage.clone();
+        let stops = stops.clone();
         world.client("operator", move |host| {
             workload::operate(stage, host, stops)
         })

@@ -217,7 +217,8 @@ impl TestClient {
 
     /// Lists a node's republished records, sometimes cancels one, and checks that an invalid request is rejected.
     async fn look_at(&mut self, node_handle: &NodeHandle) {
-        let (stage, host) = (self.stage.clone(), self.host.clone());
+        let stage = self.stage.clone();
+        let host = self.host.clone();
         if stage.was_paused_now() {
             return;
         }
@@ -466,9 +467,11 @@ pub(super) async fn operate(stage: Stage, host: Host, stops: Arc<Vec<Notify>>) {
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, OPERATOR);
     let pause = (world.horizon() / 10).as_nanos() as u64;
     let mut late = stage.chosen.late_name.flatten();
-    let (stops_nodes, fills_disks) = (rng.chance(0.6), rng.chance(0.4));
+    let stops_nodes = rng.chance(0.6);
+    let fills_disks = rng.chance(0.4);
     let cuts_power = rng.chance(0.7);
-    let (mut full, mut armed) = (None, None);
+    let mut full = None;
+    let mut armed = None;
     loop {
         let rest = world.horizon().saturating_sub(world.now());
         let pause = Duration::from_nanos(rng.exponential(pause).max(1)).min(rest);

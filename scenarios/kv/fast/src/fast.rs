@@ -133,7 +133,8 @@ fn run_with<W: Workload<Machine = Kv>>(
 
 /// Checks the properties of a completed run.
 fn check(cluster: &Cluster<KvWorkload>) -> Result<(), Violation> {
-    let (history, workload) = (history(cluster), cluster.workload());
+    let history = history(cluster);
+    let workload = cluster.workload();
     kv::witness(&history, &workload.changes)?;
     kv::linearizable(&history)?;
     kv::watches(&workload.watches(), &workload.changes)?;

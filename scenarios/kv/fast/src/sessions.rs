@@ -92,9 +92,11 @@ pub(crate) fn check(seed: u64) -> Result<(), Violation> {
         _ => return Ok(()),
     };
     let zeros = Bytes::from(vec![0; MAX_CACHED_OUTCOME + 1]);
-    let (mut table, mut model) = (Sessions::default(), Model::default());
+    let mut table = Sessions::default();
+    let mut model = Model::default();
 
-    let (mut index, mut remaining) = (0, COMMANDS_WHEN_FULL);
+    let mut index = 0;
+    let mut remaining = COMMANDS_WHEN_FULL;
     while remaining > 0 {
         index += 1;
         remaining -= u32::from(!model.evicted.is_empty());
@@ -124,7 +126,8 @@ pub(crate) fn check(seed: u64) -> Result<(), Violation> {
 
         let actual = table.check(session, b"command", index);
         if actual != expected || table.len() != model.live.len() {
-            let (expected, actual) = (format!("{expected:?}"), format!("{actual:?}"));
+            let expected = format!("{expected:?}");
+            let actual = format!("{actual:?}");
             let message = format!(
                 "{session:?} at entry {index}, after {} evictions: expected {expected:.40} and {} sessions, got {actual:.40} and {}",
                 model.evicted.len(),

@@ -132,7 +132,9 @@ pub(super) async fn go_on(scene: &Scene<'_>, recovery: Recovery) {
 
 /// Tests a recovery in which the other nodes are lost. They start with their old data, then with empty disks.
 async fn recover_survivor(scene: &Scene<'_>, recovery: &Recovery, others: &[u32]) {
-    let (world, host, survivor) = (&scene.stage.world, scene.host, recovery.survivor);
+    let world = &scene.stage.world;
+    let host = scene.host;
+    let survivor = recovery.survivor;
     for node in 0..scene.endpoints.len() as u32 {
         world.kill(node);
     }
@@ -218,7 +220,8 @@ async fn stay_away(scene: &Scene<'_>, survivor: u32, others: &[u32]) -> bool {
 /// Tests a mistaken recovery. The other nodes must stay available, even after they all restart, and the recovered node
 /// must not serve requests.
 async fn by_mistake(scene: &Scene<'_>, survivor: u32, others: &[u32]) {
-    let (world, host) = (&scene.stage.world, scene.host);
+    let world = &scene.stage.world;
+    let host = scene.host;
     let cluster = scene.client(others, Retry::For(scene.bound()));
     world.kill(survivor);
     if !scene.recover(survivor) {

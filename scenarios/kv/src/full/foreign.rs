@@ -44,7 +44,8 @@ pub(super) async fn go_on(scene: &Scene<'_>, Return { member, is_foreign }: Retu
 /// Replaces a member's disk and lets it be rebuilt. Then reattaches the old disk while the running members need this
 /// member for a quorum.
 async fn lose_disk(scene: &Scene<'_>, member: u32) {
-    let (world, host) = (&scene.stage.world, scene.host);
+    let world = &scene.stage.world;
+    let host = scene.host;
     scene.stage.look_away();
     let others: Vec<u32> = (0..3).filter(|node| *node != member).collect();
     let cluster = scene.client(&[0, 1, 2], Retry::For(2 * scene.bound()));
@@ -83,7 +84,8 @@ async fn lose_disk(scene: &Scene<'_>, member: u32) {
 
 /// Bootstraps a new cluster, then restores the old data directory of `member`.
 async fn begin_anew(scene: &Scene<'_>, member: u32) {
-    let (world, host) = (&scene.stage.world, scene.host);
+    let world = &scene.stage.world;
+    let host = scene.host;
     scene.stage.look_away();
     let nodes: Vec<u32> = (0..scene.endpoints.len() as u32).collect();
     nodes.iter().for_each(|node| world.kill(*node));

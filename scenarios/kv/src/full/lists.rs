@@ -55,7 +55,8 @@ pub(super) async fn go_on(scene: &Scene<'_>, old: OldList) {
 
 /// Starts the member with an empty disk and no member list, while all or only one of the others are running.
 async fn begin_beside(scene: &Scene<'_>, member: u32, has_single_peer: bool) {
-    let (world, host) = (&scene.stage.world, scene.host);
+    let world = &scene.stage.world;
+    let host = scene.host;
     let nodes = 0..scene.endpoints.len() as u32;
     let others: Vec<u32> = nodes.filter(|node| *node != member).collect();
     let cluster = scene.client(&others, Retry::For(scene.bound()));
@@ -94,7 +95,8 @@ async fn begin_beside(scene: &Scene<'_>, member: u32, has_single_peer: bool) {
 
 /// Changes all members' addresses, so that the member knows the new ones only from the cluster.
 async fn find_others(scene: &Scene<'_>, member: u32) {
-    let (world, host) = (&scene.stage.world, scene.host);
+    let world = &scene.stage.world;
+    let host = scene.host;
     let nodes: Vec<u32> = (0..scene.endpoints.len() as u32).collect();
     let cluster = scene.client(&nodes, Retry::For(2 * scene.bound()));
     for node in &nodes {

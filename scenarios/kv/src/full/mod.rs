@@ -149,7 +149,8 @@ async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Observations {
     let endpoints = endpoints(nodes);
     let clients: Vec<_> = (0..CLIENTS)
         .map(|number| {
-            let (stage, endpoints) = (stage.clone(), endpoints.clone());
+            let stage = stage.clone();
+            let endpoints = endpoints.clone();
             let chosen = chosen.clone();
             world.client(&format!("client-{}", number + 1), move |host| async move {
                 run_client(stage, host, number, endpoints, &chosen).await
@@ -158,14 +159,16 @@ async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Observations {
         .collect();
     let watchers: Vec<_> = (0..WATCHERS)
         .map(|number| {
-            let (stage, endpoints) = (stage.clone(), endpoints.clone());
+            let stage = stage.clone();
+            let endpoints = endpoints.clone();
             world.client(&format!("watcher-{}", number + 1), move |host| {
                 watch(stage, host, number, endpoints, chosen.keys)
             })
         })
         .collect();
     let compactor = {
-        let (stage, endpoints) = (stage.clone(), endpoints.clone());
+        let stage = stage.clone();
+        let endpoints = endpoints.clone();
         world.client("compactor", move |host| {
             keep_compacting(stage, host, endpoints)
         })
@@ -198,7 +201,8 @@ async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Observations {
     }
     cluster::settle(&world).await;
     let checker = {
-        let (stage, endpoints) = (stage.clone(), endpoints.clone());
+        let stage = stage.clone();
+        let endpoints = endpoints.clone();
         world.client("judge", move |host| async move {
             let results = check::check(
                 stage.clone(),

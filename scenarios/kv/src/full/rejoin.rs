@@ -23,7 +23,8 @@ pub(super) fn choose(scene: &Scene<'_>) -> Option<u32> {
 
 /// Removes a member, adds it again, and waits until it is a voter.
 pub(super) async fn go_on(scene: &Scene<'_>, member: u32) {
-    let (world, host) = (&scene.stage.world, scene.host);
+    let world = &scene.stage.world;
+    let host = scene.host;
     scene.stage.look_away();
     let others: Vec<u32> = (0..scene.endpoints.len() as u32)
         .filter(|node| *node != member)

@@ -242,7 +242,9 @@ impl Observer<Kv> for NodeObserver {
     /// Checks the invariants that must hold after every step.
     fn settled(&self, replica: &Replica<Kv>) {
         let raft = replica.raft();
-        let (commit, term, last) = (raft.commit(), raft.term(), raft.last_index());
+        let commit = raft.commit();
+        let term = raft.term();
+        let last = raft.last_index();
         let leads = (raft.role() == Role::Leader).then_some((term, commit));
         let mut seen = self.stage.seen();
         let before = std::mem::replace(&mut seen.nodes[self.node as usize].led, leads);

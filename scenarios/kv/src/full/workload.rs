@@ -137,7 +137,8 @@ pub(super) async fn run_client(
     };
     let identity = (number, plan.nodes + number);
     let mut history = Vec::new();
-    let (mut planned, mut drawn) = (Calls::new(&plan), 0);
+    let mut planned = Calls::new(&plan);
+    let mut drawn = 0;
     while !stage.world.is_quiescing() {
         let now = stage.world.now().as_nanos() as u64;
         let mut pause = generator.pause(PAUSE_NS);

@@ -108,7 +108,8 @@ impl Load {
         };
         for number in 0..CLIENTS {
             let client = Actor::new(host, endpoints, number, recorder, (seed, pause));
-            let (stop, running) = (load.stop.clone(), load.running.clone());
+            let stop = load.stop.clone();
+            let running = load.running.clone();
             host.spawn("chaos-client", async move {
                 client.run(&stop).await;
                 running.fetch_sub(1, Ordering::Release);

@@ -337,7 +337,8 @@ impl<'a> Expected<'a> {
     fn camt_056(&mut self, id: AttemptId, uetr: &str, reason: &str) {
         let rail = self.model.rail(id);
         let (file, payee, date) = self.delivery(id);
-        let (payer, end_to_end) = (&rail.account.holder, self.model.end_to_end(id));
+        let payer = &rail.account.holder;
+        let end_to_end = self.model.end_to_end(id);
         let recall = self
             .received
             .all("Assgnmt/Id")

@@ -34,7 +34,8 @@ fn totals(records: &[&str]) -> (usize, String) {
         .filter(|record| record.starts_with(['6', '7']));
     let entries = records.iter().filter(|record| record.starts_with('6'));
     let hash = entries.map(|entry| number(&entry[3..11])).sum::<u64>() % HASH_MODULUS;
-    let (debits, credits) = (sum(records, is_debit), sum(records, is_credit));
+    let debits = sum(records, is_debit);
+    let credits = sum(records, is_credit);
     (
         count.count(),
         format!("{hash:010}{debits:012}{credits:012}"),

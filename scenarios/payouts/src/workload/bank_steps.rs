@@ -147,7 +147,8 @@ impl Workload {
     /// Puts a file in the inbox, and waits until the service has moved it to `read`.
     async fn put_in_inbox(&mut self, name: &str, content: &str) -> Checked {
         self.world.mark("inbox-used");
-        let (path, content) = (format!("/in/{name}"), Bytes::from(content.to_owned()));
+        let path = format!("/in/{name}");
+        let content = Bytes::from(content.to_owned());
         if self.rng.chance(0.08) {
             let part = content.slice(..40);
             self.server.lock().dav.files.insert(path.clone(), part);

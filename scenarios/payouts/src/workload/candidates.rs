@@ -35,7 +35,8 @@ impl Workload {
         let mut evidence = BTreeMap::<String, Evidence>::new();
         let mut likely = Vec::new();
         for id in model.select(|attempt| attempt.file().is_some()) {
-            let (name, own) = (model.end_to_end(id), model.order(id).amount);
+            let name = model.end_to_end(id);
+            let own = model.order(id).amount;
             let is_named = words.split(' ').any(|word| word == name);
             if is_named || (own == -amount && self.awaits_debit(id, text(&line["account"]))) {
                 likely.push(name.clone());

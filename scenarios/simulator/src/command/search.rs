@@ -157,10 +157,8 @@ impl Search<'_> {
         )?;
 
         let name = format!("{}-failure", self.scenario.base.scenario);
-        let (file, page) = (
-            self.directory.join(format!("{name}.toml")),
-            self.directory.join(format!("{name}.html")),
-        );
+        let file = self.directory.join(format!("{name}.toml"));
+        let page = self.directory.join(format!("{name}.html"));
         let command = format!("{} {}", self.program, file.display());
         found.set_command(command.clone());
         write(&file, self.scenario.with_plan(&found.plan_with_events())?)?;

@@ -25,13 +25,11 @@ pub(super) fn run(
     let message = format!("a [sweep] needs the program `{REPORTER}` in the directory of this one");
     let reporter = reporter.ok_or(CommandError::Usage(message))?;
 
-    let (scenario, plans) = (
-        search.scenario,
-        variants
-            .scenarios
-            .iter()
-            .map(|(_, variant)| periods(&variant.base)),
-    );
+    let scenario = search.scenario;
+    let plans = variants
+        .scenarios
+        .iter()
+        .map(|(_, variant)| periods(&variant.base));
     let plans = Vec::from_iter(plans);
     let mut faults = plans[0].clone();
     faults.retain(|fault| plans.iter().all(|other| other.contains(fault)));

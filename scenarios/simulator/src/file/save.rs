@@ -23,7 +23,8 @@ impl Scenario {
 
         // Whatever else shrinking has changed has no key of its own.
         let described = Scenario::parse(&self.path, &document.to_string())?.plan(plan.seed);
-        let (described, mut replay) = (fields(&described), Table::new());
+        let described = fields(&described);
+        let mut replay = Table::new();
         for (key, field) in fields(&self.normalized(plan)) {
             if described.get(&key) != Some(&field) {
                 replay[&key] = value(to_toml(field));

@@ -78,7 +78,8 @@ fn violation(expect: &Expect, samples: &[Sample], end_ns: u64) -> Option<Violati
         .availability
         .filter(|limit| figures.availability() < *limit)
     {
-        let (share, requests) = (figures.availability(), figures.requests);
+        let share = figures.availability();
+        let requests = figures.requests;
         let message =
             format!("{share:.4} of {requests} requests succeeded; expected at least {limit}");
         return dated(Property::AVAILABILITY, message, first_error);

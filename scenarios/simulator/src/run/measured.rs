@@ -77,12 +77,15 @@ pub(super) fn spawn(
     load: &Measured,
     history: &Arc<History>,
 ) -> Spawned {
-    let (machine, count) = (world.next_number(), world.plan().nodes);
+    let machine = world.next_number();
+    let count = world.plan().nodes;
     let near = load.region.as_ref().map(|region| scenario.nodes_in(region));
     let mut order = Vec::from_iter((0..count).map(|offset| (machine + offset) % count));
     order.sort_by_key(|node| near.as_ref().is_some_and(|near| !near.contains(node)));
 
-    let (outside, load, history) = (world.clone(), load.clone(), history.clone());
+    let outside = world.clone();
+    let load = load.clone();
+    let history = history.clone();
     let done = world.client(
         &format!("load-{}", machine - count + 1),
         move |host| async move {
@@ -131,7 +134,9 @@ impl Caller {
             .world
             .steps(interval_ms.div_ceil(2)..interval_ms + interval_ms / 2 + 1);
         while steps.next().await.is_some() {
-            let (caller, own, number) = (self.clone(), host.clone(), steps.number());
+            let caller = self.clone();
+            let own = host.clone();
+            let number = steps.number();
             host.spawn("request", async move {
                 caller.measure(&own, machine, number).await
             });
@@ -156,7 +161,8 @@ impl Caller {
         let is_own = |(store, ..): &&(Store, String, String)| *store == self.store;
         let last = self.history.lock().written.iter().rfind(is_own).cloned();
         let read = last.filter(|_| number % 2 == 1);
-        let (is_write, at) = (read.is_none(), self.world.now());
+        let is_write = read.is_none();
+        let at = self.world.now();
 
         let result = match read {
             Some((_, key, value)) => self.request(host, value, Some(key)).await,
@@ -185,7 +191,8 @@ impl Caller {
         value: String,
         key: Option<String>,
     ) -> Result<(), RequestError> {
-        let (index, sent_at) = (self.current.load(Ordering::Relaxed), self.world.now());
+        let index = self.current.load(Ordering::Relaxed);
+        let sent_at = self.world.now();
         let (node, client) = &self.nodes[index];
         let attempt = async {
             match &key {

@@ -49,7 +49,8 @@ pub(crate) fn run(scenario: Arc<Scenario>, plan: &Plan, detail: Detail) -> Measu
     settings.limit += FINAL_TIME + script.sum::<Duration>();
 
     let history = Arc::new(History::default());
-    let (shared, events) = (history.clone(), plan.events.clone());
+    let shared = history.clone();
+    let events = plan.events.clone();
     // A violation stops the run before it returns anything.
     let saved_world = Arc::new(OnceLock::new());
     let keep = saved_world.clone();
@@ -60,7 +61,8 @@ pub(crate) fn run(scenario: Arc<Scenario>, plan: &Plan, detail: Detail) -> Measu
         simulate(&scenario, &world, &shared).await
     });
 
-    let (operations, requests) = (ended.output.unwrap_or(0), history.requests());
+    let operations = ended.output.unwrap_or(0);
+    let requests = history.requests();
     let outcomes = saved_world
         .get()
         .map(World::fault_outcomes)

@@ -46,7 +46,8 @@ pub fn run(machines: &mut Machines, seed: u64, sites: u64) -> Result<String, Str
         is_stopped.store(true, Ordering::Relaxed);
         (kinds, load.join().expect("the load does not panic"))
     });
-    let (records, kinds) = (records?, kinds?);
+    let records = records?;
+    let kinds = kinds?;
 
     let mut services = BTreeMap::<_, u64>::new();
     for record in &records {
@@ -70,7 +71,8 @@ pub fn run(machines: &mut Machines, seed: u64, sites: u64) -> Result<String, Str
 
 /// Writes to all nodes and reads from the victim, until it is stopped. Returns the acknowledged writes.
 fn load(endpoints: &[String], seed: u64, is_stopped: &AtomicBool) -> Result<Vec<Record>, String> {
-    let (mut rng, mut records) = (SeededRng::new(seed, Domain::Scenario, 0), Vec::new());
+    let mut rng = SeededRng::new(seed, Domain::Scenario, 0);
+    let mut records = Vec::new();
     for id in (1..).take_while(|_| !is_stopped.load(Ordering::Relaxed)) {
         let endpoint: &String = rng.pick(endpoints);
         records.extend(Record::write(endpoint, id, &mut rng));
@@ -90,8 +92,10 @@ fn corrupt_in_rounds(
     mut remaining: u64,
     is_stopped: &AtomicBool,
 ) -> Result<BTreeMap<String, u64>, String> {
-    let (data, endpoint) = (machines.data(VICTIM), machines.endpoints().remove(0));
-    let (mut rng, mut kinds) = (SeededRng::new(seed, Domain::Scenario, 1), BTreeMap::new());
+    let data = machines.data(VICTIM);
+    let endpoint = machines.endpoints().remove(0);
+    let mut rng = SeededRng::new(seed, Domain::Scenario, 1);
+    let mut kinds = BTreeMap::new();
     thread::sleep(4 * SCRUB_TIME);
     while remaining > 0 && !is_stopped.load(Ordering::Relaxed) {
         wait_for("the member", || Ok(records::is_ready(&endpoint)))?;

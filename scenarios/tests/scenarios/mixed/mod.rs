@@ -172,7 +172,8 @@ impl Network {
         foreign.call(json!({"do": "start", "addresses": addresses}));
         for node in 0..self.conditions.named() {
             for seed in self.ours().addresses(node).into_iter().flatten() {
-                let (host, port) = (seed.ip().to_string(), seed.port());
+                let host = seed.ip().to_string();
+                let port = seed.port();
                 foreign.call(json!({"do": "join", "host": host, "port": port}));
             }
         }
@@ -336,7 +337,8 @@ impl Kind {
                 (announced.expect("it ends").stored() > 0).then_some(())
             }
             Kind::Theirs(foreign) => {
-                let (node, info_hash) = (WRITER, info_hash.to_string());
+                let node = WRITER;
+                let info_hash = info_hash.to_string();
                 let order =
                     json!({"do": "announce", "node": node, "info_hash": info_hash, "port": port});
                 foreign.call(order).get("error").is_none().then_some(())

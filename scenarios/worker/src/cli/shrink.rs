@@ -42,7 +42,8 @@ pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
     let (record, timeline) = runner.describe(source, timeout.as_secs())?;
     let mut limit = trial_seconds(&record);
     let failure = record.failure.ok_or("this run does not fail")?;
-    let (plan, calls) = (plan_of(&timeline)?, timeline.calls);
+    let plan = plan_of(&timeline)?;
+    let calls = timeline.calls;
     let runs = AtomicUsize::new(0);
     let has_time = || Instant::now() < until;
     let small = shrink_plan(&plan, &calls, failure.at_ns, &has_time, &mut |plans| {

@@ -51,7 +51,8 @@ pub fn vary(catalog: &dyn Catalog, args: &VaryArgs) -> Result<Varied, String> {
         serde_json::from_slice(&records).map_err(|error| error.to_string())?;
     let runner = Runner::new(&args.run)?;
 
-    let (scenario, lane) = (&args.run.scenario, args.run.lane.unwrap_or(Lane::Fast));
+    let scenario = &args.run.scenario;
+    let lane = args.run.lane.unwrap_or(Lane::Fast);
     let plan_of = |seed| {
         let plan = catalog.plan(scenario, lane, seed);
         plan.ok_or_else(|| format!("the plans of `{scenario}` cannot be varied in the {lane} lane"))

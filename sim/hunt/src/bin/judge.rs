@@ -14,7 +14,8 @@ const USAGE: &str = "judge FILE [LEVEL]\n\nFILE contains one event per line, in 
 
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
-    let (file, level) = (arguments.next(), arguments.next());
+    let file = arguments.next();
+    let level = arguments.next();
     match run(file.as_deref(), level.as_deref()) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(1),

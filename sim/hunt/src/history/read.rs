@@ -184,7 +184,8 @@ fn fits(f: &str, invoked: &Value, returned: &Value) -> bool {
 /// Parses all events with their line numbers, from JSON Lines, a JSON array or EDN.
 fn events(text: &str) -> Result<Vec<(usize, Value)>, Malformed> {
     let mut start = text.trim_start().chars().filter(|c| !c.is_whitespace());
-    let (first, second) = (start.next(), start.next());
+    let first = start.next();
+    let second = start.next();
     let is_array = first == Some('[');
     let third = start.next();
     let inner = if is_array { third } else { second };
@@ -199,7 +200,8 @@ fn events(text: &str) -> Result<Vec<(usize, Value)>, Malformed> {
     if is_array {
         let all: Vec<&RawValue> =
             serde_json::from_str(text).map_err(|error| malformed(error.line(), error))?;
-        let (mut line, mut at) = (1, 0);
+        let mut line = 1;
+        let mut at = 0;
         let event = |raw: &RawValue| {
             let from = raw.get().as_ptr() as usize - text.as_ptr() as usize;
             line += text[at..from].matches('\n').count();

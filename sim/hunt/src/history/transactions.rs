@@ -51,7 +51,8 @@ impl<'a> Transaction<'a> {
                     "invalid step {step}: expected `[kind, key, value]`"
                 )));
             };
-            let (key, text) = (key.to_string(), value.to_string());
+            let key = key.to_string();
+            let text = value.to_string();
             match kind.as_str().unwrap_or_default() {
                 // The values read are unknown unless the transaction succeeded.
                 "r" if operation.outcome != Outcome::Done => Ok(Step::Read(key, None)),

@@ -195,7 +195,9 @@ fn orderly(late: Option<u32>) -> String {
     };
     let mut text = String::new();
     for number in 0..20_000 {
-        let (read, written, process) = (draw(5), draw(5), draw(10));
+        let read = draw(5);
+        let written = draw(5);
+        let process = draw(10);
         let (key, mut seen) = lists[read].clone();
         if late == Some(number) {
             seen.pop().expect("something is there by then");

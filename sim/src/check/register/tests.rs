@@ -46,7 +46,8 @@ struct Case(Registers);
 
 impl Case {
     fn new() -> Self {
-        let (items, peers) = (ItemLimits::default(), PeerLimits::default());
+        let items = ItemLimits::default();
+        let peers = PeerLimits::default();
         Case(Registers::new(&items, &peers))
     }
 

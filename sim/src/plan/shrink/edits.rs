@@ -27,7 +27,8 @@ pub(super) const SIMPLIFICATIONS: [fn(&mut FaultPlan); 11] = [
 /// Returns the plan with two faults merged, once with the end of each. Returns none unless they start together and
 /// differ only in the nodes that they stop.
 pub(super) fn merged(plan: &Plan, first: usize, second: usize) -> Vec<Plan> {
-    let (mut fault, other) = (plan.faults[first].clone(), &plan.faults[second]);
+    let mut fault = plan.faults[first].clone();
+    let other = &plan.faults[second];
     match (&mut fault.kind, &other.kind) {
         (FaultKind::Kill { targets }, FaultKind::Kill { targets: more })
         | (FaultKind::PowerCut { targets }, FaultKind::PowerCut { targets: more })

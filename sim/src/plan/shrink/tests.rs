@@ -15,7 +15,8 @@ fn fails(plan: &FaultPlan) -> Option<u64> {
             .iter()
             .find(|call| call.client == 1 && call.number == number)
     };
-    let (first, second) = (find_call(7)?, find_call(9)?);
+    let first = find_call(7)?;
+    let second = find_call(9)?;
     let cut = plan.faults.iter().find(|fault| {
         matches!(&fault.kind, FaultKind::PowerCut { .. }) && fault.at_ns > killed.at_ns
     })?;
@@ -102,7 +103,8 @@ fn a_restart_finds_the_shorter_of_two_ways_to_fail() {
 fn simultaneous_power_cuts_become_one_fault() {
     let mut plan = FaultPlan::quiet("story", 7, 7, 10 * SECOND);
     for node in 0..7 {
-        let (targets, until) = (vec![Target::Node(node)], u64::from(2 + node) * SECOND);
+        let targets = vec![Target::Node(node)];
+        let until = u64::from(2 + node) * SECOND;
         plan.add(SECOND, Some(until), FaultKind::PowerCut { targets });
     }
     let small = shrunk(&plan, |plan| {

@@ -23,7 +23,8 @@ type Start = unsafe extern "C" fn(*mut c_void) -> *mut c_void;
 pub(super) unsafe fn futex([address, operation, value, timeout]: [c_long; 4]) -> Option<c_long> {
     let is_wall_clock = operation as c_int & libc::FUTEX_CLOCK_REALTIME != 0;
     let operation = operation as c_int & libc::FUTEX_CMD_MASK;
-    let (address, value) = (address as usize, value as u32);
+    let address = address as usize;
+    let value = value as u32;
 
     match (operation, ROLE.get()) {
         (libc::FUTEX_WAKE, Role::Simulator) => {
@@ -74,7 +75,8 @@ enum Base {
 
 /// Converts a timeout to a reading of the monotonic clock.
 fn deadline(thread: &Thread, base: Base, timeout: &timespec) -> Duration {
-    let (now, timeout) = (thread.process.clocks(), to_duration(timeout));
+    let now = thread.process.clocks();
+    let timeout = to_duration(timeout);
     let remaining = match base {
         Base::Now => timeout,
         Base::MonotonicClock => return timeout,
@@ -214,7 +216,8 @@ thread_local! {
 unsafe extern "C" fn run_thread(launch: *mut c_void) -> *mut c_void {
     // SAFETY: the caller guarantees it.
     let launch = unsafe { Box::from_raw(launch.cast::<Launch>()) };
-    let (thread, process) = (launch.thread, launch.thread.process);
+    let thread = launch.thread;
+    let process = launch.thread.process;
     thread.turn.take();
     ROLE.set(Role::Thread(thread));
     EXIT.with(|exit| _ = exit.set(Exit(thread)));

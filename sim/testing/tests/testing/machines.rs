@@ -22,7 +22,8 @@ const MS: Duration = Duration::from_millis(1);
 #[holdfast_testing::test(nodes = 0, seeds = 10, faults = [Recipe::Pause, Recipe::ClockDrift, Recipe::ClockStep])]
 fn std_time_reads_the_clocks_of_the_machine(sim: &mut Sim) {
     sim.machine("reader", || async {
-        let (std_start, host_start) = (Instant::now(), host().now());
+        let std_start = Instant::now();
+        let host_start = host().now();
         loop {
             let deadline = Instant::now() + 70 * MS;
             tokio::time::sleep_until(deadline.into()).await;
@@ -40,7 +41,8 @@ fn a_clock_step_moves_only_one_wall_clock(sim: &mut Sim) {
     static STEPS_SEEN: AtomicUsize = AtomicUsize::new(0);
     sim.machine("stepped", || async {
         loop {
-            let (wall, monotonic) = (SystemTime::now(), Instant::now());
+            let wall = SystemTime::now();
+            let monotonic = Instant::now();
             sleep(10 * MS).await;
             assert!(monotonic.elapsed() < 12 * MS);
             STEPS_SEEN.fetch_add(wall.elapsed().is_err().into(), SeqCst);

@@ -80,7 +80,8 @@ async fn customer() {
     insist(account(Method::PUT, 1).json(&json!({}))).await;
     insist(account(Method::PUT, 2).json(&json!({}))).await;
 
-    let (mut placed, mut confirmed) = (0, 0);
+    let mut placed = 0;
+    let mut confirmed = 0;
     let mut orders = steps(Duration::from_millis(250));
     while let Some(order) = orders.next().await {
         let result = timeout(Duration::from_secs(5), submit(order)).await;

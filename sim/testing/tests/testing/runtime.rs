@@ -18,7 +18,8 @@ const MS: Duration = Duration::from_millis(1);
 #[holdfast_testing::test(nodes = 0, seeds = 10, faults = [Recipe::Pause, Recipe::ClockDrift, Recipe::Kill])]
 fn tokio_time_follows_the_clock_of_the_machine(sim: &mut Sim) {
     sim.machine("sleeper", || async {
-        let (tokio_start, host_start) = (Instant::now(), host().now());
+        let tokio_start = Instant::now();
+        let host_start = host().now();
         loop {
             let before = Instant::now();
             sleep(70 * MS).await;

@@ -142,7 +142,8 @@ fn equal_in_two_processes() {
 #[test]
 fn equal_in_one_process_in_any_order() {
     let hash = |seed| storm(seed).trace_hash;
-    let (first, two) = (hash(1), hash(2));
+    let first = hash(1);
+    let two = hash(2);
     assert_eq!(hash(2), two);
     assert_eq!(hash(1), first);
 }

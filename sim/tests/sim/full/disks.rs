@@ -154,7 +154,8 @@ fn a_machine_goes_on_while_power_fails_in_its_disk() {
         settings.plan.disk.sync_tail_ns = 1;
         late += simulate(settings, |world| async move {
             let host = world.host(idle(&world, 0));
-            let (writer, ticker) = (host.clone(), host.clone());
+            let writer = host.clone();
+            let ticker = host.clone();
             host.spawn("writer", async move {
                 writer
                     .blocking(|disk| write(disk, "log", &[1; 100], true))

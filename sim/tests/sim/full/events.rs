@@ -31,9 +31,11 @@ where
         move |world| async move {
             world.schedule(&plan.events);
             let seconds = Arc::new(Mutex::new(Vec::new()));
-            let (outside, noted) = (world.clone(), seconds.clone());
+            let outside = world.clone();
+            let noted = seconds.clone();
             world.machine("node", move |host| {
-                let (world, noted) = (outside.clone(), noted.clone());
+                let world = outside.clone();
+                let noted = noted.clone();
                 async move {
                     loop {
                         let next = Duration::from_secs(world.now().as_secs() + 1);
@@ -94,7 +96,8 @@ fn a_kill_comes_at_the_point_or_just_after_it() {
 
 #[test]
 fn power_fails_in_the_job_after_the_point() {
-    let (operations, for_ns) = (2, 5 * SECOND_NS / 2);
+    let operations = 2;
+    let for_ns = 5 * SECOND_NS / 2;
     let plan = on_send(Reaction::PowerCutDuringIo { operations, for_ns }, |_| {});
     let send_and_write = |host: Host| async { send(host.clone()).await && write(host).await };
     assert_eq!(successes(plan, send_and_write), [1, 2, 6, 7, 8, 9, 10, 11]);

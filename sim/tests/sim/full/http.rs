@@ -98,7 +98,8 @@ async fn listen(host: Host, port: u16, papers: Papers) {
     let any = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port);
     let mut listener = host.network.listen(any).await.expect("the port is free");
     while let Ok((stream, _)) = listener.accept().await {
-        let (same, acceptor) = (host.clone(), acceptor.clone());
+        let same = host.clone();
+        let acceptor = acceptor.clone();
         host.spawn("connection", async move {
             match port {
                 HTTP1 => speak(same, stream, false).await,
@@ -192,12 +193,15 @@ fn storm(seed: u64) -> Ended<Weather> {
         for (index, port) in [HTTP1, HTTP2, TLS].into_iter().enumerate() {
             let client = client(&host, &papers, plain(port));
             for requester in 0..3 {
-                let (host, client, send) = (host.clone(), client.clone(), send.clone());
+                let host = host.clone();
+                let client = client.clone();
+                let send = send.clone();
                 let entity = (index * 3 + requester) as u64;
                 let mut rng = SeededRng::new(seed, Domain::Scenario, 1 + entity);
                 host.clone().spawn("asker", async move {
                     for _ in 0..25 {
-                        let (size, steps) = (rng.range(0, 40_000), rng.range(0, 3));
+                        let size = rng.range(0, 40_000);
+                        let steps = rng.range(0, 3);
                         let path = format!("/{size}/{steps}");
                         let outcome = get(&client, url(port, &path)).await;
                         if let Ok(body) = &outcome {
@@ -332,7 +336,8 @@ fn every_process_generates_its_own_keys() {
         .output
         .expect("it ends")
     };
-    let (standalone, together) = (keys(0), keys(2));
+    let standalone = keys(0);
+    let together = keys(2);
     assert_eq!((standalone.len(), together.len()), (2, 6));
     assert_eq!(standalone, together[..2]);
     let different: std::collections::BTreeSet<_> = together.iter().map(|(_, key)| key).collect();
@@ -427,17 +432,17 @@ fn each_gap_between_requests_is_respected_also_after_a_late_one() {
         let papers = papers();
         server(&world, &papers);
         idle(&world, 1);
-        let (host, config) = (
-            world.host(1),
-            ClientConfig {
-                gap: GAP,
-                ..config()
-            },
-        );
+        let host = world.host(1);
+        let config = ClientConfig {
+            gap: GAP,
+            ..config()
+        };
         let client = Client::new(&host, config, &Roots::Bundled).expect("good settings");
         let (send, mut receive) = tokio::sync::mpsc::unbounded_channel();
         for _ in 0..9 {
-            let (client, send, outside) = (client.clone(), send.clone(), world.clone());
+            let client = client.clone();
+            let send = send.clone();
+            let outside = world.clone();
             host.spawn("asker", async move {
                 get(&client, url(HTTP1, "/1/0")).await.expect("an answer");
                 send.send(outside.now()).expect("it is waited for");

@@ -133,11 +133,14 @@ fn nothing_leaves_a_dead_process() {
 
 #[test]
 fn each_incarnation_runs_init_once_and_old_tasks_never_again() {
-    let (starts, ticks) = (Arc::new(AtomicU32::new(0)), Arc::new(AtomicU32::new(0)));
-    let (starts_seen, ticks_seen) = (starts.clone(), ticks.clone());
+    let starts = Arc::new(AtomicU32::new(0));
+    let ticks = Arc::new(AtomicU32::new(0));
+    let starts_seen = starts.clone();
+    let ticks_seen = ticks.clone();
     simulate(quiet_settings(1), |world| async move {
         world.machine(&name(0), move |host| {
-            let (starts, ticks) = (starts.clone(), ticks.clone());
+            let starts = starts.clone();
+            let ticks = ticks.clone();
             async move {
                 starts.fetch_add(1, Relaxed);
                 loop {
@@ -287,14 +290,16 @@ fn aborting_ends_a_task_at_its_await() {
 #[test]
 fn a_world_that_has_ended_leaves_nothing_behind() {
     let token = Arc::new(());
-    let (node_token, client_token) = (token.clone(), token.clone());
+    let node_token = token.clone();
+    let client_token = token.clone();
     let mut settings = quiet_settings(1);
     settings.clients = 1;
     settings.plan.nodes = 1;
     simulate(settings, |world| async move {
         let outside = world.clone();
         world.machine(&name(0), move |host| {
-            let (outside, node_token) = (outside.clone(), node_token.clone());
+            let outside = outside.clone();
+            let node_token = node_token.clone();
             async move {
                 loop {
                     host.sleep(SECOND).await;

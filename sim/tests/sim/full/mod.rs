@@ -92,7 +92,8 @@ fn isolate(world: &World, node: u32) {
 
 /// Nothing gets from `from` to `to` any more.
 fn cut_one_way(world: &World, from: u32, to: u32) {
-    let (from, to) = (vec![from], vec![to]);
+    let from = vec![from];
+    let to = vec![to];
     world.links(|links| links.disturb(1, Disturbance::OneWay { from, to }));
 }
 

@@ -46,9 +46,11 @@ fn seconds(plan: FaultPlan) -> Vec<Vec<f64>> {
     simulate(Settings::new(plan, 0), |world| async move {
         let ticks = Arc::new(Mutex::new(vec![Vec::new(); 3]));
         for node in 0..3 {
-            let (outside, ticks) = (world.clone(), ticks.clone());
+            let outside = world.clone();
+            let ticks = ticks.clone();
             world.machine(&name(node), move |host| {
-                let (outside, ticks) = (outside.clone(), ticks.clone());
+                let outside = outside.clone();
+                let ticks = ticks.clone();
                 async move {
                     loop {
                         host.sleep(SECOND).await;
@@ -125,7 +127,8 @@ fn a_pause_does_not_outlive_its_process() {
 
 #[test]
 fn clocks_drift_while_the_fault_lasts_and_no_longer() {
-    let (targets, drift_ppm) = (at(0), 500_000);
+    let targets = at(0);
+    let drift_ppm = 500_000;
     let ticks = seconds(plan(
         1,
         vec![(4, 12, FaultKind::ClockDrift { targets, drift_ppm })],
@@ -137,7 +140,8 @@ fn clocks_drift_while_the_fault_lasts_and_no_longer() {
 
 #[test]
 fn a_step_moves_the_wall_clock() {
-    let (targets, delta_ns) = (at(1), -5_000_000_000);
+    let targets = at(1);
+    let delta_ns = -5_000_000_000;
     let plan = plan(1, vec![(4, 4, FaultKind::ClockStep { targets, delta_ns })]);
     let ended = simulate(Settings::new(plan, 0), |world| async move {
         for node in 0..3 {
@@ -157,9 +161,11 @@ fn deliveries(plan: FaultPlan) -> BTreeMap<(u64, u32), u32> {
     simulate(Settings::new(plan, 1), |world| async move {
         let received = Arc::new(Mutex::new(BTreeMap::new()));
         for node in 0..3 {
-            let (outside, received) = (world.clone(), received.clone());
+            let outside = world.clone();
+            let received = received.clone();
             world.machine(&name(node), move |host| {
-                let (outside, received) = (outside.clone(), received.clone());
+                let outside = outside.clone();
+                let received = received.clone();
                 async move {
                     let socket = host.network.bind(address(node)).await.unwrap();
                     if node == 0 {
@@ -174,7 +180,8 @@ fn deliveries(plan: FaultPlan) -> BTreeMap<(u64, u32), u32> {
                 }
             });
         }
-        let (outside, client_received) = (world.clone(), received.clone());
+        let outside = world.clone();
+        let client_received = received.clone();
         drop(world.client("client", |host| async move {
             let socket = host.network.bind(address(3)).await.unwrap();
             listen(socket, &outside, 3, &client_received).await;
@@ -332,7 +339,8 @@ async fn append(host: &Host) -> io::Result<u32> {
 
 #[test]
 fn a_slow_disk_is_slow_until_the_fault_ends() {
-    let (targets, factor) = (at(0), 50);
+    let targets = at(0);
+    let factor = 50;
     let mut plan = plan(1, vec![(5, 10, FaultKind::SlowDisk { targets, factor })]);
     plan.disk.sync_min_ns = 5_000_000;
     plan.disk.sync_tail_ns = 0;

@@ -35,7 +35,8 @@ fn stream_echo(clients: u32, rounds: u32, size: usize) -> u64 {
                 let talker = host.clone();
                 host.spawn("client", async move {
                     let mut stream = connect(&talker, number % 3).await;
-                    let (question, mut response) = (vec![7; size], vec![0; size]);
+                    let question = vec![7; size];
+                    let mut response = vec![0; size];
                     for _ in 0..rounds {
                         stream.write_all(&question).await.unwrap();
                         stream.read_exact(&mut response).await.unwrap();
@@ -204,7 +205,8 @@ async fn leader(host: Host) {
     let any = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), PORT);
     let mut listener = host.network.listen(any).await.unwrap();
     while let Ok((mut stream, _)) = listener.accept().await {
-        let (host, outboxes) = (host.clone(), outboxes.clone());
+        let host = host.clone();
+        let outboxes = outboxes.clone();
         let mut quorum = confirmations[1].clone();
         host.clone().spawn("session", async move {
             let mut message = [1; 200];
@@ -250,7 +252,8 @@ fn speed() {
     for (label, network) in [("quiet", quiet_settings(1)), ("rough", rough(1))] {
         let network = network.plan.network;
         let (writes, cpu) = measured(|| replication(SECONDS, |plan| plan.network = network));
-        let (pace, rate) = (SECONDS as f64 / cpu, writes / SECONDS);
+        let pace = SECONDS as f64 / cpu;
+        let rate = writes / SECONDS;
         println!(
             "replication, {label} network: {pace:.0} simulated s a CPU s at {rate} writes a s"
         );

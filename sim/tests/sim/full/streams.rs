@@ -56,7 +56,8 @@ fn an_unread_stream_stops_its_writer_and_goes_on_when_read() {
     simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
-        let (client, server) = (world.host(0), world.host(1));
+        let client = world.host(0);
+        let server = world.host(1);
         let mut listener = server.network.listen(address(1)).await.unwrap();
         let mut sender = connect(&client, 1).await;
         let (mut receiver, _) = listener.accept().await.unwrap();
@@ -120,7 +121,8 @@ fn dropping_unread_bytes_resets() {
     simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
-        let (client, server) = (world.host(0), world.host(1));
+        let client = world.host(0);
+        let server = world.host(1);
         let mut listener = server.network.listen(address(1)).await.unwrap();
         let mut sender = connect(&client, 1).await;
         let (receiver, _) = listener.accept().await.unwrap();
@@ -137,7 +139,8 @@ fn closing_delivers_everything_and_frees_the_connection() {
     let ended = simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
-        let (client, server) = (world.host(0), world.host(1));
+        let client = world.host(0);
+        let server = world.host(1);
         let mut listener = server.network.listen(address(1)).await.unwrap();
         for _ in 0..100 {
             let mut sender = connect(&client, 1).await;
@@ -158,7 +161,8 @@ fn half_closed_for_ever_is_freed_in_the_end() {
     let ended = simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
-        let (client, server) = (world.host(0), world.host(1));
+        let client = world.host(0);
+        let server = world.host(1);
         let mut listener = server.network.listen(address(1)).await.unwrap();
         let sender = connect(&client, 1).await;
         let (mut receiver, _) = listener.accept().await.unwrap();
@@ -181,7 +185,8 @@ fn a_full_backlog_makes_clients_wait() {
     simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
-        let (client, server) = (world.host(0), world.host(1));
+        let client = world.host(0);
+        let server = world.host(1);
         let mut listener = server.network.listen(address(1)).await.unwrap();
         let mut waiting = Vec::new();
         for _ in 0..128 {
@@ -205,11 +210,13 @@ fn reads_and_writes_are_cut_short_now_and_then() {
     simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
-        let (client, server) = (world.host(0), world.host(1));
+        let client = world.host(0);
+        let server = world.host(1);
         let mut listener = server.network.listen(address(1)).await.unwrap();
         let mut sender = connect(&client, 1).await;
         let (mut receiver, _) = listener.accept().await.unwrap();
-        let (mut short_writes, mut short_reads) = (0, 0);
+        let mut short_writes = 0;
+        let mut short_reads = 0;
         for _ in 0..1_000 {
             let written = sender.write(&[1; 1_000]).await.unwrap();
             short_writes += u32::from(written < 1_000);

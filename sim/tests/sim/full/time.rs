@@ -21,7 +21,8 @@ fn sleeps_last_as_long_as_the_nodes_own_clock_says() {
     simulate(settings, |world| async move {
         for (node, expected) in [(0, SECOND * 100 / 120), (1, SECOND * 100 / 80)] {
             let host = world.host(idle(&world, node));
-            let (begun, own) = (world.now(), host.now());
+            let begun = world.now();
+            let own = host.now();
             host.sleep(100 * SECOND).await;
             let elapsed = world.now() - begun;
             assert!(elapsed >= expected * 100 && elapsed < expected * 100 + MILLISECOND);
@@ -57,7 +58,8 @@ fn wall_time_jumps_and_monotonic_time_does_not() {
     simulate(quiet_settings(1), |world| async move {
         let host = world.host(idle(&world, 0));
         world.sleep(SECOND).await;
-        let (wall, monotonic) = (host.unix_time(), host.now());
+        let wall = host.unix_time();
+        let monotonic = host.now();
         world.clock(0, |clock, _| clock.step(-3_600_000_000_000));
         assert_eq!(host.now(), monotonic);
         assert_eq!(

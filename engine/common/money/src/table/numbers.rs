@@ -38,7 +38,8 @@ impl Currencies {
     /// Splits a header such as `Price (EUR)` or `Preis/€` into the remaining text and the currency.
     pub fn split_off(header: &str) -> (String, Option<Currencies>) {
         let is_sign = |c: char| "€£$¥₹".contains(c);
-        let (mut rest, mut found) = (String::new(), None);
+        let mut rest = String::new();
+        let mut found = None;
         for part in header.split_inclusive(|c: char| !c.is_alphabetic()) {
             let word = part.trim_end_matches(|c: char| !c.is_alphabetic());
             let sign = part.rmatches(is_sign).next().and_then(Currencies::of_sign);

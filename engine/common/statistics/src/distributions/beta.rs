@@ -23,7 +23,8 @@ impl Beta {
     /// Returns ln(xᵃ yᵇ / B(a, b)), without the cancellation of large log-gamma values.
     pub fn ln_kernel(self) -> f64 {
         let Self { a, b, x, y } = self;
-        let (n, shortfall) = (a + b, self.shortfall());
+        let n = a + b;
+        let shortfall = self.shortfall();
         let powers = a * ln_ratio(n * x, a, -shortfall) + b * ln_ratio(n * y, b, shortfall);
         let errors = stirling_error(n) - stirling_error(a) - stirling_error(b);
         powers + errors + 0.5 * log(a * b / n) - LN_ROOT_TAU

@@ -6,7 +6,8 @@ use super::{LN_ROOT_TAU, MAX_TERMS, continued_fraction, ln_ratio, stirling_error
 
 /// Returns the probability that a chi-square variable exceeds `statistic`.
 pub(crate) fn tail(statistic: f64, freedom: f64) -> f64 {
-    let (a, x) = (0.5 * freedom, 0.5 * statistic.min(1e100));
+    let a = 0.5 * freedom;
+    let x = 0.5 * statistic.min(1e100);
     if x <= 0.0 {
         return 1.0;
     }
@@ -18,7 +19,8 @@ pub(crate) fn tail(statistic: f64, freedom: f64) -> f64 {
         return kernel
             / continued_fraction(excess + 1.0, |m| (m * (a - m), excess + 1.0 + 2.0 * m));
     }
-    let (mut term, mut sum) = (1.0, 1.0);
+    let mut term = 1.0;
+    let mut sum = 1.0;
     for m in 1..MAX_TERMS {
         term *= x / (a + f64::from(m));
         sum += term;

@@ -46,7 +46,8 @@ fn ln_ratio(value: f64, base: f64, excess: f64) -> f64 {
 fn continued_fraction(first: f64, term: impl Fn(f64) -> (f64, f64)) -> f64 {
     let nonzero = |x: f64| if x == 0.0 { 1e-150 } else { x };
     let mut value = nonzero(first);
-    let (mut upper, mut lower) = (value, 0.0);
+    let mut upper = value;
+    let mut lower = 0.0;
     for m in 1..MAX_TERMS {
         let (a, b) = term(f64::from(m));
         upper = nonzero(b + a / upper);

@@ -82,7 +82,8 @@ impl Student {
         let shift = shift.abs();
         let sharpness = (2.0 * self.freedom).sqrt();
         let step = 0.4 / (sharpness + (shift + 6.0).min(400.0 * sharpness));
-        let (mut total, mut beyond) = (0.0, 0.0);
+        let mut total = 0.0;
+        let mut beyond = 0.0;
         for (first, direction) in [(0, step), (1, -step)] {
             for index in first..u32::MAX {
                 let ln_s = f64::from(index) * direction;

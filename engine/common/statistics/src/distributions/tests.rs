@@ -124,12 +124,11 @@ fn tails_fall_and_quantiles_invert_them() {
     let scores = || (0..500).map(|step| libm::exp(f64::from(step) * 0.03 - 5.0));
     for freedom in [1.0, 1.5, 2.0, 7.3, 32.0, 1e3, 1e6, 1e9] {
         let student = Student::new(freedom);
-        let (mut last_t, mut last_chi) = (0.0, 1.0);
+        let mut last_t = 0.0;
+        let mut last_chi = 1.0;
         for score in scores() {
-            let (t, chi) = (
-                student.ln_tail(score),
-                chi_square::tail(score * freedom, freedom),
-            );
+            let t = student.ln_tail(score);
+            let chi = chi_square::tail(score * freedom, freedom);
             assert!(
                 t < last_t && chi <= last_chi && chi >= 0.0,
                 "{score} with {freedom}"

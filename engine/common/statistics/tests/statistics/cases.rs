@@ -26,7 +26,8 @@ fn mean(arm: &Value) -> Estimate {
 }
 
 fn ratio(arm: &Value) -> Estimate {
-    let (y, x) = (sums(&arm["numerator"]), sums(&arm["denominator"]));
+    let y = sums(&arm["numerator"]);
+    let x = sums(&arm["denominator"]);
     Comoments::from_sums(count(&arm["n"]), y, x, number(&arm["sum_products"]))
         .ratio()
         .expect("a ratio")
@@ -50,7 +51,8 @@ fn pairs(arm: &Value) -> Comoments {
 
 fn difference(case: &Value, estimate: impl Fn(&Value) -> Estimate) -> Difference {
     let input = &case["input"];
-    let (control, treatment) = (estimate(&input["control"]), estimate(&input["treatment"]));
+    let control = estimate(&input["control"]);
+    let treatment = estimate(&input["treatment"]);
     let found = if case["kind"] == "relative_lift" || input["difference"] == "relative" {
         Difference::relative(&control, &treatment)
     } else {
@@ -163,7 +165,8 @@ fn all_sixty_cases_are_met() {
         serde_json::from_slice(&std::fs::read(path).expect("a file")).expect("JSON");
     assert_eq!(cases.len(), 60);
     for case in &cases {
-        let (found, expected) = (evaluate(case), &case["expected"]);
+        let found = evaluate(case);
+        let expected = &case["expected"];
         assert!(
             agrees(&found, expected, number(&case["tolerance"])),
             "{}: {found} is not {expected}",

@@ -214,7 +214,8 @@ fn scores_bounds_and_the_t_test_agree() {
     for _ in 0..500 {
         let freedom = libm::exp(rng.random_range(0.0..20.0));
         let found = difference(rng.random_range(-70.0..70.0), 4.0, freedom);
-        let (score, test) = (found.normal_score(), found.test(0.05));
+        let score = found.normal_score();
+        let test = found.test(0.05);
         assert_close(
             score,
             -normal_quantile(test.p_value / 2.0).copysign(-found.effect),
@@ -308,10 +309,8 @@ fn clustered_median(rng: &mut ChaCha8Rng, shape: impl Fn(f64) -> f64) -> Option<
 fn false_alarms(shape: impl Fn(f64) -> f64) -> f64 {
     let mut rng = ChaCha8Rng::seed_from_u64(5);
     let p_values = (0..1000).filter_map(|_| {
-        let (control, treatment) = (
-            clustered_median(&mut rng, &shape),
-            clustered_median(&mut rng, &shape),
-        );
+        let control = clustered_median(&mut rng, &shape);
+        let treatment = clustered_median(&mut rng, &shape);
         Some(
             Difference::absolute(&control?, &treatment?)?
                 .test(0.05)

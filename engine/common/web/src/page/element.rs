@@ -21,7 +21,8 @@ impl Collector<'_, '_, '_> {
             b"a" => self.anchor_element(tag),
             b"area" => {
                 if let Some(href) = tag.get(b"href") {
-                    let (rel, alt) = (rel(tag), tag.get(b"alt").unwrap_or_default());
+                    let rel = rel(tag);
+                    let alt = tag.get(b"alt").unwrap_or_default();
                     let limits = self.sink.limits;
                     if let Some(draft) = self.add(LinkKind::Area, &href, tag, "href") {
                         draft.link.rel = rel;
@@ -187,7 +188,8 @@ impl Collector<'_, '_, '_> {
         };
         let Some(kind) = kind else { return };
         if let Some(href) = tag.get(b"href") {
-            let (rel, hreflang) = (rel(tag), hreflang(tag));
+            let rel = rel(tag);
+            let hreflang = hreflang(tag);
             if let Some(draft) = self.add(kind, &href, tag, "href") {
                 draft.link.rel = rel;
                 draft.link.hreflang = hreflang;

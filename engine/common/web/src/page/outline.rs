@@ -153,7 +153,8 @@ impl Outline {
     }
 
     fn open(&mut self, tag: &Tag, name: u64, is_self_ending: bool) {
-        let (outer, role) = (self.context, tag.get(b"role").unwrap_or_default());
+        let outer = self.context;
+        let role = tag.get(b"role").unwrap_or_default();
         let context = &mut self.context;
         match (&*tag.name, &*role) {
             (b"main", _) | (_, "main") => {
@@ -210,10 +211,8 @@ impl Outline {
                 ..
             }) = self.open.pop()
         {
-            let (bytes, link_bytes) = (
-                self.text.len() - start.bytes,
-                self.link_bytes - start.link_bytes,
-            );
+            let bytes = self.text.len() - start.bytes;
+            let link_bytes = self.link_bytes - start.link_bytes;
             if has_hint && (bytes < SHORT_BYTES || 2 * link_bytes > bytes) {
                 self.text.truncate(start.bytes);
                 (self.chars, self.link_bytes) = (start.chars, start.link_bytes);

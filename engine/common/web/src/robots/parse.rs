@@ -66,7 +66,8 @@ fn line(line: &[u8]) -> Option<Line<'_>> {
 /// Splits a whitespace-separated key and value. Requires exactly two words, so that prose is not parsed as rules.
 fn without_colon(line: &[u8]) -> Option<(&[u8], &[u8])> {
     let space = line.iter().position(|byte| matches!(byte, b' ' | b'\t'))?;
-    let (key, value) = (&line[..space], line[space..].trim_ascii());
+    let key = &line[..space];
+    let value = line[space..].trim_ascii();
     let is_one_word = !value.iter().any(|byte| matches!(byte, b' ' | b'\t'));
     is_one_word.then_some((key, value))
 }

@@ -193,7 +193,8 @@ impl Checker<'_> {
                 format!("the file must be one <urlset> or <sitemapindex> with xmlns=\"{SITEMAP}\"")
             });
         };
-        let (within, known) = (parent.rule.name, children(parent.rule));
+        let within = parent.rule.name;
+        let known = children(parent.rule);
         if space != parent.space && within == "url" {
             parent.last_index = known.len();
             let extension = EXTENDING

@@ -35,7 +35,9 @@ pub fn w3c_date(text: &str) -> Option<String> {
 
 fn iso(year: &str, month: &str, day: &str) -> Option<String> {
     let number = |text: &str| text.parse::<u16>().ok();
-    let (year, month, day) = (number(year)?, number(month)?, number(day)?);
+    let year = number(year)?;
+    let month = number(month)?;
+    let day = number(day)?;
     Some(format!("{year:04}-{month:02}-{day:02}"))
 }
 
@@ -43,7 +45,9 @@ fn iso(year: &str, month: &str, day: &str) -> Option<String> {
 fn named_month(text: &str) -> Option<(String, &str)> {
     let text = text.split_once(", ").map_or(text, |(_, rest)| rest);
     let mut words = text.splitn(4, ' ');
-    let (day, month, year) = (words.next()?, words.next()?, words.next()?);
+    let day = words.next()?;
+    let month = words.next()?;
+    let year = words.next()?;
     let is_it = |name: &&str| month.get(..3).is_some_and(|m| m.eq_ignore_ascii_case(name));
     let month = MONTHS.iter().position(is_it)? + 1;
     let day = iso(year, &month.to_string(), day).filter(|_| year.len() == 4)?;
@@ -55,7 +59,8 @@ fn clock(time: &str) -> Option<String> {
     let end = time.find(|letter: char| !matches!(letter, '0'..='9' | ':' | '.'));
     let (clock, zone) = time.split_at(end.unwrap_or(time.len()));
     let mut parts = clock.split(['.', ':']).map(|part| part.parse::<u8>().ok());
-    let (hour, minute) = (parts.next()??, parts.next()??);
+    let hour = parts.next()??;
+    let minute = parts.next()??;
     let second = parts.next().unwrap_or(Some(0))?;
     let zone = match zone.trim().to_ascii_uppercase().replace(':', "").as_str() {
         "" | "Z" | "GMT" | "UTC" => "Z".to_owned(),

@@ -83,7 +83,9 @@ impl Survey {
 
     /// Computes the PageRank of all pages. If `publication` is given, the latest articles are listed as news.
     pub fn rank(mut self, publication: Option<String>) -> Ranked {
-        let (mut links, mut from, mut retained) = (std::mem::take(&mut self.links), 0, 0);
+        let mut links = std::mem::take(&mut self.links);
+        let mut from = 0;
+        let mut retained = 0;
         for end in &mut self.ends {
             for at in from..*end as usize {
                 let aliased = || self.indexes.get(self.aliases.get(&links[at])?);
@@ -96,7 +98,8 @@ impl Survey {
         }
         let mut ranks = vec![UNIT; self.ends.len()];
         for _ in 0..ROUNDS {
-            let (mut next, mut from) = (vec![UNIT; ranks.len()], 0);
+            let mut next = vec![UNIT; ranks.len()];
+            let mut from = 0;
             for (rank, end) in ranks.iter().zip(&self.ends) {
                 let targets = &links[from..*end as usize];
                 let share = rank * DAMPING / 100 / targets.len().max(1) as u64;

@@ -32,7 +32,8 @@ impl<'a> Message<'a> {
     pub(super) fn parse(block: &'a [u8]) -> Option<Message<'a>> {
         let mut lines = block.split_inclusive(|byte| *byte == b'\n');
         let first = lines.next()?;
-        let (mut headers, mut length) = (Vec::new(), first.len());
+        let mut headers = Vec::new();
+        let mut length = first.len();
         for line in lines {
             length += line.len();
             if line.trim_ascii().is_empty() {

@@ -64,7 +64,8 @@ impl Iterator for Reader<'_> {
 }
 
 fn read_record(input: &mut dyn BufRead) -> io::Result<Option<Record>> {
-    let (mut head, mut line) = (input.take(HEAD_BYTES), Vec::new());
+    let mut head = input.take(HEAD_BYTES);
+    let mut line = Vec::new();
     while line.trim_ascii().is_empty() {
         line.clear();
         if head.read_until(b'\n', &mut line)? == 0 && head.limit() > 0 {

@@ -26,7 +26,8 @@ fn check(text: &str, kind: Kind, expected: &[&str]) -> Sitemap {
                 Err(problem) => format!("! {problem}"),
             };
             let modified = entry.modified.as_deref().map(|date| format!(" {date}"));
-            let (kind, element) = (entry.link.kind, &entry.link.element);
+            let kind = entry.link.kind;
+            let element = &entry.link.element;
             format!("{kind} {element} {target}{}", modified.unwrap_or_default())
         })
         .collect();

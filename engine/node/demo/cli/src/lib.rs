@@ -49,7 +49,8 @@ impl Demo {
     /// Runs the command.
     pub async fn run(self, host: Host) -> ExitCode {
         // Closing a terminal sends SIGHUP.
-        let (stop, mut hangups) = (stop_signal(), hangups());
+        let stop = stop_signal();
+        let mut hangups = hangups();
         match first(Box::pin(self.show(&host)), first(stop, hangups.recv())).await {
             First::One(result) => finish(result),
             First::Other(_) => ExitCode::SUCCESS,
@@ -142,7 +143,8 @@ impl Demo {
         let endpoints = Vec::from_iter((1..=NODES).map(|node| cluster.address(node).to_string()));
         let processes = (1..=NODES).filter_map(|node| cluster.process(node));
         let processes = Vec::from_iter(processes.map(|id| id.to_string())).join(", ");
-        let (endpoints, directory) = (endpoints.join(","), cluster.directory().display());
+        let endpoints = endpoints.join(",");
+        let directory = cluster.directory().display();
         writeln!(
             io::stdout(),
             "

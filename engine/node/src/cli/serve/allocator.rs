@@ -46,7 +46,8 @@ fn resident_pages(disk: &mut dyn Disk) -> Option<u64> {
 
     let fields = str::from_utf8(&text[..read.ok()?]).ok()?.split(' ');
     let mut pages = fields.skip(1).map(|field| field.parse::<u64>().ok());
-    let (resident, shared) = (pages.next()??, pages.next()??);
+    let resident = pages.next()??;
+    let shared = pages.next()??;
     Some(resident.saturating_sub(shared))
 }
 

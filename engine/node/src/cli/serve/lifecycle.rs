@@ -134,7 +134,8 @@ async fn start(
 /// Runs a node until a signal or a fatal error.
 pub async fn live(host: Host, launch: impl Launch) -> ExitCode {
     // From here on, a signal starts a graceful shutdown instead of killing the process.
-    let (mut stop, mut hangups) = (std::pin::pin!(stop_signal()), hangups());
+    let mut stop = std::pin::pin!(stop_signal());
+    let mut hangups = hangups();
     let Some(written) = Box::pin(configuration(&host, &launch)).await else {
         return ExitCode::from(2);
     };
@@ -270,7 +271,8 @@ async fn check(host: &Host, serve: &Serve, config: &EngineConfig) -> ExitCode {
         return ExitCode::from(2);
     }
     warnings.iter().for_each(|warning| serve.warn(warning));
-    let (node, cluster) = (config.node.id, &config.cluster.name);
+    let node = config.node.id;
+    let cluster = &config.cluster.name;
     println!(
         "ok: node {node} of cluster `{cluster}`, data in {}",
         data_dir.display()

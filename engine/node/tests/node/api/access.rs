@@ -69,10 +69,8 @@ fn a_key_is_made_used_and_revoked() {
         &root,
         json!({"scopes": ["kv:*"], "name": "ci", "expires_at": "2250-01-01T00:00:00Z"}),
     );
-    let (secret, id) = (
-        text(&created["key"]).to_owned(),
-        text(&created["id"]).to_owned(),
-    );
+    let secret = text(&created["key"]).to_owned();
+    let id = text(&created["id"]).to_owned();
     assert_eq!(secret[3..15], id);
     assert_eq!(created["created_by"], key(0).id().to_string());
     let may = |node: &TestNode| {
@@ -159,14 +157,12 @@ fn a_prefix_limits_every_operation() {
     let put = |key: &str| format!(r#"{{"put": {{"key": "{key}", "value": ""}}}}"#);
     let compares =
         |key: &str| format!(r#"{{"compare": [{{"key": "{key}", "op": "=", "version": 0}}]}}"#);
-    let (both, reads) = (
-        format!(
-            r#"{{"success": [{}], "failure": [{}]}}"#,
-            put("App/a"),
-            put("all/a")
-        ),
-        r#"{"success": [{"range": {"prefix": "a"}}]}"#,
+    let both = format!(
+        r#"{{"success": [{}], "failure": [{}]}}"#,
+        put("App/a"),
+        put("all/a")
     );
+    let reads = r#"{"success": [{"range": {"prefix": "a"}}]}"#;
     for (method, target, body, expected) in [
         ("PUT", "kv/keys/App/a?prev_kv=true", "1", 200),
         ("GET", "kv/keys/all/a", "", 404),

@@ -363,7 +363,8 @@ impl Audit for Recorder {
         let status = record
             .status
             .map_or("gone".to_owned(), |status| status.to_string());
-        let (actor, operation) = (record.actor, record.operation);
+        let actor = record.actor;
+        let operation = record.operation;
         let line = format!(
             "{} {actor} {operation} {} {status}",
             record.request, record.resource
@@ -409,7 +410,8 @@ fn every_change_is_audited_whatever_comes_of_it() {
     stream.write_all(begun.as_bytes()).expect("sent");
     std::thread::sleep(std::time::Duration::from_millis(50));
     drop(stream);
-    let (all, reader) = (key(0).id(), key(1).id());
+    let all = key(0).id();
+    let reader = key(1).id();
     let expected = [
         format!("1 {all} kvPut /v1/kv/keys/a%20b 200"),
         format!("2 {reader} kvPut /v1/kv/keys/a 403"),
@@ -440,7 +442,8 @@ fn requests_have_names() {
         response.headers["x-request-id"].clone()
     };
     assert_eq!(name(&["X-Request-Id: a.B_1-2"]), "a.B_1-2");
-    let (first, two) = (name(&[]), name(&[]));
+    let first = name(&[]);
+    let two = name(&[]);
     assert_ne!(first, two);
     assert_eq!(first[..16], two[..16], "of one run");
     for bad in ["a b", "", "\"", "a/b", "\u{e9}", &"a".repeat(65)] {

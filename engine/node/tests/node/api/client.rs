@@ -245,7 +245,8 @@ fn sessions_that_were_forgotten_are_rejected_and_clients_open_others() {
                     client: client + 1000,
                     sequence: 1,
                 };
-                let (replica, command) = (node.replica().clone(), command.clone());
+                let replica = node.replica().clone();
+                let command = command.clone();
                 tokio::spawn(async move { replica.propose(Some(session), command).await })
             };
             let proposed: Vec<_> = (client..client + 1000).map(propose).collect();
@@ -321,9 +322,11 @@ fn without_routes() -> String {
 
 #[test]
 fn a_backup_passes_over_nodes_that_take_none() {
-    let (node, old) = (TestNode::start(), without_routes());
+    let node = TestNode::start();
+    let old = without_routes();
     let backup = |endpoints: Vec<String>| {
-        let (client, mut bytes) = (client(&node, endpoints), Vec::new());
+        let client = client(&node, endpoints);
+        let mut bytes = Vec::new();
         let result = node
             .runtime
             .block_on(client.backup(BackupQuery::default(), &mut bytes));

@@ -85,7 +85,9 @@ fn a_list_is_read_page_by_page_as_it_was_at_the_first() {
     }
     node.put("z", "1").expect_json();
     let first = "/v1/kv/range?limit=3&prefix=k%2F";
-    let (mut seen, mut pages, mut target) = (Vec::new(), 0, first.to_owned());
+    let mut seen = Vec::new();
+    let mut pages = 0;
+    let mut target = first.to_owned();
     loop {
         let response = node.get(&target);
         let page = response.expect_json();

@@ -436,7 +436,8 @@ fn responses_are_as_described() {
     see_payouts(&node, &mut checker);
     see_experiments(&node, &mut checker);
     see_models(&node, &mut checker);
-    let (rows, csv) = ("/v1/columns/tables/t/rows", ["Content-Type: text/csv"]);
+    let rows = "/v1/columns/tables/t/rows";
+    let csv = ["Content-Type: text/csv"];
     checker.see(
         "columnsImport",
         &node.request("POST", rows, &csv, b"n\n1\n"),
@@ -459,10 +460,8 @@ fn responses_are_as_described() {
         "transferLeadership",
         &node.post("/v1/cluster/transfer", r#"{"to": 9}"#),
     );
-    let (updates, update) = (
-        "/v1/document-updates/x",
-        b"\x01\x01\x07\x00\x04\x01\x01t\x02hi\x00",
-    );
+    let updates = "/v1/document-updates/x";
+    let update = b"\x01\x01\x07\x00\x04\x01\x01t\x02hi\x00";
     checker.see(
         "documentsImport",
         &node.request("POST", updates, &[], update),

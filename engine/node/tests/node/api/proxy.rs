@@ -25,7 +25,8 @@ impl Proxy {
             for client in listener.incoming() {
                 let client = client.expect("accepted");
                 let node = TcpStream::connect(node).expect("it listens");
-                let (from, to) = (twin(&client), twin(&node));
+                let from = twin(&client);
+                let to = twin(&node);
                 thread::spawn(move || pass_on(from, to, None));
                 let limit = limit.take();
                 thread::spawn(move || pass_on(node, client, limit));

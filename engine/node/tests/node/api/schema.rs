@@ -99,10 +99,8 @@ impl<'a> Schemas<'a> {
                 expect(is_unique || argument != true, "an item stands twice")
             }
             "minItems" | "maxItems" => {
-                let (count, bound) = (
-                    value.as_array().map(|all| all.len() as u64),
-                    argument.as_u64(),
-                );
+                let count = value.as_array().map(|all| all.len() as u64);
+                let bound = argument.as_u64();
                 let is_within = count.is_none()
                     || if keyword == "minItems" {
                         count >= bound

@@ -173,7 +173,8 @@ fn whatever_is_no_tls_is_turned_away() {
 
 #[test]
 fn the_client_knows_its_nodes() {
-    let (identity, other) = (Identity::new(), Identity::new());
+    let identity = Identity::new();
+    let other = Identity::new();
     let node = identity.start();
     let client = |roots: Option<&Identity>| {
         let endpoint = format!("https://127.0.0.1:{}", node.address.port());
@@ -204,14 +205,16 @@ fn the_client_knows_its_nodes() {
 
 #[test]
 fn a_certificate_that_cannot_be_used_is_named() {
-    let (identity, other) = (Identity::new(), Identity::new());
+    let identity = Identity::new();
+    let other = Identity::new();
     std::fs::write(identity.file("empty.pem"), "").expect("written");
     std::fs::write(
         identity.file("broken.pem"),
         "-----BEGIN CERTIFICATE-----\n???\n",
     )
     .expect("written");
-    let (cert, key) = (identity.file("cert.pem"), identity.file("key.pem"));
+    let cert = identity.file("cert.pem");
+    let key = identity.file("key.pem");
     for (cert, key, words) in [
         (
             identity.file("none.pem"),
@@ -265,7 +268,9 @@ fn start_error(data: &Path, cert: &Path, key: &Path) -> String {
 
 #[test]
 fn only_clients_with_a_trusted_certificate_are_served() {
-    let (server, trusted, other) = (Identity::new(), Identity::new(), Identity::new());
+    let server = Identity::new();
+    let trusted = Identity::new();
+    let other = Identity::new();
     let node = TestNode::start_unready(|config| {
         config.tls.cert = Some(server.file("cert.pem"));
         config.tls.key = Some(server.file("key.pem"));

@@ -38,7 +38,8 @@ fn authentication_is_enabled_node_by_node_and_fails_closed() {
     );
     let printed = make(&["--scope", "*"]);
     let auth = printed.split_once('\n').unwrap().1;
-    let (first, second) = (start(&files[0], ""), start(&files[1], ""));
+    let first = start(&files[0], "");
+    let second = start(&files[1], "");
     for node in [&first, &second] {
         node.kv_out(&["put", "a", "1", "--timeout", "60s"]);
     }

@@ -52,10 +52,8 @@ fn an_administrative_change_is_recorded_although_its_node_is_killed_without_a_qu
         .map(|port| format!("127.0.0.1:{port}"))
         .collect();
     let start_node = |node: usize| {
-        let (id, peers) = (
-            node.to_string(),
-            [1, 2].map(|peer| format!("{peer}={}", addresses[peer - 1])),
-        );
+        let id = node.to_string();
+        let peers = [1, 2].map(|peer| format!("{peer}={}", addresses[peer - 1]));
         let own = [
             "--id",
             &id,
@@ -67,7 +65,8 @@ fn an_administrative_change_is_recorded_although_its_node_is_killed_without_a_qu
         let arguments = [&own[..], &["--peer", &peers[0], "--peer", &peers[1]]].concat();
         Engine::start_with(&directory.path().join(&id), &arguments)
     };
-    let (engine, other) = (start_node(1), start_node(2));
+    let engine = start_node(1);
+    let other = start_node(2);
     engine.out(&["status", "--ready"]);
     other.kill();
     request(&engine, "POST /v1/cluster/transfer", "", r#"{"to": 1}"#);
@@ -80,7 +79,8 @@ fn an_administrative_change_is_recorded_although_its_node_is_killed_without_a_qu
         r#"{"actor": "anonymous", "operation": "searchDrop", "resource": "index notes"}"#;
     std::fs::write(pending.join("9-0-0.begun"), interrupted).expect("written");
     std::fs::write(pending.join("9-0-1.begun.new"), &interrupted[..9]).expect("written");
-    let (engine, _other) = (start_node(1), start_node(2));
+    let engine = start_node(1);
+    let _other = start_node(2);
     wait_for("the files to be removed", || {
         pending.read_dir().expect("a directory").count() == 0
     });

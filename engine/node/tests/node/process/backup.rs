@@ -60,10 +60,8 @@ pub fn fill(node: &Engine, directory: &tempfile::TempDir) {
 #[test]
 fn all_services_come_back_in_another_cluster_which_grows() {
     let directory = tempfile::tempdir().expect("a folder");
-    let (file, data) = (
-        within(&directory, "all.backup"),
-        within(&directory, "restored"),
-    );
+    let file = within(&directory, "all.backup");
+    let data = within(&directory, "restored");
     // A blob is a file that is named by its SHA-256.
     let blob = "blobs/2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824";
     let old = directory.path().join("old");
@@ -145,7 +143,8 @@ fn all_services_come_back_in_another_cluster_which_grows() {
 #[test]
 fn a_backup_that_cannot_be_used_changes_nothing() {
     let directory = tempfile::tempdir().expect("a folder");
-    let (file, data) = (within(&directory, "file"), within(&directory, "restored"));
+    let file = within(&directory, "file");
+    let data = within(&directory, "restored");
     let node = Engine::start(&directory.path().join("old"));
     node.kv_out(&["put", "a", "1"]);
     fs::write(&file, "notes").expect("written");
@@ -224,7 +223,8 @@ fn a_backup_that_cannot_be_used_changes_nothing() {
 fn a_restore_names_the_cluster_id_and_keeps_the_directory_s_owner() {
     const OWNER: u32 = 4242;
     let directory = tempfile::tempdir().expect("a folder");
-    let (file, data) = (within(&directory, "file"), within(&directory, "restored"));
+    let file = within(&directory, "file");
+    let data = within(&directory, "restored");
     let arguments = [&ANY_PORTS[..], &["--set", "cluster.id=77"]].concat();
     let node = Engine::start_with(&directory.path().join("old"), &arguments);
     node.out(&["kv", "put", "a", "1"]);
@@ -250,10 +250,8 @@ fn a_restore_names_the_cluster_id_and_keeps_the_directory_s_owner() {
 #[test]
 fn keys_are_exported_and_imported_as_they_are() {
     let directory = tempfile::tempdir().expect("a folder");
-    let (node, file) = (
-        Engine::start(&directory.path().join("data")),
-        within(&directory, "keys"),
-    );
+    let node = Engine::start(&directory.path().join("data"));
+    let file = within(&directory, "keys");
     let import = |bytes: &[u8]| {
         node.kv_out(&["delete", "", "--prefix"]);
         fs::write(&file, bytes).expect("written");

@@ -8,7 +8,8 @@ pub fn import(
     directory: &tempfile::TempDir,
     pairs: impl Iterator<Item = (String, String)>,
 ) {
-    let (file, mut lines) = (within(directory, "keys"), String::new());
+    let file = within(directory, "keys");
+    let mut lines = String::new();
     for (key, value) in pairs {
         writeln!(lines, r#"{{"key":"{key}","value":"{value}"}}"#).expect("it is a string");
     }
@@ -130,10 +131,8 @@ fn an_import_keeps_within_lower_limits() {
 #[test]
 fn an_export_of_etcd_without_values_is_imported_only_on_request() {
     let directory = tempfile::tempdir().expect("a folder");
-    let (node, file) = (
-        Engine::start(&directory.path().join("data")),
-        within(&directory, "keys"),
-    );
+    let node = Engine::start(&directory.path().join("data"));
+    let file = within(&directory, "keys");
     node.kv_out(&["put", "a", "1"]);
     fs::write(
         &file,

@@ -50,7 +50,8 @@ fn each_daily_task_works_on_the_demo() {
     let Some(mut browser) = browser("demo.mjs") else {
         return;
     };
-    let (directory, port) = (tempfile::tempdir().expect("a directory"), free_ports(7)[0]);
+    let directory = tempfile::tempdir().expect("a directory");
+    let port = free_ports(7)[0];
     let child = demo::demo(port, directory.path())
         .arg("--no-open")
         .stdout(Stdio::piped())

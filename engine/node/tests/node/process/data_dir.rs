@@ -172,7 +172,8 @@ fn assert_rejected(data: &Path, words: &str) {
 #[test]
 fn a_lone_node_that_has_lost_its_replica_does_not_start_empty() {
     let directory = tempfile::tempdir().expect("a folder");
-    let (data, away) = (directory.path().join("data"), directory.path().join("away"));
+    let data = directory.path().join("data");
+    let away = directory.path().join("away");
     let engine = Engine::start(&data);
     engine.kv_out(&["put", "a", "1"]);
     engine.kill();

@@ -37,7 +37,8 @@ fn shell(script: &str, directory: &Path) -> String {
 #[test]
 fn the_story_is_printed_its_commands_work_and_nothing_is_left() {
     let [temporary, own] = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
-    let (port, browser) = (free_ports(7)[0], own.path().join("browser"));
+    let port = free_ports(7)[0];
+    let browser = own.path().join("browser");
     std::fs::write(&browser, "#!/bin/sh\necho \"$1\" > \"$0.url\"\n").expect("written");
     std::fs::set_permissions(&browser, PermissionsExt::from_mode(0o755)).expect("set");
     let mut command = demo(port, temporary.path());
@@ -128,7 +129,8 @@ impl Drop for Stopped {
 
 #[test]
 fn a_port_that_is_taken_is_named() {
-    let (temporary, first) = (tempfile::tempdir().expect("a folder"), free_ports(7)[0]);
+    let temporary = tempfile::tempdir().expect("a folder");
+    let first = free_ports(7)[0];
     for port in [first + 1, first + 6] {
         let _occupied = TcpListener::bind(("127.0.0.1", port)).expect("it is free");
         let output = demo(first, temporary.path()).output().expect("it runs");

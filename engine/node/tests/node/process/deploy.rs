@@ -21,10 +21,8 @@ fn deployed(name: &str) -> String {
 #[test]
 fn the_dashboard_asks_for_metrics_that_there_are() {
     let directory = tempfile::tempdir().expect("a folder");
-    let (page, dashboard) = (
-        Engine::start(directory.path()).metrics(),
-        deployed("dashboard.json"),
-    );
+    let page = Engine::start(directory.path()).metrics();
+    let dashboard = deployed("dashboard.json");
     serde_json::from_str::<serde_json::Value>(&dashboard).expect("JSON");
     let words = dashboard.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
     let names: Vec<&str> = words.filter(|word| word.starts_with("holdfast_")).collect();
@@ -39,10 +37,8 @@ fn the_dashboard_asks_for_metrics_that_there_are() {
 
 #[test]
 fn the_container_s_command_and_variables_are_taken() {
-    let (file, directory) = (
-        deployed("Containerfile"),
-        tempfile::tempdir().expect("a folder"),
-    );
+    let file = deployed("Containerfile");
+    let directory = tempfile::tempdir().expect("a folder");
     let line = |name: &str| {
         file.lines()
             .find_map(|line| line.strip_prefix(name))
@@ -123,8 +119,10 @@ fn the_upgrade_page_works_word_for_word_under_load() {
         .map(|node| format!("{node} = '127.0.0.1:{}'\n", ports[node - 1]))
         .collect();
     let mut machines = [1, 2, 3].map(|node| {
-        let (root, address) = (tempfile::tempdir().expect("a folder"), format!("127.0.0.1:{}", ports[node + 2]));
-        let (data, own) = (within(&root, "data"), ports[node - 1]);
+        let root = tempfile::tempdir().expect("a folder");
+let address = format!("127.0.0.1:{}", ports[node + 2]);
+        let data = within(&root, "data");
+let own = ports[node - 1];
         let text = format!("[node]\nid = {node}\ndata = '{data}'\nlisten = '{address}'\npeer_listen = '127.0.0.1:{own}'\n[cluster.peers]\n{peers}");
         fs::create_dir_all(within(&root, "usr/bin"))
             .and_then(|()| fs::create_dir_all(within(&root, "etc/holdfast")))
@@ -142,7 +140,8 @@ fn the_upgrade_page_works_word_for_word_under_load() {
             .collect(),
     );
     let knows_backups = succeed(Command::new(&earlier).arg("--help")).contains("backup");
-    let (page, mut restarts) = (deployed("UPGRADE.md"), 0);
+    let page = deployed("UPGRADE.md");
+    let mut restarts = 0;
     for section in page.split("\n## ") {
         let blocks = section
             .split("```sh")

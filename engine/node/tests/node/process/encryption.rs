@@ -63,10 +63,8 @@ impl Site {
 
     /// Replaces a file in one step.
     fn write(&self, name: &str, text: &str) -> String {
-        let (draft, file) = (
-            within(&self.directory, "draft"),
-            within(&self.directory, name),
-        );
+        let draft = within(&self.directory, "draft");
+        let file = within(&self.directory, name);
         fs::write(&draft, text)
             .and_then(|()| fs::rename(draft, &file))
             .expect("written");
@@ -158,11 +156,11 @@ fn signed(by: &CertifiedIssuer<'_, KeyPair>, name: &str, year: i32) -> String {
 
 #[test]
 fn certificates_and_a_member_are_changed_under_load() {
-    let (site, old, new) = (Site::new(), authority("old"), authority("new"));
-    let (ca, both) = (
-        site.write("ca.pem", &old.pem()),
-        site.write("both.pem", &(old.pem() + &new.pem())),
-    );
+    let site = Site::new();
+    let old = authority("old");
+    let new = authority("new");
+    let ca = site.write("ca.pem", &old.pem());
+    let both = site.write("both.pem", &(old.pem() + &new.pem()));
     let start = |node: usize, members: &[usize], pem: String| {
         let own = site.write(&format!("{node}.pem"), &pem);
         let files = ["tls.cert", "tls.key", "peer_tls.cert", "peer_tls.key"]
@@ -240,10 +238,8 @@ fn the_plainest_certificate_of_openssl_serves_clients_and_peers() {
         return;
     }
     let site = Site::new();
-    let (cert, key) = (
-        within(&site.directory, "cert.pem"),
-        within(&site.directory, "key.pem"),
-    );
+    let cert = within(&site.directory, "cert.pem");
+    let key = within(&site.directory, "key.pem");
     let plain = [
         "req",
         "-x509",
@@ -306,10 +302,8 @@ fn the_plainest_certificate_of_openssl_serves_clients_and_peers() {
 #[test]
 fn a_weak_cluster_key_is_rejected() {
     let site = Site::new();
-    let (data, key) = (
-        within(&site.directory, "data"),
-        site.write("key", "# ours\nsecret\n"),
-    );
+    let data = within(&site.directory, "data");
+    let key = site.write("key", "# ours\nsecret\n");
     let (code, words) = run(&[
         &["serve", "--data", &data, "--cluster-key", &key],
         &ANY_PORTS[..],
@@ -323,7 +317,8 @@ fn a_weak_cluster_key_is_rejected() {
 
 #[test]
 fn the_end_of_any_authority_in_the_chain_or_the_roots_is_an_alarm() {
-    let (site, root) = (Site::new(), authority("root"));
+    let site = Site::new();
+    let root = authority("root");
     let mut ended = of_authority("ended");
     ended.not_after = date_time_ymd(2001, 1, 1);
     let ended = ended
@@ -331,10 +326,8 @@ fn the_end_of_any_authority_in_the_chain_or_the_roots_is_an_alarm() {
         .expect("signed")
         .pem();
     let own = signed(&root, "members.test", 2060);
-    let (chain, ca) = (
-        site.write("own.pem", &own),
-        site.write("ca.pem", &root.pem()),
-    );
+    let chain = site.write("own.pem", &own);
+    let ca = site.write("ca.pem", &root.pem());
     let settings = [
         format!("peer_tls.cert={chain}"),
         format!("peer_tls.key={chain}"),
@@ -354,7 +347,8 @@ fn the_end_of_any_authority_in_the_chain_or_the_roots_is_an_alarm() {
 
 #[test]
 fn a_certificate_that_may_sign_others_is_rejected_with_advice() {
-    let (site, root) = (Site::new(), authority("root"));
+    let site = Site::new();
+    let root = authority("root");
     let key = KeyPair::generate().expect("a key");
     let own = of_authority("node").signed_by(&key, &root).expect("signed");
     let own = site.write("own.pem", &(own.pem() + &key.serialize_pem()));

@@ -134,10 +134,8 @@ impl Engine {
 
     /// Its metrics, after the head of the answer.
     pub fn metrics(&self) -> String {
-        let (mut stream, mut page) = (
-            TcpStream::connect(&self.address).expect("it listens"),
-            String::new(),
-        );
+        let mut stream = TcpStream::connect(&self.address).expect("it listens");
+        let mut page = String::new();
         stream
             .write_all(b"GET /metrics HTTP/1.0\r\n\r\n")
             .expect("it reads");

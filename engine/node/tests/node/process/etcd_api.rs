@@ -19,7 +19,9 @@ fn cluster(directory: &TempDir, size: usize) -> (Vec<Member>, Vec<u16>) {
     let (clients, peers) = ports.split_at(size);
     let all = Vec::from_iter((0..size).map(|index| format!("m{index}={}", url(peers[index]))));
     let mut members = Vec::from_iter((0..size).map(|index| {
-        let (client, peer, all) = (url(clients[index]), url(peers[index]), all.join(","));
+        let client = url(clients[index]);
+let peer = url(peers[index]);
+let all = all.join(",");
         let flags = format!(
             "--name m{index} --listen-client-urls {client} --listen-peer-urls {peer} --initial-cluster {all} --bcrypt-cost 4"
         );
@@ -74,7 +76,8 @@ fn a_call_with_a_list_of_endpoints_as_its_authority_gets_a_response() {
         bytes.extend(payload);
     }
 
-    let (mut responses, mut header) = (send(ports[0], &bytes), [0xff; 9]);
+    let mut responses = send(ports[0], &bytes);
+    let mut header = [0xff; 9];
     // Read up to the first DATA, RST_STREAM or GOAWAY frame.
     while ![0, 3, 7].contains(&header[3]) {
         responses.read_exact(&mut header).unwrap();
@@ -156,7 +159,8 @@ fn leases_are_listed_by_expiry_and_renewed_only_by_writers_of_their_keys() {
 
 #[test]
 fn members_generate_their_credentials_and_keep_them() {
-    let (directory, ports) = (TempDir::new().unwrap(), free_ports(4));
+    let directory = TempDir::new().unwrap();
+    let ports = free_ports(4);
     let urls = Vec::from_iter(ports.iter().map(|port| format!("https://127.0.0.1:{port}")));
     let start = |index: usize| {
         let flags = format!(

@@ -56,7 +56,8 @@ impl Fixture {
     }
 
     fn start(&self, scheme: &str, flags: &str) -> Member {
-        let (client, peer) = (self.ports[0], url(self.ports[1]));
+        let client = self.ports[0];
+        let peer = url(self.ports[1]);
         let flags = format!(
             "--listen-client-urls {scheme}://127.0.0.1:{client} --listen-peer-urls {peer} --initial-cluster default={peer} \
              --bcrypt-cost 4 {flags}"
@@ -97,7 +98,8 @@ impl Fixture {
     }
 
     fn signer(&self, method: &str, public_file: &str) -> Result<TokenSigner, KeyError> {
-        let (private_file, public_file) = (Path::new("jwt.key"), Some(Path::new(public_file)));
+        let private_file = Path::new("jwt.key");
+        let public_file = Some(Path::new(public_file));
         let open = TokenSigner::open(
             &self.host,
             method.parse()?,

@@ -122,7 +122,8 @@ fn members(port: u16) -> Vec<Value> {
 
 #[test]
 fn one_member_starts_by_flags_by_variables_and_by_a_file() {
-    let (directory, ports) = (TempDir::new().expect("a folder"), free_ports(4));
+    let directory = TempDir::new().expect("a folder");
+    let ports = free_ports(4);
     let [client, second, metrics, peer] = [0, 1, 2, 3].map(|at| url(ports[at]));
     let mut member = Member::start(
         &directory,
@@ -209,11 +210,13 @@ fn one_member_starts_by_flags_by_variables_and_by_a_file() {
 
 #[test]
 fn a_member_may_be_stopped_as_soon_as_its_removal_is_confirmed() {
-    let (directory, ports) = (TempDir::new().expect("a directory"), free_ports(4));
+    let directory = TempDir::new().expect("a directory");
+    let ports = free_ports(4);
     let (clients, peers) = ports.split_at(2);
     let cluster = format!("m0={},m1={}", url(peers[0]), url(peers[1]));
     let mut running = [0, 1].map(|index| {
-        let (client, peer) = (url(clients[index]), url(peers[index]));
+        let client = url(clients[index]);
+let peer = url(peers[index]);
         let flags = format!(
             "--name m{index} --listen-client-urls {client} --advertise-client-urls {client} --listen-peer-urls {peer} \
              --initial-advertise-peer-urls {peer} --initial-cluster {cluster}"
@@ -234,13 +237,16 @@ fn a_member_may_be_stopped_as_soon_as_its_removal_is_confirmed() {
 
 #[test]
 fn three_members_gain_a_fourth_lose_one_and_start_again() {
-    let (directory, ports) = (TempDir::new().expect("a folder"), free_ports(8));
+    let directory = TempDir::new().expect("a folder");
+    let ports = free_ports(8);
     let (clients, peers) = ports.split_at(4);
     let command = |at: usize, count: usize, more: &str| {
         let cluster: Vec<_> = (0..count)
             .map(|n| format!("m{n}={}", url(peers[n])))
             .collect();
-        let (client, peer, cluster) = (url(clients[at]), url(peers[at]), cluster.join(","));
+        let client = url(clients[at]);
+        let peer = url(peers[at]);
+        let cluster = cluster.join(",");
         etcd(&format!(
             "--name m{at} --listen-client-urls {client} --advertise-client-urls {client} --listen-peer-urls {peer} \
              --initial-advertise-peer-urls {peer} --initial-cluster {cluster} {more}"
@@ -304,11 +310,14 @@ fn three_members_gain_a_fourth_lose_one_and_start_again() {
 
 #[test]
 fn a_lease_outlives_the_loss_of_the_quorum() {
-    let (directory, ports) = (TempDir::new().expect("a folder"), free_ports(4));
+    let directory = TempDir::new().expect("a folder");
+    let ports = free_ports(4);
     let (clients, peers) = ports.split_at(2);
     let start = |at: usize| {
-        let (client, peer) = (url(clients[at]), url(peers[at]));
-        let (first, second) = (url(peers[0]), url(peers[1]));
+        let client = url(clients[at]);
+        let peer = url(peers[at]);
+        let first = url(peers[0]);
+        let second = url(peers[1]);
         let flags = format!(
             "--name m{at} --listen-client-urls {client} --advertise-client-urls {client} --listen-peer-urls {peer} \
              --initial-advertise-peer-urls {peer} --initial-cluster m0={first},m1={second} --election-timeout 250 \
@@ -316,7 +325,8 @@ fn a_lease_outlives_the_loss_of_the_quorum() {
         );
         Member::start(&directory, &mut etcd(&flags))
     };
-    let (_first, second) = (start(0), start(1));
+    let _first = start(0);
+    let second = start(1);
     let port = clients[0];
     let lease = json!({"ID": call(port, "lease/grant", &json!({"TTL": 10}))["ID"]});
     drop(second);
@@ -341,8 +351,11 @@ fn a_lease_outlives_the_loss_of_the_quorum() {
 
 #[test]
 fn errors_name_their_cause_and_write_nothing() {
-    let (directory, ports) = (TempDir::new().expect("a folder"), free_ports(2));
-    let (data, client, peer) = (within(&directory, "data"), url(ports[0]), url(ports[1]));
+    let directory = TempDir::new().expect("a folder");
+    let ports = free_ports(2);
+    let data = within(&directory, "data");
+    let client = url(ports[0]);
+    let peer = url(ports[1]);
     let error = |flags: &[&str]| {
         let own = [
             "etcd",
@@ -368,8 +381,10 @@ fn errors_name_their_cause_and_write_nothing() {
 
 #[test]
 fn a_snapshot_as_etcdctl_saves_it_is_restored() {
-    let (directory, ports) = (TempDir::new().expect("a folder"), free_ports(2));
-    let (client, peer) = (url(ports[0]), url(ports[1]));
+    let directory = TempDir::new().expect("a folder");
+    let ports = free_ports(2);
+    let client = url(ports[0]);
+    let peer = url(ports[1]);
     let flags = format!("--listen-client-urls {client} --listen-peer-urls {peer}");
     let member = Member::start(&directory, &mut etcd(&flags));
     put(ports[0], "saved");
@@ -390,10 +405,8 @@ fn a_snapshot_as_etcdctl_saves_it_is_restored() {
         (0, hash)
     );
 
-    let (file, data) = (
-        within(&directory, "snapshot.db"),
-        within(&directory, "restored"),
-    );
+    let file = within(&directory, "snapshot.db");
+    let data = within(&directory, "restored");
     let restore = |bytes: &[u8]| {
         fs::write(&file, bytes).expect("written");
         run(&["restore", &file, "--data", &data, "--peer-url", &peer])
@@ -418,8 +431,10 @@ fn a_snapshot_as_etcdctl_saves_it_is_restored() {
 
 #[test]
 fn a_locked_command_ends_with_its_lock_and_the_directory_is_closed_to_older_programs() {
-    let (directory, ports) = (TempDir::new().expect("a folder"), free_ports(2));
-    let (client, peer) = (url(ports[0]), url(ports[1]));
+    let directory = TempDir::new().expect("a folder");
+    let ports = free_ports(2);
+    let client = url(ports[0]);
+    let peer = url(ports[1]);
     let flags = format!(
         "--listen-client-urls {client} --advertise-client-urls {client} --listen-peer-urls {peer}"
     );

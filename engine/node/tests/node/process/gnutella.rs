@@ -91,7 +91,8 @@ fn a_blob_is_found_by_its_name_and_mistakes_are_explained() {
         "{stderr}"
     );
 
-    let (file, copy) = (within(&directory, "file"), within(&directory, "copy"));
+    let file = within(&directory, "file");
+    let copy = within(&directory, "copy");
     std::fs::write(&file, "notes").expect("written");
     let blob = first.out(&["dht", "blob", "put", &file]);
     first.out(&[

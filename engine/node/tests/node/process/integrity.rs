@@ -98,7 +98,8 @@ fn a_single_node_reports_a_missing_group_and_does_not_start_it_empty() {
 fn a_member_repairs_corrupt_tables_and_a_missing_group() {
     let directory = tempfile::tempdir().expect("a folder");
     let (files, mut nodes) = start_three(&directory);
-    let (expected, data) = (query_services(&nodes[0]), directory.path().join("data-3"));
+    let expected = query_services(&nodes[0]);
+    let data = directory.path().join("data-3");
     nodes.pop().expect("a node").stop();
     Engine::start_file(&files[2]).stop();
 
@@ -120,7 +121,8 @@ fn a_member_repairs_corrupt_tables_and_a_missing_group() {
 fn a_running_member_repairs_each_service_without_closing_its_connections() {
     let directory = tempfile::tempdir().expect("a folder");
     let (_, nodes) = start_three(&directory);
-    let (expected, data) = (query_services(&nodes[0]), directory.path().join("data-3"));
+    let expected = query_services(&nodes[0]);
+    let data = directory.path().join("data-3");
     let mut connection = BufReader::new(TcpStream::connect(&nodes[2].address).expect("connected"));
     let mut assert_open = || {
         let request = b"HEAD /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n";
@@ -148,10 +150,8 @@ fn a_running_member_repairs_each_service_without_closing_its_connections() {
 fn a_member_with_an_older_directory_is_fenced_and_refilled() {
     let directory = tempfile::tempdir().expect("a folder");
     let (files, mut nodes) = start_three(&directory);
-    let (data, image) = (
-        directory.path().join("data-3"),
-        directory.path().join("image"),
-    );
+    let data = directory.path().join("data-3");
+    let image = directory.path().join("image");
     nodes.pop().expect("a node").stop();
     succeed(Command::new("cp").arg("-a").args([&data, &image]));
 

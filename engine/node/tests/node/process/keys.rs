@@ -148,14 +148,17 @@ fn keys_travel_by_tls_where_a_certificate_is_given() {
     std::fs::write(path("key"), printed.lines().next().expect("the key")).expect("written");
     let lines = printed.split_once('\n').expect("the key, and then lines").1;
     std::fs::write(path("engine.toml"), lines).expect("written");
-    let (config, data) = (path("engine.toml"), path("data"));
-    let (cert, secret) = (path("cert.pem"), path("key.pem"));
+    let config = path("engine.toml");
+    let data = path("data");
+    let cert = path("cert.pem");
+    let secret = path("key.pem");
     let ports = ["--listen", "0.0.0.0:0", "--peer-listen", "127.0.0.1:0"];
     let tls = ["--tls-cert", &cert, "--tls-key", &secret];
     let rest = ["--config", &config, "--data", &data];
     let engine = Engine::start_in(directory.path(), &[&rest[..], &ports, &tls].concat());
     let (_, port) = engine.address.rsplit_once(':').expect("a port");
-    let (endpoint, key) = (format!("https://127.0.0.1:{port}"), path("key"));
+    let endpoint = format!("https://127.0.0.1:{port}");
+    let key = path("key");
     let connection_flags = [
         "--endpoint",
         &endpoint,

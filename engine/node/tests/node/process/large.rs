@@ -21,7 +21,8 @@ fn start(data: &Path) -> Engine {
 #[test]
 fn a_store_in_files_outlives_a_kill_a_restore_and_a_compaction() {
     let directory = tempfile::tempdir().expect("a folder");
-    let (data, backup) = (directory.path().join("data"), within(&directory, "backup"));
+    let data = directory.path().join("data");
+    let backup = within(&directory, "backup");
     let node = start(&data);
     let pair = |n| (format!("{}/{n:05}", n % 4), format!("{n:2000}"));
     import(&node, &directory, (0..KEYS).map(pair));

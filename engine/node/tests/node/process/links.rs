@@ -152,7 +152,8 @@ fn json(engine: &Engine, arguments: &[&str]) -> Value {
 #[test]
 fn a_server_checks_a_site_for_the_command_line() {
     let directory = tempfile::tempdir().expect("a folder");
-    let (engine, site) = (Engine::start(directory.path()), Site::start());
+    let engine = Engine::start(directory.path());
+    let site = Site::start();
     let root = site.url("/");
     let job = json(&engine, &["start", &root, "--retries", "0"]);
     let id = job["id"].as_str().expect("an id");

@@ -266,7 +266,8 @@ fn stored(bytes: &[u8]) -> Vec<u8> {
         }
     }
     let head = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255, 1];
-    let (len_bytes, complement) = (len.to_le_bytes(), (!len).to_le_bytes());
+    let len_bytes = len.to_le_bytes();
+    let complement = (!len).to_le_bytes();
     let tail = [(!crc).to_le_bytes(), u32::from(len).to_le_bytes()].concat();
     [&head[..], &len_bytes, &complement, bytes, &tail].concat()
 }

@@ -22,11 +22,11 @@ impl Load {
     /// Begins to write, with these arguments for talking to nodes.
     pub fn start(mut connection: Vec<String>) -> Load {
         connection.push("--timeout=60s".to_owned());
-        let (is_over, done) = (
-            Arc::new(AtomicBool::new(false)),
-            Arc::new(AtomicUsize::new(0)),
-        );
-        let (own, stop, count) = (connection.clone(), is_over.clone(), done.clone());
+        let is_over = Arc::new(AtomicBool::new(false));
+        let done = Arc::new(AtomicUsize::new(0));
+        let own = connection.clone();
+        let stop = is_over.clone();
+        let count = done.clone();
         let writer = thread::spawn(move || {
             while !stop.load(Ordering::SeqCst) {
                 let key = format!("load/{}", count.load(Ordering::SeqCst));

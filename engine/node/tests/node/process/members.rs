@@ -455,7 +455,8 @@ fn a_leader_whose_disk_hangs_has_an_alarm_and_transfers_all_groups() {
         [&status["leader"], &status["groups"][0]["leader"]].map(|leader| leader.as_u64())
     };
     let id = leaders(&nodes[0])[1].expect("the ledger has a leader") % 3 + 1;
-    let (hung, other) = (&nodes[id as usize - 1], &nodes[id as usize % 3]);
+    let hung = &nodes[id as usize - 1];
+    let other = &nodes[id as usize % 3];
     other.out(&["cluster", "lead", &id.to_string()]);
     assert_eq!(leaders(other), [Some(id); 2]);
     let mark = format!("{mark}{}", hung.process());
@@ -487,7 +488,8 @@ fn a_watch_ends_at_a_member_that_is_removed_or_cut_off() {
             .lines()
             .map(|line| line.expect("a line"))
     };
-    let (cut_off, removed) = (watch(&nodes[0]), watch(&nodes[2]));
+    let cut_off = watch(&nodes[0]);
+    let removed = watch(&nodes[2]);
     stdout_of(&cluster(&[&nodes[0]], &["remove", "3"]));
     nodes.remove(1).kill();
     for lines in [removed, cut_off] {

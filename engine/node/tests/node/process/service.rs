@@ -21,7 +21,8 @@ fn serve(data: &str) -> Command {
 #[test]
 fn systemd_is_notified_and_the_directory_is_private() {
     let directory = tempfile::tempdir().expect("a folder");
-    let (socket, data) = (within(&directory, "notify"), within(&directory, "data"));
+    let socket = within(&directory, "notify");
+    let data = within(&directory, "data");
     let systemd = UnixDatagram::bind(&socket).expect("a socket");
     systemd
         .set_read_timeout(Some(Duration::from_secs(60)))
@@ -86,7 +87,8 @@ fn a_check_changes_nothing_and_finds_what_a_start_would() {
 #[test]
 fn a_start_that_fails_says_what_to_do_also_in_json() {
     let directory = tempfile::tempdir().expect("a folder");
-    let (data, file) = (within(&directory, "data"), within(&directory, "file"));
+    let data = within(&directory, "data");
+    let file = within(&directory, "file");
     let occupied = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let occupied = occupied.local_addr().expect("an address").to_string();
     fs::write(&file, "[node]\ndata = “x”").expect("written");

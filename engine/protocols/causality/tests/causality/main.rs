@@ -29,7 +29,8 @@ fn histories_with_known_results_come_out_right() {
     let histories: Vec<Value> = serde_json::from_slice(&json).expect("JSON");
     assert_eq!(histories.len(), 25);
     for history in &histories {
-        let (mut servers, mut contexts) = (BTreeMap::<String, Key>::new(), BTreeMap::new());
+        let mut servers = BTreeMap::<String, Key>::new();
+        let mut contexts = BTreeMap::new();
         for step in history["steps"].as_array().expect("steps") {
             let text = |name: &str| step[name].as_str().unwrap_or_default().to_owned();
             let context = seen(step, &contexts);

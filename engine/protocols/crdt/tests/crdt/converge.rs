@@ -53,7 +53,8 @@ impl History {
         let length = self.copies[replica].document.length(&target);
         let at = self.draw(length + 1);
         let some = self.draw((length - at).min(6) + 1);
-        let (action, number) = (self.draw(10), self.draw(1_000));
+        let action = self.draw(10);
+        let number = self.draw(1_000);
         let copy = &mut self.copies[replica];
         let mut edit = copy.document.edit(copy.client);
         let new = match (kind, action) {
@@ -127,14 +128,13 @@ fn check(seed: u64, order: Order) {
     for _ in 0..30 + history.draw(80) {
         let replica = history.draw(history.copies.len() as u32) as usize;
         history.edit(replica);
-        let (replica, count) = (history.draw(history.copies.len() as u32), history.draw(6));
+        let replica = history.draw(history.copies.len() as u32);
+        let count = history.draw(6);
         history.deliver(replica as usize, count as usize);
         // Or a copy asks another for all that it lacks.
         if history.draw(20) == 0 {
-            let (source, other) = (
-                replica as usize,
-                history.draw(history.copies.len() as u32) as usize,
-            );
+            let source = replica as usize;
+            let other = history.draw(history.copies.len() as u32) as usize;
             let known = history.copies[source].document.state_vector();
             let update = history.copies[other].document.encode(&known);
             history.copies[source]

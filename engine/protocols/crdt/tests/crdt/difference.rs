@@ -57,7 +57,8 @@ fn an_anchor_stays_beside_its_character() {
     edit(&mut document, 1, |edit| {
         edit.write(&text, 0, "one two").expect("a text")
     });
-    let (two, end) = (document.anchor(&text, 4), document.anchor(&text, 7));
+    let two = document.anchor(&text, 4);
+    let end = document.anchor(&text, 7);
     edit(&mut document, 2, |edit| {
         edit.write(&text, 0, "zero 🙂 ").expect("a text")
     });
@@ -79,7 +80,8 @@ fn an_anchor_stays_beside_its_character() {
 
 #[test]
 fn an_author_undoes_and_does_again_while_others_write() {
-    let (text, map) = (TypeRef::from("text"), TypeRef::from("map"));
+    let text = TypeRef::from("text");
+    let map = TypeRef::from("map");
     let mut document = Document::default();
     edit(&mut document, 1, |edit| {
         edit.write(&text, 0, "Hello world").expect("a text");

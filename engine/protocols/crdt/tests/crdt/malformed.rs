@@ -6,11 +6,9 @@ use proptest::{collection::vec, prelude::*};
 /// An update with something of every kind.
 fn sample() -> Vec<u8> {
     let mut document = Document::default();
-    let (text, array, map) = (
-        TypeRef::from("text"),
-        TypeRef::from("array"),
-        TypeRef::from("map"),
-    );
+    let text = TypeRef::from("text");
+    let array = TypeRef::from("array");
+    let map = TypeRef::from("map");
     let mut edit = document.edit(7);
     edit.write(&text, 0, "lamp \u{1f642}").expect("it is there");
     edit.mark(&text, 1, 3, "bold", &true.into())

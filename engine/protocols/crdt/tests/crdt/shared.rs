@@ -245,7 +245,8 @@ fn a_tree_has_every_node_once_whatever_is_moved_at_the_same_time() {
         for _ in 0..10 {
             copies.meet();
             for _ in 0..8 {
-                let (copy, id) = (draw(3), nodes[draw(6)]);
+                let copy = draw(3);
+                let id = nodes[draw(6)];
                 let under = [None, Some(nodes[draw(6)])][draw(2)];
                 let siblings = copies.0[copy]
                     .tree("t")

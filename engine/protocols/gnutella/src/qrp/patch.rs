@@ -205,7 +205,8 @@ impl Receiver {
 
 /// Inflates at most one byte more than `length`.
 fn inflate(data: &[u8], length: usize) -> Option<Vec<u8>> {
-    let (mut inflater, mut plain) = (Decompress::new(true), vec![0; length + 1]);
+    let mut inflater = Decompress::new(true);
+    let mut plain = vec![0; length + 1];
     let status = inflater
         .decompress(data, &mut plain, FlushDecompress::Finish)
         .ok()?;

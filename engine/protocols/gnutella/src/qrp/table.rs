@@ -38,10 +38,8 @@ pub(super) fn set(bitmap: &mut [u8], slot: u32) {
 fn is_among(sorted: &[u16], number: u16, bits: u8) -> bool {
     const NEAR: usize = 32;
     let expected = (usize::from(number) * sorted.len()) >> bits;
-    let (start, end) = (
-        expected.saturating_sub(NEAR),
-        (expected + NEAR).min(sorted.len()),
-    );
+    let start = expected.saturating_sub(NEAR);
+    let end = (expected + NEAR).min(sorted.len());
     let part = match &sorted[start..end] {
         [first, ..] if number < *first => &sorted[..start],
         [.., last] if number > *last => &sorted[end..],
@@ -98,7 +96,8 @@ impl Table {
         let slots = if is_dense {
             Slots::Dense(bitmap.into())
         } else {
-            let (mut slots, mut low) = (Vec::with_capacity(count), 0);
+            let mut slots = Vec::with_capacity(count);
+            let mut low = 0;
             for slot in slots_of(&bitmap) {
                 slots.push(slot as u16);
                 low += usize::from(slot < 1 << 16);
@@ -189,7 +188,8 @@ impl Table {
     /// Returns the union of this table and `others`, at this table's size.
     #[must_use]
     pub fn with<'a>(self, others: impl IntoIterator<Item = &'a Table>) -> Table {
-        let (bits, mut bitmap) = (self.bits, self.into_bitmap());
+        let bits = self.bits;
+        let mut bitmap = self.into_bitmap();
         for other in others {
             match &other.slots {
                 Slots::Dense(same) if other.bits == bits => {

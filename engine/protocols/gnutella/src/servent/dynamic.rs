@@ -77,7 +77,8 @@ impl Dynamic {
 
     /// Returns the reach that the next step should add.
     fn more_reach(&self) -> u64 {
-        let (found, target) = (self.counter.counted as u64, self.counter.target as u64);
+        let found = self.counter.counted as u64;
+        let target = self.counter.target as u64;
         match (target.saturating_sub(found) * self.reach).checked_div(found) {
             // Copies overlap, so the estimate is too low.
             Some(estimate) => {
@@ -301,15 +302,14 @@ impl Servent {
     /// Chooses the lowest TTL that makes substantial progress towards `goal`, and as many neighbours as needed. Many
     /// low-TTL copies overlap less than one high-TTL copy.
     fn widen(&self, turn: &mut Turn<'_>, query: &mut Dynamic, goal: u64) -> Vec<(LinkId, u8)> {
-        let (needed, deepest, usual) = (
-            goal.saturating_sub(query.reach).max(query.reach / 2),
-            self.deepest_ttl(),
-            self.usual_degree(),
-        );
+        let needed = goal.saturating_sub(query.reach).max(query.reach / 2);
+        let deepest = self.deepest_ttl();
+        let usual = self.usual_degree();
         let mut offers = Vec::new();
         for ttl in deepest.min(2)..=deepest {
             let offer = |link: &Link| {
-                let (before, ttl) = (query.ttl_of(link.id), ttl.min(link.peer.max_ttl));
+                let before = query.ttl_of(link.id);
+                let ttl = ttl.min(link.peer.max_ttl);
                 let degree = u64::from(link.peer.degree).min(usual);
                 let is_open = before < ttl && (before == 0 || link.peer.takes_probes);
                 is_open.then(|| {

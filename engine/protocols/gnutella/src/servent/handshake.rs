@@ -240,7 +240,10 @@ impl Servent {
             return Ok(());
         };
         link.listen = link.listen.or_else(|| listen_address(head, link.remote));
-        let (role, peer_id, listen, ip) = (peer.role, peer.id, link.listen, *link.remote.ip());
+        let role = peer.role;
+        let peer_id = peer.id;
+        let listen = link.listen;
+        let ip = *link.remote.ip();
         link.peer = peer;
         let rejection = |text: &str| Err(CloseReason(503, text.to_owned()));
         if peer_id == Some(self.id) {
@@ -321,7 +324,9 @@ impl Servent {
         }
         (link.stage, link.reader, link.last_received) = (Stage::Open, reader, turn.now);
         link.round_trip = turn.now - link.round_trip;
-        let (address, role, listen) = (link.address(), link.peer.role, link.listen);
+        let address = link.address();
+        let role = link.peer.role;
+        let listen = link.listen;
         turn.out.events.push(Event::Opened {
             link: id,
             address,

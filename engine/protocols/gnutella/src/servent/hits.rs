@@ -34,7 +34,8 @@ impl Servent {
     ) -> Result<(), Dropped> {
         let hit = QueryHit::read(payload)?;
         let link = self.links.get(from).ok_or(Dropped::Rejected)?;
-        let (sender, named) = (*link.remote.ip(), *hit.address.ip());
+        let sender = *link.remote.ip();
+        let named = *hit.address.ip();
         // A leaf may only send its own hits. A forged address could direct downloaders to a victim, or let a spammer
         // pose as many hosts.
         let is_public = |ip| Scope::of(ip) == Some(Scope::World);

@@ -43,7 +43,9 @@ fn packed(address: SocketAddrV4) -> Address {
 /// Estimates a population size from a sorted sample with repeats, using Chao's estimator (1987): many members seen once
 /// and few seen twice imply many unseen members.
 fn population(sample: &[Address]) -> u64 {
-    let (mut seen, mut once, mut twice) = (0, 0_u64, 0);
+    let mut seen = 0;
+    let mut once = 0_u64;
+    let mut twice = 0;
     for repeats in sample.chunk_by(|left, other| left == other) {
         seen += 1;
         once += u64::from(repeats.len() == 1);

@@ -142,7 +142,8 @@ impl Links {
             self.slots.push(None);
         }
         self.serial = self.serial.wrapping_add(1);
-        let (id, is_incoming) = (LinkId::new(slot, self.serial), stage == Stage::Called);
+        let id = LinkId::new(slot, self.serial);
+        let is_incoming = stage == Stage::Called;
         self.slots[slot] = Some(Link {
             id,
             stage,
@@ -207,10 +208,8 @@ impl Links {
 
     /// Prefetches these peers' QRP tables into the CPU cache. Cache misses on them dominate the cost of a query.
     pub fn touch_tables(&self, role: Role, keywords: &Keywords) {
-        let (hash, tables) = (
-            keywords.first_hash(),
-            self.of(role).filter_map(|link| link.table.table()),
-        );
+        let hash = keywords.first_hash();
+        let tables = self.of(role).filter_map(|link| link.table.table());
         std::hint::black_box(tables.fold(0, |all, table| all ^ table.touch(hash)));
     }
 

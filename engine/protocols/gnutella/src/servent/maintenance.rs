@@ -74,9 +74,12 @@ impl Servent {
 
     /// Pings idle links and closes those that do not respond.
     fn watch_links(&mut self, turn: &mut Turn<'_>) {
-        let (now, keepalive) = (turn.now, self.config.keepalive);
+        let now = turn.now;
+        let keepalive = self.config.keepalive;
         let keeps_dead = planted!(self.config.mutant, DeadLinksKept);
-        let (mut silent, mut dead, mut next) = (Vec::new(), Vec::new(), Nanos::MAX);
+        let mut silent = Vec::new();
+        let mut dead = Vec::new();
+        let mut next = Nanos::MAX;
         for link in self.links.all() {
             // The accepting side waits longer, so that one ping serves both sides.
             let ping_at =

@@ -293,7 +293,8 @@ impl Servent {
         let Some(link) = self.links.get_mut(id) else {
             return;
         };
-        let (mut reader, mut reason) = (std::mem::take(&mut link.reader), None);
+        let mut reader = std::mem::take(&mut link.reader);
+        let mut reason = None;
         let read = reader.read(bytes, |header, payload| {
             reason = self.on_message(turn, id, header, payload).err();
             if reason.is_none() && self.links.get(id).is_some() {

@@ -91,7 +91,8 @@ impl Servent {
         if !link.budgets.pings.take(turn.now, PINGS, 1) {
             return Err(Dropped::Throttled);
         }
-        let (requester, requester_ip) = (link.address(), *link.remote.ip());
+        let requester = link.address();
+        let requester_ip = *link.remote.ip();
         let pongs = self.pongs_for(turn, ping, requester, requester_ip);
         for Cached {
             address,

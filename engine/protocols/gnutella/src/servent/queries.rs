@@ -91,7 +91,8 @@ impl Servent {
             keywords: &keywords,
             from: Some(from),
         };
-        let (mut own, mut has_queried_leaves) = (0, false);
+        let mut own = 0;
+        let mut has_queried_leaves = false;
         if is_new || planted!(self.config.mutant, ProbeAnsweredAgain) {
             own = self.respond(turn, from, &query, &context);
             has_queried_leaves = self.forward_to_leaves(turn, header.onward(1), &context);
@@ -235,15 +236,13 @@ impl Servent {
                 servent: self.id,
             };
             // The return path may differ from the query's path, so the hit gets the maximum TTL.
-            let (header, payload) = (
-                Header {
-                    id,
-                    kind: kind::HIT,
-                    ttl: MAX_LIFE,
-                    hops: 0,
-                },
-                hit.to_bytes(),
-            );
+            let header = Header {
+                id,
+                kind: kind::HIT,
+                ttl: MAX_LIFE,
+                hops: 0,
+            };
+            let payload = hit.to_bytes();
             self.send(turn, to, header, &payload);
         }
     }

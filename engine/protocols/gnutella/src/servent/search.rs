@@ -229,7 +229,8 @@ impl Servent {
     fn query_network(&mut self, turn: &mut Turn<'_>, index: usize, results: u8) {
         let header = self.new_query(turn, index);
         let search = &self.searches.running[index];
-        let (payload, keywords) = (search.payload.clone(), search.keywords.clone());
+        let payload = search.payload.clone();
+        let keywords = search.keywords.clone();
         let context = QueryContext {
             header,
             payload: &payload,
@@ -342,7 +343,8 @@ impl Servent {
             hops: header.hops.saturating_add(1),
         };
         for file in &hit.files {
-            let (name, sha1) = (wire::text(file.name), file.extensions.sha1());
+            let name = wire::text(file.name);
+            let sha1 = file.extensions.sha1();
             let is_match =
                 search.seen.len() < MAX_RESULTS.into() && search.keywords.matches(&name, sha1);
             if is_match

@@ -41,7 +41,8 @@ impl Tables {
     pub fn new(config: &Config) -> Tables {
         let merged = (config.role == Role::Ultrapeer).then(|| {
             let own = Table::new(config.table_bits, []);
-            let (current, published) = (own.clone(), own.clone());
+            let current = own.clone();
+            let published = own.clone();
             Box::new(Merged {
                 own,
                 current,
@@ -203,10 +204,8 @@ impl Servent {
         }
         merged.publish_at = turn.now + self.config.table_period;
         self.tables.full_transfer = None;
-        let (old, new) = (
-            std::mem::replace(&mut merged.published, merged.current.clone()),
-            merged.current.clone(),
-        );
+        let old = std::mem::replace(&mut merged.published, merged.current.clone());
+        let new = merged.current.clone();
         for width in [Width::Flips, Width::Nibbles] {
             let takers = self
                 .links

@@ -136,7 +136,8 @@ fn stuff(data: &[u8]) -> Vec<u8> {
 }
 
 fn unstuff(stuffed: &[u8]) -> Option<Vec<u8>> {
-    let (mut rest, mut data) = (Cursor(stuffed), Vec::with_capacity(stuffed.len()));
+    let mut rest = Cursor(stuffed);
+    let mut data = Vec::with_capacity(stuffed.len());
     while let Some(code) = rest.u8() {
         data.extend_from_slice(rest.take(usize::from(code.checked_sub(1)?))?);
         data.extend((code < 0xff && !rest.0.is_empty()).then_some(0));

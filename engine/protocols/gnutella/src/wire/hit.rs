@@ -77,7 +77,9 @@ impl<'a> QueryHit<'a> {
     fn try_read(payload: &'a [u8]) -> Option<QueryHit<'a>> {
         let (body, servent) = payload.split_last_chunk()?;
         let mut rest = Cursor(body);
-        let (count, address, speed) = (rest.u8()?, rest.address()?, rest.u32()?);
+        let count = rest.u8()?;
+        let address = rest.address()?;
+        let speed = rest.u32()?;
         let file = |_| {
             Some(HitFile {
                 index: rest.u32()?,

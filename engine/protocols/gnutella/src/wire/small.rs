@@ -82,10 +82,8 @@ impl Push {
 
     /// Encodes the payload.
     pub fn to_bytes(self) -> Vec<u8> {
-        let (ip, port) = (
-            self.address.ip().octets(),
-            self.address.port().to_le_bytes(),
-        );
+        let ip = self.address.ip().octets();
+        let port = self.address.port().to_le_bytes();
         [&self.servent.0[..], &self.index.to_le_bytes(), &ip, &port].concat()
     }
 }

@@ -66,19 +66,15 @@ impl Reader {
             *bytes = rest;
             return Ok(!rest.is_empty());
         };
-        let (start, consumed, produced) = (
-            self.pending.len(),
-            inflater.total_in(),
-            inflater.total_out(),
-        );
+        let start = self.pending.len();
+        let consumed = inflater.total_in();
+        let produced = inflater.total_out();
         let capacity = (bytes.len() * 8).clamp(1_024, CHUNK_BYTES);
         self.pending.resize(start + capacity, 0);
         let status = inflater.decompress(bytes, &mut self.pending[start..], FlushDecompress::None);
         status.map_err(|_| WireError::Deflate)?;
-        let (consumed, produced) = (
-            (inflater.total_in() - consumed) as usize,
-            (inflater.total_out() - produced) as usize,
-        );
+        let consumed = (inflater.total_in() - consumed) as usize;
+        let produced = (inflater.total_out() - produced) as usize;
         self.pending.truncate(start + produced);
         *bytes = &bytes[consumed..];
         match (consumed + produced, bytes.is_empty()) {
@@ -116,9 +112,11 @@ impl Deflater {
     pub fn write(&mut self, mut bytes: &[u8], flush: FlushCompress, to: &mut Vec<u8>) {
         loop {
             // Limit the output space, since some backends first zero all spare capacity.
-            let (start, capacity) = (to.len(), bytes.len().min(4 << 10) + 256);
+            let start = to.len();
+            let capacity = bytes.len().min(4 << 10) + 256;
             to.resize(start + capacity, 0);
-            let (consumed, produced) = (self.0.total_in(), self.0.total_out());
+            let consumed = self.0.total_in();
+            let produced = self.0.total_out();
             let status = self
                 .0
                 .compress(bytes, &mut to[start..], flush)

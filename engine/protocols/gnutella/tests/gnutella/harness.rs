@@ -83,7 +83,8 @@ impl Harness {
     }
 
     pub fn at(own: &str, config: Config) -> Harness {
-        let (mut rng, now) = (ChaCha8Rng::seed_from_u64(own.len() as u64), 1_000 * SECOND);
+        let mut rng = ChaCha8Rng::seed_from_u64(own.len() as u64);
+        let now = 1_000 * SECOND;
         let servent = Servent::new(
             Arc::new(config),
             address(own),

@@ -254,7 +254,8 @@ fn a_leaf_with_the_same_file_says_what_the_recorded_leaf_said() {
     let link = harness.call("127.0.0.1:6421");
     harness.take(link);
     harness.give(link, &recording.step(2));
-    let (written, confirmation) = (harness.take(link), recording.step(3));
+    let written = harness.take(link);
+    let confirmation = recording.step(3);
     assert_eq!(written[..confirmation.len()], confirmation);
 
     let mut ultrapeer = Zlib::new(link);
@@ -278,7 +279,8 @@ fn a_leaf_with_the_same_file_says_what_the_recorded_leaf_said() {
     let [(header, hit)] = &ultrapeer.exchange(&mut harness, &recording.step(7))[..] else {
         panic!("one hit")
     };
-    let (hit, theirs) = (QueryHit::read(hit).expect("a hit"), recorded.files[0]);
+    let hit = QueryHit::read(hit).expect("a hit");
+    let theirs = recorded.files[0];
     assert_eq!(
         (header.id, header.hops, hit.address),
         (recording.message(7).0.id, 0, recorded.address)

@@ -115,10 +115,8 @@ fn four_blanks_list_the_files_of_a_neighbour() {
 #[test]
 fn hits_and_pushes_follow_their_ways_and_forged_ones_do_not() {
     let mut harness = Harness::new(Role::Ultrapeer);
-    let (requester, leaf) = (
-        harness.ultrapeer("7.7.7.1:1"),
-        harness.leaf("7.7.7.3:1", &["river"]),
-    );
+    let requester = harness.ultrapeer("7.7.7.1:1");
+    let leaf = harness.leaf("7.7.7.3:1", &["river"]);
     harness.give(requester, &query(1, 1, 0, "river"));
     harness.give(
         leaf,
@@ -146,7 +144,8 @@ fn hits_and_pushes_follow_their_ways_and_forged_ones_do_not() {
             .to_bytes(),
         )
     };
-    let (known, own) = (Guid([7; 16]), harness.servent.id());
+    let known = Guid([7; 16]);
+    let own = harness.servent.id();
     for (servent, to) in [
         (known, "5.5.5.5:5"),
         (known, "10.0.0.1:22"),
@@ -189,10 +188,8 @@ fn a_search_for_a_leaf_stops_at_enough_hosts_or_at_its_word() {
         (Vec::new(), &stop, false),
     ] {
         let mut harness = Harness::new(Role::Ultrapeer);
-        let (neighbour, leaf) = (
-            harness.ultrapeer("7.7.7.1:1"),
-            harness.leaf("7.7.7.3:1", &[]),
-        );
+        let neighbour = harness.ultrapeer("7.7.7.1:1");
+        let leaf = harness.leaf("7.7.7.3:1", &[]);
         harness.give(leaf, &query(1, 3, 0, "river"));
         harness.pass(SECOND);
         assert_eq!(lives(&mut harness, neighbour), [(1, 1)], "the probe");
@@ -250,10 +247,8 @@ fn a_search_that_cannot_work_is_rejected() {
 #[test]
 fn a_remote_peers_private_address_does_not_reach_a_leaf_on_our_site() {
     let mut harness = Harness::new(Role::Ultrapeer);
-    let (outsider, leaf) = (
-        harness.ultrapeer("7.7.7.1:1"),
-        harness.leaf("10.0.0.2:1", &[]),
-    );
+    let outsider = harness.ultrapeer("7.7.7.1:1");
+    let leaf = harness.leaf("10.0.0.2:1", &[]);
     harness.give(leaf, &query(1, 3, 0, "river"));
     harness.give(outsider, &hit(1, "10.0.0.3:22", 1));
     let passed = harness.sent(leaf, kind::HIT);

@@ -20,11 +20,9 @@ fn is_found(name: &str, text: &str) -> bool {
         },
     );
     leaf.share(&[name]);
-    let (up, down, requester) = (
-        leaf.call("9.9.9.9:6346"),
-        ultrapeer.accept("7.7.7.77:1"),
-        ultrapeer.ultrapeer("8.8.8.8:1"),
-    );
+    let up = leaf.call("9.9.9.9:6346");
+    let down = ultrapeer.accept("7.7.7.77:1");
+    let requester = ultrapeer.ultrapeer("8.8.8.8:1");
     for round in 0..4 {
         ultrapeer.give(down, &leaf.take(up));
         if round == 2 {

@@ -97,7 +97,8 @@ fn check_bencode(bytes: &[u8]) {
 
 /// Returns whether `part` is a subslice of `outer` rather than a copy.
 fn is_within(part: &[u8], outer: &[u8]) -> bool {
-    let (part, outer) = (part.as_ptr_range(), outer.as_ptr_range());
+    let part = part.as_ptr_range();
+    let outer = outer.as_ptr_range();
     // An empty slice may point anywhere.
     part.is_empty() || (part.start >= outer.start && part.end <= outer.end)
 }

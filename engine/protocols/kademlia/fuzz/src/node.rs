@@ -107,7 +107,8 @@ pub fn run_planted(input: &[u8], mutant: Option<Mutant>) -> Played {
         history.v6.check();
     }
     history.end();
-    let (v4, v6) = (history.v4.played, history.v6.played);
+    let v4 = history.v4.played;
+    let v6 = history.v6.played;
     Played {
         digest: v4.digest ^ v6.digest.rotate_left(16),
         answered: v4.answered + v6.answered,

@@ -216,7 +216,8 @@ pub fn change(input: &mut Vec<u8>, rng: &mut ChaCha8Rng) {
             let until = (at + rng.random_range(1..4)).min(bounds.len() - 1);
             bounds[at]..bounds[until]
         };
-        let (some, position) = (pick(rng), bounds[rng.random_range(0..bounds.len())]);
+        let some = pick(rng);
+        let position = bounds[rng.random_range(0..bounds.len())];
         match rng.random_range(0..6) {
             0 => drop(input.drain(some)),
             1 => {
@@ -231,7 +232,8 @@ pub fn change(input: &mut Vec<u8>, rng: &mut ChaCha8Rng) {
             // A store requires a token, so insert the two queries together.
             3 => {
                 let family = rng.random_range(0..2);
-                let (from, target) = (rng.random_range(0..64), rng.random_range(0..16));
+                let from = rng.random_range(0..64);
+                let target = rng.random_range(0..16);
                 let (get, store) = [(2, 3), (4, 5)][rng.random_range(0..2)];
                 let (flags, bad): (u8, bool) = (rng.random(), rng.random_ratio(1, 8));
                 let store = store | u8::from(bad) << 7;

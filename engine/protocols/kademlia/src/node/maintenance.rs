@@ -97,7 +97,8 @@ impl<A: Endpoint> Node<A> {
     /// Picks up to alpha random contacts beyond the k closest. A self-lookup queries them too: neighbours that joined
     /// during a partition may know only each other, while distant nodes know the rest.
     pub(super) fn some_distant(&self, rng: &mut dyn RngCore) -> Vec<Contact<A>> {
-        let (config, mut contacts) = (&self.config, Vec::new());
+        let config = &self.config;
+        let mut contacts = Vec::new();
         self.table
             .closest(self.id, self.table.len(), false, config, &mut contacts);
         let mut distant = contacts.split_off(config.k.min(contacts.len()));

@@ -97,7 +97,8 @@ impl<A: Endpoint> Node<A> {
         if lookup.stage == Stage::Finding && lookup.is_search_done(&config) {
             lookup.found_after = now - lookup.began;
             lookup.stage = Stage::Storing;
-            let (request, target) = (lookup.request.clone(), lookup.target);
+            let request = lookup.request.clone();
+            let target = lookup.target;
             let holders = lookup.holders(&config);
             let own = self.items.get(now, target, None);
             let own = own.and_then(|item| item.sequence);

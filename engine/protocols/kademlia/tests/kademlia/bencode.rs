@@ -36,7 +36,8 @@ fn what_is_wellformed_is_read_whole_and_known_for_canonical() {
 #[test]
 fn invalid_input_is_rejected_with_its_offset() {
     for case in cases("refused") {
-        let (text, error) = (case[0].as_str(), case[1].as_str());
+        let text = case[0].as_str();
+        let error = case[1].as_str();
         let rejection = Raw::parse(text.expect("a text").as_bytes()).expect_err("it is refused");
         assert_eq!(rejection.to_string(), error.expect("a text"), "{case}");
     }

@@ -209,7 +209,8 @@ fn keys_under_which_anything_is_signed_are_rejected() {
 
 #[test]
 fn half_an_item_is_none() {
-    let (key, signature) = ([1; 32], [2; 64]);
+    let key = [1; 32];
+    let signature = [2; 64];
     let complete = Item {
         value: Some(value(b"i1e")),
         key: Some(&key),

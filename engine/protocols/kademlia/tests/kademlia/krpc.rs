@@ -356,7 +356,8 @@ fn a_reply_that_is_too_long_loses_peers_and_no_nodes() {
         })
         .collect();
     let six = SocketAddrV6::new(Ipv6Addr::LOCALHOST, 6881, 0, 0);
-    let (v4, v6) = (peers(500), vec![six; 500]);
+    let v4 = peers(500);
+    let v6 = vec![six; 500];
     for (peers, size) in [(Peers::from(&v4[..]), 8), (Peers::from(&v6[..]), 21)] {
         let reply = Reply {
             nodes: Some(Contacts::from(&nodes[..])),
@@ -406,7 +407,8 @@ fn what_does_not_fit_without_peers_is_not_written() {
             ..Reply::new(Id::ZERO)
         },
     );
-    let (length, limit) = (encoded(&message).len(), REPLY_LIMIT_BYTES);
+    let length = encoded(&message).len();
+    let limit = REPLY_LIMIT_BYTES;
     assert!(length > limit);
     let mut out = b"before".to_vec();
     assert_eq!(

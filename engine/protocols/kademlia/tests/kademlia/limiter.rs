@@ -21,7 +21,8 @@ fn limits() -> RateLimits {
 
 #[test]
 fn without_a_block_only_what_is_too_much_is_dropped() {
-    let (mut limiter, limits) = (Limiter::default(), RateLimits::default());
+    let mut limiter = Limiter::default();
+    let limits = RateLimits::default();
     let mut admitted = |now, queries| {
         let queries = 0..queries;
         queries
@@ -39,7 +40,8 @@ fn without_a_block_only_what_is_too_much_is_dropped() {
 
 #[test]
 fn a_burst_is_admitted_and_then_the_source_is_blocked() {
-    let (mut limiter, limits) = (Limiter::default(), limits());
+    let mut limiter = Limiter::default();
+    let limits = limits();
     let admitted = |limiter: &mut Limiter, now| limiter.admit(now, ip(1), &limits);
     for query in 0..limits.query_burst {
         assert!(admitted(&mut limiter, 7), "query {query}");
@@ -61,7 +63,8 @@ fn a_burst_is_admitted_and_then_the_source_is_blocked() {
 
 #[test]
 fn the_rate_is_admitted_for_ever() {
-    let (mut limiter, limits) = (Limiter::default(), limits());
+    let mut limiter = Limiter::default();
+    let limits = limits();
     let gap = SECOND / u64::from(limits.queries_per_second);
     for query in 0..100_000 {
         assert!(limiter.admit(query * gap, ip(1), &limits), "query {query}");
@@ -70,7 +73,8 @@ fn the_rate_is_admitted_for_ever() {
 
 #[test]
 fn more_than_the_rate_is_blocked_at_last() {
-    let (mut limiter, limits) = (Limiter::default(), limits());
+    let mut limiter = Limiter::default();
+    let limits = limits();
     // A quarter more: after four bursts' worth the bucket is empty.
     let gap = SECOND * 4 / 5 / u64::from(limits.queries_per_second);
     let blocked = (0..10_000).find(|query| !limiter.admit(query * gap, ip(1), &limits));
@@ -79,7 +83,8 @@ fn more_than_the_rate_is_blocked_at_last() {
 
 #[test]
 fn a_network_of_ipv6_is_one_source() {
-    let (mut limiter, limits) = (Limiter::default(), limits());
+    let mut limiter = Limiter::default();
+    let limits = limits();
     let host =
         |network: u128, n: u128| IpAddr::V6(Ipv6Addr::from(0x2001_0db8 << 96 | network << 64 | n));
     for n in 0..limits.query_burst {
@@ -92,7 +97,8 @@ fn a_network_of_ipv6_is_one_source() {
 
 #[test]
 fn sources_that_are_silent_are_forgotten() {
-    let (mut limiter, limits) = (Limiter::default(), limits());
+    let mut limiter = Limiter::default();
+    let limits = limits();
     for n in 0..100_000 {
         // A thousand sources a second, each of which is over after a fifth of one.
         assert!(limiter.admit(u64::from(n) * SECOND / 1_000, ip(n), &limits));
@@ -150,7 +156,8 @@ fn responses_stay_within_their_rate() {
 
 #[test]
 fn without_limits_everything_is_admitted() {
-    let (mut limiter, limits) = (Limiter::default(), RateLimits::NONE);
+    let mut limiter = Limiter::default();
+    let limits = RateLimits::NONE;
     for n in 0..10_000 {
         assert!(limiter.admit(0, ip(n % 3), &limits));
         assert!(limiter.admit_response(0, 1_000, &limits));

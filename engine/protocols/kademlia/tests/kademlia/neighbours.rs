@@ -53,7 +53,8 @@ impl World {
 
     /// Delivers a datagram and returns what the node sends.
     fn receive(&mut self, from: SocketAddrV4, datagram: &[u8]) -> Vec<(SocketAddrV4, Vec<u8>)> {
-        let (rng, out) = (&mut self.rng, &mut self.out);
+        let rng = &mut self.rng;
+        let out = &mut self.out;
         self.node
             .receive(self.now, from, datagram, Sibling::None, rng, out);
         self.sent()
@@ -67,7 +68,8 @@ impl World {
     }
 
     fn start(&mut self, request: Request) -> Vec<(SocketAddrV4, Vec<u8>)> {
-        let (rng, out) = (&mut self.rng, &mut self.out);
+        let rng = &mut self.rng;
+        let out = &mut self.out;
         let started = self.node.start(self.now, request, rng, out);
         started.expect("one more");
         self.sent()
@@ -145,7 +147,8 @@ fn whatever_is_requested_the_response_fits_into_a_datagram() {
         let id = neighbour(n as u8).id;
         other.adopt(world.now, Contact { id, address });
     }
-    let (target, want) = (Id::MAX, Some(Want::BOTH));
+    let target = Id::MAX;
+    let want = Some(Want::BOTH);
     let get_peers = |scrape| Call::GetPeers {
         info_hash: target,
         want,
@@ -160,7 +163,8 @@ fn whatever_is_requested_the_response_fits_into_a_datagram() {
     ] {
         let mut datagram = Vec::new();
         Message::query(b"aa", Query::new(Id::MAX, call)).encode(&mut datagram);
-        let (rng, out) = (&mut world.rng, &mut world.out);
+        let rng = &mut world.rng;
+        let out = &mut world.out;
         let sibling = Sibling::V6(&other);
         world
             .node
@@ -221,7 +225,8 @@ fn play(
         let mut bytes = Vec::new();
         response.encode(&mut bytes);
         world.now += SECOND / 100;
-        let (rng, out) = (&mut world.rng, &mut world.out);
+        let rng = &mut world.rng;
+        let out = &mut world.out;
         world
             .node
             .receive(world.now, to, &bytes, Sibling::None, rng, out);
@@ -367,7 +372,8 @@ fn a_node_learns_its_address_and_takes_another_id() {
         let response = Message::reply(transaction, reply).with_requester(own.into());
         let mut bytes = Vec::new();
         response.encode(&mut bytes);
-        let (rng, out) = (&mut world.rng, &mut world.out);
+        let rng = &mut world.rng;
+        let out = &mut world.out;
         world
             .node
             .receive(world.now, to, &bytes, Sibling::None, rng, out);
@@ -380,7 +386,8 @@ fn a_node_learns_its_address_and_takes_another_id() {
     }
     assert_eq!(seen, [own.into()]);
     let known = world.node.table().contacts().count();
-    let (rng, out) = (&mut world.rng, &mut world.out);
+    let rng = &mut world.rng;
+    let out = &mut world.out;
     world.node.rename(world.now, Id::MAX, rng, out);
     world.node.check();
     assert_eq!(world.node.table().contacts().count(), known);
@@ -409,7 +416,8 @@ fn one_neighbour_is_queried_no_more_than_it_responds() {
     let begun = world.now;
     while world.node.wake_at() < begun + 4 * SECOND {
         world.now = world.node.wake_at();
-        let (rng, out) = (&mut world.rng, &mut world.out);
+        let rng = &mut world.rng;
+        let out = &mut world.out;
         world.node.wake(world.now, rng, out);
         sent += world.sent().len();
         let allowed = 10 + (world.now - begun) * 5 / SECOND;

@@ -263,7 +263,8 @@ fn neighbours_that_only_distant_nodes_know_of_are_found() {
             others.shuffle(&mut network.rng);
             others.retain(|other| is_far(n) || is_far(*other) || n % 3 == other % 3);
             for other in others {
-                let (id, address) = (ids[other], address(other as u32));
+                let id = ids[other];
+                let address = address(other as u32);
                 node.adopt(0, Contact { id, address });
             }
             network.nodes.insert(address(n as u32), node);
@@ -501,7 +502,8 @@ fn whoever_makes_a_table_deep_does_not_make_it_ask_for_all_of_it_at_once() {
     let buckets = node.health(0).buckets;
     assert!(buckets > 150, "{buckets} buckets");
     let mut out = Outbox::new();
-    let (mut peak, mut refreshed) = (0, BTreeSet::new());
+    let mut peak = 0;
+    let mut refreshed = BTreeSet::new();
     while node.wake_at() < 40 * 60 * SECOND {
         out.clear();
         let now = node.wake_at();

@@ -60,7 +60,8 @@ impl<A: Endpoint> Node<A> {
             port,
             is_seed,
         };
-        let (rng, limits) = (&mut self.rng, &self.limits);
+        let rng = &mut self.rng;
+        let limits = &self.limits;
         self.store
             .announce(now, OWN, announcement, rng, limits, self.planted)
     }
@@ -362,7 +363,8 @@ fn a_store_without_room_rejects() {
 #[test]
 fn a_sample_of_few_torrents_is_all_of_them() {
     let mut node = Node::new();
-    let (rng, limits) = (&mut node.rng, &node.limits);
+    let rng = &mut node.rng;
+    let limits = &node.limits;
     let none = node.store.sample(0, 20, rng, limits);
     assert_eq!((none.ids.count(), none.interval, none.total), (0, 0, 0));
     for n in 1..=20 {

@@ -121,7 +121,8 @@ impl Material {
     }
 
     fn call(&self) -> Call<'_> {
-        let (target, want) = (self.ids[1], self.want());
+        let target = self.ids[1];
+        let want = self.want();
         let port = NonZeroU16::new(self.numbers[0] as u16);
         match self.which % 8 {
             0 => Call::Ping,

@@ -96,7 +96,8 @@ impl Node {
     }
 
     fn put_from(&mut self, now: Nanos, put: &Put<'_>, from: IpAddr) -> Result<Id, ErrorCode> {
-        let (limits, planted) = (&self.limits, self.planted);
+        let limits = &self.limits;
+        let planted = self.planted;
         self.store.put(now, OWN, put, from, limits, planted)
     }
 
@@ -292,7 +293,8 @@ fn limits_and_form_are_checked_before_anything_is_stored() {
         value
     };
     // `996:` and so many more.
-    let (fits, too_long) = (text(VALUE_LIMIT_BYTES - 4), text(VALUE_LIMIT_BYTES - 3));
+    let fits = text(VALUE_LIMIT_BYTES - 4);
+    let too_long = text(VALUE_LIMIT_BYTES - 3);
     let mut node = Node::default();
     assert!(node.put_from(0, &immutable(&fits), ip(1)).is_ok());
     let good = Signed::new(1, &[b's'; SALT_LIMIT_BYTES], 0, &fits);

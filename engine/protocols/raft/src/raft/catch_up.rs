@@ -101,7 +101,8 @@ impl Raft {
     }
 
     fn announce_commit(&mut self, to: NodeId) {
-        let (commit, round) = (self.log.commit, self.term);
+        let commit = self.log.commit;
+        let round = self.term;
         self.send_without_term(to, Body::Heartbeat { commit, round });
     }
 

@@ -28,7 +28,8 @@ impl Raft {
             self.vote = Some(self.config.id);
         }
         self.role = role;
-        let (last_index, last_term) = (self.log.last_index(), self.log.last_term());
+        let last_index = self.log.last_index();
+        let last_term = self.log.last_term();
         let configuration = self.configuration.clone();
         for to in configuration.members() {
             if to != self.config.id && configuration.is_voter(to) {

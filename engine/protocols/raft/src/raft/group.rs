@@ -162,7 +162,8 @@ impl Raft {
         if self.role != Role::Leader {
             return;
         }
-        let (id, configuration) = (self.config.id, self.configuration.clone());
+        let id = self.config.id;
+        let configuration = self.configuration.clone();
         let members = configuration.members();
         self.progress.retain(|p| members.contains(&p.id));
         for member in members {

@@ -228,7 +228,8 @@ impl Raft {
         }
         let own = self.config.id;
         let is_empty = |id: &NodeId| *id == own || responses.iter().any(|a| a.from == *id);
-        let (voters, members) = (&self.configuration.voters, &joining.cluster_members);
+        let voters = &self.configuration.voters;
+        let members = &joining.cluster_members;
         let empty_voters = voters.iter().filter(|id| is_empty(id)).count();
         // The majority guards against an outdated list of members: a committed entry would be on one of them.
         let only_removed_are_silent = members.contains(&own)

@@ -29,11 +29,13 @@ impl Raft {
             "term and commit index never decrease: {before:?} -> {now:?}"
         );
         if (before.role, before.term) != (now.role, now.term) {
-            let (role, term) = (now.role, now.term);
+            let role = now.role;
+            let term = now.term;
             self.push(Output::Event(Event::Role { role, term }));
         }
         if before.leader != now.leader {
-            let (leader, term) = (now.leader, now.term);
+            let leader = now.leader;
+            let term = now.term;
             self.push(Output::Event(Event::Leader { leader, term }));
         }
         if before.commit != now.commit {

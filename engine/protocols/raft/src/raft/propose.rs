@@ -17,7 +17,8 @@ impl Raft {
                 payload,
             });
         }
-        let (id, last) = (self.config.id, self.log.last_index());
+        let id = self.config.id;
+        let last = self.log.last_index();
         if let Some(own) = self.progress.iter_mut().find(|p| p.id == id) {
             own.next = last + 1;
         }
@@ -38,7 +39,8 @@ impl Raft {
         if self.role != Role::Leader {
             let leader = self.leader.ok_or(ProposeError::NoLeader)?;
             self.forwarded += 1;
-            let (incarnation, number) = (self.incarnation, self.forwarded);
+            let incarnation = self.incarnation;
+            let number = self.forwarded;
             self.send(
                 leader,
                 Body::Propose {

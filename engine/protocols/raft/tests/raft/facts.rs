@@ -53,7 +53,8 @@ enum Section {
 
 /// Reads a command's expected lines. Panics on a line that it does not know: nothing is passed over in silence.
 pub fn expected(command: &Command) -> (Facts, States) {
-    let (mut facts, mut states) = (Facts::default(), States::default());
+    let mut facts = Facts::default();
+    let mut states = States::default();
     let mut node = command.words.first().and_then(|word| word.parse().ok());
     let mut section = match &command.name[..] {
         "deliver-msgs" => Section::Taken,
@@ -326,7 +327,9 @@ pub fn configuration(group: &Configuration) -> String {
 pub fn raft_state(raft: &Raft) -> String {
     let is_voter = raft.configuration().is_voter(raft.id());
     let kind = if is_voter { "Voter" } else { "Non-Voter" };
-    let (id, role, term) = (raft.id(), role(raft.role()), raft.term());
+    let id = raft.id();
+    let role = role(raft.role());
+    let term = raft.term();
     let leader = raft.leader().unwrap_or(0);
     format!("{id}: {role} ({kind}) Term:{term} Lead:{leader}")
 }
@@ -338,7 +341,9 @@ pub fn status(progress: &Progress) -> String {
         Mode::Replicate => ("StateReplicate", None),
         Mode::Snapshot(index) => ("StateSnapshot", Some(index)),
     };
-    let (id, matched, next) = (progress.id(), progress.matched(), progress.next());
+    let id = progress.id();
+    let matched = progress.matched();
+    let next = progress.next();
     let mut line = format!("{id}: {mode} match={matched} next={next}");
     if progress.is_paused() {
         line += " paused";

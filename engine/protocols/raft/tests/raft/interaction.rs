@@ -311,7 +311,8 @@ impl Runner {
         if self.is_silent {
             return assert_eq!(command.expected, ["ok"], "{}", command.location);
         }
-        let (expected, found) = (command.expected.join("\n"), found.join("\n"));
+        let expected = command.expected.join("\n");
+        let found = found.join("\n");
         self.differs(command, "lines", &expected, &found);
     }
 }
@@ -351,7 +352,9 @@ fn nodes(words: &[String]) -> Vec<NodeId> {
 
 #[test]
 fn groups_do_what_the_scripts_say() {
-    let (mut run, mut compared, mut differences) = (Vec::new(), 0, Vec::new());
+    let mut run = Vec::new();
+    let mut compared = 0;
+    let mut differences = Vec::new();
     let scripts = directory("interaction");
     if scripts.is_empty() {
         return;

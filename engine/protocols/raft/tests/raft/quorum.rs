@@ -107,7 +107,8 @@ fn check_vote(command: &Command) {
 
 #[test]
 fn quorums_are_those_of_the_scripts() {
-    let (mut commits, mut votes) = (0, 0);
+    let mut commits = 0;
+    let mut votes = 0;
     let scripts = directory("quorum");
     if scripts.is_empty() {
         return;

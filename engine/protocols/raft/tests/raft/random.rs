@@ -30,7 +30,8 @@ impl Simulation {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let count = [1, 2, 3, 3, 5][rng.random_range(0..5)];
         let ids: Vec<NodeId> = (1..=count).collect();
-        let (strict, is_async) = (rng.random_bool(0.5), rng.random_bool(0.7));
+        let strict = rng.random_bool(0.5);
+        let is_async = rng.random_bool(0.7);
         let mut world = World {
             is_async,
             ..World::default()
@@ -90,7 +91,8 @@ impl Simulation {
                     .call(id, |raft, now| raft.propose(now, vec![payload]));
             }
             96 => {
-                let (name, known) = (self.reads.len() as u64, self.last_committed());
+                let name = self.reads.len() as u64;
+                let known = self.last_committed();
                 if self
                     .world
                     .call(id, |raft, now| raft.read(now, name))
@@ -188,7 +190,8 @@ impl Simulation {
                 let same = own.term_at(index) == other.term_at(index);
                 assert!(same || !agree, "{id} and {} differ at {index}", other.id());
                 if same {
-                    let (a, b) = (own.entries(index, index), other.entries(index, index));
+                    let a = own.entries(index, index);
+                    let b = other.entries(index, index);
                     assert!(a.eq(b), "{id} and {} differ at {index}", other.id());
                 }
                 agree |= same;
@@ -252,7 +255,9 @@ const UNLUCKY: u64 = 285;
 
 #[test]
 fn random_lives_keep_what_raft_promises() {
-    let (mut terms, mut committed, mut reads) = (0, 0, 0);
+    let mut terms = 0;
+    let mut committed = 0;
+    let mut reads = 0;
     for seed in (0..=400).filter(|seed| *seed != UNLUCKY) {
         let result = catch_unwind(AssertUnwindSafe(|| {
             let mut simulation = Simulation::new(seed, |_| {});

@@ -284,7 +284,9 @@ impl World {
     /// Acts on the outputs that there are: sends, writes (or begins to), applies.
     pub fn act(&mut self, id: NodeId) -> Done {
         let node = self.nodes.get_mut(&id).expect("there is such a node");
-        let (mut done, mut persists, mut promises) = (Done::default(), Vec::new(), Vec::new());
+        let mut done = Done::default();
+        let mut persists = Vec::new();
+        let mut promises = Vec::new();
         for output in std::mem::take(&mut node.outputs) {
             match output {
                 Output::Send(message) if is_promise(&message) => promises.push(message),

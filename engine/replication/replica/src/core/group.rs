@@ -65,7 +65,8 @@ impl<S: StateMachine> Replica<S> {
 
     /// Proposes [`GroupCommand::AllAble`] once all members are known to support membership changes.
     fn propose_all_able(&mut self, now: Nanos) {
-        let (own, term) = (self.raft.id(), self.raft.term());
+        let own = self.raft.id();
+        let term = self.raft.term();
         let is_leader = self.raft.role() == Role::Leader;
         if !is_leader || self.state.members().is_able() || self.all_able_term == term {
             return;
@@ -89,7 +90,8 @@ impl<S: StateMachine> Replica<S> {
     /// Discards the directory ids that a new leader learned in earlier terms, because a member may have lost its disk
     /// since. Members whose ids are not in the replicated state must be queried again.
     fn renew_directory_ids(&mut self) {
-        let (own, term) = (self.raft.id(), self.raft.term());
+        let own = self.raft.id();
+        let term = self.raft.term();
         if self.directory_ids_term == term || self.directory_ids.is_empty() {
             return;
         }
@@ -238,7 +240,8 @@ impl<S: StateMachine> Replica<S> {
             return;
         }
         self.renew_directory_ids();
-        let (group, own) = (self.state.group().clone(), self.raft.id());
+        let group = self.state.group().clone();
+        let own = self.raft.id();
         if !self.state.members().is_able() {
             self.propose_all_able(now);
             // A single member's log stays readable by version 1 until it has additional groups.

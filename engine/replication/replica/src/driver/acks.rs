@@ -37,7 +37,8 @@ mod tests {
     fn an_acknowledgement_is_repeated_only_after_a_heartbeat_or_in_another_term() {
         let mut filter = AckFilter::default();
         let mut is_sent = |term, body| {
-            let (from, to) = (2, 1);
+            let from = 2;
+            let to = 1;
             !filter.is_redundant(&Message::Raft(holdfast_raft::Message {
                 from,
                 to,

@@ -96,7 +96,8 @@ impl<S: StateMachine> Driver<S> {
     /// Sends the added members to a peer that has rejected this one, in case the peer has missed its addition. Additional
     /// groups learn them from the first.
     pub(super) fn introduce_members(&self, peer: NodeId) {
-        let (members, own) = (self.replica.state().members(), self.replica.raft().id());
+        let members = self.replica.state().members();
+        let own = self.replica.raft().id();
         let was_added = members.addresses().any(|(node, _)| node == own);
         if was_added
             && self.followed.is_none()

@@ -146,11 +146,9 @@ impl<S: StateMachine> Compactor<S> {
     async fn run(mut self, mut current: (Index, S)) {
         while !self.stop.load(Ordering::Relaxed) {
             let newer = swap(&self.newest, None);
-            let (state_directory, stop, began) = (
-                self.state_directory.clone(),
-                self.stop.clone(),
-                self.host.now(),
-            );
+            let state_directory = self.state_directory.clone();
+            let stop = self.stop.clone();
+            let began = self.host.now();
             let step = self.host.blocking(move |disk| {
                 let (index, mut machine) = newer.unwrap_or(current);
                 let files = machine.files_mut().expect("the state machine has files");

@@ -61,8 +61,10 @@ impl<S: StateMachine> Driver<S> {
         let Some(meta) = self.replica.snapshot().map(|file| file.meta.clone()) else {
             return;
         };
-        let (host, findings) = (self.host.clone(), self.findings.clone());
-        let (directory, group) = (self.directory.clone(), self.group);
+        let host = self.host.clone();
+        let findings = self.findings.clone();
+        let directory = self.directory.clone();
+        let group = self.group;
         self.host.spawn("replica-verify", async move {
             let name = (meta.index, meta.term);
             let verified =
@@ -155,7 +157,8 @@ impl<S: StateMachine> Driver<S> {
     }
 
     fn check_comparison(&mut self) {
-        let (raft, index) = (self.replica.raft(), self.comparison.index);
+        let raft = self.replica.raft();
+        let index = self.comparison.index;
         let agreement = self
             .comparison
             .agreement(raft.id(), &raft.configuration().voters);
@@ -197,11 +200,9 @@ impl<S: StateMachine> Driver<S> {
             && let Some(address) = self.outboxes.present_address(to)
         {
             self.version_checks.insert(to, VersionCheck::Running);
-            let (host, done, own) = (
-                self.host.clone(),
-                self.done_sender.clone(),
-                self.replica.raft().id(),
-            );
+            let host = self.host.clone();
+            let done = self.done_sender.clone();
+            let own = self.replica.raft().id();
             self.host.spawn("replica-admit", async move {
                 let group_info = host.timeout(VERSION_TIMEOUT, meet(&host, own, to, &address)).await;
                 let version = group_info.ok().and_then(Result::ok).map(|group_info| group_info.version);

@@ -243,7 +243,8 @@ impl<S: StateMachine> Driver<S> {
     /// Stops a replica that was started without peers and bootstrapped a group that `peer` already belonged to. This
     /// means that the replica lost its disk, and the writes that it has accepted since must not be used.
     pub(super) fn check_duplicate_bootstrap(&self, peer: NodeId) -> Result<(), StoreError> {
-        let (raft, state) = (self.replica.raft(), self.replica.state());
+        let raft = self.replica.raft();
+        let state = self.replica.state();
         let has_begun = raft.configuration().is_alone(raft.id()) && raft.term() > 0;
         if !has_begun || *state.members() != Members::default() {
             return Ok(());
@@ -401,7 +402,8 @@ impl<S: StateMachine> Driver<S> {
 
     fn others(&self) -> impl Iterator<Item = NodeId> {
         let raft = self.replica.raft();
-        let (own, members) = (raft.id(), raft.configuration().members());
+        let own = raft.id();
+        let members = raft.configuration().members();
         members.into_iter().filter(move |member| *member != own)
     }
 

@@ -18,7 +18,8 @@ impl<S: StateMachine> Driver<S> {
         if due.state.files().is_some() {
             return self.take_snapshot_of_files(due, on_disk);
         }
-        let (directory, group) = (self.directory.clone(), self.group);
+        let directory = self.directory.clone();
+        let group = self.group;
         let mutant = self.replica.settings().mutant;
         let Due { meta, state } = due;
         self.beside_the_log("replica-snapshot", move |disk| {
@@ -35,9 +36,12 @@ impl<S: StateMachine> Driver<S> {
     /// Writes a snapshot of a file-backed state. Building the full snapshot reads all files, and must not delay later
     /// local snapshots.
     fn take_snapshot_of_files(&mut self, due: Due<S>, on_disk: OnDisk) {
-        let (host, done) = (self.host.clone(), self.done_sender.clone());
-        let (directory, group) = (self.directory.clone(), self.group);
-        let (stop, mutant) = (self.files.stop.clone(), self.replica.settings().mutant);
+        let host = self.host.clone();
+        let done = self.done_sender.clone();
+        let directory = self.directory.clone();
+        let group = self.group;
+        let stop = self.files.stop.clone();
+        let mutant = self.replica.settings().mutant;
         let chunk_bytes = self.snapshot_chunk_bytes / 4;
         let (Due { meta, mut state }, OnDisk { applied, pinned }) = (due, on_disk);
         let work = async move {
@@ -109,7 +113,8 @@ impl<S: StateMachine> Driver<S> {
         + Send
         + 'static,
     ) {
-        let (host, done) = (self.host.clone(), self.done_sender.clone());
+        let host = self.host.clone();
+        let done = self.done_sender.clone();
         self.host.spawn(name, async move {
             match host.blocking(work).await {
                 Ok((stored, full_snapshot)) => {

@@ -96,7 +96,9 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 extra_group.port.link().node.clone()
             });
         let has_epochs = extra_group.is_none() && directory_id != 0;
-        let (directory, wall, shared) = (config.directory.clone(), host.unix_time(), node.clone());
+        let directory = config.directory.clone();
+        let wall = host.unix_time();
+        let shared = node.clone();
         let opened = host
             .blocking(move |disk| {
                 let opened = (|| {

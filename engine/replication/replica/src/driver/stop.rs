@@ -115,7 +115,8 @@ impl<S: StateMachine> Driver<S> {
 
         let link = self.port.link().clone();
         let is_sole_voter = self.replica.raft().configuration().is_alone(link.id);
-        let (directory, reason) = (self.directory.clone(), error.clone());
+        let directory = self.directory.clone();
+        let reason = error.clone();
         let marked = match failure {
             Failure::Contradicted(_) | Failure::Decision(StoreError::Refused(_)) => {
                 if matches!(failure, Failure::Contradicted(_)) {
@@ -155,11 +156,9 @@ impl<S: StateMachine> Driver<S> {
 
     /// Marks the data, and requests the restart that replaces it.
     fn mark(&self, mark: Mark, reason: String) -> impl Future<Output = io::Result<()>> + use<S> {
-        let (host, directory, starts_again) = (
-            self.host.clone(),
-            self.directory.clone(),
-            self.starts_again.clone(),
-        );
+        let host = self.host.clone();
+        let directory = self.directory.clone();
+        let starts_again = self.starts_again.clone();
         async move {
             host.blocking(move |disk| mark.set(disk, &directory, &reason))
                 .await?;

@@ -177,7 +177,8 @@ impl WholeSnapshot {
 
     fn read_parts(&self, disk: &mut dyn Disk, offset: u64, len: usize) -> io::Result<Vec<u8>> {
         let requested = offset..(offset + len as u64).min(self.file.bytes);
-        let (mut read, mut begin) = (Vec::new(), 0);
+        let mut read = Vec::new();
+        let mut begin = 0;
         for part in &self.parts {
             let end = begin + part.bytes();
             let from = requested.start.clamp(begin, end) - begin;

@@ -127,7 +127,8 @@ impl Incoming {
             self.head = head[..head.len().min(self.received as usize)].to_vec();
             return disk.set_len(self.handle, self.received);
         };
-        let (start, end) = (machine.range.start, machine.range.end);
+        let start = machine.range.start;
+        let end = machine.range.end;
         let part = disk.len(machine.handle)?.min(machine.bytes());
         let of_state = available.saturating_sub(machine.state_at());
         let received = synced(if part < machine.bytes() {
@@ -262,7 +263,8 @@ impl Incoming {
         };
         let end = at + bytes.len() as u64;
         let cut = |position: u64| (position.clamp(at, end) - at) as usize;
-        let (start, behind) = (cut(machine.range.start), cut(machine.range.end));
+        let start = cut(machine.range.start);
+        let behind = cut(machine.range.end);
         if start > 0 {
             write_all_at(disk, self.handle, at, &bytes[..start])?;
         }
@@ -375,7 +377,8 @@ impl Incoming {
         state: &State<S>,
         mutant: Option<Mutant>,
     ) -> Result<SnapshotFile, StoreError> {
-        let (directory, meta) = (&self.directory, &self.file.meta);
+        let directory = &self.directory;
+        let meta = &self.file.meta;
         disk.close(self.handle);
         if let Some(machine) = &self.machine {
             disk.close(machine.handle);

@@ -37,7 +37,10 @@ impl GeneratedPart {
             let files = machine.files().expect("the state machine has files");
             contained(|| files.piece(cursor, chunk_bytes)).map_err(|panic| read_error(files, panic))
         };
-        let (mut starts, mut bytes, mut checksum, mut next) = (Vec::new(), 0, 0, Some(0));
+        let mut starts = Vec::new();
+        let mut bytes = 0;
+        let mut checksum = 0;
+        let mut next = Some(0);
         while let Some(cursor) = next {
             if stop.load(Ordering::Relaxed) {
                 return Ok(None);

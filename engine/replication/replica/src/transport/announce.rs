@@ -39,9 +39,11 @@ pub(crate) async fn announce_epochs(
     cluster: watch::Receiver<Arc<Cluster>>,
 ) {
     let link = port.link();
-    let (host, epochs) = (&link.host, &link.node.epochs);
+    let host = &link.host;
+    let epochs = &link.node.epochs;
     let log_ends = || Vec::from_iter(port.links().iter().map(|link| link.last.get()));
-    let (mut advanced_at, mut ends) = (host.now(), log_ends());
+    let mut advanced_at = host.now();
+    let mut ends = log_ends();
     loop {
         let mut peers = cluster.borrow().members.clone();
         if peers.is_empty() {

@@ -25,7 +25,8 @@ impl<S> ReplicaHandle<S> {
         let is_first = link.node.clock.set(clock.clone()).is_ok();
         assert!(is_first, "a node has one clock");
 
-        let (cluster, configured) = (self.cluster.clone(), self.configured.clone());
+        let cluster = self.cluster.clone();
+        let configured = self.configured.clone();
         let hints = self.hints.clone();
         self.host.spawn("replica-clocks", async move {
             while cluster.has_changed().is_ok() {
@@ -53,7 +54,8 @@ impl<S> ReplicaHandle<S> {
     #[doc(hidden)]
     pub fn bootstrap_version(&self) -> u32 {
         let link = self.port.link();
-        let (cluster, versions) = (self.cluster.borrow(), link.node.bootstrap_versions.borrow());
+        let cluster = self.cluster.borrow();
+        let versions = link.node.bootstrap_versions.borrow();
         let peers = cluster.members.keys().filter(|peer| **peer != link.id);
         let lowest = peers.map(|peer| versions.get(peer).copied().unwrap_or(0));
         lowest.min().unwrap_or(0).min(own_version(&self.host))

@@ -242,7 +242,9 @@ pub async fn await_members(
             open.fetch_sub(1, Ordering::Relaxed);
             continue;
         }
-        let (own, send, open) = (own.clone(), send.clone(), open.clone());
+        let own = own.clone();
+        let send = send.clone();
+        let open = open.clone();
         let inner = host.clone();
         host.spawn("recovery-caller", async move {
             if let Ok(Ok(Some(peer))) = inner.timeout(left, handle_caller(stream, id, &own)).await {

@@ -49,7 +49,8 @@ pub(super) async fn give(link: &Link, stream: &mut Stream, body: &mut Vec<u8>) -
     let files = link.files.as_ref();
     let files = files.filter(|_| file_request.cluster == link.cluster);
     let path = files.and_then(|files| files.path(&file_request.name));
-    let (mut at, mut length) = (0, 0);
+    let mut at = 0;
+    let mut length = 0;
     loop {
         let path = path.clone();
         let read = link.host.blocking(move |disk| match path {
@@ -154,7 +155,8 @@ impl<S: StateMachine> ReplicaHandle<S> {
             let mut chunk = vec![0; (length - at).min(CHUNK_BYTES) as usize];
             let read = host.timeout(TIMEOUT, stream.read_exact(&mut chunk)).await;
             read.map_err(|_| io::ErrorKind::TimedOut)??;
-            let (path, offset) = (target.to_owned(), at);
+            let path = target.to_owned();
+            let offset = at;
             at += chunk.len() as u64;
             let written = host.blocking(move |disk| {
                 let file = disk.open(&path, OpenMode::Create)?;

@@ -173,7 +173,8 @@ impl Link {
 }
 
 fn log_rejected_caller(link: &Link, from: SocketAddr, hello: &Hello) {
-    let (caller, called) = (hello.from, hello.to);
+    let caller = hello.from;
+    let called = hello.to;
     let reason = match () {
         () if !link.is_meant(hello) => "it was addressed to a different node",
         () if link.is_replaced(hello) => {

@@ -204,7 +204,8 @@ impl PeerPort {
                 continue;
             }
             open.fetch_add(1, Ordering::Relaxed);
-            let (port, open) = (self.clone(), open.clone());
+            let port = self.clone();
+            let open = open.clone();
             host.spawn("replica-receive", async move {
                 if let Err(error) = receive(&port, stream, from).await {
                     tracing::debug!(%from, %error, "connection from peer ended");

@@ -334,7 +334,8 @@ fn only_a_committed_command_waits_beyond_its_timeout() {
     let mut world = World::new();
     let leader = world.elect();
     let propose = |world: &mut World| {
-        let (now, command) = (world.now, (Target::Disk, Bytes::new()));
+        let now = world.now;
+        let command = (Target::Disk, Bytes::new());
         let request = world.replica(leader).propose(now, 0, [command])[0];
         world.settle();
         request.expect("accepted")

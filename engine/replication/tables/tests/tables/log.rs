@@ -216,8 +216,8 @@ fn replicas_have_equal_content_however_commands_were_batched_and_a_copy_replaces
                         _ => command(index, &add(&format!("w{}", index % 7)), None),
                     })
                     .collect();
-                let (mut first, mut other) =
-                    (open(disk, &world, "a.db"), open(disk, &world, "b.db"));
+                let mut first = open(disk, &world, "a.db");
+                let mut other = open(disk, &world, "b.db");
                 apply(&mut first, disk, &commands);
                 for batch in commands[..40].chunks(3) {
                     apply(&mut other, disk, batch);
@@ -258,7 +258,8 @@ fn settle_late(mutant: Option<Mutant>) -> Vec<Reply> {
     let recorded = replies.clone();
     run(|host| {
         Box::pin(async move {
-            let (same, seen) = (host.clone(), recorded.clone());
+            let same = host.clone();
+            let seen = recorded.clone();
             let work = move |disk: &mut dyn Disk| {
                 let mut tables = open_with(disk, &same, "tables.db", mutant);
                 let say_command = Command::Say(vec![("lane".into(), "word".into())]);

@@ -125,7 +125,8 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         holdfast_tabular::Options::parse(|name| query.text(name), Problem::bad_request)?;
     query.finish()?;
 
-    let (backend, bank) = (call.backend, &Parts::of(call.parts).bank);
+    let backend = call.backend;
+    let bank = &Parts::of(call.parts).bank;
     let mut options = bank.options(backend, account.clone()).await?;
     let values = options.table.values().into_iter().chain(overrides.values());
     let layout = values.filter_map(|(name, value)| Some((name.to_owned(), value?)));

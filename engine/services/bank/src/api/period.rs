@@ -68,7 +68,8 @@ fn waiting_lines(
         .first()
         .map_or(0, |(.., count)| count - lines.len() as i64);
 
-    let (name, currency) = (&account.id, account.currency);
+    let name = &account.id;
+    let currency = account.currency;
     let mut findings = Vec::from_iter(lines.iter().map(|(id, date, amount, _)| {
         let amount = currency.major(*amount);
         format!(

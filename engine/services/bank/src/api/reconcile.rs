@@ -220,7 +220,8 @@ impl BankReconciliation {
     fn show(&self) -> String {
         let mut lines = Vec::new();
         for account in &self.accounts {
-            let (id, currency) = (&account.account, account.currency);
+            let id = &account.account;
+            let currency = account.currency;
             let mut line = match account.closing.zip(account.date) {
                 Some((closing, date)) => format!("{id}: {closing} {currency} on {date}"),
                 None => format!("{id}: no statement has given a balance"),
@@ -251,7 +252,8 @@ impl BankReconciliation {
             } else {
                 format!("differs from {}: {}", row.source, row.expected)
             };
-            let (name, ledger) = (&row.ledger_account, row.ledger.to_string());
+            let name = &row.ledger_account;
+            let ledger = row.ledger.to_string();
             lines.push(format!(
                 "{name:width$}  {ledger:>15} {}  {verdict}",
                 row.currency

@@ -77,7 +77,8 @@ impl Features {
     }
 
     fn compare(&self, other: &Features) -> Likeness {
-        let (own, theirs) = (&self.report, &other.report);
+        let own = &self.report;
+        let theirs = &other.report;
         // Some formats have only capital letters.
         let ids = (own.line.end_to_end.first()).zip(theirs.line.end_to_end.first());
         let end_to_end = ids.map(|(own, theirs)| own.eq_ignore_ascii_case(theirs));
@@ -176,7 +177,8 @@ impl Features {
 
     /// Compares lines of nearby days. One format may give the value date where another gives the booking date.
     fn compare_across_days(&self, other: &Features, evidence: Evidence) -> Likeness {
-        let (own, theirs) = (&self.report, &other.report);
+        let own = &self.report;
+        let theirs = &other.report;
         if own.format == theirs.format || !self.has_similar_name(other) {
             Likeness::Different
         } else if evidence.has_unique_reference {
@@ -248,7 +250,8 @@ mod tests {
     }
 
     fn compare(left: &Report, other: &Report) -> Likeness {
-        let (left, other) = (Features::of(left), Features::of(other));
+        let left = Features::of(left);
+        let other = Features::of(other);
         assert_eq!(left.compare(&other), other.compare(&left));
         left.compare(&other)
     }
@@ -300,7 +303,8 @@ mod tests {
             balances: Some(RunningBalances { start, before, end }),
             ..report(Mt940, "0001", "Anna", "Fee")
         };
-        let (first, second) = (within(0, 0, 500), within(500, 500, 1000));
+        let first = within(0, 0, 500);
+        let second = within(500, 500, 1000);
 
         assert_eq!(compare(&first, &second), Different);
         assert_eq!(compare(&first, &within(1000, 1000, 1500)), Different);

@@ -53,7 +53,8 @@ pub(crate) fn is_iban(number: &str) -> bool {
 /// Returns whether two account numbers are the same. Either may be an IBAN, a national number, `BANK/NUMBER`, or one of
 /// these followed by a currency code, as in MT940.
 pub fn is_same_account(left: &str, other: &str) -> bool {
-    let (left, other) = (parts(left), parts(other));
+    let left = parts(left);
+    let other = parts(other);
     let is_inside = |(bank, number): &(String, String), (_, iban): &(String, String)| {
         let has_number =
             iban.ends_with(number) || number.len() >= DISTINCT_DIGITS && iban.contains(number);

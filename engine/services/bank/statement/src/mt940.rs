@@ -390,7 +390,9 @@ impl<'a> Entry<'a> {
 /// Parses the value date, `YYMMDD`, and the optional booking date, `MMDD`, that follows it.
 fn booking_date(digits: &str) -> Option<Date> {
     let pair = |at: usize| digits.get(at..at + 2)?.parse::<i8>().ok();
-    let (year, month, day) = (2000 + i16::from(pair(0)?), pair(2)?, pair(4)?);
+    let year = 2000 + i16::from(pair(0)?);
+    let month = pair(2)?;
+    let day = pair(4)?;
     match digits.len() {
         // Banks that use 30-day months may write 30 February.
         6 => (day.min(28)..=day)

@@ -58,7 +58,8 @@ pub(crate) async fn put_blob(call: Call<'_>) -> Result<Response<ReplyBody>, Prob
     let node = blobs(&call)?;
     let limit = node.blobs().limits().blob_bytes;
     let mut upload = node.blobs().begin().await.map_err(to_problem)?;
-    let (began, timeout) = (call.backend.host.now(), call.backend.limits.body_timeout);
+    let began = call.backend.host.now();
+    let timeout = call.backend.limits.body_timeout;
     let mut waiting = BytesMut::new();
     let mut received = 0;
     let too_large = |problem: Problem| match problem.kind {
@@ -172,7 +173,8 @@ fn send_blob(
     chunks: mpsc::Sender<Result<Bytes, BrokenOff>>,
     listener: Listener,
 ) {
-    let (host, timeout) = (backend.host.clone(), backend.limits.write_timeout);
+    let host = backend.host.clone();
+    let timeout = backend.limits.write_timeout;
     drop(backend.host.spawn("blob-send", async move {
         let _listener = listener;
         let mut at = start;

@@ -50,7 +50,8 @@ fn provider(blob: &[u8], manner: Manner) -> Provider {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("bound");
     let requests = Arc::new(AtomicUsize::new(0));
-    let (count, blob) = (requests.clone(), blob.to_vec());
+    let count = requests.clone();
+    let blob = blob.to_vec();
     std::thread::spawn(move || {
         for stream in listener.incoming().map_while(Result::ok) {
             let _ = serve(stream, &blob, manner, &count);

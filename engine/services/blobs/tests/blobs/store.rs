@@ -111,7 +111,8 @@ fn what_was_given_up_goes_before_its_room_is_taken() {
             upload.write(Bytes::from(vec![bytes; 900])).await
         })
     };
-    let (given_up, _other) = (upload(1).expect("room"), upload(2).expect("room"));
+    let given_up = upload(1).expect("room");
+    let _other = upload(2).expect("room");
     let third = world.runtime.block_on(blobs.begin()).expect("a draft");
     drop(given_up);
     let written = third.write(Bytes::from(vec![3; 900]));

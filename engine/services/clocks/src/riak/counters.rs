@@ -36,7 +36,8 @@ pub async fn get(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 }
 
 pub async fn increment(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let (key, body) = (name(&call)?, call.read_body().await?);
+    let key = name(&call)?;
+    let body = call.read_body().await?;
     let mut query = Query::parse(call.head.uri.query())?;
     let returns_value = query.switch("returnvalue")?;
     let Options {
@@ -61,7 +62,8 @@ pub async fn increment(mut call: Call<'_>) -> Result<Response<ReplyBody>, Proble
         Problem::bad_request("the body must be a whole number of at most 64 bits")
     })?;
 
-    let (keys, caller) = (Keys::of(call.parts), call.caller(&body)?);
+    let keys = Keys::of(call.parts);
+    let caller = call.caller(&body)?;
     let counter = if keys.journal.serves(write).await && caller.idempotency.is_none() {
         let before = keys.counter(&key, keys.read_before(write)).await?;
         extended::add(before, increment).map_err(to_problem)?;

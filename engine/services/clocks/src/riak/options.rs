@@ -66,7 +66,8 @@ impl Options {
         };
 
         let of_deletes = take("rw")?.filter(|_| call.head.method == Method::DELETE);
-        let (read, write) = (take("r")?.or(of_deletes), take("w")?.or(of_deletes));
+        let read = take("r")?.or(of_deletes);
+        let write = take("w")?.or(of_deletes);
         let journal = &Keys::of(call.parts).journal;
         let largest = |first: Option<Quorum>, others: &[Option<Quorum>]| {
             let larger = |this, other| {

@@ -108,10 +108,9 @@ fn in_flags(message: &str) -> String {
 
 impl Import {
     fn target(&self, table: &str, is_first: bool, inferred: &[String]) -> String {
-        let (types, replace) = (
-            Some([&self.types[..], inferred].concat().join(";")).filter(|types| !types.is_empty()),
-            (self.replace && is_first).then(|| "true".to_owned()),
-        );
+        let types =
+            Some([&self.types[..], inferred].concat().join(";")).filter(|types| !types.is_empty());
+        let replace = (self.replace && is_first).then(|| "true".to_owned());
         let parameters = [
             ("on_error", &self.on_error),
             ("order_by", &self.order_by),
@@ -186,10 +185,8 @@ impl Import {
     }
 
     pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
-        let (client, mut tables) = (
-            connection.client_for(host, Some(TIMEOUT)).await?,
-            Vec::new(),
-        );
+        let client = connection.client_for(host, Some(TIMEOUT)).await?;
+        let mut tables = Vec::new();
         let mut files = Vec::new();
         let mut downloads = Vec::new();
         for file in &self.files {

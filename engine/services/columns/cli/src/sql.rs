@@ -88,10 +88,8 @@ impl Sql {
         }
         let statements = parse_in(&text, Dialect::Postgres, None)
             .map_err(|error| Failure::Incomplete(error.message))?;
-        let (client, read) = (
-            connection.client_for(host, Some(TIMEOUT)).await?,
-            query(&text, format),
-        );
+        let client = connection.client_for(host, Some(TIMEOUT)).await?;
+        let read = query(&text, format);
         let mut out = Lazy {
             name: self.output,
             out: None,

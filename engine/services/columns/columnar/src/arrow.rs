@@ -110,7 +110,8 @@ pub(crate) fn sql_type(of: &Of) -> Result<Type> {
 
 /// Converts an array to its [`sql_type`].
 pub(crate) fn from_arrow(array: &dyn Arrow) -> Result<Array> {
-    let (of, ty) = (array.dtype().to_storage(), sql_type(array.dtype())?);
+    let of = array.dtype().to_storage();
+    let ty = sql_type(array.dtype())?;
     let converted = |to: &Of| cast_default(array, to).map_err(unreadable);
     let form = |array: Box<dyn Arrow>| {
         Array::from_arrow(&*array).ok_or_else(|| Error::unsupported(format!("type {of:?}")))

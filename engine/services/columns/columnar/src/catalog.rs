@@ -279,7 +279,8 @@ impl Change<'_> {
                 ..last
             });
         }
-        let (version, changed) = (table.version().number, self.change(&mut table, step));
+        let version = table.version().number;
+        let changed = self.change(&mut table, step);
         match step {
             Step::Drop(_) => {}
             Step::Rename(_, new) => self.add(new, table)?,

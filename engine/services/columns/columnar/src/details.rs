@@ -261,10 +261,8 @@ impl Schema {
     /// Returns the rules for new rows.
     pub fn rules(&self, name: &Name) -> TableRules {
         let column = |column: &Column| {
-            let (mut rules, details) = (
-                ColumnRules::from(column.field.clone()),
-                self.details.column(column.id),
-            );
+            let mut rules = ColumnRules::from(column.field.clone());
+            let details = self.details.column(column.id);
             (rules.subtype, rules.default) = (details.subtype, column.default.clone());
             rules.is_generated = matches!(details.identity, Some((Identity::Always, _)));
             rules
@@ -283,7 +281,8 @@ impl Schema {
     /// Gives the column at this index another type. It also gets a new id, because existing files have the old type.
     pub fn retype(&mut self, at: usize, ty: SqlType) {
         self.last_id += 1;
-        let (column, new) = (&mut self.columns[at], self.last_id);
+        let column = &mut self.columns[at];
+        let new = self.last_id;
         let old = std::mem::replace(&mut column.id, new);
         (column.field.ty, column.missing) = (ty.ty, holdfast_sql::Value::Null);
 
@@ -350,8 +349,9 @@ impl<'de> de::Visitor<'de> for SchemaVisitor {
                 .next_element()?
                 .ok_or_else(|| de::Error::custom("a field is missing"))
         }
-        let (columns, sort_by, history) =
-            (next(&mut fields)?, next(&mut fields)?, next(&mut fields)?);
+        let columns = next(&mut fields)?;
+        let sort_by = next(&mut fields)?;
+        let history = next(&mut fields)?;
         let last_id: u64 = next(&mut fields)?;
         let details = match last_id & !u64::from(u32::MAX) {
             0 => Details::default(),

@@ -15,7 +15,8 @@ fn read<T>(bytes: &mut &[u8], decode: fn(&[u8]) -> (T, usize)) -> Option<T> {
 pub(crate) fn decode(mut bytes: &[u8], count: usize) -> Option<Vec<i64>> {
     let bytes = &mut bytes;
     let block = read(bytes, uleb128::decode)? as usize;
-    let (miniblocks, total) = (read(bytes, uleb128::decode)?, read(bytes, uleb128::decode)?);
+    let miniblocks = read(bytes, uleb128::decode)?;
+    let total = read(bytes, uleb128::decode)?;
     if block == 0 || !block.is_multiple_of(PACK) || miniblocks != 1 || total != count as u64 {
         return None;
     }
@@ -56,10 +57,8 @@ mod tests {
             polars_arrow::datatypes::ArrowDataType::Int64,
             false,
         );
-        let (array, ty) = (
-            PrimitiveArray::from_slice(numbers).boxed(),
-            to_parquet_type(&field).expect("it has a type"),
-        );
+        let array = PrimitiveArray::from_slice(numbers).boxed();
+        let ty = to_parquet_type(&field).expect("it has a type");
         let columns = array_to_columns(array, ty, options, &[Encoding::DeltaBinaryPacked]);
         match columns.expect("they are written").remove(0).next() {
             Some(Ok(Page::Data(page))) => page.buffer().to_vec(),

@@ -161,24 +161,22 @@ pub fn import_parquet<'a>(
     budget: &Budget,
     nested: Nested,
 ) -> Result<(Vec<Field>, Batches<'a>)> {
-    let (length, metadata) = (
-        file.seek(SeekFrom::End(0))?,
-        read_metadata(&mut file).map_err(unreadable)?,
-    );
+    let length = file.seek(SeekFrom::End(0))?;
+    let metadata = read_metadata(&mut file).map_err(unreadable)?;
     let schema =
         infer_schema_with_options(&metadata, &Some(INT96_AS_MICROSECONDS)).map_err(unreadable)?;
-    let (fields, mut memory) = (
-        fields_of(&schema, nested)?,
-        Reservation::new("reading a row group"),
-    );
-    let (own, budget) = (fields.clone(), budget.clone());
+    let fields = fields_of(&schema, nested)?;
+    let mut memory = Reservation::new("reading a row group");
+    let own = fields.clone();
+    let budget = budget.clone();
     let batches = metadata
         .row_groups
         .into_iter()
         .filter(|group| group.num_rows() > 0)
         .map(move |group| {
-            let (rows, chunks, mut columns) =
-                (group.num_rows(), group.parquet_columns(), Vec::new());
+            let rows = group.num_rows();
+            let chunks = group.parquet_columns();
+            let mut columns = Vec::new();
             let unpacked = chunks.iter().fold(0usize, |sum, chunk| {
                 sum.saturating_add(chunk.uncompressed_size() as usize)
             });
@@ -285,11 +283,9 @@ impl Exporter {
                 datatypes::Field::new(field.name.as_str().into(), arrow_type(field.ty), true)
             })
             .collect();
-        let (schema, written, plain) = (
-            Arc::new(schema),
-            Shared::default(),
-            write::WriteOptions { compression: None },
-        );
+        let schema = Arc::new(schema);
+        let written = Shared::default();
+        let plain = write::WriteOptions { compression: None };
         let options = WriteOptions {
             statistics: StatisticsOptions::default(),
             version: Version::V1,

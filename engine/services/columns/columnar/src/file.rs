@@ -326,15 +326,14 @@ impl File {
                     column.descriptor.clone(),
                 )
             };
-        let (columns, mut rows, mut groups) = (
-            note.columns
-                .iter()
-                .zip(footer.schema().columns())
-                .map(column)
-                .collect(),
-            0,
-            Vec::new(),
-        );
+        let columns = note
+            .columns
+            .iter()
+            .zip(footer.schema().columns())
+            .map(column)
+            .collect();
+        let mut rows = 0;
+        let mut groups = Vec::new();
         for (group, zones) in footer.row_groups.iter().zip(note.zones) {
             let chunks = group
                 .parquet_columns()
@@ -386,7 +385,8 @@ impl File {
         column: usize,
         mask: Option<&Bitmap>,
     ) -> Result<Array> {
-        let (group, (_, field, descriptor)) = (&self.groups[group], &self.columns[column]);
+        let group = &self.groups[group];
+        let (_, field, descriptor) = &self.columns[column];
         let Chunk {
             bytes,
             compression,

@@ -126,14 +126,17 @@ impl Merge {
 
 /// Returns the index range of the parts to merge next.
 fn choose(table: &Table, urge: Urge, sizes: Sizes) -> Option<Range<usize>> {
-    let (dropped, is_eager) = (table.deleted(table.versions[0].number), urge != Urge::Usual);
+    let dropped = table.deleted(table.versions[0].number);
+    let is_eager = urge != Urge::Usual;
     let files: Vec<_> = table
         .parts
         .iter()
         .map(|part| part.file().filter(|file| file.corruption.is_none()))
         .collect();
     for (first, part) in table.parts.iter().enumerate() {
-        let (mut total, mut largest, mut best) = (0, 0, None);
+        let mut total = 0;
+        let mut largest = 0;
+        let mut best = None;
         for (count, file) in (1..).zip(files[first..].iter().map_while(|file| *file)) {
             (total, largest) = (total + file.size, largest.max(file.size));
             if total > sizes.part_bytes {

@@ -26,7 +26,8 @@ pub(crate) fn decode<'a>(
     field: &Field,
     chunks: impl Iterator<Item = Result<(&'a ColumnChunkMetadata, Vec<u8>)>>,
 ) -> Result<Array> {
-    let (mut leaves, mut types) = (Vec::new(), Vec::new());
+    let mut leaves = Vec::new();
+    let mut types = Vec::new();
     for chunk in chunks.take(n_columns(&field.dtype)) {
         let (chunk, bytes) = chunk?;
         types.push(&chunk.descriptor().descriptor.primitive_type);
@@ -34,7 +35,8 @@ pub(crate) fn decode<'a>(
     }
     let (arrays, _) =
         column_iter_to_arrays(leaves, types, field.clone(), None).map_err(unreadable)?;
-    let (mut texts, mut text) = (Builder::new(Type::Json), Vec::new());
+    let mut texts = Builder::new(Type::Json);
+    let mut text = Vec::new();
     for array in &arrays {
         for row in 0..array.len() {
             if array.is_null(row) {

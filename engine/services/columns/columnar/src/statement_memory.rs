@@ -9,7 +9,8 @@ const COPIES: u64 = 6;
 /// Returns the estimate for a statement, in bytes.
 pub fn statement_bytes(text: &str) -> u64 {
     let is_word = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'.' | 0x80..);
-    let (mut rest, mut bytes) = (text.as_bytes(), text.len() as u64 * COPIES);
+    let mut rest = text.as_bytes();
+    let mut bytes = text.len() as u64 * COPIES;
     while let [first, others @ ..] = rest {
         bytes += if first.is_ascii_whitespace() {
             SPACE_BYTES

@@ -350,7 +350,8 @@ impl Store {
             .filter_map(|upload| self.uploads.remove(upload))
             .flat_map(|upload| upload.files)
             .collect();
-        let (before, mutant) = (self.catalog.clone(), self.options.mutant);
+        let before = self.catalog.clone();
+        let mutant = self.options.mutant;
         let done = self.catalog.commit(
             transaction,
             now,
@@ -421,7 +422,9 @@ impl Store {
             left.ids == other.ids
                 && left.file().map(|file| file.name) == other.file().map(|file| file.name)
         };
-        let (name, mut table, count) = (name.clone(), table.clone(), merged.parts.len());
+        let name = name.clone();
+        let mut table = table.clone();
+        let count = merged.parts.len();
         let first = table
             .parts
             .iter()
@@ -438,10 +441,8 @@ impl Store {
         }) else {
             return Ok(());
         };
-        let (ids, after) = (
-            merged.parts[0].ids.start..merged.parts[count - 1].ids.end,
-            table.parts.skip(first + count),
-        );
+        let ids = merged.parts[0].ids.start..merged.parts[count - 1].ids.end;
+        let after = table.parts.skip(first + count);
         table.parts.truncate(first);
         if let Some(bytes) = merged.file {
             table.parts.push_back(Part {
@@ -545,7 +546,8 @@ impl Store {
         }
         let mut digest = hash(&self.catalog.keys);
         for (name, table) in self.catalog.tables() {
-            let (view, mut rows) = (table.view_at(None)?, 0u64);
+            let view = table.view_at(None)?;
+            let mut rows = 0u64;
             for row_group in 0..view.pieces() {
                 let batch = view.batch(files, row_group)?;
                 rows =

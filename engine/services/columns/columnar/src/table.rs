@@ -236,7 +236,8 @@ impl Table {
     }
 
     pub(crate) fn find(&self, moment: Moment) -> Result<Version> {
-        let (oldest, newest) = (self.versions[0], self.version());
+        let oldest = self.versions[0];
+        let newest = self.version();
         let index = match moment {
             Moment::Version(number) => number
                 .checked_sub(oldest.number)

@@ -42,7 +42,8 @@ pub(crate) fn check(
             .iter()
             .filter(|_| !fewer.is_empty())
         {
-            let (indexes, mut known) = (new.schema().column_indexes(&key.columns), BTreeSet::new());
+            let indexes = new.schema().column_indexes(&key.columns);
+            let mut known = BTreeSet::new();
             let mut is_duplicate = fewer.end - fewer.start > MAX_COMPARED_ROWS;
             if !is_duplicate {
                 each_key(new, fewer.clone(), &indexes, files, &mut |key| {

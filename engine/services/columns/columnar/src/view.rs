@@ -101,10 +101,8 @@ impl Rows for View {
     }
 
     fn visible(&self, files: &mut dyn Files, row_group: usize) -> Result<Option<Bitmap>> {
-        let ((part, group), numbers) = (
-            &self.row_groups[row_group],
-            &self.columns[self.columns.len() - 1],
-        );
+        let (part, group) = &self.row_groups[row_group];
+        let numbers = &self.columns[self.columns.len() - 1];
         let zone = part.zone(*group, numbers);
         let ids = zone.least.int() as u64..zone.most.int() as u64 + 1;
         let deleted: Ids = self.deleted.within(ids.clone()).collect();
@@ -144,7 +142,8 @@ impl Table {
 
     /// Returns the current rows that have these ids.
     pub(crate) fn rows_in(&self, ids: Range<u64>) -> Result<View> {
-        let (version, earlier) = (self.version(), (ids.start > 0).then_some(0..ids.start));
+        let version = self.version();
+        let earlier = (ids.start > 0).then_some(0..ids.start);
         let deleted = self
             .deleted(version.number)
             .ranges()

@@ -176,8 +176,8 @@ impl Array {
                     .iter()
                     .map(|row| if *row == Array::NO_ROW { 0 } else { *row })
                     .collect();
-                let (taken, is_row) =
-                    (self.take(&indexes), bits(rows, |row| *row != Array::NO_ROW));
+                let taken = self.take(&indexes);
+                let is_row = bits(rows, |row| *row != Array::NO_ROW);
                 let validity = taken
                     .validity()
                     .map_or(is_row.clone(), |valid| valid & &is_row);
@@ -403,10 +403,8 @@ impl Batch {
 
     /// Concatenates one or more batches with the same types. Each input column is freed as soon as it is copied.
     pub fn concat(mut batches: Vec<Batch>) -> Batch {
-        let (rows, width) = (
-            batches.iter().map(|batch| batch.rows).sum(),
-            batches[0].columns.len(),
-        );
+        let rows = batches.iter().map(|batch| batch.rows).sum();
+        let width = batches[0].columns.len();
         let last = |_| {
             Array::concat(
                 &batches

@@ -346,7 +346,8 @@ impl Plan {
         } else {
             BTreeSet::new()
         };
-        let (mut used, (inputs, exprs)) = (BTreeSet::new(), self.parts());
+        let mut used = BTreeSet::new();
+        let (inputs, exprs) = self.parts();
         exprs
             .into_iter()
             .for_each(|expr| expr.add_columns(&mut used));

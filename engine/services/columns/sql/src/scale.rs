@@ -45,7 +45,8 @@ impl Type {
     ///
     /// A number of 36 digits or more leaves no room for a tag, and shows no trailing zeros.
     pub(crate) fn tagged(self, number: i128, scale: u8) -> i128 {
-        let (magnitude, scale) = (number.unsigned_abs(), scale.min(Type::MAX_DIGITS));
+        let magnitude = number.unsigned_abs();
+        let scale = scale.min(Type::MAX_DIGITS);
         let has_room = self.is_wide() && magnitude <= NUMBER_MASK;
         if !has_room || scale <= without_zeros(number, self.scale()).1 {
             return number;

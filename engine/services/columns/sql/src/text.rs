@@ -227,10 +227,8 @@ impl Digits<'_> {
     }
 
     fn exact_type(&self) -> Option<Type> {
-        let (whole, scale) = (
-            self.whole.trim_start_matches('0').len(),
-            self.fraction.len(),
-        );
+        let whole = self.whole.trim_start_matches('0').len();
+        let scale = self.fraction.len();
         (whole + scale <= usize::from(Type::MAX_DIGITS))
             .then(|| Type::decimal(whole as u8, scale as u8))
     }

@@ -53,10 +53,8 @@ const EPOCH: i64 = 719_468;
 /// Returns the year, month and day of a date.
 pub fn civil(date: i64) -> (i64, i64, i64) {
     // Years begin in March here, so that the leap day comes last.
-    let (era, day) = (
-        (date + EPOCH).div_euclid(ERA),
-        (date + EPOCH).rem_euclid(ERA),
-    );
+    let era = (date + EPOCH).div_euclid(ERA);
+    let day = (date + EPOCH).rem_euclid(ERA);
     let year = (day - day / 1460 + day / 36_524 - day / (ERA - 1)) / 365;
     let day = day - (365 * year + year / 4 - year / 100);
     let month = (5 * day + 2) / 153;
@@ -70,8 +68,10 @@ pub fn civil(date: i64) -> (i64, i64, i64) {
 /// Returns the first day of a month. A month outside 1 to 12 carries over into another year.
 pub(crate) fn first_of(year: i64, month: i64) -> i64 {
     let months = year * 12 + month - 3;
-    let (year, month) = (months.div_euclid(12), months.rem_euclid(12));
-    let (era, year) = (year.div_euclid(400), year.rem_euclid(400));
+    let year = months.div_euclid(12);
+    let month = months.rem_euclid(12);
+    let era = year.div_euclid(400);
+    let year = year.rem_euclid(400);
     era * ERA + 365 * year + year / 4 - year / 100 + (153 * month + 2) / 5 - EPOCH
 }
 
@@ -262,7 +262,8 @@ pub(crate) fn write_date(date: i64, out: &mut Vec<u8>) {
 }
 
 pub(crate) fn write_time(micros: u64, out: &mut Vec<u8>) {
-    let (seconds, fraction) = (micros / SECOND as u64, micros % SECOND as u64);
+    let seconds = micros / SECOND as u64;
+    let fraction = micros % SECOND as u64;
     let _ = write!(
         out,
         "{:02}:{:02}:{:02}",
@@ -346,7 +347,8 @@ impl Interval {
         let (text, sign) = text
             .strip_suffix(" ago")
             .map_or((&*text, 1), |text| (text, -1));
-        let (mut rest, mut sum) = (text.trim_start_matches(['@', ' ']), None);
+        let mut rest = text.trim_start_matches(['@', ' ']);
+        let mut sum = None;
         while !rest.is_empty() {
             let (amount, after) = rest.split_at(
                 rest.find(|letter: char| !"0123456789.:+-".contains(letter))
@@ -384,7 +386,8 @@ impl Interval {
     }
 
     pub(crate) fn write(self, out: &mut Vec<u8>) {
-        let (begin, rest) = (out.len(), self.micros % DAY);
+        let begin = out.len();
+        let rest = self.micros % DAY;
         // A positive field after a negative one has a sign.
         let mut plus = "";
         let months = i64::from(self.months);

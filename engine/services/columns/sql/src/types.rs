@@ -237,7 +237,8 @@ impl Type {
 /// Returns 10 to the power of `exponent`, which must be at most 38.
 pub(crate) fn power(exponent: u8) -> i128 {
     const POWERS: [i128; 39] = {
-        let (mut powers, mut at) = ([1; 39], 1);
+        let mut powers = [1; 39];
+        let mut at = 1;
         while at < powers.len() {
             powers[at] = powers[at - 1] * 10;
             at += 1;

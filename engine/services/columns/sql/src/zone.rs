@@ -49,7 +49,8 @@ pub(crate) fn posix(name: &str) -> Option<TimeZone> {
 }
 
 pub(crate) fn offset_text(micros: i64) -> String {
-    let (sign, micros) = (if micros < 0 { '-' } else { '+' }, micros.abs());
+    let sign = if micros < 0 { '-' } else { '+' };
+    let micros = micros.abs();
     let mut text = format!("{sign}{:02}", micros / HOUR);
     if micros % HOUR != 0 {
         text += &format!(":{:02}", micros % HOUR / MINUTE);

@@ -187,10 +187,8 @@ fn import_options(mut query: Query) -> Result<(CopyOptions, Import), Problem> {
 }
 
 async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let ((options, import), mut session) = (
-        import_options(Query::parse(call.head.uri.query())?)?,
-        session(&mut call)?,
-    );
+    let (options, import) = import_options(Query::parse(call.head.uri.query())?)?;
+    let mut session = session(&mut call)?;
     let target = Target {
         table: table_name(&String::from_utf8_lossy(&call.path.get("table"))),
         columns: Vec::new(),
@@ -215,7 +213,8 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         })
         .await
         .map_err(problem)?;
-    let (done, report) = (session.done.unwrap_or_default(), session.report);
+    let done = session.done.unwrap_or_default();
+    let report = session.report;
     let created = report
         .created
         .iter()

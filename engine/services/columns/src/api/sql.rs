@@ -176,11 +176,10 @@ fn format(call: &Call<'_>, query: &mut Query) -> Result<&'static str, Problem> {
 }
 
 async fn query(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let (mut query, mut session) = (Query::parse(call.head.uri.query())?, session(&mut call)?);
-    let (sql, format) = (
-        query.text("sql")?.unwrap_or_default(),
-        format(&call, &mut query)?,
-    );
+    let mut query = Query::parse(call.head.uri.query())?;
+    let mut session = session(&mut call)?;
+    let sql = query.text("sql")?.unwrap_or_default();
+    let format = format(&call, &mut query)?;
     session.consistency = consistency(&mut query)?;
     query.finish()?;
     session.read_only();
@@ -202,7 +201,8 @@ async fn query(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 }
 
 async fn statements(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let (mut query, mut session) = (Query::parse(call.head.uri.query())?, session(&mut call)?);
+    let mut query = Query::parse(call.head.uri.query())?;
+    let mut session = session(&mut call)?;
     let format = format(&call, &mut query)?;
     query.finish()?;
     let body = call.read_body().await?;
@@ -305,10 +305,8 @@ async fn run(
             response
         }
         Reply::Done(tag, _) => {
-            let (done, notices) = (
-                session.done.unwrap_or_default(),
-                std::mem::take(&mut session.notices),
-            );
+            let done = session.done.unwrap_or_default();
+            let notices = std::mem::take(&mut session.notices);
             json_reply(&ChangeReply {
                 command: tag.trim_end_matches(" 0").to_owned(),
                 changed: done.rows,

@@ -52,7 +52,8 @@ pub struct TableSummary {
 }
 
 fn summary(name: &Name, table: &Table) -> TableSummary {
-    let (version, (files, bytes)) = (table.version(), table.files());
+    let version = table.version();
+    let (files, bytes) = table.files();
     TableSummary {
         name: name.to_string(),
         rows: version.rows,

@@ -54,7 +54,8 @@ fn of_session(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunctio
             ExternalFunction::new(name, &[OID], BOOL, |_| Ok(false.into()))
         }
         ("pg_cancel_backend", 1) => {
-            let (columns, names) = (scene.columns.clone(), scene.client.clone());
+            let columns = scene.columns.clone();
+            let names = scene.client.clone();
             ExternalFunction::new(name, &[INT], BOOL, move |pid| {
                 let found = columns
                     .activities
@@ -67,18 +68,15 @@ fn of_session(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunctio
         }
         ("set_config", 3) => {
             scene.state.sets_config.set(true);
-            let (settings, calls) = (scene.settings.clone(), scene.state.config_calls.clone());
+            let settings = scene.settings.clone();
+            let calls = scene.state.config_calls.clone();
             ExternalFunction::new(name, &[TEXT, TEXT, BOOL], TEXT, move |call| {
-                let (name, value, mut settings) = (
-                    call[0].text().to_lowercase(),
-                    call[1].text(),
-                    settings.clone(),
-                );
+                let name = call[0].text().to_lowercase();
+                let value = call[1].text();
+                let mut settings = settings.clone();
                 settings.set(&name, Some(&value))?;
-                let (result, mut calls) = (
-                    settings.get(&name).into(),
-                    calls.lock().expect("no panic under this lock"),
-                );
+                let result = settings.get(&name).into();
+                let mut calls = calls.lock().expect("no panic under this lock");
                 if calls.len() == 1000 {
                     return Err(ErrorKind::Limit
                         .because("a statement can call set_config at most 1000 times"));
@@ -90,14 +88,12 @@ fn of_session(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunctio
         }
         ("nextval" | "setval", _) if !scene.writes => return None,
         ("nextval" | "currval", 1) => {
-            let (sequences, run) = (
-                sequences(),
-                if name == "nextval" {
-                    super::Sequences::next
-                } else {
-                    super::Sequences::current
-                },
-            );
+            let sequences = sequences();
+            let run = if name == "nextval" {
+                super::Sequences::next
+            } else {
+                super::Sequences::current
+            };
             ExternalFunction::new(name, &[TEXT], INT, move |name| {
                 run(&sequences, &name[0].text()).map(Value::from)
             })

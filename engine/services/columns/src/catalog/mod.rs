@@ -240,7 +240,9 @@ impl Scene {
                 return Ok(());
             }
         };
-        let (own, mut batches, mut last) = (&columns.own[dependency], Vec::new(), None);
+        let own = &columns.own[dependency];
+        let mut batches = Vec::new();
+        let mut last = None;
         self.names.identity.check(own.scope).map_err(error_of)?;
         loop {
             let mut rows = (own.page)(last).await.map_err(error_of)?;

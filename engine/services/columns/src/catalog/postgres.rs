@@ -187,11 +187,9 @@ fn add_relation(scene: &Scene, table: &str, relation: Relation<'_>, rows: &mut V
         oid,
         ..
     } = relation;
-    let (user, count, has_keys) = (
-        scene.settings.get("user"),
-        relation.table.version().rows,
-        !details.keys.is_empty(),
-    );
+    let user = scene.settings.get("user");
+    let count = relation.table.version().rows;
+    let has_keys = !details.keys.is_empty();
     let identity_of = |id| match details.column(id).identity {
         Some((Identity::Always, _)) => "a",
         Some((Identity::ByDefault, _)) => "d",
@@ -271,13 +269,13 @@ pub(super) fn comments(relation: Relation<'_>) -> impl Iterator<Item = (i64, &st
 
 /// Adds the rows about the keys and checks of a relation.
 fn add_parts(table: &str, relation: Relation<'_>, rows: &mut Vec<Row>) {
-    let (name, namespace) = (relation.name, schema_oid(&relation.name.schema));
+    let name = relation.name;
+    let namespace = schema_oid(&relation.name.schema);
     for (oid, key) in relation.keys() {
-        let (columns, count) = (|| relation.key_columns(key), key.columns.len() as i64);
-        let (positions, zeros) = (
-            || list(columns().map(|(position, _)| position)),
-            || list(columns().map(|_| 0)),
-        );
+        let columns = || relation.key_columns(key);
+        let count = key.columns.len() as i64;
+        let positions = || list(columns().map(|(position, _)| position));
+        let zeros = || list(columns().map(|_| 0));
         match table {
             "pg_class" => rows.push(row![oid: oid, relname: &*key.name, relnamespace: namespace, relkind: "i", relam: 403i64, relnatts: count]),
             "pg_attribute" => rows.extend((1..).zip(columns()).map(|(position, (_, column))| attribute(oid, position, &column.field.name, relation.schema.type_of(column)))),

@@ -17,7 +17,8 @@ fn yes_or_no(is_so: bool) -> &'static str {
 }
 
 pub(super) fn rows(scene: &Scene, table: &str) -> Vec<Row> {
-    let (database, mut rows) = (scene.settings.get("database"), Vec::new());
+    let database = scene.settings.get("database");
+    let mut rows = Vec::new();
     if table == "schemata" {
         let row = |schema| row![catalog_name: database, schema_name: scene.spelt(schema), schema_owner: scene.settings.get("user")];
         return scene.schemas().into_iter().map(row).collect();

@@ -205,13 +205,15 @@ pub(crate) fn column_ids(schema: &holdfast_columnar::Schema) -> String {
 }
 
 fn rows(scene: &Scene, schema: &str, table: &str) -> Vec<Row> {
-    let (mut rows, tables) = (Vec::new(), user_tables(&scene.client.catalog));
+    let mut rows = Vec::new();
+    let tables = user_tables(&scene.client.catalog);
     let relations = scene
         .relations()
         .filter(|relation| !relation.is(RelationKind::Sequence));
     match (schema, table) {
         ("holdfast", "tables") => rows.extend(tables.map(|(name, table)| {
-            let (version, (files, bytes)) = (table.version(), table.files());
+            let version = table.version();
+let (files, bytes) = table.files();
             row![
                 schema: &*name.schema, name: &*name.table, version: version.number as i64, rows: version.rows as i64,
                 files: files as i64, bytes: bytes as i64, order_by: table.schema().sorting_key().join(", "),

@@ -53,7 +53,8 @@ impl Scene {
         else {
             return Ok(None);
         };
-        let (schema, is_view) = (table.schema(), table.schema().kind() == RelationKind::View);
+        let schema = table.schema();
+        let is_view = table.schema().kind() == RelationKind::View;
         if !is_view && schema.details.replacing.is_none() {
             return Ok(None);
         }

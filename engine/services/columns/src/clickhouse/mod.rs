@@ -184,14 +184,13 @@ async fn read(
     call: &mut Call<'_>,
     query: String,
 ) -> Result<(String, Spool, u64)> {
-    let (body, encoding) = (
-        Spool::of_body(columns, call).await?,
-        call.head
-            .headers
-            .get(header::CONTENT_ENCODING)
-            .filter(|encoding| *encoding != "identity")
-            .cloned(),
-    );
+    let body = Spool::of_body(columns, call).await?;
+    let encoding = call
+        .head
+        .headers
+        .get(header::CONTENT_ENCODING)
+        .filter(|encoding| *encoding != "identity")
+        .cloned();
     columns
         .job(JobLimits::default(), move |job| {
             let body = match encoding.filter(|_| body.len() > 0) {

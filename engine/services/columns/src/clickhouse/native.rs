@@ -261,10 +261,8 @@ fn read_lists(
     let columns = names
         .iter()
         .map(|name| read_scalars(input, name.trim(), ends.last().copied().unwrap_or(0), grow));
-    let (columns, mut lists) = (
-        columns.collect::<Result<Vec<_>>>()?,
-        Builder::new(Type::Text),
-    );
+    let columns = columns.collect::<Result<Vec<_>>>()?;
+    let mut lists = Builder::new(Type::Text);
     // Strings are read as bytes, but elements are text.
     let types = [0, columns.len() - 1].map(|at| {
         if columns[at].0 == Type::Bytes {
@@ -312,10 +310,8 @@ fn read_scalars(
         .ok_or_else(|| Error::unsupported(format!("type {}", excerpt(name))))?;
     grow(rows * 17)?;
     let nulls = exactly(input, if inner.is_some() { rows } else { 0 })?;
-    let (fixed, mut column) = (
-        exactly(input, rows * written.width)?,
-        Builder::new(written.ty),
-    );
+    let fixed = exactly(input, rows * written.width)?;
+    let mut column = Builder::new(written.ty);
     for row in 0..rows {
         let text = if written.width == 0 {
             read_number(input)
@@ -336,13 +332,12 @@ fn read_block(input: &mut impl BufRead, budget: &Budget) -> Result<Option<(Vec<F
     if input.fill_buf()?.is_empty() {
         return Ok(None);
     }
-    let (columns, rows, mut memory) = (
-        read_number(input)?,
-        read_number(input)?,
-        Reservation::new("an INSERT block"),
-    );
+    let columns = read_number(input)?;
+    let rows = read_number(input)?;
+    let mut memory = Reservation::new("an INSERT block");
     let column = |_| {
-        let (name, ty) = (read_name(input)?, read_name(input)?);
+        let name = read_name(input)?;
+        let ty = read_name(input)?;
         let (ty, array) = read_column(input, &ty, rows, &mut |bytes| memory.grow(budget, bytes))
             .map_err(|error| error.at(format!("column {}", quote(&name))))?;
         Ok((Field::new(name, ty), array))

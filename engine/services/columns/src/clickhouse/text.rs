@@ -25,7 +25,10 @@ fn end_of_quoted(sql: &[u8], at: usize) -> Option<usize> {
 
 /// For `INSERT ... FORMAT name`, returns the offsets at which the SQL ends and the data begins.
 pub(super) fn end_of_insert(sql: &[u8]) -> Option<(usize, usize)> {
-    let (mut at, mut words, mut depth, mut follows_format) = (0, 0, 0, false);
+    let mut at = 0;
+    let mut words = 0;
+    let mut depth = 0;
+    let mut follows_format = false;
     while at < sql.len() {
         let length = sql[at..]
             .iter()
@@ -60,7 +63,9 @@ pub(super) fn end_of_insert(sql: &[u8]) -> Option<(usize, usize)> {
 
 /// Replaces each `{name:Type}` with the value of `param_name`, as a constant of that type.
 pub(super) fn with_parameters(sql: &str, parameters: &BTreeMap<String, String>) -> Result<String> {
-    let (mut result, mut done, mut at) = (String::new(), 0, 0);
+    let mut result = String::new();
+    let mut done = 0;
+    let mut at = 0;
     while at < sql.len() {
         let placeholder = (sql.as_bytes()[at] == b'{')
             .then(|| sql[at + 1..].split_once('}'))
@@ -88,7 +93,8 @@ pub(super) fn with_parameters(sql: &str, parameters: &BTreeMap<String, String>) 
 
 /// Quotes a value as a string literal. Its special characters are already backslash-escaped.
 fn quoted(value: &str) -> String {
-    let (mut text, mut letters) = (String::from("'"), value.chars());
+    let mut text = String::from("'");
+    let mut letters = value.chars();
     while let Some(letter) = letters.next() {
         match letter {
             '\\' => text.extend(['\\', letters.next().unwrap_or('\\')]),
@@ -112,7 +118,9 @@ fn constant(value: &str, ty: &str) -> Result<String> {
             .ok_or_else(|| {
                 ErrorKind::Value.because("an array must be enclosed in square brackets")
             })?;
-        let (mut items, mut start, mut at) = (Vec::new(), 0, 0);
+        let mut items = Vec::new();
+        let mut start = 0;
+        let mut at = 0;
         while at <= list.len() && !list.trim().is_empty() {
             if list.as_bytes().get(at).is_none_or(|byte| *byte == b',') {
                 let item = list[start..at].trim();

@@ -88,10 +88,8 @@ fn top(begin: &str, layout: &Layout) -> [Vec<String>; 2] {
     else {
         return Default::default();
     };
-    let (mut records, mut record) = (
-        Separated::new(window_of(begin), syntax.clone()),
-        Record::default(),
-    );
+    let mut records = Separated::new(window_of(begin), syntax.clone());
+    let mut record = Record::default();
     records.keeps_spaces = true;
     let has_header = header.is_some() || syntax.width == Some(1);
     let mut rows = std::iter::from_fn(|| {
@@ -174,14 +172,16 @@ impl TextRows {
             .iter()
             .zip(1..)
             .all(|(name, at): (_, usize)| *name == format!("column_{at}"));
-        let (delimiter, mut records) = (Some(syntax.delimiter), Separated::new(text, syntax));
+        let delimiter = Some(syntax.delimiter);
+        let mut records = Separated::new(text, syntax);
         for _ in 0..above {
             records.next(&mut Record::default())?;
         }
         // Spaces around cells in the first row indicate padding. Otherwise, spaces are part of the values.
         records.keeps_spaces = top[0].iter().all(|cell| cell.trim() == cell);
         (records.header, records.keeps_empty_rows) = (header, true);
-        let (records, record) = (Box::new(records), Record::default());
+        let records = Box::new(records);
+        let record = Record::default();
         Ok(TextRows {
             records,
             record,

@@ -58,10 +58,14 @@ impl<'a> Objects<'a> {
     /// Reads the bytes of the next object, or of a line that is not an object. Returns the line on which they start.
     fn scan(&mut self) -> Result<Option<u64>> {
         self.bytes.clear();
-        let (mut began, mut depth, mut is_in_string, mut is_escaped) = (None, 0, false, false);
+        let mut began = None;
+        let mut depth = 0;
+        let mut is_in_string = false;
+        let mut is_escaped = false;
         loop {
             let buffer = self.input.fill_buf().map_err(table_error)?;
-            let (mut used, mut is_over) = (0, buffer.is_empty());
+            let mut used = 0;
+            let mut is_over = buffer.is_empty();
             while let Some(&byte) = buffer.get(used).filter(|_| !is_over) {
                 used += 1;
                 if began.is_some() || !b" \t\r\n,[]\xef\xbb\xbf\x1a".contains(&byte) {

@@ -150,7 +150,8 @@ fn strict<'a>(input: &Input, reopen: Reopen<'a, '_>, targets: Targets) -> Result
     let records: BoxedRecords<'a> = match format {
         "jsoneachrow" | "jsonlines" | "ndjson" => Box::new(Objects::new(reopen()?, names.clone())),
         "csv" | "text" | "tsv" | "tabseparated" => {
-            let (has_quotes, mut header) = (format == "csv", Record::default());
+            let has_quotes = format == "csv";
+            let mut header = Record::default();
             let null = options
                 .null
                 .clone()
@@ -266,10 +267,8 @@ fn sample(begin: &str, delimiter: u8) -> (Syntax, Vec<Record>) {
         dialect: Dialect::Postgres,
         width: None,
     };
-    let (mut records, mut record) = (
-        Separated::new(window_of(begin), syntax.clone()),
-        Record::default(),
-    );
+    let mut records = Separated::new(window_of(begin), syntax.clone());
+    let mut record = Record::default();
     (
         syntax,
         std::iter::from_fn(|| {

@@ -287,7 +287,8 @@ impl Input {
         let capacity = spool.len().clamp(1, READ_BYTES as u64) as usize;
         let reader = || BufReader::with_capacity(capacity, spool.reader(job.disk, self.start));
         let begin = spool.read(*job.disk.borrow_mut(), self.start, READ_BYTES)?;
-        let (format, budget) = (self.options.format.as_str(), &job.columns.budget);
+        let format = self.options.format.as_str();
+        let budget = &job.columns.budget;
         let is_exchange = matches!(format, "" | "parquet" | "arrow" | "arrowstream");
         let (mut fields, batches) = match (
             Exchange::of(&begin).filter(|_| is_exchange),

@@ -34,7 +34,8 @@ impl<R: BufRead> Read for Frames<R> {
 
 /// Copies a stream into a spool.
 fn copy(job: &Job<'_, '_>, mut from: impl Read) -> Result<Spool> {
-    let (mut to, mut buffer) = (Spool::new(job.columns), vec![0; READ_BYTES]);
+    let mut to = Spool::new(job.columns);
+    let mut buffer = vec![0; READ_BYTES];
     loop {
         job.check()?;
         let read = from.read(&mut buffer).map_err(|error| {

@@ -179,7 +179,10 @@ impl Converter<'_> {
             .iter()
             .map(|column| Builder::new(column.field.ty))
             .collect();
-        let (mut record, mut values, mut rows, mut bytes) = (Record::default(), Vec::new(), 0, 0);
+        let mut record = Record::default();
+        let mut values = Vec::new();
+        let mut rows = 0;
+        let mut bytes = 0;
         while rows < BATCH.0 && bytes < BATCH.1 && self.records.next(&mut record)? {
             match self.row(&record, &mut values, report) {
                 Ok(()) => {}

@@ -158,7 +158,8 @@ pub(crate) fn encoder(
     types: &[SqlType],
 ) -> Result<(Box<dyn Encode>, &'static str)> {
     const TEXT: &str = "text/plain; charset=utf-8";
-    let (lower, is_ours) = (format.to_lowercase(), dialect == Dialect::Postgres);
+    let lower = format.to_lowercase();
+    let is_ours = dialect == Dialect::Postgres;
     let spelling = if is_ours {
         Spelling::Usual
     } else {

@@ -154,12 +154,10 @@ pub(super) fn decimal(text: &str) -> Result<(Type, Value)> {
 }
 
 fn decimal_text(mut fields: Fields<'_>) -> Result<String> {
-    let (count, weight, sign, scale) = (
-        fields.short()?,
-        i32::from(fields.short()? as i16),
-        fields.short()?,
-        fields.short()?,
-    );
+    let count = fields.short()?;
+    let weight = i32::from(fields.short()? as i16);
+    let sign = fields.short()?;
+    let scale = fields.short()?;
     let digits = (0..count)
         .map(|_| fields.short())
         .collect::<Result<Vec<_>>>()?;
@@ -313,7 +311,8 @@ pub(crate) fn read_copy<'a>(
     }
     let own = fields.clone();
     let mut batch = move || {
-        let (mut rows, mut size) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut size = 0;
         while rows.len() < BATCH.0 && size < BATCH.1 && !input.fill_buf()?.is_empty() {
             match Fields(&exactly(&mut input, 2)?).short()? {
                 u16::MAX => continue,

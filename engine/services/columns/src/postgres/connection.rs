@@ -92,7 +92,8 @@ impl Connection {
         self.ready();
         // After an error in the extended protocol, all messages up to the next `Sync` are discarded.
         let mut skips = false;
-        let (columns, mut share) = (self.session.columns.clone(), None);
+        let columns = self.session.columns.clone();
+        let mut share = None;
         loop {
             let (kind, body) = self.wire.message().await?;
             if share.is_none() {
@@ -333,10 +334,8 @@ impl Connection {
     }
 
     async fn copy_in(&mut self, request: &Request, options: &CopyOptions) -> Result<Input, Stop> {
-        let (fields, columns) = (
-            self.session.copied_fields(request).await?,
-            self.session.columns.clone(),
-        );
+        let fields = self.session.copied_fields(request).await?;
+        let columns = self.session.columns.clone();
         self.begin_copy(b'G', options, fields.len());
         let mut spool = Spool::new(&columns);
         loop {

@@ -95,10 +95,8 @@ impl Connection {
                     .portals
                     .get_mut(name)
                     .and_then(|portal| portal.stream.as_mut());
-                let (cursor, returns) = (
-                    cursor.ok_or_else(|| missing("cursor", name))?,
-                    matches!(command, ConnectionCommand::Fetch(..)),
-                );
+                let cursor = cursor.ok_or_else(|| missing("cursor", name))?;
+                let returns = matches!(command, ConnectionCommand::Fetch(..));
                 cursor.limits = self.session.limits();
                 if returns && *count == usize::MAX {
                     return Ok(Outcome::Rows(Box::new(cursor.rest("FETCH"))));
@@ -130,13 +128,11 @@ impl Connection {
             }
             ConnectionCommand::Prepare(name, types, command) => {
                 self.check_room()?;
-                let (request, oids) = (
-                    Request {
-                        command: command.clone(),
-                        ..request.clone()
-                    },
-                    Vec::from_iter(types.iter().map(|ty| ty.oid())),
-                );
+                let request = Request {
+                    command: command.clone(),
+                    ..request.clone()
+                };
+                let oids = Vec::from_iter(types.iter().map(|ty| ty.oid()));
                 let mut prepared = self.prepared_of(name, request, &oids).await?;
                 prepared.text = format!("EXECUTE {name}");
                 if prepared.parsed.is_none() {

@@ -172,11 +172,9 @@ impl Connection {
     }
 
     async fn prepare(&mut self, mut fields: Fields<'_>) -> Result<()> {
-        let (name, text, oids) = (
-            fields.text()?,
-            fields.text()?,
-            fields.list(|fields| Ok(fields.int()? as u32))?,
-        );
+        let name = fields.text()?;
+        let text = fields.text()?;
+        let oids = fields.list(|fields| Ok(fields.int()? as u32))?;
         let others = || self.prepared.iter().filter(|(other, _)| *other != name);
         if others().map(|(_, other)| other.text.len()).sum::<usize>() > MAX_TEXT_BYTES {
             return Err(ErrorKind::Limit.because(format!(
@@ -237,7 +235,9 @@ impl Connection {
     }
 
     async fn bind(&mut self, mut fields: Fields<'_>) -> Result<()> {
-        let (portal, name, formats) = (fields.text()?, fields.text()?, fields.list(Fields::short)?);
+        let portal = fields.text()?;
+        let name = fields.text()?;
+        let formats = fields.list(Fields::short)?;
         let prepared = self
             .prepared
             .get(name)

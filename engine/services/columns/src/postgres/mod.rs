@@ -55,11 +55,9 @@ struct Open {
 impl PostgresServer {
     /// Serves clients. Their connections are closed when the future is dropped.
     pub fn serve(self, mut listener: Listener) -> BoxFuture<'static, ()> {
-        let (host, slots, (serving, _)) = (
-            self.columns.host().clone(),
-            Arc::new(Semaphore::new(self.connections + SPARE)),
-            watch::channel(()),
-        );
+        let host = self.columns.host().clone();
+        let slots = Arc::new(Semaphore::new(self.connections + SPARE));
+        let (serving, _) = watch::channel(());
         let open = Arc::new(Open {
             sessions: Semaphore::new(self.connections),
             server: self,
@@ -72,7 +70,8 @@ impl PostgresServer {
                     host.sleep(ACCEPT_PAUSE).await;
                     continue;
                 };
-                let (open, mut serving) = (open.clone(), serving.subscribe());
+                let open = open.clone();
+                let mut serving = serving.subscribe();
                 host.spawn("postgres-connection", async move {
                     first(Box::pin(open.serve(stream, peer)), serving.changed()).await;
                     drop(slot);
@@ -143,7 +142,8 @@ impl Open {
         &self,
         stream: Stream,
     ) -> io::Result<Option<(Wire, Result<(Session, HeaderMap)>)>> {
-        let (mut wire, mut acceptor) = (Wire::new(stream), self.server.acceptor.as_ref());
+        let mut wire = Wire::new(stream);
+        let mut acceptor = self.server.acceptor.as_ref();
         for _ in 0..3 {
             let first = wire.first_message().await?;
             let mut fields = Fields(&first);
@@ -158,10 +158,8 @@ impl Open {
                     continue;
                 }
                 (CANCEL, _) => {
-                    let (key, sessions) = (
-                        fields.int().ok().zip(fields.int().ok()),
-                        self.server.columns.activities.all(),
-                    );
+                    let key = fields.int().ok().zip(fields.int().ok());
+                    let sessions = self.server.columns.activities.all();
                     sessions
                         .iter()
                         .filter(|session| Some((session.pid, session.secret)) == key)
@@ -204,8 +202,8 @@ impl Open {
                 extensions.iter().for_each(|name| wire::text(name, out));
             });
         }
-        let (authenticator, mut credentials) =
-            (&self.server.columns.backend.authenticator, HeaderMap::new());
+        let authenticator = &self.server.columns.backend.authenticator;
+        let mut credentials = HeaderMap::new();
         let identity = match authenticator.identify(&credentials).await {
             Ok(anybody) => anybody,
             Err(_) => {

@@ -56,7 +56,8 @@ impl DataRows {
         formats: &[u16],
         zone: SessionZone,
     ) -> Result<DataRows> {
-        let (fields, mut rows) = (&stream.fields, DataRows::new(&stream.types, formats, zone));
+        let fields = &stream.fields;
+        let mut rows = DataRows::new(&stream.types, formats, zone);
         let is_alike = |(field, described): (&Field, &Field)| {
             field.name == described.name
                 && (field.ty.common(described.ty).is_some() || field.ty == Type::Text)
@@ -173,7 +174,8 @@ impl CopyRows {
 
 impl Encode for CopyRows {
     fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()> {
-        let (head, mut cell) = (std::mem::take(&mut self.head), Vec::new());
+        let head = std::mem::take(&mut self.head);
+        let mut cell = Vec::new();
         match &self.rows {
             Ok(lines) => {
                 if !head.is_empty() {

@@ -121,7 +121,8 @@ pub(super) fn encode(actions: &[Value]) -> Result<Vec<u8>> {
 }
 
 fn write_leaf(writer: &mut ColumnWriter<'_>, leaf: &Leaf) -> Result<usize> {
-    let (definitions, repetitions) = (Some(&leaf.definitions[..]), Some(&leaf.repetitions[..]));
+    let definitions = Some(&leaf.definitions[..]);
+    let repetitions = Some(&leaf.repetitions[..]);
     let values = leaf.values.iter();
     let integers = values.clone().filter_map(Value::as_i64);
     match writer {

@@ -153,7 +153,9 @@ impl Publisher {
         let deadline = self.host.now().saturating_add(MAX_APPEND_TIME);
         let mut is_at_end = false;
         while !is_at_end {
-            let (mut batches, mut rows, mut bytes) = (Vec::new(), 0, 0);
+            let mut batches = Vec::new();
+            let mut rows = 0;
+            let mut bytes = 0;
             while !is_at_end && rows < MAX_FILE_ROWS && bytes < MAX_FILE_BYTES {
                 let batch = feed.batch(&feed.next_page(&mut cursor).await?);
                 is_at_end = batch.rows == 0 || self.host.now() > deadline;
@@ -175,7 +177,8 @@ impl Publisher {
 
     /// Reads all rows, rewrites the files that differ from them, and adds the rest.
     async fn scan(&mut self, feed: &Feed, files: &[DataFile], commit: &mut Commit) -> Result<()> {
-        let (mut cursor, mut is_at_end) = (None, false);
+        let mut cursor = None;
+        let mut is_at_end = false;
         let mut pending: Vec<Row> = Vec::new();
         let mut files = files.iter();
         let mut start = 0;

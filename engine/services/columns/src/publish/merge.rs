@@ -39,7 +39,10 @@ fn choose(files: &[DataFile], limits: Limits) -> Option<&[DataFile]> {
     let table_rows = files.iter().map(|file| file.rows).sum();
     let mut rows_from_first = table_rows;
     for (first, head) in files.iter().enumerate() {
-        let (mut rows, mut bytes, mut largest, mut chosen) = (0, 0, 0, 0);
+        let mut rows = 0;
+        let mut bytes = 0;
+        let mut largest = 0;
+        let mut chosen = 0;
         for (count, file) in (1..=MAX_INPUTS).zip(&files[first..]) {
             rows += file.rows;
             bytes += file.bytes;

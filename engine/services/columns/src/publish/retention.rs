@@ -100,7 +100,8 @@ impl Publisher {
     }
 
     async fn drop_expired(&mut self, columns: &Columns, name: &Name) -> Result<()> {
-        let (first_key, cutoff) = (self.log.archived(), self.expired_before());
+        let first_key = self.log.archived();
+        let cutoff = self.expired_before();
         let mut files = self.log.files();
         files.retain(|file| file.keys.start >= first_key);
         let expired = files.iter().take_while(|file| file.published_at < cutoff);

@@ -96,7 +96,8 @@ struct Destination {
 
 impl Destination {
     async fn step(&mut self, columns: &Columns, feeds: &[Feed]) -> Result<Published> {
-        let (publisher, name) = (&mut self.publisher, &self.name);
+        let publisher = &mut self.publisher;
+        let name = &self.name;
         let published = if name.schema != FEEDS {
             publisher.publish_local(columns, name).await
         } else if let Some(feed) = feeds.iter().find(|feed| feed.name == name.table) {
@@ -137,7 +138,8 @@ impl Task for PublishTask {
                         (table.failures, table.alarm) = (0, None);
                     }
                     Err(error) => {
-                        let (name, store) = (&destination.name, &destination.publisher.store);
+                        let name = &destination.name;
+                        let store = &destination.publisher.store;
                         table.failures += 1;
                         table.alarm = (table.failures > 1).then(|| {
                             format!("cannot publish {name} to {store}: {error}. Unpublished rows are kept")

@@ -150,7 +150,8 @@ impl Definition<'_> {
     }
 
     fn rename(&mut self, new: &Name) -> Result<()> {
-        let (scene, old) = (self.scene, &self.name);
+        let scene = self.scene;
+        let old = &self.name;
         let new = new_name(scene, &new.within(&old.schema), Lifetime::Permanent)?;
         if self.schema.kind() == RelationKind::Sequence
             || scene.names.is_temporary(old) != scene.names.is_temporary(&new)
@@ -182,10 +183,8 @@ impl Definition<'_> {
     }
 
     fn change(&mut self, change: &TableChange, table: &Table) -> Result<()> {
-        let (name, is_materialized) = (
-            self.name.clone(),
-            self.schema.kind() == RelationKind::MaterializedView,
-        );
+        let name = self.name.clone();
+        let is_materialized = self.schema.kind() == RelationKind::MaterializedView;
         match change {
             TableChange::Restart(_) | TableChange::OwnedBy(..) => {
                 return self.change_sequence(change);
@@ -313,7 +312,8 @@ impl Definition<'_> {
 
     /// Drops a column with its constraints and its sequence.
     fn drop_column(&mut self, at: usize) -> Result<()> {
-        let (column, details) = (self.schema.columns.remove(at), &mut self.schema.details);
+        let column = self.schema.columns.remove(at);
+        let details = &mut self.schema.details;
         let is_used_in = |sql: &str, dialect| uses_column(sql, dialect, &column.field.name);
         if self.schema.sort_by.contains(&column.id) || self.schema.columns.is_empty() {
             return invalid(format!(

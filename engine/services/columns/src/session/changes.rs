@@ -239,17 +239,16 @@ impl Session {
 
     async fn run_job(&mut self, followup: Followup, limits: &JobLimits) -> Result<Changes> {
         let columns = self.columns.clone();
-        let (mut turn, mut latest) = (None, None);
+        let mut turn = None;
+        let mut latest = None;
         for attempt in 1.. {
             // Constraints and views also apply to a client that cannot read their tables.
             let (parameters, is_own) = match &followup {
                 Followup::Run(request) => (request.parameters.clone(), false),
                 _ => (Vec::new(), true),
             };
-            let (scene, work) = (
-                self.scene(parameters, is_own, latest.clone()),
-                followup.clone(),
-            );
+            let scene = self.scene(parameters, is_own, latest.clone());
+            let work = followup.clone();
             let limits = limits_of(&work, &scene, limits);
             let (mut changes, scene, _) = self
                 .in_scene(scene, &limits, move |job, scene| {
@@ -304,7 +303,8 @@ impl Session {
 
     /// Checks effects against the client's scope and the disk budget, and adds them to the transaction.
     async fn apply(&mut self, names: &Names, effects: Vec<Effect>) -> Result<()> {
-        let (columns, mut adds_data) = (self.columns.clone(), false);
+        let columns = self.columns.clone();
+        let mut adds_data = false;
         for effect in &effects {
             match effect {
                 Effect::Step(step) => step

@@ -193,7 +193,8 @@ impl Definition<'_> {
         identity: Identity,
         options: &SequenceOptions,
     ) -> Result<()> {
-        let (column, schema) = (&mut self.schema.columns[at], &self.name.schema);
+        let column = &mut self.schema.columns[at];
+        let schema = &self.name.schema;
         let is_taken = |name: &str| self.scene.all.lookup(&Name::new(schema, name)).is_some();
         let generated = || {
             Name::new(
@@ -242,10 +243,8 @@ impl Definition<'_> {
         };
         match constraint {
             Constraint::Key(name, kind, columns) => {
-                let (is_primary, indexes) = (
-                    *kind == KeyKind::Primary,
-                    self.schema.rules(&self.name).column_indexes(columns)?,
-                );
+                let is_primary = *kind == KeyKind::Primary;
+                let indexes = self.schema.rules(&self.name).column_indexes(columns)?;
                 if is_primary
                     && self
                         .schema
@@ -372,8 +371,8 @@ impl Definition<'_> {
         self.scene.names.check(READS, name)?;
         let original = table.schema();
         for column in &original.columns {
-            let (details, mut options) =
-                (original.details.column(column.id), ColumnOptions::default());
+            let details = original.details.column(column.id);
+            let mut options = ColumnOptions::default();
             options.subtype = details.subtype;
             if copies_all {
                 options.comment.clone_from(&details.comment);

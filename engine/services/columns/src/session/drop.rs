@@ -30,7 +30,8 @@ fn drop_all<'a>(
     cascades: bool,
     changes: &mut Changes,
 ) -> Result<()> {
-    let (catalog, mut visited) = (&scene.names.catalog, BTreeSet::new());
+    let catalog = &scene.names.catalog;
+    let mut visited = BTreeSet::new();
     // A name is pushed again once its dependents have been pushed.
     let mut pending: Vec<(&Name, bool)> = named.iter().map(|name| (*name, false)).collect();
     while let Some((name, is_ready)) = pending.pop() {
@@ -62,7 +63,8 @@ pub(super) fn relation(scene: &Scene, name: &Name, changes: &mut Changes) -> Res
 }
 
 pub(super) fn relations(scene: &Scene, drop: &DropRelations) -> Result<Changes> {
-    let (mut changes, mut named) = (Changes::new(noun(drop.kind).1), Vec::new());
+    let mut changes = Changes::new(noun(drop.kind).1);
+    let mut named = Vec::new();
     if drop.kind == RelationKind::Index {
         return indexes(scene, drop, changes);
     }
@@ -73,10 +75,8 @@ pub(super) fn relations(scene: &Scene, drop: &DropRelations) -> Result<Changes> 
             }
             found => found?,
         };
-        let (kind, is_lenient) = (
-            table.schema().kind(),
-            scene.environment.dialect == Dialect::ClickHouse,
-        );
+        let kind = table.schema().kind();
+        let is_lenient = scene.environment.dialect == Dialect::ClickHouse;
         if kind != drop.kind && !(is_lenient && table.schema().details.view.is_some()) {
             return Err(ErrorKind::Invalid.because(format!(
                 "{name} is not a {}; use {}",
@@ -138,10 +138,8 @@ fn indexes(scene: &Scene, drop: &DropRelations, mut changes: Changes) -> Result<
 
 /// Drops a schema with its relations.
 pub(super) fn schema(scene: &Scene, schema: &str) -> Result<Changes> {
-    let (names, mut changes) = (
-        scene.names.catalog.tables().map(|(name, _)| name),
-        Changes::new("DROP SCHEMA"),
-    );
+    let names = scene.names.catalog.tables().map(|(name, _)| name);
+    let mut changes = Changes::new("DROP SCHEMA");
     drop_all(
         scene,
         &Vec::from_iter(names.filter(|name| name.schema == schema)),

@@ -20,11 +20,9 @@ pub(super) fn check_keys(
     first_row: u64,
 ) -> Result<()> {
     let (name, table) = scene.stored(name)?;
-    let (schema, all, new) = (
-        table.schema(),
-        table.view(name, None)?,
-        table.view_since(name, first_row)?,
-    );
+    let schema = table.schema();
+    let all = table.view(name, None)?;
+    let new = table.view_since(name, first_row)?;
     let catalog = Fixed(vec![("a", all), ("n", new)]);
     for key in &schema.details.keys {
         let names = Vec::from_iter(
@@ -50,7 +48,8 @@ pub(super) fn check_keys(
                 "SELECT {columns} FROM a WHERE {condition} GROUP BY {columns} HAVING count(*) > 1 LIMIT 1"
             ),
         )?;
-        let (fields, mut cursor) = (query.fields.clone(), query.run());
+        let fields = query.fields.clone();
+        let mut cursor = query.run();
         while let Some(batch) = job.next(&mut cursor)? {
             if batch.rows > 0 {
                 let values = Vec::from_iter(
@@ -73,10 +72,8 @@ pub(super) fn check_keys(
 pub(super) fn check_rows(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Result<()> {
     let (name, table) = scene.stored(name)?;
     plan_expiry(scene, name, table)?;
-    let (checks, mut cursor) = (
-        scene.planner().checks(&table.schema().rules(name))?,
-        Query::of(table.view(name, None)?).run(),
-    );
+    let checks = scene.planner().checks(&table.schema().rules(name))?;
+    let mut cursor = Query::of(table.view(name, None)?).run();
     while let Some(mut batch) = job.next(&mut cursor)? {
         batch.columns = batch
             .columns
@@ -109,10 +106,8 @@ fn plan_expiry(scene: &Scene, name: &Name, table: &Table) -> Result<Option<Write
         column.default = None;
         column
     });
-    let (catalog, rules) = (
-        Fixed(vec![("t", table.view(name, None)?)]),
-        TableRules::new(write.table.clone(), columns.collect()),
-    );
+    let catalog = Fixed(vec![("t", table.view(name, None)?)]);
+    let rules = TableRules::new(write.table.clone(), columns.collect());
     Planner::new(&catalog, &environment)
         .write(&write, &rules)
         .map(Some)
@@ -120,7 +115,8 @@ fn plan_expiry(scene: &Scene, name: &Name, table: &Table) -> Result<Option<Write
 }
 
 pub(super) fn expire(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Result<Changes> {
-    let ((name, table), mut changes) = (scene.stored(name)?, Changes::new("VACUUM"));
+    let (name, table) = scene.stored(name)?;
+    let mut changes = Changes::new("VACUUM");
     if let Some(plan) = plan_expiry(scene, name, table)? {
         rows::run(
             job,

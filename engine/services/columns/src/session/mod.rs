@@ -256,7 +256,8 @@ impl Session {
 
     /// Publishes the session's state for `pg_stat_activity`.
     pub fn publish(&self, status: &'static str) {
-        let (mut state, settings) = (self.activity.state(), self.current_settings());
+        let mut state = self.activity.state();
+        let settings = self.current_settings();
         (state.status, state.client) = (status, self.audited);
         settings.get("user").clone_into(&mut state.user);
         settings.get("database").clone_into(&mut state.database);
@@ -389,7 +390,8 @@ impl Session {
                 &transaction.short_lived,
             );
         }
-        let (host, used) = (self.columns.host(), transaction.draft.uploads().to_vec());
+        let host = self.columns.host();
+        let used = transaction.draft.uploads().to_vec();
         let began = host.now();
         let finished = transaction.draft.finish(self.key.clone(), transaction.rows);
         let changes = self.audited.map(|remote| (remote, finished.summary()));

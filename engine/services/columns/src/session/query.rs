@@ -25,12 +25,10 @@ impl Session {
         latest: Option<Catalog>,
     ) -> Scene {
         let identity = self.identity.clone();
-        let (columns, activity, dialect, used) = (
-            self.columns.clone(),
-            self.activity.clone(),
-            self.dialect,
-            self.used_values.clone(),
-        );
+        let columns = self.columns.clone();
+        let activity = self.activity.clone();
+        let dialect = self.dialect;
+        let used = self.used_values.clone();
         let Transaction {
             draft,
             temporary,
@@ -121,7 +119,8 @@ impl Session {
             writes: request.command.writes(),
             ..self.scene(request.parameters.clone(), false, None)
         };
-        let (command, limits) = (request.command.clone(), self.limits());
+        let command = request.command.clone();
+        let limits = self.limits();
         let (done, _, memory) = self
             .in_scene(scene, &limits, move |job, scene| work(job, scene, &command))
             .await?;
@@ -238,12 +237,15 @@ fn query_of<'a>(
 
 /// Runs a query, and returns its plan with scan statistics.
 fn analyzed(job: &Job<'_, '_>, query: Query) -> Result<Query> {
-    let (mut plan, began, mut cursor, mut rows) =
-        (query.explain(), job.columns.host().now(), query.run(), 0);
+    let mut plan = query.explain();
+    let began = job.columns.host().now();
+    let mut cursor = query.run();
+    let mut rows = 0;
     while let Some(batch) = job.next(&mut cursor)? {
         rows += batch.rows;
     }
-    let (scanned, elapsed) = (job.scanned.get(), job.columns.host().now().since(began));
+    let scanned = job.scanned.get();
+    let elapsed = job.columns.host().now().since(began);
     plan.push(format!(
         "Row groups: {} read with {} rows, {} skipped by zone maps",
         scanned.pieces, scanned.rows, scanned.skipped

@@ -50,7 +50,8 @@ pub(super) fn copied_fields(scene: &Scene, target: &Target) -> Result<Vec<Field>
 }
 
 pub(super) fn write(job: &Job<'_, '_>, scene: &Scene, write: &Write) -> Result<Changes> {
-    let (mut table, mut changes) = (writable(scene, &write.table)?, Changes::new(write.tag()));
+    let mut table = writable(scene, &write.table)?;
+    let mut changes = Changes::new(write.tag());
     table.updates_views = write.tag().starts_with("INSERT");
     let plan = scene
         .planner()
@@ -66,12 +67,13 @@ pub(super) fn run(
     table: Destination,
     changes: &mut Changes,
 ) -> Result<()> {
-    let (name, mut cursor) = (table.name.clone(), plan.query.clone().run());
-    let (mut sink, mut deleted) = (Sink::new(job, scene, table)?, Deleted::new());
-    let (mut returned, mut affected) = (
-        (!plan.returned.is_empty()).then(|| Returned::new(plan.returned.iter().cloned().unzip())),
-        0,
-    );
+    let name = table.name.clone();
+    let mut cursor = plan.query.clone().run();
+    let mut sink = Sink::new(job, scene, table)?;
+    let mut deleted = Deleted::new();
+    let mut returned =
+        (!plan.returned.is_empty()).then(|| Returned::new(plan.returned.iter().cloned().unzip()));
+    let mut affected = 0;
     while let Some(batch) = job.next(&mut cursor)? {
         if batch.rows == 0 {
             continue;
@@ -174,7 +176,8 @@ pub(super) fn load(
     target: &Target,
     input: &Input,
 ) -> Result<Changes> {
-    let (mut changes, import) = (Changes::new("COPY"), input.import.as_ref());
+    let mut changes = Changes::new("COPY");
+    let import = input.import.as_ref();
     let found = match writable(scene, &target.table) {
         Err(error) if error.kind == ErrorKind::NoTable && import.is_some() => None,
         found => Some(found?),
@@ -235,10 +238,8 @@ pub(super) fn load(
     } else {
         rules.column_indexes(source.fields.iter().map(|field| &field.name))?
     };
-    let (completion, mut sink) = (
-        scene.planner().completion(&rules, &provided)?,
-        Sink::new(job, scene, table)?,
-    );
+    let completion = scene.planner().completion(&rules, &provided)?;
+    let mut sink = Sink::new(job, scene, table)?;
     while let Some(batch) = source.next(&mut changes.report)? {
         job.check()?;
         sink.push(&completion.complete(&batch)?)?;

@@ -128,7 +128,8 @@ impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
         if self.rows == 0 {
             return Ok(());
         }
-        let (name, first_row) = (self.table.name.clone(), self.table.first_row);
+        let name = self.table.name.clone();
+        let first_row = self.table.first_row;
         if !self.table.schema.details.keys.is_empty() {
             changes
                 .followups

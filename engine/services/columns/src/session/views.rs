@@ -108,10 +108,8 @@ pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &CreateView) -> R
 
     let mut schema =
         replaced.map_or_else(Schema::default, |(_, table)| Schema::clone(table.schema()));
-    let (old, comment) = (
-        std::mem::take(&mut schema.columns),
-        schema.details.comment.take(),
-    );
+    let old = std::mem::take(&mut schema.columns);
+    let comment = schema.details.comment.take();
     schema.details = Details::default();
     for (at, (field, ty)) in query.fields.iter().zip(&query.types).enumerate() {
         let field = Field {
@@ -143,10 +141,8 @@ pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &CreateView) -> R
         changes,
     };
     relation.apply_options(&create.create, &create.options)?;
-    let (details, stores_rows) = (
-        &mut relation.schema.details,
-        view.is_materialized && view.destination.is_none(),
-    );
+    let details = &mut relation.schema.details;
+    let stores_rows = view.is_materialized && view.destination.is_none();
     (details.view, details.comment) = (Some(view), details.comment.take().or(comment));
     relation.check_upgrade()?;
 
@@ -218,10 +214,8 @@ pub(super) fn check(scene: &Scene, name: &Name) -> Result<()> {
 }
 
 pub(super) fn refresh(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Result<Changes> {
-    let ((schema, view), mut changes) = (
-        find(scene, name)?,
-        Changes::new("REFRESH MATERIALIZED VIEW"),
-    );
+    let (schema, view) = find(scene, name)?;
+    let mut changes = Changes::new("REFRESH MATERIALIZED VIEW");
     if !view.is_materialized || view.destination.is_some() {
         return Err(ErrorKind::Invalid.because(format!(
             "{name} is not a materialized view with its own rows"
@@ -260,12 +254,11 @@ pub(super) fn update(
     };
     let rules = table.schema.rules(&table.name);
     let provided = rules.column_indexes(schema.columns.iter().map(|column| &column.field.name))?;
-    let (completion, mut cursor) = (
-        scene.planner().completion(&rules, &provided)?,
-        sources.query(schema)?.run(),
-    );
+    let completion = scene.planner().completion(&rules, &provided)?;
+    let mut cursor = sources.query(schema)?.run();
 
-    let (mut sink, mut changes) = (Sink::new(job, scene, table)?, Changes::default());
+    let mut sink = Sink::new(job, scene, table)?;
+    let mut changes = Changes::default();
     while let Some(batch) = job.next(&mut cursor)? {
         let columns = batch.columns.iter().zip(&schema.columns).zip(&provided);
         let columns = columns

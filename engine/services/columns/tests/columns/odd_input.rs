@@ -11,10 +11,8 @@ use std::{
 
 /// Sends bytes, and returns all that comes back.
 fn exchange(port: u16, bytes: &[u8], ends: Option<Shutdown>) -> Vec<u8> {
-    let (mut stream, mut response) = (
-        TcpStream::connect(("127.0.0.1", port)).expect("the node listens"),
-        Vec::new(),
-    );
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("the node listens");
+    let mut response = Vec::new();
     // The node may close the connection before it has read everything.
     let _ = stream
         .write_all(bytes)
@@ -40,7 +38,8 @@ pub fn post(port: u16, target: &str, body: &[u8]) -> (u16, Vec<u8>) {
 }
 
 fn corrupt(rng: &mut StdRng, original: &[u8]) -> Vec<u8> {
-    let (mut bytes, at) = (original.to_vec(), rng.random_range(0..original.len()));
+    let mut bytes = original.to_vec();
+    let at = rng.random_range(0..original.len());
     match rng.random_range(0..4) {
         0 => bytes.truncate(at),
         1 => drop(bytes.remove(at)),

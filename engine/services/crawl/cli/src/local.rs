@@ -344,7 +344,8 @@ impl Local {
         id: &str,
         stop: impl Future,
     ) -> Result<CrawlJob, Stopped> {
-        let (mut progress, mut stop) = (Progress::every(host, PROGRESS_INTERVAL), pin!(stop));
+        let mut progress = Progress::every(host, PROGRESS_INTERVAL);
+        let mut stop = pin!(stop);
         loop {
             let job = newest(crawler).await?.unwrap_or_default();
             if job.status != Status::Running {

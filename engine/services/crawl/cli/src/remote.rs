@@ -39,12 +39,10 @@ impl Crawl {
             );
         }
 
-        let (named, mut progress) = (
-            JobRequest {
-                job: job.id.clone(),
-            },
-            Progress::every(host, PROGRESS_INTERVAL),
-        );
+        let named = JobRequest {
+            job: job.id.clone(),
+        };
+        let mut progress = Progress::every(host, PROGRESS_INTERVAL);
         while job.status == Status::Running {
             host.sleep(POLL).await;
             job = client.ask::<Show>(&named).await?;

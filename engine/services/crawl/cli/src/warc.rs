@@ -51,10 +51,8 @@ pub fn body(message: &Message<'_>) -> io::Result<Vec<u8>> {
         .header("Content-Encoding")
         .and_then(|coding| HeaderValue::from_str(coding).ok());
     let headers = HeaderMap::from_iter(coding.map(|coding| (header::CONTENT_ENCODING, coding)));
-    let (mut decoder, mut body) = (
-        Decoder::for_headers(&headers).map_err(io::Error::other)?,
-        Vec::new(),
-    );
+    let mut decoder = Decoder::for_headers(&headers).map_err(io::Error::other)?;
+    let mut body = Vec::new();
     let mut keep = |chunk: &[u8]| {
         body.extend_from_slice(chunk);
         if body.len() > BODY_BYTES {
@@ -87,10 +85,8 @@ impl Warc {
     }
 
     fn get(&self, url: &str) -> Result<(), Stopped> {
-        let (target_url, mut found) = (
-            url::Url::parse(url).map_or(url.to_owned(), String::from),
-            None,
-        );
+        let target_url = url::Url::parse(url).map_or(url.to_owned(), String::from);
+        let mut found = None;
         for path in &self.files {
             read(path, |record| {
                 if matches!(record.kind(), "response" | "resource")
@@ -139,7 +135,9 @@ impl Warc {
                     eprintln!("{}: record {number}: {fault}", path.display());
                     faults += 1;
                 }
-                let (date, kind, url) = (record.field("WARC-Date"), record.kind(), record.target());
+                let date = record.field("WARC-Date");
+                let kind = record.kind();
+                let url = record.target();
                 let status = record.message().and_then(|message| message.status);
                 let is_cut = record.field("WARC-Truncated").is_some();
                 if connection.json {

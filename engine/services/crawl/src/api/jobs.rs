@@ -297,7 +297,8 @@ pub struct PagesReply {
 
 async fn pages(context: RequestContext<'_>, request: PagesRequest) -> HandlerResult<PagesReply> {
     let PageRequest { limit, from } = request.page::<PagesAfter>(PAGES)?;
-    let (id, after) = (request.job.clone(), from.map_or(0, |after| after.0));
+    let id = request.job.clone();
+    let after = from.map_or(0, |after| after.0);
     let read = CrawlHandle::of(context.parts)?.read(request.consistency, move |reader| {
         find_job(reader, &id)?
             .map(|_| pages_after(reader, &id, after, limit + 1))

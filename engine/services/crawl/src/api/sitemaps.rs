@@ -75,11 +75,9 @@ async fn sitemap(
             Problem::bad_request(format!("site: `{site}` is not an http or https URL"))
         })
     });
-    let (handle, named, is_public) = (
-        CrawlHandle::of(parts)?,
-        id.to_owned(),
-        access == Access::Open,
-    );
+    let handle = CrawlHandle::of(parts)?;
+    let named = id.to_owned();
+    let is_public = access == Access::Open;
     let consistency = if is_public {
         Consistency::Stale
     } else {
@@ -128,7 +126,8 @@ async fn sitemaps(
         name: name.clone(),
         bytes: bytes.len(),
     });
-    let (site, omitted) = (generated.base.to_string(), generated.summary.to_string());
+    let site = generated.base.to_string();
+    let omitted = generated.summary.to_string();
     Ok(SitemapReply {
         site,
         urls: generated.summary.urls,
@@ -181,7 +180,8 @@ fn serve(call: Call<'_>) -> ResponseFuture<'_> {
     Box::pin(async move {
         let [job, name] =
             ["job", "name"].map(|part| String::from_utf8_lossy(&call.path.get(part)).into_owned());
-        let (access, mut site) = (call.operation.access, None);
+        let access = call.operation.access;
+        let mut site = None;
         // Anonymous clients always get the cached sitemap; their query parameters are ignored.
         if access != Access::Open {
             let mut query = Query::parse(call.head.uri.query())?;

@@ -177,12 +177,11 @@ impl Page<'_> {
 
     /// Returns a request that can change the page's text or links. Answers all others.
     fn intercept(&mut self, paused: &Value) -> Option<Subrequest> {
-        let (id, request) = (&paused["requestId"], &paused["request"]);
+        let id = &paused["requestId"];
+        let request = &paused["request"];
         let url = request["url"].as_str().and_then(|url| Url::parse(url).ok());
-        let (kind, method) = (
-            paused["resourceType"].as_str().unwrap_or_default(),
-            request["method"].as_str().unwrap_or_default(),
-        );
+        let kind = paused["resourceType"].as_str().unwrap_or_default();
+        let method = request["method"].as_str().unwrap_or_default();
         match (kind, url.filter(|url| url.scheme().starts_with("http"))) {
             ("Document", url) if paused["frameId"] == self.frame => match self.document.take() {
                 Some(document) => {

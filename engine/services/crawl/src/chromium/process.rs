@@ -161,7 +161,8 @@ impl Process {
         method: &str,
         parameters: Value,
     ) -> Result<Value, String> {
-        let (id, host) = (self.send(session, method, parameters), self.host.clone());
+        let id = self.send(session, method, parameters);
+        let host = self.host.clone();
         let result = async {
             loop {
                 let mut message = self.receive().await?;

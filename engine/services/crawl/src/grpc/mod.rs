@@ -304,11 +304,10 @@ impl Frontier {
     }
 
     async fn purge(&self, request: Purge) -> Result<Count, Problem> {
-        let (crawl, age) = (
-            crawl_of(request.crawl),
-            i64::from(request.days) * 86_400_000,
-        );
-        let (mut queues, mut value) = (reads::Walk::new(&crawl, request.key), 0);
+        let crawl = crawl_of(request.crawl);
+        let age = i64::from(request.days) * 86_400_000;
+        let mut queues = reads::Walk::new(&crawl, request.key);
+        let mut value = 0;
         while let Some(queue) = queues.next(self).await? {
             let mut next = Some(String::new());
             while let Some(after) = next.take() {
@@ -346,7 +345,8 @@ impl Frontier {
             }),
         };
         // Clients poll constantly, so avoid writing to the log while no URL is ready.
-        let (looked, now) = (take.clone(), self.now());
+        let looked = take.clone();
+        let now = self.now();
         if self
             .read(move |reader| foreign::ripe(reader, &looked, now, 1))
             .await?
@@ -411,7 +411,9 @@ impl Frontier {
             .filter_map(|(index, item)| Some((index, item?)))
             .peekable();
         while items.peek().is_some() {
-            let (mut indexes, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);
+            let mut indexes = Vec::new();
+            let mut batch = Vec::new();
+            let mut bytes = 0;
             while let Some((index, item)) = items.next_if(|_| bytes < COMMAND_BYTES) {
                 bytes +=
                     item.crawl.len() + item.key.len() + item.url.len() + item.metadata.len() + 8;

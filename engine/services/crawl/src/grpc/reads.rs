@@ -49,7 +49,9 @@ impl Walk {
 
     async fn next_counted(&mut self, frontier: &Frontier) -> Result<Option<(Queue, i64)>, Problem> {
         if let Some(after) = self.after.take_if(|_| self.read.is_empty()) {
-            let (crawl, key, counts_at) = (self.crawl.clone(), self.key.clone(), self.counts_at);
+            let crawl = self.crawl.clone();
+            let key = self.key.clone();
+            let counts_at = self.counts_at;
             let read = frontier.read(move |reader| {
                 let queues = match foreign::number(reader, &crawl)? {
                     Some(crawl) if key.is_empty() => {
@@ -125,8 +127,12 @@ impl Frontier {
     }
 
     pub(super) async fn list_queues(&self, request: Paging) -> Result<Queues, Problem> {
-        let (crawl, limit, now) = (crawl_of(request.crawl), length(request.size)?, self.now());
-        let (mut queues, mut values, mut index) = (Walk::new(&crawl, String::new()), Vec::new(), 0);
+        let crawl = crawl_of(request.crawl);
+        let limit = length(request.size)?;
+        let now = self.now();
+        let mut queues = Walk::new(&crawl, String::new());
+        let mut values = Vec::new();
+        let mut index = 0;
         while values.len() < limit
             && let Some(queue) = queues.next(self).await?
         {
@@ -153,7 +159,8 @@ impl Frontier {
             counts_at: Some(self.now()),
             ..Walk::new(&stats.crawl, request.key)
         };
-        let (mut completed, mut active) = (0, 0);
+        let mut completed = 0;
+        let mut active = 0;
         while let Some((queue, leased)) = queues.next_counted(self).await? {
             stats.size += queue.open as u64;
             stats.in_process += leased as u32;
@@ -169,10 +176,8 @@ impl Frontier {
     }
 
     pub(super) async fn status(&self, request: UrlName) -> Result<UrlItem, Problem> {
-        let (crawl, key) = (
-            crawl_of(request.crawl),
-            key_of(request.key, &request.url).unwrap_or_default(),
-        );
+        let crawl = crawl_of(request.crawl);
+        let key = key_of(request.key, &request.url).unwrap_or_default();
         let found = self.read(move |reader| {
             let entry = foreign::queue(reader, &crawl, &key)?
                 .map(|queue| queue.entry(reader, &request.url));
@@ -210,12 +215,11 @@ impl Frontier {
     }
 
     pub(super) async fn list_urls(&self, request: ListUrls) -> Result<Vec<UrlItem>, Problem> {
-        let (crawl, limit, mut skip) = (
-            crawl_of(request.crawl),
-            length(request.size)?,
-            i64::from(request.start),
-        );
-        let (mut queues, mut items) = (Walk::new(&crawl, request.key), Vec::new());
+        let crawl = crawl_of(request.crawl);
+        let limit = length(request.size)?;
+        let mut skip = i64::from(request.start);
+        let mut queues = Walk::new(&crawl, request.key);
+        let mut items = Vec::new();
         let is_match = filter(&request.filter, request.ignore_case);
         while items.len() < limit
             && let Some(queue) = queues.next(self).await?
@@ -238,7 +242,8 @@ impl Frontier {
     }
 
     pub(super) async fn count(&self, request: CountUrls) -> Result<Count, Problem> {
-        let (mut queues, mut value) = (Walk::new(&crawl_of(request.crawl), request.key), 0);
+        let mut queues = Walk::new(&crawl_of(request.crawl), request.key);
+        let mut value = 0;
         let is_match = filter(&request.filter, request.ignore_case);
         while let Some(queue) = queues.next(self).await? {
             if request.filter.is_empty() {

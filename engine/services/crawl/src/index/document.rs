@@ -77,7 +77,8 @@ pub(crate) struct Internal {
 impl Stored {
     /// Splits the beginning of the text into passages, each after the title.
     pub fn passages(&self) -> Vec<String> {
-        let (mut rest, mut passages) = (self.text.as_str(), Vec::new());
+        let mut rest = self.text.as_str();
+        let mut passages = Vec::new();
         while passages.is_empty() || (!rest.is_empty() && passages.len() < MAX_PASSAGES) {
             let mut end = rest.floor_char_boundary(PASSAGE_BYTES);
             if end < rest.len() {

@@ -63,10 +63,8 @@ impl Archive {
             },
             worker.client.config().user_agent,
         );
-        let (id, now) = (
-            record_id(worker.draw()),
-            date(millis(worker.host.unix_time())),
-        );
+        let id = record_id(worker.draw());
+        let now = date(millis(worker.host.unix_time()));
         let info = Record::new(
             "warcinfo",
             &id,
@@ -152,8 +150,11 @@ pub(super) fn records(
     earlier: Option<Capture>,
     wall: i64,
 ) -> Vec<u8> {
-    let (url, head, config) = (&request.url, &response.head, worker.client.config());
-    let (id, now) = (record_id(worker.draw()), date(wall));
+    let url = &request.url;
+    let head = &response.head;
+    let config = worker.client.config();
+    let id = record_id(worker.draw());
+    let now = date(wall);
     // WARC tools only parse HTTP/1.1, so HTTP/2 responses are written that way too.
     let reason = head.status.canonical_reason().unwrap_or_default();
     let mut block = format!("HTTP/1.1 {} {reason}\r\n", head.status.as_u16()).into_bytes();

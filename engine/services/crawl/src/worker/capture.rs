@@ -64,12 +64,11 @@ impl Capture {
         validators: Option<&Validators>,
         job: &Running,
     ) -> (Request, Option<Capture>) {
-        let (request, options) = (Request::get(url), &job.rules.options);
+        let request = Request::get(url);
+        let options = &job.rules.options;
         let conditional = validators.and_then(|validators| {
-            let (etag, capture) = (
-                validators.etag.as_ref()?.split('\n').next()?,
-                Capture::of(validators)?,
-            );
+            let etag = validators.etag.as_ref()?.split('\n').next()?;
+            let capture = Capture::of(validators)?;
             if capture.rules != rules(job)
                 || (options.archive && capture.record.is_none())
                 || (job.reconciles && capture.indexed.is_none())

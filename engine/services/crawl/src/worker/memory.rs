@@ -64,7 +64,8 @@ impl<T: Clone> Cache<T> {
     }
 
     pub fn insert(&self, key: String, bytes: usize, value: T, now: Moment) {
-        let (mut state, bytes) = (lock(&self.0), bytes + key.len() + ENTRY_OVERHEAD);
+        let mut state = lock(&self.0);
+        let bytes = bytes + key.len() + ENTRY_OVERHEAD;
         if state.bytes + bytes > CACHE_BYTES {
             state.entries.clear();
             state.bytes = 0;
@@ -90,7 +91,8 @@ impl Memory {
 
     pub fn store_cookies(&self, head: &Head, now: UnixTime) {
         if sets_cookie(head) {
-            let (mut jars, site) = (lock(&self.jars), site(&head.url));
+            let mut jars = lock(&self.jars);
+            let site = site(&head.url);
             if jars.len() >= MAX_JARS && !jars.contains_key(site) {
                 jars.clear();
             }

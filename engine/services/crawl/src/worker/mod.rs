@@ -223,7 +223,8 @@ impl Worker {
     }
 
     async fn lead(&self, tables: &TablesHandle) -> Result<(), Ended> {
-        let (node, wall) = (tables.standing().borrow().id, millis(self.host.unix_time()));
+        let node = tables.standing().borrow().id;
+        let wall = millis(self.host.unix_time());
         let Done::Begun {
             epoch,
             clock,
@@ -232,10 +233,8 @@ impl Worker {
         else {
             return Err(stopped());
         };
-        let (began, is_hasty) = (
-            self.host.now(),
-            planted!(self.settings.mutant, TakeoverAtOnce),
-        );
+        let began = self.host.now();
+        let is_hasty = planted!(self.settings.mutant, TakeoverAtOnce);
         if must_wait && !is_hasty {
             self.host.sleep(TAKEOVER).await;
         }
@@ -419,7 +418,8 @@ impl Session {
         tasks.retain(|number, _| jobs.contains_key(number));
         for job in jobs.values().filter(|job| job.reconciles) {
             tasks.entry(job.number).or_insert_with(|| {
-                let (session, job) = (self.clone(), job.clone());
+                let session = self.clone();
+let job = job.clone();
                 Owned(self.worker.host.spawn("crawl-index", async move {
                     loop {
                         if let Err(error) = reconcile::run(&session, &job).await {
@@ -434,13 +434,13 @@ impl Session {
 
     /// Starts visits as queues become ready, until a table operation fails.
     async fn dispatch(self: &Arc<Self>) -> Result<(), Ended> {
-        let (host, mut changed) = (&self.worker.host, self.tables.changed());
+        let host = &self.worker.host;
+        let mut changed = self.tables.changed();
         let (ended, mut left) = mpsc::unbounded_channel();
-        let (mut visits, mut jobs) = (
-            BTreeMap::<i64, (ActiveQueue, Owned)>::new(),
-            BTreeMap::new(),
-        );
-        let (mut renewed, mut reconcilers) = (None, BTreeMap::new());
+        let mut visits = BTreeMap::<i64, (ActiveQueue, Owned)>::new();
+        let mut jobs = BTreeMap::new();
+        let mut renewed = None;
+        let mut reconcilers = BTreeMap::new();
         loop {
             changed.mark_unchanged();
             while let Ok(queue) = left.try_recv() {
@@ -450,7 +450,8 @@ impl Session {
                 .iter()
                 .map(|(queue, (active, _))| (*queue, *active))
                 .collect();
-            let (now, limit) = (self.clock(), VISITS + self.worker.settings.in_flight);
+            let now = self.clock();
+            let limit = VISITS + self.worker.settings.in_flight;
             let mode = self.worker.mode;
             let read =
                 move |reader: Reader<'_>| Plan::read(reader, jobs, &active, now, limit, mode);
@@ -467,7 +468,9 @@ impl Session {
             self.running
                 .send_if_modified(|known| std::mem::replace(known, running) != *known);
             for batch in plan.batches {
-                let (queue, session, ended) = (batch.queue.id, self.clone(), ended.clone());
+                let queue = batch.queue.id;
+                let session = self.clone();
+                let ended = ended.clone();
                 let active = batch.active_queue();
                 let task = host.spawn("crawl-visit", async move {
                     visit::run(&session, batch).await;
@@ -530,7 +533,8 @@ impl Plan {
             ..Plan::default()
         };
         let own = |job: i64| active.values().filter(move |active| active.job == job);
-        let (mut jobs, mut urls) = (Job::running(reader)?, 0);
+        let mut jobs = Job::running(reader)?;
+        let mut urls = 0;
         jobs.sort_by_cached_key(|job| (-i64::from(job.told.priority), own(job.number).count()));
         for job in jobs {
             let running = Running::of(reader, &job, known.remove(&job.number), mode)?;

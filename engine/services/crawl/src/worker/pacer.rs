@@ -91,17 +91,16 @@ impl Pacer {
         }
         let mut free = Moment::ORIGIN;
         if let Some(inherited) = self.inherited {
-            let (name, sql) = (
-                name.to_owned(),
-                "SELECT pause FROM crawl_hosts WHERE name = ?1",
-            );
+            let name = name.to_owned();
+            let sql = "SELECT pause FROM crawl_hosts WHERE name = ?1";
             let owed = self.tables.read(Consistency::Stale, move |reader| {
                 reader.first(sql, [name], |row| row.get(0))
             });
             free = inherited
                 .saturating_add(Duration::from_millis(owed.await?.unwrap_or(0_i64) as u64));
         }
-        let (now, (hosts, crowd)) = (self.host.now(), &mut *locked(&self.hosts));
+        let now = self.host.now();
+        let (hosts, crowd) = &mut *locked(&self.hosts);
         if hosts.len() >= *crowd {
             hosts.retain(|_, slot| {
                 Arc::strong_count(slot) > 1 || now.since(locked(&slot.pace).1) < IDLE
@@ -121,7 +120,8 @@ impl Pacer {
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        let (now, mut pace) = (self.host.now(), locked(&self.slot.pace));
+        let now = self.host.now();
+        let mut pace = locked(&self.slot.pace);
         *pace = (Some(now), pace.1.max(now.saturating_add(self.pause)));
     }
 }

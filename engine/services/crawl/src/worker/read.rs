@@ -212,7 +212,8 @@ impl<'a> Reading<'a> {
 
     /// Returns the results, with the page's own result last.
     pub fn response(mut self, fetched: &Fetched) -> Vec<Recorded> {
-        let (head, status) = (&fetched.response.head, fetched.response.head.status);
+        let head = &fetched.response.head;
+        let status = fetched.response.head.status;
         let visit = match status {
             StatusCode::NOT_MODIFIED if self.entry.page.is_some() => Visit::Unchanged,
             _ if status.is_success() => self.body(fetched),
@@ -252,7 +253,8 @@ impl<'a> Reading<'a> {
             .document
             .map(|(document, _)| document)
             .or_else(|| deletion(self.job, entry, &visit));
-        let (url, status) = (entry.url.clone(), Some(status.as_u16()));
+        let url = entry.url.clone();
+        let status = Some(status.as_u16());
         let visited = Visited {
             queue: self.queue,
             url,
@@ -350,7 +352,8 @@ impl<'a> Reading<'a> {
 
     fn body(&mut self, fetched: &Fetched) -> Visit {
         let response = &fetched.response;
-        let (head, body) = (&response.head, &response.body[..]);
+        let head = &response.head;
+        let body = &response.body[..];
         let short = |name| header_text(head, name).filter(|text| text.len() < 256);
         let mut read = Read {
             media: head.media_type().chars().take(100).collect(),
@@ -363,7 +366,8 @@ impl<'a> Reading<'a> {
             modified: modified(head),
             ..Read::default()
         };
-        let (content_type, format) = (header_text(head, "content-type"), format(head, self.kind()));
+        let content_type = header_text(head, "content-type");
+        let format = format(head, self.kind());
         if response.is_truncated && (format.is_some() || self.rules.options.archive) {
             self.note(Note::Truncated, &self.entry.url);
         }
@@ -517,7 +521,9 @@ impl<'a> Reading<'a> {
         before: Trail,
         read: &mut Read,
     ) {
-        let (head, url, options) = (&response.head, &response.head.url, &self.rules.options);
+        let head = &response.head;
+        let url = &response.head.url;
+        let options = &self.rules.options;
         let parse_options = Options {
             fingerprint: true,
             ..Options::default()

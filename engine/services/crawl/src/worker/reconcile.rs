@@ -36,12 +36,11 @@ const MAINTENANCE_THRESHOLD: usize = 10;
 
 /// Reconciles the index whenever it is due, until a table operation fails.
 pub(super) async fn run(session: &Session, running: &Running) -> Result<(), Ended> {
-    let (host, number, mut changed) = (
-        &session.worker.host,
-        running.number,
-        session.tables.changed(),
-    );
-    let (mut last, mut duration) = (host.now(), Duration::ZERO);
+    let host = &session.worker.host;
+    let number = running.number;
+    let mut changed = session.tables.changed();
+    let mut last = host.now();
+    let mut duration = Duration::ZERO;
     loop {
         changed.mark_unchanged();
         let Some(job) = session
@@ -145,11 +144,13 @@ async fn reconcile(session: &Session, job: &Job) -> Result<Vec<ExtendedCommand>,
         .blocking(move |_| survey.rank(None))
         .await;
 
-    let (mut digests, mut missing) = (BTreeSet::new(), Vec::new());
+    let mut digests = BTreeSet::new();
+    let mut missing = Vec::new();
     for chunk in site.candidates.chunks(CHUNK) {
         let mut changes = Vec::new();
         for page in chunk {
-            let (id, is_original) = (document_id(&page.url), digests.insert(&page.digest));
+            let id = document_id(&page.url);
+            let is_original = digests.insert(&page.digest);
             let Some(stored_rank) = page.rank else {
                 missing.extend(is_original.then(|| page.url.clone()));
                 continue;
@@ -243,7 +244,9 @@ impl Pass<'_> {
     }
 
     async fn read_site(&self) -> Result<Site, String> {
-        let (mut site, number, mut after) = (Site::default(), self.job.number, 0);
+        let mut site = Site::default();
+        let number = self.job.number;
+        let mut after = 0;
         loop {
             let pages = self
                 .read_tables(move |reader| pages_after(reader, number, after))
@@ -292,7 +295,8 @@ impl Pass<'_> {
     /// Removes the pages that an earlier job with the same start URL found, and that this one would have visited. If
     /// this crawl is incomplete, returns their number and an example instead.
     async fn remove_vanished(&self, site: &Site) -> Result<Option<(u64, String)>, String> {
-        let (job, info) = (self.job.clone(), &self.job.told);
+        let job = self.job.clone();
+        let info = &self.job.told;
         let rules = Rules::new(
             info.options.clone(),
             &self

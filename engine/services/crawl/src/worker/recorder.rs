@@ -79,7 +79,8 @@ pub(super) async fn run(
     session: &Session,
     mut waiting: mpsc::Receiver<Recorded>,
 ) -> Result<(), Ended> {
-    let (host, begun) = (&session.worker.host, session.begun);
+    let host = &session.worker.host;
+    let begun = session.begun;
     let mut archives = BTreeMap::new();
     loop {
         let mut next = Some(waiting.recv().await.ok_or_else(stopped)?);
@@ -91,7 +92,9 @@ pub(super) async fn run(
             node: begun.node,
             ..Results::default()
         };
-        let (mut outputs, mut done, mut bytes) = (BTreeMap::new(), Vec::new(), (0, 0));
+        let mut outputs = BTreeMap::new();
+        let mut done = Vec::new();
+        let mut bytes = (0, 0);
         while let Some(recorded) = next {
             done.extend(recorded.done);
             if let Some(job) = recorded.job {
@@ -156,7 +159,9 @@ async fn archive(
     if records.is_empty() {
         return Ok(None);
     }
-    let (worker, number, node) = (&session.worker, job.number, session.begun.node);
+    let worker = &session.worker;
+    let number = job.number;
+    let node = session.begun.node;
     let file = format!(
         "{node}:{}",
         worker

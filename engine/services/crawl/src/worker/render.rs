@@ -100,8 +100,11 @@ impl Renderer<'_> {
             request, is_static, ..
         }: &Subrequest,
     ) -> Result<Result<Response, String>, NotRendered> {
-        let (visit, url) = (self.visit, &request.url);
-        let (worker, rules, memory) = (&visit.session.worker, &visit.job.rules, &visit.job.memory);
+        let visit = self.visit;
+        let url = &request.url;
+        let worker = &visit.session.worker;
+        let rules = &visit.job.rules;
+        let memory = &visit.job.memory;
         let is_own = url.origin() == self.page.origin();
         if !rules.admits(url.as_str(), Kind::Asset) {
             return Ok(Err("excluded".to_owned()));

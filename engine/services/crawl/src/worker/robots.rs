@@ -61,7 +61,8 @@ pub(super) async fn rules_of_other(
     visit: &Visiting<'_>,
     url: &Url,
 ) -> Option<Result<Robots, String>> {
-    let (cache, host) = (&visit.job.memory.robots, &visit.session.worker.host);
+    let cache = &visit.job.memory.robots;
+    let host = &visit.session.worker.host;
     let origin = url.origin().ascii_serialization();
     if let Some(file) = cache.get(&origin, host.now()) {
         return Some(parse(visit, &file));
@@ -92,7 +93,8 @@ fn parse(visit: &Visiting<'_>, file: &Result<Bytes, String>) -> Result<Robots, S
 
 /// Returns reports for the host's crawl delay and its sitemaps.
 fn reports(visit: &Visiting<'_>, origin: &Url, robots: &Robots) -> Vec<Report> {
-    let (rules, host) = (&visit.job.rules, host_of(origin.as_str()).to_owned());
+    let rules = &visit.job.rules;
+    let host = host_of(origin.as_str()).to_owned();
     let mut reports = Vec::new();
     if rules.pause(origin, robots).1 {
         let example = format!("{host} ({} s)", robots.crawl_delay().unwrap_or_default());
@@ -140,8 +142,9 @@ async fn fetch(
     warc: &mut Vec<u8>,
 ) -> Option<Result<Bytes, String>> {
     let worker = &visit.session.worker;
-    let (mut request, mut attempts, mut redirects) =
-        (Request::get(origin.join("/robots.txt").ok()?), 1, 0);
+    let mut request = Request::get(origin.join("/robots.txt").ok()?);
+    let mut attempts = 1;
+    let mut redirects = 0;
     loop {
         let choose = |_: &_| BodyPolicy::Prefix {
             max: PARSE_LIMIT_BYTES as u64 + 1,
@@ -161,7 +164,8 @@ async fn fetch(
                         millis(worker.host.unix_time()),
                     ));
                 }
-                let (status, location) = (response.head.status, read::location(&response.head));
+                let status = response.head.status;
+                let location = read::location(&response.head);
                 let target = request
                     .url
                     .join(&location)

@@ -171,12 +171,14 @@ impl Visiting<'_> {
         pause: Duration,
         choose: &(dyn Fn(&Head) -> BodyPolicy + Sync),
     ) -> Option<Exchange<'_>> {
-        let (session, worker) = (self.session, &self.session.worker);
+        let session = self.session;
+        let worker = &self.session.worker;
         let mut name = host_of(request.url.as_str()).to_owned();
         if planted!(session.worker.settings.mutant, PacedByJob) {
             name += &self.job.id;
         }
-        let (mut running, mut lease) = (session.running.subscribe(), session.lease.subscribe());
+        let mut running = session.running.subscribe();
+        let mut lease = session.lease.subscribe();
         let stopped = async {
             drop(
                 running
@@ -223,7 +225,8 @@ impl Visiting<'_> {
     /// Cancels a request when the lease expires. The clock is read on every poll, since the process may have been
     /// suspended.
     async fn while_leased<T>(&self, work: impl Future<Output = T>) -> Option<T> {
-        let (host, mut work) = (&self.session.worker.host, pin!(work));
+        let host = &self.session.worker.host;
+        let mut work = pin!(work);
         let until = || *self.session.lease.borrow();
         let mut alarm = host.clock.sleep_until(until());
         poll_fn(|context| {
@@ -263,8 +266,10 @@ impl Visiting<'_> {
         robots: &Result<Robots, String>,
         pause: Duration,
     ) {
-        let (worker, options) = (&self.session.worker, &self.job.rules.options);
-        let (rules, kind) = (&self.job.rules, Kind::of(entry.kind.into()));
+        let worker = &self.session.worker;
+        let options = &self.job.rules.options;
+        let rules = &self.job.rules;
+        let kind = Kind::of(entry.kind.into());
         let unasked = |visit| {
             read::unasked(
                 self.job,
@@ -433,10 +438,8 @@ impl Visiting<'_> {
         if candidates.is_empty() {
             return;
         }
-        let (job, wall) = (
-            self.job.number,
-            millis(self.session.worker.host.unix_time()),
-        );
+        let job = self.job.number;
+        let wall = millis(self.session.worker.host.unix_time());
         let read = move |reader: Reader<'_>| {
             let miss = |(url, condition): (String, Outdated)| {
                 outdated_entry(reader, job, &url, condition).transpose()
@@ -467,7 +470,9 @@ impl Visiting<'_> {
 
     /// Parses a response on a blocking thread, off the fetch tasks. The last result is the page's own.
     async fn read(&self, entry: Entry, fetched: Fetched) -> Vec<Recorded> {
-        let (worker, job, queue) = (self.session.worker.clone(), self.job.clone(), self.queue);
+        let worker = self.session.worker.clone();
+        let job = self.job.clone();
+        let queue = self.queue;
         let host = worker.host.clone();
         let wall = millis(host.unix_time());
         let read = move |_: &mut dyn holdfast_host::Disk| {

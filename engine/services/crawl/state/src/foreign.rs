@@ -202,10 +202,8 @@ pub(crate) fn apply(change: &Change<'_>, call: Call) -> Result<ForeignReply, Sql
             let Some(mut queue) = queue(**change, &crawl, &key)? else {
                 return Ok(ForeignReply::Removed(0, None));
             };
-            let (known, mut entries) = (
-                queue.known,
-                queue.entries_after(**change, &after, BATCH_ROWS)?,
-            );
+            let known = queue.known;
+            let mut entries = queue.entries_after(**change, &after, BATCH_ROWS)?;
             let mut old = entries.iter().filter(|entry| entry.created <= now - age);
             old.try_for_each(|entry| queue.remove(change, entry))?;
             save(change, &queue)?;
@@ -228,7 +226,8 @@ fn default_delay(change: &Change<'_>) -> Result<i64, SqlError> {
 }
 
 fn put(change: &Change<'_>, items: Vec<Item>, now: i64) -> Result<Vec<bool>, SqlError> {
-    let (mut crawls, mut stored) = (BTreeMap::new(), Vec::with_capacity(items.len()));
+    let mut crawls = BTreeMap::new();
+    let mut stored = Vec::with_capacity(items.len());
     for item in items {
         if !crawls.contains_key(&item.crawl) {
             crawls.insert(item.crawl.clone(), opened(change, &item.crawl, now)?);
@@ -242,7 +241,8 @@ fn put(change: &Change<'_>, items: Vec<Item>, now: i64) -> Result<Vec<bool>, Sql
             Some(0) => (DONE, 0),
             Some(time) => (SCHEDULED, time),
         };
-        let (known, note) = (queue.entry(**change, &item.url)?, item.metadata.into());
+        let known = queue.entry(**change, &item.url)?;
+        let note = item.metadata.into();
         let was_done = known.as_ref().is_some_and(|entry| entry.state == DONE);
         stored.push(known.is_none() || state != NEW);
         match known {
@@ -270,8 +270,10 @@ fn put(change: &Change<'_>, items: Vec<Item>, now: i64) -> Result<Vec<bool>, Sql
 }
 
 fn take(change: &Change<'_>, request: &Take, now: i64) -> Result<Vec<Item>, SqlError> {
-    let (usual, mut items) = (default_delay(change)?, Vec::new());
-    let (mut queues, mut bytes) = (0, 0);
+    let usual = default_delay(change)?;
+    let mut items = Vec::new();
+    let mut queues = 0;
+    let mut bytes = 0;
     // Read extra queues, because some already have all their URLs leased.
     let limit = request
         .queues
@@ -303,7 +305,8 @@ fn take(change: &Change<'_>, request: &Take, now: i64) -> Result<Vec<Item>, SqlE
             }
             queue.update(change, &entry, LEASED, now + request.lease)?;
             bytes += entry.url.len() + entry.note.len();
-            let (crawl, key) = (crawl.clone(), queue.key.clone());
+            let crawl = crawl.clone();
+            let key = queue.key.clone();
             items.push(Item {
                 crawl,
                 key,

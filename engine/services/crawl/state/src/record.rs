@@ -195,7 +195,8 @@ impl<'a> Recording<'a> {
             self.job.roots += change.execute(sql, params![self.job.number, link.url])?;
         }
         let queue = self.queues.open(change, origin(&link.url))?;
-        let (id, known) = (queue.id, queue.entry(**change, &link.url)?);
+        let id = queue.id;
+        let known = queue.entry(**change, &link.url)?;
         if let Some(mut entry) = known {
             entry.cash = (entry.cash + cash).min(UNIT << 30);
             entry.depth = entry.depth.min(depth);
@@ -338,7 +339,8 @@ impl<'a> Recording<'a> {
             next.clamp(shortest, shortest * SLOWEST)
         });
         self.count(&entry.url, before.as_ref(), &page);
-        let (stored, replaces) = (encode(&page), facts.is_some());
+        let stored = encode(&page);
+        let replaces = facts.is_some();
         let facts = facts.flatten().map(|facts| encode(&facts));
         self.job.version += u64::from(replaces);
         match entry.page {
@@ -431,10 +433,8 @@ impl<'a> Recording<'a> {
             page.validators = Default::default();
         }
         if kind == Kind::Root {
-            let (reported, start) = (
-                &mut self.job.told,
-                format!("{} cannot be read: ", entry.url),
-            );
+            let reported = &mut self.job.told;
+            let start = format!("{} cannot be read: ", entry.url);
             reported.reason.take_if(|reason| reason.starts_with(&start));
             let reason = match page.outcome {
                 Outcome::Forbidden => {

@@ -245,7 +245,8 @@ fn begin(change: &Change<'_>, node: i64, wall: i64) -> Result<Done, SqlError> {
 }
 
 pub(crate) fn end_if_done(change: &Change<'_>, job: &mut Job) -> Result<(), SqlError> {
-    let (info, options) = (&job.told, &job.told.options);
+    let info = &job.told;
+    let options = &job.told.options;
     let is_over =
         job.reopening.is_none() && frontier::next_after(**change, job.number, -1)?.is_none();
     let has_all_pages = job.fetched >= options.page_limit();

@@ -88,10 +88,8 @@ fn show_changes(reply: &ChangesReply) -> String {
         } else {
             "changed"
         };
-        let (name, authors) = (
-            in_one_line(&change.name),
-            in_one_line(&change.authors.join(", ")),
-        );
+        let name = in_one_line(&change.name);
+        let authors = in_one_line(&change.authors.join(", "));
         format!("{}\t{kind}\t{name}\t{authors}\n", change.position)
     });
     rows.collect()

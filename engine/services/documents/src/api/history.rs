@@ -81,10 +81,8 @@ async fn history(ctx: RequestContext<'_>, request: VersionsRequest) -> HandlerRe
 
 fn show_history(reply: &HistoryReply) -> String {
     let row = |entry: &HistoryEntry| {
-        let (version, authors) = (
-            in_one_line(&entry.version),
-            in_one_line(&entry.authors.join(", ")),
-        );
+        let version = in_one_line(&entry.version);
+        let authors = in_one_line(&entry.authors.join(", "));
         format!("{version}\t{}\t{authors}\n", entry.kept_at)
     };
     reply.versions.iter().map(row).collect()

@@ -239,7 +239,8 @@ async fn handle_compare(
         }
         .load(&context, COMPARED)
     };
-    let (earlier, later) = (load(Some(from)).await?, load(to).await?);
+    let earlier = load(Some(from)).await?;
+    let later = load(to).await?;
     Ok(compare(earlier.document(), later.document()).into())
 }
 
@@ -294,7 +295,8 @@ fn around(text: &str, is_first: bool, is_last: bool) -> String {
 }
 
 fn compare(earlier: &Document, later: &Document) -> CompareReply {
-    let (mut before, mut after) = (content::of(earlier), content::of(later));
+    let mut before = content::of(earlier);
+    let mut after = content::of(later);
     // A root that has been emptied is omitted from the content.
     for (name, from) in &before {
         let is_list = earlier.shape_of(name) == Some(Shape::Array);
@@ -354,7 +356,8 @@ fn marks_and_embeds(text: &Value) -> Vec<&Value> {
 fn differing(from: Value, to: Value) -> (Value, Value) {
     match (from, to) {
         (Value::Object(from), Value::Object(mut to)) => {
-            let (mut before, mut after) = (Map::new(), Map::new());
+            let mut before = Map::new();
+            let mut after = Map::new();
             for (name, old) in from {
                 match to.remove(&name) {
                     Some(new) if new == old => {}

@@ -100,7 +100,8 @@ fn an_update_that_waits_is_not_repeated_with_later_ones() {
     let Some(engine) = Engine::start("documents-waiting") else {
         return;
     };
-    let (mut document, mut stray) = (Document::default(), Document::default());
+    let mut document = Document::default();
+    let mut stray = Document::default();
     for round in 0..1_000 {
         set(&mut document, "key", &Any::Bool(round % 2 == 0));
         append(&mut document, 1, "a");

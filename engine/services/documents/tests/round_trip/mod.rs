@@ -245,7 +245,8 @@ fn writes_without_a_quorum_reach_a_peer_and_a_backup() {
     let Some(mut nodes) = Engine::cluster("documents-minority", 5) else {
         return;
     };
-    let (near, far) = (nodes[0].port, nodes[1].port);
+    let near = nodes[0].port;
+    let far = nodes[1].port;
     // The first write with a small quorum finds that all members support journals.
     while edit(near, "board?w=1", r#"{"unset":{"key":"none"}}"#).0 != 204 {}
     nodes[2..].iter_mut().for_each(Engine::kill);

@@ -327,12 +327,12 @@ impl Directory<'_> {
 
     /// Reads the files, and again if they turn out to have an unnamed flag, or to link anonymous ids to user ids.
     fn analyse(mut self) -> Result<Report, Failure> {
-        let (design, mut flag, mut aliases) = (self.design.clone(), None, Aliases::default());
+        let design = self.design.clone();
+        let mut flag = None;
+        let mut aliases = Aliases::default();
         loop {
-            let (mut exposed, mut admission) = (
-                Exposed::new(design.clone(), self.horizon),
-                Admission::new(&design, flag.as_deref()),
-            );
+            let mut exposed = Exposed::new(design.clone(), self.horizon);
+            let mut admission = Admission::new(&design, flag.as_deref());
             self.read(Kind::Exposures, &mut |row, attributes| {
                 attributes
                     .anonymous_id()
@@ -347,7 +347,8 @@ impl Directory<'_> {
             }
 
             exposed.aliases().clone_from(&aliases);
-            let (mut join, mut has_new_aliases) = (exposed.join(), false);
+            let mut join = exposed.join();
+            let mut has_new_aliases = false;
             loop {
                 self.read(Kind::Events, &mut |row, attributes| {
                     has_new_aliases |= attributes

@@ -152,7 +152,8 @@ impl Experiments {
         connection: Connection,
         parquet: Option<ParquetToCsv>,
     ) -> ExitCode {
-        let (host, connection) = (&host, &connection);
+        let host = &host;
+        let connection = &connection;
         finish(match self {
             Experiments::Analyse { input, form } => input.run(parquet).and_then(|report| {
                 let json = connection

@@ -22,7 +22,9 @@ fn main() -> ExitCode {
         let rate = f64::from(case.false_alarms(seed, experiments, None)) / f64::from(experiments);
         let is_over = rate > 1.1 * case.promise;
         is_any_over |= is_over;
-        let (name, promise, word) = (case.name, case.promise, if is_over { "OVER" } else { "ok" });
+        let name = case.name;
+        let promise = case.promise;
+        let word = if is_over { "OVER" } else { "ok" };
         let runs = experiments.div_ceil(10);
         let power = case.detections(seed, runs).map_or("-".to_owned(), |found| {
             format!("{:.3}", f64::from(found) / f64::from(runs))

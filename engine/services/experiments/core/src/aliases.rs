@@ -13,7 +13,8 @@ pub struct Aliases(BTreeMap<Key, Option<Key>>);
 impl Aliases {
     /// Records that both ids appeared in one row. Returns whether that is new.
     pub fn link(&mut self, anonymous: &str, user: &str) -> bool {
-        let (before, user) = (self.0.len(), Some(key(user)));
+        let before = self.0.len();
+        let user = Some(key(user));
         let known = self.0.entry(key(anonymous)).or_insert(user);
         let is_shared = known.is_some() && *known != user;
         if is_shared {

@@ -66,7 +66,8 @@ impl Design {
         let factors: Vec<_> = (0..self.factors.len()).map(factor).collect();
         move |key| {
             factors.iter().fold(0, |arm, (salted, widths)| {
-                let (bucket, mut end) = (salted.bucket(key, BUCKETS), 0);
+                let bucket = salted.bucket(key, BUCKETS);
+                let mut end = 0;
                 let level = widths.iter().position(|width| {
                     end += width;
                     bucket < end
@@ -87,7 +88,8 @@ impl Assignment<'_> {
 
     /// Returns the eligibility conditions, each with the skip reason for a unit that fails it.
     fn conditions(&self) -> Vec<(Skip, Value)> {
-        let (design, plan) = (self.design, &self.design.plan);
+        let design = self.design;
+        let plan = &self.design.plan;
         // The number 0 is also a valid ID.
         let is_named = |attribute| json!({"!=": [{"cat": ["#", {"var": [attribute, ""]}]}, "#"]});
         let is_in = |draw| json!({"==": [draw, "in"]});
@@ -193,7 +195,8 @@ impl Assignment<'_> {
     /// # Errors
     /// Fails if the audience is not a valid condition.
     pub fn assigner(&self) -> Result<Assigner, String> {
-        let (mut flags, mut skips) = (serde_json::Map::new(), Vec::new());
+        let mut flags = serde_json::Map::new();
+        let mut skips = Vec::new();
         let mut add = |variants: Value, rule: Value| {
             let flag = json!({"state": "ENABLED", "variants": variants, "defaultVariant": null, "targeting": rule});
             flags.insert(flags.len().to_string(), flag);

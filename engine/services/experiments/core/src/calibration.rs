@@ -203,7 +203,8 @@ impl Rows {
     /// Draws an experiment in which the other arms exceed the control by the factor `lift`.
     fn draw(design: &Design, case: &Case, lift: f64, rng: &mut ChaCha8Rng) -> Rows {
         let world = case.world;
-        let (mut rows, drawing) = (Rows::default(), design.drawing());
+        let mut rows = Rows::default();
+        let drawing = design.drawing();
         if world == World::Clustered {
             let cluster = |_| (name(rng), log_normal(rng, 0.5));
             rows.clusters = (0..CLUSTERS).map(cluster).collect();
@@ -330,7 +331,8 @@ impl Case {
     }
 
     fn simulate(&self, seed: u64, experiments: u32, lift: f64, mutant: Option<Mutant>) -> u32 {
-        let (design, mut rng) = (self.design(mutant), ChaCha8Rng::seed_from_u64(seed));
+        let design = self.design(mutant);
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let alarms = (0..experiments)
             .filter(|_| self.ever_alarms(&design, &Rows::draw(&design, self, lift, &mut rng)));
         alarms.count() as u32

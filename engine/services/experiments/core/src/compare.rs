@@ -173,7 +173,8 @@ impl Contrast {
         if look.is_stratified
             || shares().fold(0.0, f64::max) > UNEVEN * shares().fold(1.0, f64::min)
         {
-            let (mut squares, mut noise) = (0.0, 0.0);
+            let mut squares = 0.0;
+            let mut noise = 0.0;
             for (weight, arm) in arms {
                 let count = arm.count as f64;
                 squares += arm.variance * count * count;
@@ -257,8 +258,10 @@ impl Analyzer<'_> {
     /// Compares arms without correcting p-values: `adjusted_p` is unadjusted, and a status that depends on it is
     /// `Unclear`.
     fn compare(&self, contrast: &Contrast) -> Comparison {
-        let (plan, last) = (&self.design.plan, self.looks.last());
-        let (alpha, is_guardrail) = (plan.alpha.0, self.metric.role == Role::Guardrail);
+        let plan = &self.design.plan;
+        let last = self.looks.last();
+        let alpha = plan.alpha.0;
+        let is_guardrail = self.metric.role == Role::Guardrail;
         let usable = self.looks.iter().filter(|look| contrast.has_enough(look));
         let mut steps: Vec<(&Look, Difference)> = usable
             .filter_map(|look| Some((look, contrast.cautious(self.design, look)?)))
@@ -320,12 +323,11 @@ impl Analyzer<'_> {
 
     /// Returns a comparison with only the informational statistics, which do not affect the decision.
     fn views(&self, contrast: &Contrast, steps: &[(&Look, Difference)]) -> Comparison {
-        let (plan, last) = (&self.design.plan, self.looks.last());
+        let plan = &self.design.plan;
+        let last = self.looks.last();
         let alpha = plan.alpha.0;
-        let (difference, sides) = (
-            last.and_then(|look| contrast.difference(look)),
-            last.and_then(|look| contrast.sides(look)),
-        );
+        let difference = last.and_then(|look| contrast.difference(look));
+        let sides = last.and_then(|look| contrast.sides(look));
         let relative = sides.and_then(|[base, other]| Difference::relative(&base, &other));
         let lowest = |p: &dyn Fn(&Look, &Difference) -> f64| {
             running_minimum(
@@ -426,7 +428,8 @@ fn metric_result(
     end: End,
     (method, planned, tests): (Method, Option<u64>, usize),
 ) -> MetricResult {
-    let (design, is_final) = (&*join.design, end.is_final);
+    let design = &*join.design;
+    let is_final = end.is_final;
     let metric = &design.plan.metrics[index];
     let looks = &series.looks[..series.looks.partition_point(|look| look.time <= end.time)];
     let analyzer = Analyzer {
@@ -486,7 +489,8 @@ fn correct(
     correction: Correction,
     results: &mut [(usize, MetricResult)],
 ) {
-    let (plan, contrasts) = (&design.plan, contrasts(design, role));
+    let plan = &design.plan;
+    let contrasts = contrasts(design, role);
     let metrics = results
         .iter_mut()
         .map(|(index, result)| (&plan.metrics[*index], result))
@@ -512,7 +516,8 @@ fn correct(
         Correction::BenjaminiHochberg => benjamini_hochberg(&own),
         Correction::None => own,
     };
-    let (by_holm, by_rate) = (holm(&fixed), benjamini_hochberg(&fixed));
+    let by_holm = holm(&fixed);
+    let by_rate = benjamini_hochberg(&fixed);
     for (at, (metric, contrast, comparison)) in all.iter_mut().enumerate() {
         comparison.holm_p = comparison.absolute.map(|_| by_holm[at]);
         comparison.benjamini_hochberg_p = comparison.absolute.map(|_| by_rate[at]);
@@ -529,11 +534,14 @@ pub(crate) fn results(
     sizing: &Sizing,
     segments: &[Segment],
 ) -> [Vec<MetricResult>; 2] {
-    let (design, plan) = (&join.design, &join.design.plan);
-    let (mut overall, mut parts) = (Vec::new(), Vec::new());
+    let design = &join.design;
+    let plan = &join.design.plan;
+    let mut overall = Vec::new();
+    let mut parts = Vec::new();
     for (metric_index, metric) in plan.metrics.iter().enumerate() {
         let series = Series::of(join, metric_index, None);
-        let (end, method) = (End::of(join, metric, &series, sizing), metric.method(plan));
+        let end = End::of(join, metric, &series, sizing);
+        let method = metric.method(plan);
         let tests = if plan.correction == Correction::None {
             1
         } else {

@@ -98,7 +98,8 @@ pub(crate) fn check_names<'a>(
 /// Divides the buckets among the variants of a factor.
 pub(crate) fn buckets(factor: &Factor) -> Vec<u32> {
     let total: f64 = factor.variants.iter().map(|variant| variant.weight).sum();
-    let (mut sum, mut before) = (0.0, 0);
+    let mut sum = 0.0;
+    let mut before = 0;
     let widths = factor.variants.iter().map(|variant| {
         sum += variant.weight;
         let end = (sum / total * f64::from(BUCKETS)).round() as u32;
@@ -109,7 +110,8 @@ pub(crate) fn buckets(factor: &Factor) -> Vec<u32> {
 
 fn factors(plan: &Plan) -> Result<Vec<Factor>, String> {
     let (factors, field) = if plan.factors.is_empty() {
-        let (variants, flag) = (plan.variants.clone(), plan.flag.clone());
+        let variants = plan.variants.clone();
+        let flag = plan.flag.clone();
         (
             vec![Factor {
                 name: String::new(),
@@ -193,7 +195,8 @@ fn arms(factors: &[Factor]) -> Vec<Arm> {
 
 fn check_metric(plan: &Plan, metric: &Metric) -> Result<(), String> {
     let check = |holds, reason| require(holds, &format!("metric `{}`", metric.name), reason);
-    let (kind, window) = (metric.kind, metric.window.unwrap_or(plan.window));
+    let kind = metric.kind;
+    let window = metric.window.unwrap_or(plan.window);
     let present = [
         metric.numerator.is_some(),
         metric.denominator.is_some(),

@@ -200,7 +200,8 @@ impl Extension {
             self.ramp.len() <= MAX_PHASES,
             &format!("at most {MAX_PHASES} phases are allowed"),
         )?;
-        let (mut start, mut traffic) = (0, design.plan.traffic);
+        let mut start = 0;
+        let mut traffic = design.plan.traffic;
         for phase in &self.ramp {
             let own = phase.start(&design.plan, 0)?;
             check(

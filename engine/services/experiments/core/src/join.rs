@@ -159,7 +159,8 @@ impl Exposed {
     /// # Errors
     /// Fails if the plan has no such variant, or if a required cluster is missing.
     pub fn take_with(&mut self, row: &Row<'_>, attributes: &Attributes<'_>) -> Result<(), String> {
-        let (design, tally) = (&self.design, &mut self.tally);
+        let design = &self.design;
+        let tally = &mut self.tally;
         tally.exposure_rows += 1;
         if let Some(other) = row.experiment.filter(|id| *id != design.plan.id) {
             tally.foreign += 1;
@@ -223,7 +224,8 @@ impl Exposed {
 
     /// Sorts the units, and keeps one exposure of each.
     fn compact(&mut self) {
-        let (design, profiles) = (&self.design, &self.profiles);
+        let design = &self.design;
+        let profiles = &self.profiles;
         self.units
             .sort_unstable_by_key(|unit| (unit.key, unit.check));
         self.units.dedup_by(|again, first| {
@@ -265,7 +267,9 @@ impl Exposed {
             }
         }
         self.compact();
-        let (design, mut units, mut tally) = (self.design, self.units, self.tally);
+        let design = self.design;
+        let mut units = self.units;
+        let mut tally = self.tally;
         let first = units.iter().map(|unit| unit.time).min().unwrap_or(0);
         let origin = design
             .start

@@ -63,10 +63,8 @@ fn plot(metric: &MetricResult, comparison: &Comparison) -> Option<Plot> {
     };
     let time =
         |text: &str| holdfast_events::parse_time(text, &Default::default()).unwrap_or(0) as f64;
-    let (begin, length) = (
-        time(&first.time),
-        (time(&last.time) - time(&first.time)).max(1.0),
-    );
+    let begin = time(&first.time);
+    let length = (time(&last.time) - time(&first.time)).max(1.0);
     let xs: Vec<f64> = comparison
         .looks
         .iter()

@@ -258,10 +258,8 @@ fn strongest_change(bins: &[Vec<u64>]) -> Option<usize> {
     let tests = (0..bins.len()).filter(is_filled).count() as f64;
     let mut best: Option<(f64, f64, usize)> = None;
     for index in (0..bins.len()).filter(is_filled) {
-        let (left, right) = (
-            before.iter().sum::<u64>() as f64,
-            after.iter().sum::<u64>() as f64,
-        );
+        let left = before.iter().sum::<u64>() as f64;
+        let right = after.iter().sum::<u64>() as f64;
         // It orders the candidates where p-values underflow.
         let distance: f64 = (0..arms)
             .map(|arm| before[arm] as f64 * right - after[arm] as f64 * left)
@@ -299,7 +297,8 @@ fn listed(mut items: Vec<String>) -> String {
 impl Join {
     /// Describes the phases and the pauses.
     pub(crate) fn phase_warnings(&self) -> Vec<String> {
-        let (phases, mut warnings) = (&self.phases, Vec::new());
+        let phases = &self.phases;
+        let mut warnings = Vec::new();
         let stratified = "Variants are compared within each phase, and the results combined.";
         if !phases.ramps.is_empty() {
             let raises = phases

@@ -61,7 +61,8 @@ impl Join {
     }
 
     pub(crate) fn quality_warnings(&self) -> Vec<String> {
-        let (design, mut warnings) = (&self.design, Vec::new());
+        let design = &self.design;
+        let mut warnings = Vec::new();
         for (index, metric) in design.plan.metrics.iter().enumerate() {
             warnings.extend(
                 self.obstacle(index)

@@ -43,7 +43,8 @@ impl Profiles {
 impl Join {
     /// Returns the largest segments of each attribute, and warnings about the units in none.
     pub(crate) fn segments(&self) -> (Vec<Segment>, Vec<String>) {
-        let (mut segments, mut warnings) = (Vec::new(), Vec::new());
+        let mut segments = Vec::new();
+        let mut warnings = Vec::new();
         for (index, attribute) in self.design.segments().iter().enumerate() {
             let mut sizes: BTreeMap<&str, u64> = BTreeMap::new();
             for value in self

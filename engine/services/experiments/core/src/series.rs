@@ -244,7 +244,8 @@ impl Reading<'_> {
     }
 
     fn ratio(&self, strata: &Strata, arm: usize, units: u64) -> Cell {
-        let (sums, weighted) = (strata.total(arm), strata.weighted(arm));
+        let sums = strata.total(arm);
+        let weighted = strata.weighted(arm);
         let moments = &sums.moments;
         let mut estimate = weighted
             .as_ref()
@@ -297,7 +298,8 @@ impl Reading<'_> {
 
     /// Computes the single look for which another engine has summed each arm.
     fn of_aggregates(&self, arms: &[Aggregate]) -> Look {
-        let (mut strata, mut pooled) = (Strata::new(1, arms.len()), Comoments::default());
+        let mut strata = Strata::new(1, arms.len());
+        let mut pooled = Comoments::default();
         for (arm, aggregate) in arms.iter().enumerate() {
             *strata.at(0, arm) = Sums::of_moments(aggregate.moments);
             pooled.merge(&aggregate.moments);
@@ -320,7 +322,8 @@ impl Reading<'_> {
     }
 
     fn of_units(&self) -> Vec<Look> {
-        let (arms, phases) = (self.join.design.arms.len(), &self.join.phases);
+        let arms = self.join.design.arms.len();
+        let phases = &self.join.phases;
         // The step and the phase both grow with time, so their sum identifies the pair.
         let mut cohorts = vec![Sums::default(); (self.open + phases.count()) * arms];
         let mut pairs = vec![None; self.open + phases.count()];
@@ -331,8 +334,9 @@ impl Reading<'_> {
             .enumerate()
             .filter(|(index, _)| self.includes(*index))
         {
-            let ((y, x), step, phase) =
-                (self.pair(index), self.step(unit), phases.index(unit.time));
+            let (y, x) = self.pair(index);
+            let step = self.step(unit);
+            let phase = phases.index(unit.time);
             cohorts[(step + phase) * arms + usize::from(unit.arm)].push(y, x.unwrap_or(0.0));
             pairs[step + phase] = Some((step, phase));
         }
@@ -341,7 +345,8 @@ impl Reading<'_> {
         let mut cohorts = cohorts
             .filter_map(|(pair, cohort)| Some((pair?, cohort)))
             .peekable();
-        let (mut strata, mut pooled) = (Strata::new(phases.count(), arms), Comoments::default());
+        let mut strata = Strata::new(phases.count(), arms);
+        let mut pooled = Comoments::default();
         let looks = (0..=self.open).map(|step| {
             while let Some(((_, phase), cohort)) = cohorts.next_if(|((own, _), _)| *own == step) {
                 for (arm, new) in cohort.iter().enumerate() {
@@ -366,18 +371,21 @@ impl Reading<'_> {
 
     /// Computes a clustered metric as a ratio of cluster totals, divided by the unit count or by the denominator.
     fn of_clusters(&self) -> Vec<Look> {
-        let (units, arms) = (&self.join.units, self.join.design.arms.len());
+        let units = &self.join.units;
+        let arms = self.join.design.arms.len();
         let mut order: Vec<(u32, u32)> = units
             .iter()
             .zip(0..)
             .map(|(unit, index)| (self.step(unit) as u32, index))
             .collect();
         order.sort_unstable();
-        let (mut order, mut counts) = (order.into_iter().peekable(), vec![0; arms]);
+        let mut order = order.into_iter().peekable();
+        let mut counts = vec![0; arms];
         let mut totals: Vec<Option<(u16, f64, f64)>> = vec![None; self.join.clusters];
         let looks = self.steps(totals.len()).map(|step| {
             while let Some((_, index)) = order.next_if(|(own, _)| *own as usize <= step) {
-                let (unit, (y, x)) = (&units[index as usize], self.pair(index as usize));
+                let unit = &units[index as usize];
+                let (y, x) = self.pair(index as usize);
                 let total = totals[unit.cluster as usize].get_or_insert((unit.arm, 0.0, 0.0));
                 (total.1, total.2) = (total.1 + y, total.2 + x.unwrap_or(1.0));
                 counts[usize::from(unit.arm)] += 1;
@@ -407,9 +415,11 @@ impl Reading<'_> {
     /// Computes a quantile metric. Values within a unit or cluster are correlated, so the variance is derived from each
     /// group's fraction of values below the quantile.
     fn of_quantile(&self, share: f64) -> Vec<Look> {
-        let (units, arms) = (&self.join.units, self.join.design.arms.len());
+        let units = &self.join.units;
+        let arms = self.join.design.arms.len();
         let is_clustered = self.join.design.plan.cluster.is_some();
-        let (mut values, mut counts) = (vec![Vec::new(); arms], vec![vec![0; self.open + 1]; arms]);
+        let mut values = vec![Vec::new(); arms];
+        let mut counts = vec![vec![0; self.open + 1]; arms];
         (0..units.len())
             .filter(|index| self.includes(*index))
             .map(|index| &units[index])
@@ -429,10 +439,8 @@ impl Reading<'_> {
             .filter(|(_, index)| self.includes(*index as usize))
         {
             let unit = &units[*index as usize];
-            let (arm, number) = (
-                usize::from(unit.arm),
-                &mut numbers[if is_clustered { unit.cluster } else { *index } as usize],
-            );
+            let arm = usize::from(unit.arm);
+            let number = &mut numbers[if is_clustered { unit.cluster } else { *index } as usize];
             if *number == u32::MAX {
                 (*number, groups[arm]) = (groups[arm], groups[arm] + 1);
             }

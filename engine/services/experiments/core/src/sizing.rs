@@ -76,7 +76,8 @@ fn standardised(
         Some(deviation) if deviation > 0.0 => deviation,
         None if metric.kind.is_binary() && baseline > 0.0 && baseline.max(changed) < 1.0 => {
             // Unequally allocated variants are tested with the larger of Welch's variance and the pooled variance.
-            let (one, two) = (baseline * (1.0 - baseline), changed * (1.0 - changed));
+            let one = baseline * (1.0 - baseline);
+            let two = changed * (1.0 - changed);
             let larger_share = control.max(other) / (control + other);
             (larger_share * one.max(two) + (1.0 - larger_share) * one.min(two)).sqrt()
         }
@@ -102,10 +103,8 @@ fn inflation(alpha: f64, power: f64) -> f64 {
         .iter()
         .map(|part| spending(alpha, *part, SPENDING))
         .collect();
-    let (last, beyond) = (
-        group_sequential_bounds(&fractions, &spent)[19],
-        normal_quantile(power),
-    );
+    let last = group_sequential_bounds(&fractions, &spent)[19];
+    let beyond = normal_quantile(power);
     let ratio = (last + beyond) / (beyond - normal_quantile(alpha / 2.0));
     ratio * ratio
 }
@@ -138,7 +137,8 @@ impl Sizing {
             .zip(plan.duration)
             .map(|(daily, span)| (daily * span.0 as f64 / DAY as f64) as u64);
         let (control, other) = sides(design);
-        let (mut needs, mut max_units) = (Vec::new(), None);
+        let mut needs = Vec::new();
+        let mut max_units = None;
         for metric in &plan.metrics {
             let fault = |reason| format!("metric `{}`: {reason}", metric.name);
             let Some(effect) = standardised(metric, (control, other)).map_err(fault)? else {
@@ -149,7 +149,8 @@ impl Sizing {
             } else {
                 family(design, metric.role)
             };
-            let (alpha, ratio) = (plan.alpha.0 / tests as f64, other / control);
+            let alpha = plan.alpha.0 / tests as f64;
+            let ratio = other / control;
             let fixed = sample_size(effect, alpha, plan.power.0, ratio);
             let own = match metric.method(plan) {
                 Method::Fixed => fixed,

@@ -132,7 +132,8 @@ fn counts(design: &Design, measure: &Measure) -> String {
 /// Returns the common table expressions that select the units whose window has closed at a look, and deduplicate the
 /// events.
 fn common(join: &Join, window: i64, measures: &[&Measure], look: i64) -> String {
-    let (design, plan) = (&join.design, &join.design.plan);
+    let design = &join.design;
+    let plan = &join.design.plan;
     let mut range = format!(
         "experiment = {} AND occurred_at >= {}",
         quoted(&plan.id),
@@ -160,7 +161,8 @@ fn common(join: &Join, window: i64, measures: &[&Measure], look: i64) -> String 
         .map(|measure| quoted(&design.events[measure.event]))
         .collect();
     names.dedup();
-    let (names, closed) = (names.join(", "), timestamp(look - window));
+    let names = names.join(", ");
+    let closed = timestamp(look - window);
     format!(
         "WITH exposures AS (
   SELECT * FROM {EXPOSURES} WHERE {range}
@@ -183,7 +185,8 @@ pub(crate) fn unavailable(reason: &str) -> String {
 /// Returns a query that computes a metric at a look: for each variant, its value and the sums needed for its variance.
 pub(crate) fn of_metric(join: &Join, index: usize, look: i64) -> String {
     let design = &join.design;
-    let (metric, (y, x)) = (&design.plan.metrics[index], design.inputs[index]);
+    let metric = &design.plan.metrics[index];
+    let (y, x) = design.inputs[index];
     let measures: Vec<&Measure> = [Some(y), x]
         .into_iter()
         .flatten()
@@ -228,10 +231,8 @@ pub(crate) fn of_metric(join: &Join, index: usize, look: i64) -> String {
         };
         cap.map_or(total.clone(), |cap| format!("least({total}, {cap})"))
     };
-    let (y, x) = (
-        total(&measures[0]),
-        measures.get(1).map_or("1".to_owned(), total),
-    );
+    let y = total(&measures[0]);
+    let x = measures.get(1).map_or("1".to_owned(), total);
     let below = if metric.kind == Kind::Ratio || metric.cuped.is_none() {
         "nullif(sum(x), 0)"
     } else {

@@ -106,10 +106,8 @@ impl MetricResult {
 
 /// Describes the change in a metric, as the rest of a sentence that begins with the metric's name.
 pub(crate) fn change(metric: &MetricResult, comparison: &Comparison) -> String {
-    let ((factor, unit), effect) = (
-        metric.scale(),
-        comparison.absolute.map_or(0.0, |test| test.effect),
-    );
+    let (factor, unit) = metric.scale();
+    let effect = comparison.absolute.map_or(0.0, |test| test.effect);
     let size = comparison.relative.map_or_else(
         || format!("{}{unit}", number(factor * effect.abs())),
         |test| relative(test.effect.abs()),

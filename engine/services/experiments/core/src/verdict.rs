@@ -23,7 +23,8 @@ impl Join {
     pub fn report(&self) -> Report {
         let plan = &self.design.plan;
         let sizing = Sizing::of(&self.design).expect("the design was checked");
-        let (split, (segments, outside_segments)) = (self.split(), self.segments());
+        let split = self.split();
+        let (segments, outside_segments) = self.segments();
         let [mut metrics, of_segments] = results(self, &sizing, &segments);
         let (decision, headline, next) = self.advice(&split, &metrics, &sizing);
         let mut warnings = [self.phase_warnings(), self.exposure_warnings()].concat();
@@ -61,12 +62,11 @@ impl Join {
     }
 
     fn split(&self) -> Split {
-        let (arms, is_clustered) = (&self.design.arms, self.design.plan.cluster.is_some());
-        let (mut units, mut clusters, mut seen) = (
-            vec![0; arms.len()],
-            vec![0; arms.len()],
-            vec![false; self.clusters],
-        );
+        let arms = &self.design.arms;
+        let is_clustered = self.design.plan.cluster.is_some();
+        let mut units = vec![0; arms.len()];
+        let mut clusters = vec![0; arms.len()];
+        let mut seen = vec![false; self.clusters];
         for unit in &self.units {
             units[usize::from(unit.arm)] += 1;
             if is_clustered && !std::mem::replace(&mut seen[unit.cluster as usize], true) {
@@ -81,10 +81,8 @@ impl Join {
         } else {
             (&units, "units")
         };
-        let (total, planned) = (
-            drawn.iter().sum::<u64>(),
-            self.phases.planned_shares(&self.units),
-        );
+        let total = drawn.iter().sum::<u64>();
+        let planned = self.phases.planned_shares(&self.units);
         // The chi-square test needs five expected units in each variant.
         let p_value = sample_ratio_p(drawn, &planned)
             .filter(|_| planned.iter().all(|share| share * total as f64 >= 5.0));
@@ -266,8 +264,10 @@ impl Join {
     /// Returns the best variant by the first primary metric in which it wins, with a sentence that describes the
     /// result.
     fn winner(&self, primary: &[&MetricResult]) -> Option<(String, String)> {
-        let (design, contrasts) = (&self.design, contrasts(&self.design, Role::Primary));
-        let (mut levels, mut reasons) = (vec![0; design.factors.len()], Vec::new());
+        let design = &self.design;
+        let contrasts = contrasts(&self.design, Role::Primary);
+        let mut levels = vec![0; design.factors.len()];
+        let mut reasons = Vec::new();
         for (factor, chosen) in levels.iter_mut().enumerate() {
             let is_fit = |at: &usize| {
                 let is_own = contrasts[*at].level.is_some_and(|(own, _)| own == factor);

@@ -355,7 +355,8 @@ impl Layout {
             .take(5)
             .map(|other| quote(&self.names[*other]))
             .collect();
-        let (word, name) = (field.word(self.kind), quote(&self.names[best]));
+        let word = field.word(self.kind);
+        let name = quote(&self.names[best]);
         if SETTABLE.contains(&word) && (is_id(best) || !alternatives.is_empty()) {
             let alternatives = if alternatives.is_empty() {
                 String::new()

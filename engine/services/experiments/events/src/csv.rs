@@ -142,7 +142,8 @@ impl<'a> Csv<'a> {
     /// Checks a record with more cells than the header has names. It may have trailing separators, or a cell split by
     /// an unquoted separator.
     fn check_width(&mut self, cells: &[Cell<'_>]) -> Result<(), Fault> {
-        let (layout, separator) = (&self.header.layout, self.header.separator);
+        let layout = &self.header.layout;
+        let separator = self.header.separator;
         let width = layout.names().len();
         let is_filled = |from: usize| cells.iter().skip(from).any(|cell| !cell.text.is_empty());
         let extra = cells.len().saturating_sub(width);
@@ -150,7 +151,8 @@ impl<'a> Csv<'a> {
             .column(Field::Value)
             .and_then(|column| cells.get(column..column + 2));
         let may_be_cut = separator == b',' && halves.is_some_and(may_be_one_number);
-        let (found, named) = (cells.len(), self.header.named);
+        let found = cells.len();
+        let named = self.header.named;
         if may_be_cut && (is_filled(named) || extra > self.padding.unwrap_or(0)) {
             let reason = format!(
                 "the row has {found} cells but the header has {named}: quote numbers that contain a comma"
@@ -242,7 +244,8 @@ impl Scanner for Csv<'_> {
         if !std::mem::replace(&mut self.is_announced, true) {
             self.announce(sink);
         }
-        let (mut at, mut cells) = (0, Vec::new());
+        let mut at = 0;
+        let mut cells = Vec::new();
         while at < text.len() {
             let rest = &text[at..];
             let extent = match Splitter::lenient(self.header.separator)

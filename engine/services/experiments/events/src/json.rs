@@ -204,7 +204,8 @@ impl<'a> Json<'a> {
                 && let Some(better) = self.outranked.get(&layout.names()[column])
                 && !(field == Field::Name && is_segment_call(members))
             {
-                let (word, other) = (field.word(self.kind), quote(&member.key));
+                let word = field.word(self.kind);
+                let other = quote(&member.key);
                 let reason = format!(
                     "the {word} is missing: set `columns.{word}` to read {other} in all rows, or `on_error` to `skip`"
                 );
@@ -298,7 +299,8 @@ impl<'a> Json<'a> {
 
 impl Scanner for Json<'_> {
     fn scan(&mut self, text: &str, ending: Ending, sink: &mut impl Sink) -> Result<usize, Fault> {
-        let (mut at, mut members) = (0, Vec::new());
+        let mut at = 0;
+        let mut members = Vec::new();
         loop {
             let mut cursor = Cursor { text, at };
             let is_at_end = cursor.peek().is_err();

@@ -187,7 +187,8 @@ fn short(cell: &[u8]) -> Option<Reading> {
     if digits.is_empty() || digits.len() > 15 {
         return None;
     }
-    let (mut mantissa, mut mark) = (0_i64, None);
+    let mut mantissa = 0_i64;
+    let mut mark = None;
     for (at, &byte) in digits.iter().enumerate() {
         match byte {
             b'0'..=b'9' => {
@@ -241,7 +242,8 @@ fn spelled(cell: &str) -> Option<(Reading, String)> {
         currencies(&figure.label)?;
     }
     let read = |mark| figure.value(Some(mark))?.to_string().parse::<f64>().ok();
-    let (point, comma) = (read(Mark::Point)?, read(Mark::Comma)?);
+    let point = read(Mark::Point)?;
+    let comma = read(Mark::Comma)?;
     let reading = if point == comma {
         only_mark(cell, point)
     } else {

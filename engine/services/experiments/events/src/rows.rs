@@ -128,7 +128,8 @@ impl Survey {
 
     #[inline]
     fn time(&mut self, record: &Record<'_>) -> Result<i64, Fault> {
-        let (cell, zone) = (record.get(Field::Time), &record.layout.zone);
+        let cell = record.get(Field::Time);
+        let zone = &record.layout.zone;
         let time = match record.get(Field::Date) {
             "" => self.times.read(cell, zone, record.line),
             date => self.times.read_pair(date, cell, zone, record.line),

@@ -158,6 +158,7 @@ pub fn offset(text: &str) -> Option<i32> {
         _ => return None,
     };
     let number = |text: &str| text.parse::<i32>().ok().filter(|_| is_digits(text));
-    let (hours, minutes) = (number(hours)?, number(minutes)?);
+    let hours = number(hours)?;
+    let minutes = number(minutes)?;
     (hours <= 14 && minutes < 60).then_some(sign * (hours * 3600 + minutes * 60))
 }

@@ -165,10 +165,8 @@ fn text(experiment: &Experiment) -> String {
                 .shipped
                 .as_ref()
                 .map(|variant| format!("the shipped variant is `{variant}`\n"));
-            let (time, reason) = (
-                experiment.stopped.as_deref().unwrap_or_default(),
-                experiment.reason.as_deref().unwrap_or_default(),
-            );
+            let time = experiment.stopped.as_deref().unwrap_or_default();
+            let reason = experiment.reason.as_deref().unwrap_or_default();
             format!(
                 "`{id}` was stopped at {time}: {reason}\n{}",
                 shipped.unwrap_or_default()
@@ -343,10 +341,8 @@ async fn stop(
     context: RequestContext<'_>,
     StopRequest { id, reason }: StopRequest,
 ) -> Result<TypedResponse<Experiment>, Problem> {
-    let (design, actor) = (
-        lookup::started(context.backend, &id).await?.design(None)?,
-        context.identity.actor.to_string(),
-    );
+    let design = lookup::started(context.backend, &id).await?.design(None)?;
+    let actor = context.identity.actor.to_string();
     let reason = reason.unwrap_or_else(|| "manual stop".to_owned());
     if reason.len() > MAX_REASON_BYTES {
         return Err(Problem::bad_request(format!(

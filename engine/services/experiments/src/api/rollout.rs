@@ -104,7 +104,8 @@ fn summary(rollout: &Rollout) -> String {
 
 async fn view(context: &RequestContext<'_>, record: Record) -> Result<Rollout, Problem> {
     let handle = experiments_handle(context.parts);
-    let (design, progress) = (record.design(None)?, handle.progress(&record).await?);
+    let design = record.design(None)?;
+    let progress = handle.progress(&record).await?;
     let phase = |(start, traffic), author| Phase {
         start: format_time(start),
         traffic,
@@ -146,10 +147,8 @@ async fn ramp(
     context: RequestContext<'_>,
     RampRequest { id, traffic }: RampRequest,
 ) -> HandlerResult<Rollout> {
-    let (handle, record) = (
-        experiments_handle(context.parts),
-        lookup::started(context.backend, &id).await?,
-    );
+    let handle = experiments_handle(context.parts);
+    let record = lookup::started(context.backend, &id).await?;
     let design = handle.current_design(&record).await?;
     let is_approved =
         giving(&context, &design, "", Vec::new())?.is_none_or(|change| change.is_approved);

@@ -165,7 +165,8 @@ fn to_problem(fault: Fault) -> Problem {
 const PARSED_FACTOR: u64 = 12;
 
 async fn uploaded(call: &mut Call<'_>) -> Result<impl AsRef<[u8]> + Clone + Send + use<>, Problem> {
-    let (handle, backend) = (experiments_handle(call.parts), call.backend);
+    let handle = experiments_handle(call.parts);
+    let backend = call.backend;
     handle.store()?;
     let read = call
         .body
@@ -220,7 +221,8 @@ async fn keep(
 async fn events(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let handle = experiments_handle(call.parts);
     let options = options(Query::parse(call.head.uri.query())?, handle)?;
-    let (file, mutant) = (uploaded(&mut call).await?, handle.mutant);
+    let file = uploaded(&mut call).await?;
+    let mutant = handle.mutant;
     let read = handle
         .backend
         .host
@@ -231,12 +233,15 @@ async fn events(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 async fn exposures(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
     let handle = experiments_handle(call.parts);
-    let (only, options) = (query.text("experiment")?, options(query, handle)?);
-    let (file, host) = (uploaded(&mut call).await?, &handle.backend.host);
+    let only = query.text("experiment")?;
+    let options = options(query, handle)?;
+    let file = uploaded(&mut call).await?;
+    let host = &handle.backend.host;
     let ids = match &only {
         Some(id) => [id.clone()].into(),
         None => {
-            let (file, options) = (file.clone(), options.clone());
+            let file = file.clone();
+            let options = options.clone();
             host.blocking(move |_| intake::experiments(file.as_ref(), &options))
                 .await
                 .map_err(to_problem)?

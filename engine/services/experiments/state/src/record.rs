@@ -214,7 +214,8 @@ impl Allocation {
 
     /// Returns why an experiment with this allocation cannot run alongside another, regardless of its slots.
     pub fn clash(&self, other: &Record) -> Option<String> {
-        let (id, theirs) = (&other.id, &other.place);
+        let id = &other.id;
+        let theirs = &other.place;
         let same_holdout = self
             .holdout
             .as_ref()

@@ -122,7 +122,8 @@ impl FlagSet {
         &self,
         write: impl Fn(&FlagSet, &Flag) -> Result<Value, String>,
     ) -> (Vec<(String, Value)>, Vec<LeftOut>) {
-        let (mut all, mut left_out) = (Vec::new(), Vec::new());
+        let mut all = Vec::new();
+        let mut left_out = Vec::new();
         for flag in self.flags().filter(|flag| flag.is_on) {
             match write(self, flag) {
                 Ok(written) => all.push((flag.key.to_string(), written)),

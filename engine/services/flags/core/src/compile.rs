@@ -429,7 +429,8 @@ impl<'t> Compiler<'t> {
         let Some(range) = range else {
             return self.nothing(raw, format!("the supported operators are {}", Range::NAMES));
         };
-        let (left, other) = (self.part("[0]", left)?, self.part("[2]", other)?);
+        let left = self.part("[0]", left)?;
+        let other = self.part("[2]", other)?;
         let known = |node: &Node| match node {
             Node::Value(value) => Some(version::read(&Val::from(value).into_text())),
             _ => None,

@@ -31,7 +31,8 @@ pub fn difference(old: &FlagSet, new: &FlagSet, contexts: &[Value], time: u64) -
     let keys: BTreeSet<&str> = old.flags().chain(new.flags()).map(Flag::key).collect();
     let mut all = Vec::new();
     for key in keys {
-        let (was, is) = (old.get(key), new.get(key));
+        let was = old.get(key);
+        let is = new.get(key);
         let is_same_text = was.map(|flag| &flag.source) == is.map(|flag| &flag.source);
         let is_independent = is.is_none_or(|flag| flag.needs.is_empty());
         let is_same_rest = old.shared_source == new.shared_source && old.algorithm == new.algorithm;
@@ -46,10 +47,8 @@ pub fn difference(old: &FlagSet, new: &FlagSet, contexts: &[Value], time: u64) -
         };
         let mut moves: BTreeMap<(String, String), Vec<usize>> = BTreeMap::new();
         for (at, context) in contexts.iter().enumerate() {
-            let (from, to) = (
-                old.evaluate(key, context, time),
-                new.evaluate(key, context, time),
-            );
+            let from = old.evaluate(key, context, time);
+            let to = new.evaluate(key, context, time);
             if (from.value, from.variant) != (to.value, to.variant) {
                 moves
                     .entry((describe(&from), describe(&to)))

@@ -204,7 +204,8 @@ fn with_member(
             format!("\"{member}\": {value}, "),
         ),
     };
-    let (before, after) = (&source.0[..at], &source.0[at + old..]);
+    let before = &source.0[..at];
+    let after = &source.0[at + old..];
     [before, &new, after].concat()
 }
 

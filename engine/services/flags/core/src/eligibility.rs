@@ -207,7 +207,8 @@ impl Eligibility {
 /// Returns whether the targeting `new` serves a shipped variant to all users of the rules that it replaced, or `None` if
 /// it was not restricted to some rules. `shipped` is the targeting with the overlay, and `default` the new default variant.
 pub fn is_adopted(shipped: &Value, new: &Value, default: Option<&str>) -> Option<bool> {
-    let (condition, variant) = (&shipped["if"][0]["and"][1], shipped["if"][1].as_str()?);
+    let condition = &shipped["if"][0]["and"][1];
+    let variant = shipped["if"][1].as_str()?;
     let own = layers(shipped).last()?;
     if rules(&own).len() == 1 || !condition["if"].is_array() {
         return None;

@@ -287,8 +287,8 @@ impl<'a> Run<'a, '_> {
             Node::Each(pass, parts) => self.iteration(*pass, parts, data)?,
             Node::Fold(parts) => {
                 let [list, rule, start] = parts.as_ref();
-                let (list, mut accumulator) =
-                    (self.evaluate(list, data)?, self.evaluate(start, data)?);
+                let list = self.evaluate(list, data)?;
+                let mut accumulator = self.evaluate(start, data)?;
                 for current in list.items().iter() {
                     let data = Data::Fold {
                         accumulator: &accumulator,
@@ -300,7 +300,8 @@ impl<'a> Run<'a, '_> {
             }
             Node::Affix(side, parts) => {
                 let [text, affix] = parts.as_ref();
-                let (text, affix) = (self.evaluate(text, data)?, self.evaluate(affix, data)?);
+                let text = self.evaluate(text, data)?;
+                let affix = self.evaluate(affix, data)?;
                 match (text.text(), affix.text(), side) {
                     (Some(text), Some(affix), Side::Start) => Val::Bool(text.starts_with(affix)),
                     (Some(text), Some(affix), Side::End) => Val::Bool(text.ends_with(affix)),

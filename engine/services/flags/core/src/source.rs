@@ -74,7 +74,8 @@ impl<'t> Source<'t> {
     pub fn typed<T: DeserializeOwned>(self, part: &RawValue, field: &str) -> Result<T, Fault> {
         let mut json = serde_json::Deserializer::from_str(part.get());
         serde_path_to_error::deserialize(&mut json).map_err(|error| {
-            let (path, inner) = (error.path().to_string(), error.inner());
+            let path = error.path().to_string();
+            let inner = error.inner();
             let field = match path.as_str() {
                 "." => field.to_owned(),
                 path if path.starts_with('[') => format!("{field}{path}"),

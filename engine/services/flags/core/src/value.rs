@@ -216,7 +216,8 @@ mod tests {
 
     #[test]
     fn what_cannot_be_compared_has_no_order() {
-        let (ten, text) = (Val::Number(10.0), Val::Text("9".into()));
+        let ten = Val::Number(10.0);
+        let text = Val::Text("9".into());
         assert_eq!(ten.order(&text), Some(Ordering::Greater));
         assert_eq!(Val::Text("10".into()).order(&text), Some(Ordering::Less));
         assert_eq!(Val::Null.order(&ten), None);

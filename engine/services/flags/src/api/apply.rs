@@ -152,13 +152,11 @@ async fn handle_apply(
     } = request;
     context.check_name(&set)?;
     check_name(&set)?;
-    let (note, policy) = (
-        note.unwrap_or_default(),
-        Policy {
-            keeps_shipped: true,
-            force,
-        },
-    );
+    let note = note.unwrap_or_default();
+    let policy = Policy {
+        keeps_shipped: true,
+        force,
+    };
     let change = async {
         check_unprotected(&context, &set).await?;
         apply_reviewed(
@@ -425,13 +423,11 @@ async fn rollback(
         force,
     } = request;
     context.check_name(&set)?;
-    let (note, policy) = (
-        format!("back to version {version}"),
-        Policy {
-            keeps_shipped: false,
-            force,
-        },
-    );
+    let note = format!("back to version {version}");
+    let policy = Policy {
+        keeps_shipped: false,
+        force,
+    };
     let change = async {
         let found = find(&context, &set, Some(version)).await?;
         check_unprotected(&context, &set).await?;

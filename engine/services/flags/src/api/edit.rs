@@ -71,13 +71,11 @@ async fn create(
     context: RequestContext<'_>,
     CreateFlagRequest { flag, set }: CreateFlagRequest,
 ) -> HandlerResult<InForceReply> {
-    let (note, policy) = (
-        format!("{flag} created"),
-        Policy {
-            keeps_shipped: false,
-            force: false,
-        },
-    );
+    let note = format!("{flag} created");
+    let policy = Policy {
+        keeps_shipped: false,
+        force: false,
+    };
     let result = edit(&context, &set, &note, policy, |text| add_flag(text, &flag)).await;
     or_replay(&context, &set, result).await
 }
@@ -96,13 +94,11 @@ async fn change_percentage(
     if percent > 100 {
         return Err(Problem::bad_request("percent: must be from 0 to 100").with("field", "percent"));
     }
-    let (note, policy) = (
-        format!("{flag} {variant} {percent} %"),
-        Policy {
-            keeps_shipped: false,
-            force,
-        },
-    );
+    let note = format!("{flag} {variant} {percent} %");
+    let policy = Policy {
+        keeps_shipped: false,
+        force,
+    };
     let result = edit(&context, &set, &note, policy, |text| {
         set_percentage(text, &flag, &variant, percent)
     })

@@ -36,7 +36,8 @@ struct Selection {
 impl Selection {
     /// Reads the query. A single `project` that is the name of a set selects that set.
     async fn of(call: &Call<'_>) -> Result<Selection, Problem> {
-        let (mut projects, mut prefix) = (Vec::new(), None);
+        let mut projects = Vec::new();
+        let mut prefix = None;
         for (name, value) in parameters(call)? {
             match name.as_str() {
                 "project" | "project[]" => {
@@ -53,7 +54,8 @@ impl Selection {
             }
         }
 
-        let (flags, headers) = (live(call.parts), &call.head.headers);
+        let flags = live(call.parts);
+        let headers = &call.head.headers;
         let fallback = selected(headers, "");
         let name = match &projects[..] {
             [only] => selected(headers, only),
@@ -169,7 +171,8 @@ async fn fields(call: &mut Call<'_>) -> Result<Map<String, Value>, Problem> {
 /// Returns the features that are enabled for a context. The SDK reports which of them it uses, so nothing is counted.
 pub(super) async fn frontend(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut fields = fields(&mut call).await?;
-    let (flags, name) = (live(call.parts), selected(&call.head.headers, ""));
+    let flags = live(call.parts);
+    let name = selected(&call.head.headers, "");
     call.check_name(name)?;
     let set = flags.set(name, None).await?;
 
@@ -190,7 +193,8 @@ pub(super) async fn frontend(mut call: Call<'_>) -> Result<Response<ReplyBody>, 
             .unwrap_or(value);
         (name, value)
     });
-    let (context, time) = (Value::Object(typed.collect()), flags.time());
+    let context = Value::Object(typed.collect());
+    let time = flags.time();
 
     let toggles = set.flags.flags().filter_map(|flag| {
         let mut toggle = set.flags.unleash_toggle(flag, &context, time, &set.rng)?;
@@ -267,7 +271,8 @@ impl Uses {
 /// Counts the evaluations that a client reports. Those of unknown flags are dropped.
 pub(super) async fn metrics(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let Metrics { bucket } = json_body(&mut call).await?;
-    let (flags, name) = (live(call.parts), selected(&call.head.headers, ""));
+    let flags = live(call.parts);
+    let name = selected(&call.head.headers, "");
     let sets = flags.sets().await?;
     if let Some(set) = sets.get(name).filter(|_| call.check_name(name).is_ok()) {
         let toggles = bucket.unwrap_or_default().toggles;

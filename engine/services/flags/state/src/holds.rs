@@ -215,7 +215,8 @@ pub fn eligibility(reader: Reader<'_>, set: &str, flag: &str) -> Result<Value, S
         })?;
 
     let parse = |text: &str| serde_json::from_str::<Value>(text).unwrap_or_default();
-    let (mut state, mut targeting) = (Eligibility::default(), None);
+    let mut state = Eligibility::default();
+    let mut targeting = None;
     flag.clone_into(&mut state.flag);
     for (holder, rules, before) in holds {
         state.overlays.insert(holder, parse(&rules));
@@ -255,7 +256,8 @@ impl Edit<'_> {
         definition: &mut String,
         overlay: &Overlay<'_>,
     ) -> Result<Hold, Fault<String>> {
-        let (set, flag) = (self.set, overlay.flag);
+        let set = self.set;
+        let flag = overlay.flag;
         let (before, own) = rules_and_variants(definition, flag).ok_or_else(|| {
             Fault::Refused(format!("flag set `{set}` has no flag `{flag}`, or does not use the flagd format and flagd bucketing"))
         })?;

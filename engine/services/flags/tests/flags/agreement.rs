@@ -63,7 +63,8 @@ impl Generator {
                 json!({"fractional": [["a", first], ["b", 100 - first]]})
             }
             _ => {
-                let (condition, then) = (self.condition(2), self.rule(depth - 1));
+                let condition = self.condition(2);
+                let then = self.rule(depth - 1);
                 json!({"if": [condition, then, self.rule(depth - 1)]})
             }
         }
@@ -158,7 +159,8 @@ fn every_client_library_gives_the_result_of_the_server() {
     let port = engine.port.to_string();
     for (seed, bucketing) in ["flagd", "unleash", "growthbook"].into_iter().enumerate() {
         let mut rng = Generator(ChaCha8Rng::seed_from_u64(seed as u64));
-        let (mut flags, mut queries) = (Map::new(), Vec::new());
+        let mut flags = Map::new();
+        let mut queries = Vec::new();
         for number in 0..FLAGS {
             let (flag, kind, default) = rng.flag();
             flags.insert(format!("flag-{number}"), flag);

@@ -52,7 +52,8 @@ struct Got {
 
 impl Get {
     pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
-        let (hash, out) = (self.file.hash, self.out.clone().unwrap_or_default());
+        let hash = self.file.hash;
+        let out = self.out.clone().unwrap_or_default();
         let named = self.out.clone().filter(|out| !is_directory(out));
         match named.as_ref().map(|out| out.as_os_str().as_encoded_bytes()) {
             Some(b"-") => {
@@ -136,12 +137,14 @@ impl Get {
         node: &Node,
         mut status: DownloadStatus,
     ) -> Result<DownloadStatus, Failure> {
-        let (host, is_watched) = (node.client.host(), io::stderr().is_terminal());
+        let host = node.client.host();
+        let is_watched = io::stderr().is_terminal();
         let query = DownloadQuery {
             hash: status.hash.clone(),
             wait: true,
         };
-        let (mut active_at, mut has_notified) = (host.now(), false);
+        let mut active_at = host.now();
+        let mut has_notified = false;
         while !status.state.is_over() && host.now().since(active_at) < self.wait {
             if is_watched {
                 eprint!("\r\x1b[K{}", progress(&status));
@@ -187,7 +190,8 @@ impl Get {
             false => "no source sent any data",
         };
         Err(Failure::Incomplete(status.error.clone().unwrap_or_else(|| {
-            let (wait, hash) = (format_duration(self.wait), &status.hash);
+            let wait = format_duration(self.wait);
+let hash = &status.hash;
             format!("{reason} in {wait}. The node keeps trying: rerun this command, or cancel with `engine gnutella downloads \
              --remove {hash}`{notes}")
         })))
@@ -209,7 +213,8 @@ async fn copy(node: &Node, hash: Sha1, draft: &mut Draft) -> Result<u64, Failure
             "the transfer from the node was interrupted: run the command again".to_owned(),
         )
     };
-    let (mut hasher, mut bytes) = (sha1::Sha1::new(), 0);
+    let mut hasher = sha1::Sha1::new();
+    let mut bytes = 0;
     let silence = client.config().attempt_timeout;
     while let Some(frame) = client
         .host()

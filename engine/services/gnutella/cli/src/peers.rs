@@ -50,10 +50,8 @@ fn lines(status: &PeersStatus) -> String {
         text += &format!("; persistent peers: {}", status.configured.join(", "));
     }
     for link in &status.links {
-        let (received, sent) = (
-            format_bytes(link.received_bytes),
-            format_bytes(link.sent_bytes),
-        );
+        let received = format_bytes(link.received_bytes);
+        let sent = format_bytes(link.sent_bytes);
         text += &format!(
             "\n{}\t{}\t{}\tup {}, idle {}\t{received} in, {sent} out",
             link.address,

@@ -30,7 +30,8 @@ pub struct Search {
 
 impl Search {
     pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
-        let (client, words) = (&node.client, self.words.join(" "));
+        let client = &node.client;
+        let words = self.words.join(" ");
         let until = client.host().now().saturating_add(self.wait);
         let mut search = client.ask::<StartSearch>(&SearchRequest { words }).await?;
         let name = SearchName {

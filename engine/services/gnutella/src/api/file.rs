@@ -57,18 +57,21 @@ async fn send(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
             .path
             .ok_or_else(|| Problem::new(P::WrongStatus, "the download is not complete"))?,
     );
-    let (host, own) = (node.shared().host.clone(), path.clone());
+    let host = node.shared().host.clone();
+    let own = path.clone();
     let Ok(Entry::File { bytes, .. }) = host.blocking(move |disk| disk.describe(&own)).await else {
         return Err(Problem::new(
             P::NotFound,
             "the file is no longer on the node: download it again",
         ));
     };
-    let (listener, (chunks, body)) = (call.backend.listeners.admit()?, mpsc::channel(2));
+    let listener = call.backend.listeners.admit()?;
+    let (chunks, body) = mpsc::channel(2);
     node.shared().spawn("gnutella-file", async move {
         let _listener = listener;
         for start in (0..bytes).step_by(CHUNK_BYTES as usize) {
-            let (path, span) = (path.clone(), (start, bytes.min(start + CHUNK_BYTES)));
+            let path = path.clone();
+            let span = (start, bytes.min(start + CHUNK_BYTES));
             let chunk = host
                 .blocking(move |disk| read_part(disk, &path, span))
                 .await;

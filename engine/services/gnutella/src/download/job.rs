@@ -116,7 +116,8 @@ impl Job {
     }
 
     pub async fn run(mut self) {
-        let (shared, hash) = (self.shared.clone(), self.hash);
+        let shared = self.shared.clone();
+        let hash = self.hash;
         let ended = self.download().await;
         self.fetching.clear();
         self.idle.clear();
@@ -157,9 +158,11 @@ impl Job {
     }
 
     async fn download(&mut self) -> Result<String, Halt> {
-        let (shared, host) = (self.shared.clone(), self.shared.host.clone());
+        let shared = self.shared.clone();
+        let host = self.shared.host.clone();
         self.search(host.now());
-        let (mut checks, mut turn) = (0, None);
+        let mut checks = 0;
+        let mut turn = None;
         while checks < MAX_CHECKS {
             let now = host.now();
             self.choose(now);
@@ -266,10 +269,8 @@ impl Job {
                 self.plan.source(order.source).clone(),
             ))
         });
-        let (host, span) = (
-            self.shared.host.clone(),
-            self.plan.span(order.chunk, order.size),
-        );
+        let host = self.shared.host.clone();
+        let span = self.plan.span(order.chunk, order.size);
         self.fetching.push(Box::pin(async move {
             let began = host.now();
             let bytes = fetcher.fetch(span, order.size).await;
@@ -284,7 +285,8 @@ impl Job {
 
     /// Waits for a chunk, a new source or the deadline, and handles the event.
     async fn wait(&mut self, until: Moment) -> Result<(), Halt> {
-        let (fetching, offers) = (&mut self.fetching, &mut self.offers);
+        let fetching = &mut self.fetching;
+        let offers = &mut self.offers;
         let next = poll_fn(|cx| {
             for at in 0..fetching.len() {
                 if let Poll::Ready(fetched) = fetching[at].as_mut().poll(cx) {
@@ -318,7 +320,8 @@ impl Job {
             elapsed,
         }: Fetched,
     ) -> io::Result<()> {
-        let (shared, hash) = (self.shared.clone(), self.hash);
+        let shared = self.shared.clone();
+        let hash = self.hash;
         let now = shared.host.now();
         let bytes = match bytes {
             Ok(bytes) => bytes,
@@ -334,10 +337,8 @@ impl Job {
         if !self.plan.arrived(order, crc32c::crc32c(&bytes), elapsed) {
             return Ok(());
         }
-        let (store, (at, _)) = (
-            shared.downloads.store.clone(),
-            self.plan.span(order.chunk, order.size),
-        );
+        let store = shared.downloads.store.clone();
+        let (at, _) = self.plan.span(order.chunk, order.size);
         let written = shared
             .host
             .blocking(move |disk| store.write(disk, hash, at, &bytes))
@@ -351,20 +352,20 @@ impl Job {
 
     /// Reads back and verifies the complete file. Returns its final name if the hash matches.
     async fn check(&mut self) -> Result<Option<String>, Halt> {
-        let (shared, hash) = (self.shared.clone(), self.hash);
+        let shared = self.shared.clone();
+        let hash = self.hash;
         self.fetching.clear();
         self.idle.clear();
         self.report();
         let size = self.size.expect("a complete file has a size");
-        let (mut hasher, mut lost) = (sha1::Sha1::new(), Vec::new());
+        let mut hasher = sha1::Sha1::new();
+        let mut lost = Vec::new();
         for number in 0..size.div_ceil(shared.section.piece_bytes) {
             if self.cancel.is_raised() {
                 return Err(Halt::Cancelled);
             }
-            let (path, span) = (
-                shared.downloads.store.partial(hash),
-                self.plan.span(number, size),
-            );
+            let path = shared.downloads.store.partial(hash);
+            let span = self.plan.span(number, size);
             let checksum;
             (hasher, checksum) = shared
                 .host
@@ -386,7 +387,8 @@ impl Job {
             tracing::warn!(%hash, "Gnutella download failed hash verification; repairing from other sources");
             add(&shared.counters.wrong_hashes, 1);
             self.plan.refuted();
-            let (store, extent) = (shared.downloads.store.clone(), self.plan.extent());
+            let store = shared.downloads.store.clone();
+            let extent = self.plan.extent();
             shared
                 .host
                 .blocking(move |disk| store.cut(disk, hash, extent))
@@ -394,7 +396,8 @@ impl Job {
             return Ok(None);
         }
         self.plan.confirmed();
-        let (store, name) = (shared.downloads.store.clone(), self.file_name());
+        let store = shared.downloads.store.clone();
+        let name = self.file_name();
         let _turn = shared.downloads.naming.lock().await;
         let finished = shared
             .host
@@ -433,11 +436,9 @@ impl Job {
     }
 
     async fn save(&mut self) -> io::Result<()> {
-        let (store, hash, record) = (
-            self.shared.downloads.store.clone(),
-            self.hash,
-            self.record(),
-        );
+        let store = self.shared.downloads.store.clone();
+        let hash = self.hash;
+        let record = self.record();
         let saved = self
             .shared
             .host
@@ -453,7 +454,8 @@ impl Job {
             (false, true) => DownloadState::Searching,
             (false, false) => DownloadState::Fetching,
         };
-        let (name, sources) = (self.file_name(), self.plan.statuses());
+        let name = self.file_name();
+        let sources = self.plan.statuses();
         self.shared.downloads.update(self.hash, |entry| {
             (entry.state, entry.name, entry.sources) = (state, name, sources);
             (entry.record.size, entry.bytes) = (self.size, self.plan.bytes);

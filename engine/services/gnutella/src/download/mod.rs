@@ -178,7 +178,8 @@ pub(crate) fn resume(shared: &Arc<Shared>) {
             && entry.running.is_none()
             && !shared.stop.is_raised()
         {
-            let (cancel, (offers, offered)) = (Signal::default(), mpsc::channel(MAX_OFFERS));
+            let cancel = Signal::default();
+            let (offers, offered) = mpsc::channel(MAX_OFFERS);
             entry.running = Some(Running {
                 cancel: cancel.clone(),
                 offers,
@@ -200,10 +201,8 @@ fn unknown(hash: Sha1) -> Error {
 async fn forget_deleted(shared: &Shared) -> Result<(), Error> {
     let downloads = &shared.downloads;
     let file = |(hash, entry): (&Sha1, &Entry)| Some((*hash, entry.record.file.clone()?));
-    let (store, finished) = (
-        downloads.store.clone(),
-        lock(&downloads.all).iter().filter_map(file).collect(),
-    );
+    let store = downloads.store.clone();
+    let finished = lock(&downloads.all).iter().filter_map(file).collect();
     let gone = shared
         .host
         .blocking(move |disk| store.forget_deleted(disk, finished))
@@ -232,7 +231,8 @@ async fn add(shared: Arc<Shared>, hash: Sha1, name: Option<String>) -> Result<()
         None => Record::default(),
     };
     record.name = name.or(record.name);
-    let (store, copy) = (downloads.store.clone(), record.clone());
+    let store = downloads.store.clone();
+    let copy = record.clone();
     let saved = shared
         .host
         .blocking(move |disk| store.save(disk, hash, &copy))
@@ -259,7 +259,8 @@ async fn remove(shared: Arc<Shared>, hash: Sha1) -> Result<(), Error> {
             Some(entry) => Some(Ok(entry.record.file.clone())),
         }
     });
-    let (store, file) = (downloads.store.clone(), file.await?);
+    let store = downloads.store.clone();
+    let file = file.await?;
     let removed = shared
         .host
         .blocking(move |disk| store.remove(disk, hash, file.as_deref()))

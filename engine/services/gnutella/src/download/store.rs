@@ -154,7 +154,8 @@ impl Store {
     /// Returns whether the partial file is complete and matches its hash.
     fn is_intact(&self, disk: &mut dyn Disk, hash: Sha1) -> io::Result<bool> {
         with_file(disk, &self.partial(hash), OpenMode::Read, |disk, file| {
-            let (size, mut hasher) = (disk.len(file)?, sha1::Sha1::new());
+            let size = disk.len(file)?;
+            let mut hasher = sha1::Sha1::new();
             for at in (0..size).step_by(READ_BYTES) {
                 let mut bytes = vec![0; (size - at).min(READ_BYTES as u64) as usize];
                 read_exact_at(disk, file, at, &mut bytes)?;

@@ -218,8 +218,9 @@ impl Core {
                         source,
                     },
             } => {
-                let (address, servent, is_reachable) =
-                    (source.address, source.servent.0, source.is_reachable);
+                let address = source.address;
+                let servent = source.servent.0;
+                let is_reachable = source.is_reachable;
                 let source = Source {
                     address,
                     servent,
@@ -264,7 +265,8 @@ impl Overlay {
         listen: SocketAddrV4,
         remembered: Remembered,
     ) -> Overlay {
-        let (mut rng, mut out) = (host.rng("gnutella"), Outbox::default());
+        let mut rng = host.rng("gnutella");
+        let mut out = Outbox::default();
         let mut turn = Turn {
             now: host.now().as_nanos(),
             rng: &mut rng,
@@ -305,9 +307,11 @@ impl Overlay {
 
     /// Calls the core and executes the resulting actions.
     fn turn<T>(&self, call: impl FnOnce(&mut Core, &mut Turn<'_>) -> T) -> T {
-        let (shared, mut core) = (self.shared(), lock(&self.core));
+        let shared = self.shared();
+        let mut core = lock(&self.core);
         let (rng, out) = &mut *lock(&self.tools);
-        let (now, wake_at) = (shared.host.now().as_nanos(), core.servent.wake_at());
+        let now = shared.host.now().as_nanos();
+        let wake_at = core.servent.wake_at();
         let result = call(&mut core, &mut Turn { now, rng, out });
         while !(out.actions.is_empty() && out.events.is_empty()) {
             let stalled = core.act(&shared, out);

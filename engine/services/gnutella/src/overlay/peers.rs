@@ -105,7 +105,8 @@ pub(super) async fn save_hosts(shared: &Shared) {
     if hosts.is_empty() || hosts == *saved {
         return;
     }
-    let (directory, copy) = (shared.directory.clone(), hosts.clone());
+    let directory = shared.directory.clone();
+    let copy = hosts.clone();
     match shared
         .host
         .blocking(move |disk| stored::save(disk, &directory, HOSTS, &copy))
@@ -128,7 +129,8 @@ async fn save_added(
     added: &mut BTreeSet<String>,
     edited: BTreeSet<String>,
 ) -> Result<(), Error> {
-    let (directory, copy) = (shared.directory.clone(), edited.clone());
+    let directory = shared.directory.clone();
+    let copy = edited.clone();
     let saved = shared
         .host
         .blocking(move |disk| stored::save(disk, &directory, PEERS, &copy))

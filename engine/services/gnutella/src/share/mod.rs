@@ -93,7 +93,8 @@ pub(crate) struct Shares {
 
 impl Shares {
     pub fn open(disk: &mut dyn Disk, settings: &Settings) -> Result<Shares, StartError> {
-        let (directory, path) = (&settings.folder, settings.folder.join(SHARES));
+        let directory = &settings.folder;
+        let path = settings.folder.join(SHARES);
         if disk.describe(&directory.join(MARK)).is_err() {
             let marked = disk
                 .create_dir(directory)
@@ -213,7 +214,8 @@ async fn edit(
     let mut edited = added.clone();
     change(&mut edited)?;
     if edited != *added || lock(&shares.state).lost.is_some() {
-        let (directory, copy) = (shared.directory.clone(), edited.clone());
+        let directory = shared.directory.clone();
+        let copy = edited.clone();
         let saved = shared
             .host
             .blocking(move |disk| stored::save(disk, &directory, SHARES, &copy));

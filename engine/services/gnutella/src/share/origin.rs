@@ -90,12 +90,11 @@ impl Hashing {
     /// Hashes one more slice. Returns the hash after the last one.
     pub async fn advance(&mut self, shared: &Shared) -> io::Result<Option<Sha1>> {
         let length = (self.origin.bytes() - self.done_bytes).min(SLICE_BYTES);
-        let (slice, hasher) = (
-            self.origin
-                .read(shared, self.done_bytes, length as usize)
-                .await?,
-            self.hasher.clone(),
-        );
+        let slice = self
+            .origin
+            .read(shared, self.done_bytes, length as usize)
+            .await?;
+        let hasher = self.hasher.clone();
         self.hasher = shared
             .host
             .blocking(move |_| hasher.chain_update(&slice))

@@ -57,7 +57,8 @@ fn item(name: String, origin: Arc<Origin>, sha1: Sha1) -> Item {
 
 /// Scans all shares at startup, on request, after a change is detected, and periodically.
 pub(crate) async fn run(shared: Arc<Shared>) {
-    let (host, shares) = (&shared.host, &shared.shares);
+    let host = &shared.host;
+    let shares = &shared.shares;
     let path = shared.directory.join(HASHES);
     let hashes = host
         .blocking(move |disk| stored::load_or_default(disk, &path))
@@ -105,7 +106,8 @@ pub(crate) async fn run(shared: Arc<Shared>) {
 
 impl Scanner {
     async fn find(&self, share: &Share) -> Result<(Vec<(String, Origin)>, Skipped), String> {
-        let (host, signs) = (&self.shared.host, self.shared.shares.signs.clone());
+        let host = &self.shared.host;
+        let signs = self.shared.shares.signs.clone();
         match share.clone() {
             Share::Blob { id, name } => {
                 let size = async { blobs(&self.shared)?.size(&id).await };
@@ -165,7 +167,8 @@ impl Scanner {
             skipped.note(&share, reason);
             (Vec::new(), skipped)
         });
-        let (mut items, mut unhashed) = (Vec::new(), Vec::new());
+        let mut items = Vec::new();
+        let mut unhashed = Vec::new();
         for (name, origin) in found {
             match self.hashes.get_key_value(&origin) {
                 Some((origin, hash)) => items.push(item(name, origin.clone(), Sha1(*hash))),
@@ -188,7 +191,8 @@ impl Scanner {
     /// Hashes and publishes the new files of a share. Returns false if a later request interrupts it.
     async fn hash(&mut self, work: &mut Work, round: u64) -> bool {
         let shared = self.shared.clone();
-        let (mut checkpoint, mut offered) = (shared.host.now(), work.items.len());
+        let mut checkpoint = shared.host.now();
+        let mut offered = work.items.len();
         while let Some((name, origin)) = work.unhashed.pop() {
             let begun = self
                 .begun
@@ -310,7 +314,8 @@ impl Scanner {
         if self.is_saved {
             return;
         }
-        let (directory, hashes) = (self.shared.directory.clone(), self.hashes.clone());
+        let directory = self.shared.directory.clone();
+        let hashes = self.hashes.clone();
         match self
             .shared
             .host

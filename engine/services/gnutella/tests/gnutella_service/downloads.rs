@@ -24,8 +24,10 @@ fn dishonest_sources(status: &DownloadStatus) -> usize {
 fn fetch_from(
     respond: impl Fn(&[u8], usize, usize) -> Vec<u8> + Send + Sync + 'static,
 ) -> DownloadStatus {
-    let (world, file) = (World::new(), content(LENGTH));
-    let (hub, own) = (world.start("hub", |_| {}), file.clone());
+    let world = World::new();
+    let file = content(LENGTH);
+    let hub = world.start("hub", |_| {});
+    let own = file.clone();
     let _front = world.front("front", &hub, &file, move |start, end| {
         respond(&own, start, end)
     });
@@ -35,7 +37,8 @@ fn fetch_from(
 
 #[test]
 fn chunks_come_from_several_sources() {
-    let (world, file) = (World::new(), content(200 * CHUNK));
+    let world = World::new();
+    let file = content(200 * CHUNK);
     let hub = world.start("hub", |_| {});
     let _sharers = ["one", "two"].map(|name| world.sharer(name, &hub, &file, |_| {}));
     world.find(&hub, 2);
@@ -49,7 +52,8 @@ fn chunks_come_from_several_sources() {
 
 #[test]
 fn one_honest_source_among_dishonest_ones_gives_the_file() {
-    let (world, file) = (World::new(), content(LENGTH));
+    let world = World::new();
+    let file = content(LENGTH);
     let hub = world.start("hub", |_| {});
     let lies = [
         vec![1; LENGTH],
@@ -64,7 +68,8 @@ fn one_honest_source_among_dishonest_ones_gives_the_file() {
     };
     let _dishonest = Vec::from_iter(lies.into_iter().enumerate().map(front));
     // The honest source is busy at first, so that the dishonest sources are used.
-    let (requests, own) = (AtomicUsize::new(0), file.clone());
+    let requests = AtomicUsize::new(0);
+    let own = file.clone();
     let _honest = world.front("honest", &hub, &file, move |start, end| {
         match requests.fetch_add(1, SeqCst) {
             0 => http_response("503 Busy", "Retry-After: 1\r\n", b""),
@@ -86,7 +91,8 @@ fn one_honest_source_among_dishonest_ones_gives_the_file() {
 
 #[test]
 fn a_file_that_only_a_dishonest_source_has_is_never_named() {
-    let (world, file) = (World::new(), content(LENGTH));
+    let world = World::new();
+    let file = content(LENGTH);
     let hub = world.start("hub", |section| {
         section.download_patience = Duration::from_millis(300)
     });
@@ -146,7 +152,8 @@ fn a_source_that_breaks_off_and_then_ignores_ranges_is_retried() {
 
 #[test]
 fn a_silent_source_does_not_hold_up_the_others() {
-    let (world, file) = (World::new(), content(LENGTH));
+    let world = World::new();
+    let file = content(LENGTH);
     let hub = world.start("hub", |_| {});
     let _sources = (
         world.front("silent", &hub, &file, |_, _| Vec::new()),
@@ -165,7 +172,8 @@ fn a_silent_source_does_not_hold_up_the_others() {
 
 #[test]
 fn a_firewalled_source_calls_back() {
-    let (world, file) = (World::new(), content(LENGTH));
+    let world = World::new();
+    let file = content(LENGTH);
     let hub = world.start("hub", |_| {});
     let _sharer = world.sharer("one", &hub, &file, |section| section.firewalled = true);
     let node = world.leaf("two", &hub, |_| {});
@@ -175,9 +183,11 @@ fn a_firewalled_source_calls_back() {
 
 #[test]
 fn a_download_resumes_after_a_restart_and_repairs_what_the_disk_lost() {
-    let (world, file) = (World::new(), content(LENGTH));
+    let world = World::new();
+    let file = content(LENGTH);
     let hub = world.start("hub", |_| {});
-    let (limit, own) = (Arc::new(AtomicUsize::new(5 * CHUNK)), file.clone());
+    let limit = Arc::new(AtomicUsize::new(5 * CHUNK));
+    let own = file.clone();
     let served_limit = limit.clone();
     let _front = world.front("front", &hub, &file, move |start, end| {
         if end <= served_limit.load(SeqCst) {
@@ -228,7 +238,8 @@ fn a_download_resumes_after_a_restart_and_repairs_what_the_disk_lost() {
 
 #[test]
 fn a_file_beyond_the_quota_is_rejected_with_the_key() {
-    let (world, file) = (World::new(), content(LENGTH));
+    let world = World::new();
+    let file = content(LENGTH);
     let hub = world.start("hub", |section| {
         (section.download_bytes, section.download_patience) = (1000, Duration::from_millis(100))
     });
@@ -254,7 +265,9 @@ fn an_empty_file_is_downloaded() {
 
 #[test]
 fn a_corrupt_record_never_reports_the_wrong_file_as_downloaded() {
-    let (world, file, other) = (World::new(), content(LENGTH), content(LENGTH + 1));
+    let world = World::new();
+    let file = content(LENGTH);
+    let other = content(LENGTH + 1);
     let hub = world.start("hub", |_| {});
     let _sharers = [("one", &file), ("two", &other)]
         .map(|(name, bytes)| world.sharer(name, &hub, bytes, |_| {}));

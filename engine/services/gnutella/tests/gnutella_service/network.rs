@@ -5,7 +5,8 @@ use holdfast_gnutella_service::{Error, Gnutella, StartError};
 
 #[test]
 fn two_leaves_find_and_fetch_through_an_ultrapeer() {
-    let (world, file) = (World::new(), content(10 * CHUNK + 7));
+    let world = World::new();
+    let file = content(10 * CHUNK + 7);
     let hub = world.start("hub", |_| {});
     let sharer = world.sharer("one", &hub, &file, |_| {});
     let node = world.leaf("two", &hub, |_| {});
@@ -30,10 +31,8 @@ fn two_leaves_find_and_fetch_through_an_ultrapeer() {
 #[test]
 fn an_added_peer_is_called_after_a_restart() {
     let world = World::new();
-    let (hub, node) = (
-        world.start("hub", |_| {}),
-        world.start("node", |section| section.discover = false),
-    );
+    let hub = world.start("hub", |_| {});
+    let node = world.start("node", |section| section.discover = false);
     assert!(matches!(node.search("river"), Err(Error::NotReady(_))));
     assert!(matches!(
         world.run(node.add_peer("no port")),
@@ -72,7 +71,8 @@ fn garbage_on_the_port_is_closed_and_harms_nobody() {
 #[test]
 fn a_port_that_is_taken_fails_the_start() {
     let world = World::new();
-    let (first, mut settings) = (world.start("first", |_| {}), world.settings("second"));
+    let first = world.start("first", |_| {});
+    let mut settings = world.settings("second");
     settings.section.listen = Some(first.address());
     let started = world.run(Gnutella::start(&world.host, settings));
     assert!(matches!(started, Err(StartError::Listen { .. })));
@@ -80,7 +80,9 @@ fn a_port_that_is_taken_fails_the_start() {
 
 #[test]
 fn downloads_that_somebody_deleted_free_their_quota() {
-    let (world, first_file, other) = (World::new(), content(3 * CHUNK), content(3 * CHUNK + 1));
+    let world = World::new();
+    let first_file = content(3 * CHUNK);
+    let other = content(3 * CHUNK + 1);
     let hub = world.start("hub", |_| {});
     let _sharers = [("one", &first_file), ("other", &other)]
         .map(|(name, file)| world.sharer(name, &hub, file, |_| {}));
@@ -103,7 +105,8 @@ fn callers_beyond_the_sockets_are_turned_away() {
 
 #[test]
 fn downloads_without_a_source_hold_nobody_up() {
-    let (world, file) = (World::new(), content(CHUNK));
+    let world = World::new();
+    let file = content(CHUNK);
     let hub = world.start("hub", |_| {});
     let _sharer = world.sharer("one", &hub, &file, |_| {});
     let node = world.leaf("node", &hub, |_| {});

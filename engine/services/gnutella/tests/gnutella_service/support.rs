@@ -205,10 +205,8 @@ pub fn part(file: &[u8], start: usize, end: usize) -> Vec<u8> {
 
 /// Starts a server that answers each request for a range with what `respond` returns. It closes after a `Connection: close`.
 fn serve(respond: impl Fn(usize, usize) -> Vec<u8> + Send + Sync + 'static) -> SocketAddrV4 {
-    let (listener, respond) = (
-        TcpListener::bind("127.0.0.1:0").expect("a port"),
-        Arc::new(respond),
-    );
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let respond = Arc::new(respond);
     let Ok(SocketAddr::V4(address)) = listener.local_addr() else {
         unreachable!("it listens on IPv4");
     };
@@ -246,7 +244,8 @@ pub fn connect(node: &Gnutella) -> TcpStream {
 
 /// Sends bytes, and reads until the node closes.
 pub fn exchange(node: &Gnutella, request: &[u8]) -> String {
-    let (mut stream, mut response) = (connect(node), Vec::new());
+    let mut stream = connect(node);
+    let mut response = Vec::new();
     let ended = stream
         .write_all(request)
         .and_then(|()| stream.read_to_end(&mut response));

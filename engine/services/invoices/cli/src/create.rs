@@ -154,18 +154,17 @@ impl Create {
                 "--customer is required: pass the customer id".to_owned(),
             ));
         }
-        let (all, types) = (
-            Value::Object(all),
-            api::Create::OPERATION
-                .types
-                .expect("it is a typed operation"),
-        );
+        let all = Value::Object(all);
+        let types = api::Create::OPERATION
+            .types
+            .expect("it is a typed operation");
         (types.check)(&all).map_err(Failure::Incomplete)?;
         Ok(serde_json::from_value(all).expect("it was checked"))
     }
 
     pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
-        let (client, mut known) = (connection.client(host).await?, None);
+        let client = connection.client(host).await?;
+        let mut known = None;
         if let Some(invoice) = self.replace.clone() {
             known = client
                 .ask::<GetInvoice>(&InvoiceRequest {

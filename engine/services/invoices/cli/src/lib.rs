@@ -106,7 +106,8 @@ fn upload(method: Method, path: &str, bytes: Vec<u8>) -> Call {
 
 impl Invoices {
     pub async fn run(self, host: Host, connection: Connection) -> ExitCode {
-        let (host, connection) = (&host, &connection);
+        let host = &host;
+        let connection = &connection;
         finish(match self {
             Invoices::Create(create) => create.run(host, connection).await,
             Invoices::Pdf(target) => target.write("pdf", host, connection).await,
@@ -234,7 +235,8 @@ fn validate(files: &[PathBuf], connection: &Connection) -> Result<(), Failure> {
 }
 
 fn print_verdict(file: &Path, verdict: &Verdict) -> io::Result<()> {
-    let (file, validation) = (file.display(), &verdict.validation);
+    let file = file.display();
+    let validation = &verdict.validation;
     for finding in &validation.findings {
         let Finding {
             rule,

@@ -393,7 +393,8 @@ fn totals(
         sum(own.map(|entry| entry.amount))
     };
     let lines = sum(lines.iter().map(|line| line.amount))?;
-    let (discounts, charges) = (of_kind(false)?, of_kind(true)?);
+    let discounts = of_kind(false)?;
+    let charges = of_kind(true)?;
     let net = sum([lines, -discounts, charges])?;
     let tax = sum(taxes.iter().map(|entry| entry.amount))?;
     let total = sum([net, tax])?;

@@ -349,7 +349,8 @@ impl Reader<'_> {
             Some(Prices::Net) => {}
             None if self.must_add_tax() && rate(row).is_none() => {}
             None => {
-                let (quantity, expected) = (row.quantity, rounded(expected, decimals));
+                let quantity = row.quantity;
+                let expected = rounded(expected, decimals);
                 let has_discount = row.discount_percent.or(row.discount_amount).is_some();
                 let less = if has_discount {
                     " less the discount"

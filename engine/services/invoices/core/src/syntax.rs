@@ -95,7 +95,8 @@ impl Stated {
 
 /// Returns the seller and the buyer with only the fields that EN 16931 allows for each.
 pub(crate) fn parties(document: &Document) -> (Party, Party) {
-    let (mut seller, mut buyer) = (document.seller.clone(), document.buyer.clone());
+    let mut seller = document.seller.clone();
+    let mut buyer = document.buyer.clone();
     let mut categories = document.taxes.iter().map(|total| total.tax.category);
     // BR-O-02
     if categories.any(|category| category == Category::OutsideScope) {

@@ -238,7 +238,8 @@ impl Checker {
             DataType::Boolean if value::boolean(text).is_none() => "true or false",
             _ => return,
         };
-        let (name, found) = (excerpt(node.local_name()), excerpt(text));
+        let name = excerpt(node.local_name());
+        let found = excerpt(text);
         self.record(
             XSD,
             Severity::Fatal,
@@ -308,7 +309,8 @@ impl Checker {
 
         let source = document.source();
         let mut paths = Paths::default();
-        let (mut counted, mut line) = (0, 1);
+        let mut counted = 0;
+        let mut line = 1;
         let locate = |(rule, failure): (RuleId, Failure)| {
             let node = document.node(failure.node);
             if node.offset() < counted {

@@ -182,7 +182,8 @@ impl Section {
 impl Limit {
     #[cold]
     fn fail_as_surplus(&self, check: &Checker, context: Node<'_>, node: Node<'_>) {
-        let (parent, path) = (context.local_name(), &self.path);
+        let parent = context.local_name();
+        let path = &self.path;
         let verb = if self.severity.is_fatal() {
             "must"
         } else {

@@ -149,7 +149,8 @@ impl Schema {
         }
         for (member, count) in declared.children.iter().zip(counts) {
             if count < member.min {
-                let (parent, name) = (node.local_name(), member.name);
+                let parent = node.local_name();
+                let name = member.name;
                 fail(check, node, format_args!("{parent} must contain {name}."));
             }
         }
@@ -238,7 +239,8 @@ fn check_choice(check: &Checker, node: Node<'_>, members: &[Member], counts: &[u
     let may_be_empty = members.iter().any(|member| member.min == 0);
     if chosen > 1 || (chosen == 0 && !may_be_empty) {
         let names: Vec<_> = members.iter().map(|member| member.name).collect();
-        let (parent, names) = (node.local_name(), names.join(", "));
+        let parent = node.local_name();
+        let names = names.join(", ");
         fail(
             check,
             node,
@@ -258,7 +260,8 @@ fn check_value(check: &Checker, node: Node<'_>, kind: &str) {
         "base64Binary" if !value::is_base64(text) => "encoded in Base64",
         _ => return,
     };
-    let (name, found) = (node.local_name(), excerpt(text));
+    let name = node.local_name();
+    let found = excerpt(text);
     fail(
         check,
         node,

@@ -125,7 +125,9 @@ pub(crate) fn date(text: &str) -> Option<i64> {
     let [year @ .., b'-', m1, m2, b'-', d1, d2] = date else {
         return None;
     };
-    let (year, month, day) = (natural(year)?, natural(&[*m1, *m2])?, natural(&[*d1, *d2])?);
+    let year = natural(year)?;
+    let month = natural(&[*m1, *m2])?;
+    let day = natural(&[*d1, *d2])?;
     let date = Date::new(year as i16, month as i8, day as i8)
         .ok()
         .filter(|_| year > 0)?;
@@ -158,7 +160,8 @@ pub(crate) fn is_date_time(text: &str) -> bool {
 
 /// Returns whether a text is padded Base64, ignoring white space.
 pub(crate) fn is_base64(text: &str) -> bool {
-    let (mut digits, mut padding) = (0_usize, 0);
+    let mut digits = 0_usize;
+    let mut padding = 0;
     for byte in text.bytes().filter(|byte| !byte.is_ascii_whitespace()) {
         match byte {
             b'=' => padding += 1,

@@ -325,7 +325,8 @@ impl Breakdown<'_> {
 
     /// Returns the expected tax, for use in a message.
     pub fn expected_tax(&self) -> Option<Decimal> {
-        let (tax, taxable) = (self.unsigned_tax()?, self.taxable.value?);
+        let tax = self.unsigned_tax()?;
+        let taxable = self.taxable.value?;
         Some(if taxable.is_sign_negative() {
             -tax
         } else {

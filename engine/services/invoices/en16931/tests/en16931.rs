@@ -77,7 +77,8 @@ fn official_unit_tests_get_their_verdicts() {
     let Some(directory) = public("en16931/unit-tests") else {
         return;
     };
-    let (mut count, mut mismatches) = (0, Vec::new());
+    let mut count = 0;
+    let mut mismatches = Vec::new();
     for file in files(&directory) {
         let text = fs::read_to_string(&file).unwrap();
         let set = roxmltree::Document::parse(&text).unwrap();
@@ -198,7 +199,8 @@ fn difference_from_saxon(verdict: &str) -> Option<String> {
         return None;
     }
     let official: BTreeSet<_> = broken.split_terminator(',').map(str::to_owned).collect();
-    let (surplus, missed) = (&ours - &official, &official - &ours);
+    let surplus = &ours - &official;
+    let missed = &official - &ours;
     (ours != official).then(|| format!("{file} ({schema}): surplus {surplus:?}, missed {missed:?}"))
 }
 
@@ -490,10 +492,8 @@ fn many_lines_and_breakdowns_give_a_short_report() {
         ),
     ] {
         let xml = names.iter().fold(xml.to_owned(), |xml, name| {
-            let (start, end) = (
-                xml.rfind(&format!("<{name}>")).unwrap(),
-                xml.rfind(&format!("</{name}>")).unwrap(),
-            );
+            let start = xml.rfind(&format!("<{name}>")).unwrap();
+            let end = xml.rfind(&format!("</{name}>")).unwrap();
             let element = &xml[start..end + name.len() + 3];
             format!(
                 "{}{}{}",

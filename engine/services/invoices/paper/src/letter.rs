@@ -52,7 +52,8 @@ pub fn letter_with(document: &Document, supplement: &Supplement, occasion: Occas
         ..Sheet::new(document, supplement)
     };
     let author = Author::new(document, supplement);
-    let (words, seller) = (sheet.words, one_line(&document.seller.name));
+    let words = sheet.words;
+    let seller = one_line(&document.seller.name);
     let subject = fill(
         words.subject,
         &[("document", &sheet.heading()), ("seller", &seller)],
@@ -94,7 +95,8 @@ pub fn letter_with(document: &Document, supplement: &Supplement, occasion: Occas
 
 /// Returns the sentences that introduce a document and request payment of the outstanding amount.
 fn announcement(document: &Document, author: &Author<'_>, open: i64) -> Vec<String> {
-    let (words, format) = (Words::of(document.language), author.format);
+    let words = Words::of(document.language);
+    let format = author.format;
     let Some(number) = &document.number else {
         return vec![words.here_is_draft.to_owned()];
     };

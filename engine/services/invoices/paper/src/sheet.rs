@@ -85,7 +85,8 @@ pub(crate) enum Emphasis {
 impl Sheet {
     pub fn new(document: &Document, supplement: &Supplement) -> Sheet {
         let author = Author::new(document, supplement);
-        let (words, seller) = (author.words, &document.seller);
+        let words = author.words;
+        let seller = &document.seller;
         let notes = document.notes.iter().chain(&document.payment.terms);
         let contact = [&seller.contact, &seller.email, &seller.phone];
         let identifiers = facts([
@@ -280,7 +281,9 @@ impl<'a> Author<'a> {
     }
 
     fn facts(&self) -> Vec<Fact> {
-        let (document, words, format) = (self.document, self.words, self.format);
+        let document = self.document;
+        let words = self.words;
+        let format = self.format;
         let date = |date: Option<Date>| date.map(|date| format.date(date));
         let delivery = document.delivery_address.as_ref();
         facts([
@@ -335,7 +338,8 @@ impl<'a> Author<'a> {
     }
 
     fn foreign_facts(&self) -> Vec<Fact> {
-        let (words, foreign) = (self.words, self.foreign().cloned().unwrap_or_default());
+        let words = self.words;
+        let foreign = self.foreign().cloned().unwrap_or_default();
         let debit = foreign.direct_debit.unwrap_or_default();
         facts([
             (words.type_code, foreign.type_code),
@@ -376,7 +380,8 @@ impl<'a> Author<'a> {
     }
 
     fn row(&self, line: &Line) -> Row {
-        let (words, format) = (self.words, self.format);
+        let words = self.words;
+        let format = self.format;
         let product = line.product.as_ref();
         let product = product.map(|id| format!("{} {id}", words.product));
         let period = line.period.map(|period| format.period(period));
@@ -521,7 +526,9 @@ impl<'a> Author<'a> {
     }
 
     fn sums(&self) -> Vec<Sum> {
-        let (document, words, totals) = (self.document, self.words, self.document.totals);
+        let document = self.document;
+        let words = self.words;
+        let totals = self.document.totals;
         let mut sums = Vec::new();
         if !document.adjustments.is_empty() {
             let gross = document.lines.iter().filter_map(|line| line.gross);
@@ -570,7 +577,8 @@ impl<'a> Author<'a> {
     }
 
     fn account(&self) -> Vec<Fact> {
-        let (document, payment) = (self.document, &self.document.payment);
+        let document = self.document;
+        let payment = &self.document.payment;
         let requests_transfer =
             self.requests_payment() && !self.is_direct_debit() && !self.is_charged();
         let local = self.supplement;

@@ -36,7 +36,8 @@ pub(crate) fn wrap(text: &str, width: f32, measure: impl Fn(&str) -> f32) -> Vec
     let space = measure(" ");
     let mut lines = Vec::new();
     for hard_line in hard_lines(text) {
-        let (mut line, mut used) = (String::new(), 0.0);
+        let mut line = String::new();
+        let mut used = 0.0;
         for word in hard_line.split(' ') {
             let needed = measure(word);
             if !line.is_empty() && used + space + needed > width {

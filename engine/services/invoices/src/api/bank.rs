@@ -51,11 +51,9 @@ impl StatementReply {
     /// Formats the result as human-readable text.
     pub fn text(&self) -> String {
         let count = |state| self.lines.iter().filter(|line| line.state == state).count();
-        let (matched, unmatched, known) = (
-            count(LineState::Matched),
-            count(LineState::Unmatched),
-            self.lines.len() - self.new as usize,
-        );
+        let matched = count(LineState::Matched);
+        let unmatched = count(LineState::Unmatched);
+        let known = self.lines.len() - self.new as usize;
         let lines: String = self.lines.iter().map(show::bank_line).collect();
         format!(
             "{lines}{matched} matched, {unmatched} unmatched; {known} already imported, {} outgoing\n",

@@ -42,7 +42,8 @@ async fn set<R: Record>(
         enabled.map_err(|error| context.backend.not_applied(error))?;
     }
 
-    let (id, mut random) = (record.id().to_owned(), [0; 32]);
+    let id = record.id().to_owned();
+    let mut random = [0; 32];
     context
         .backend
         .host

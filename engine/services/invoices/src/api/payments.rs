@@ -71,7 +71,8 @@ async fn record(
     plain: fn(PayRequest) -> Order,
     in_currency: fn(CurrencyPayment) -> Settlement,
 ) -> HandlerResult<Invoice> {
-    let (currency, settles) = (request.currency, request.settles);
+    let currency = request.currency;
+    let settles = request.settles;
     let request = payment(PayRequest {
         invoice: request.invoice,
         id: request.id,

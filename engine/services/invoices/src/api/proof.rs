@@ -68,7 +68,9 @@ impl Proof {
         }
         let notes = store::credit_notes(tables, &invoice.summary.id)?;
         let periods = Periods::read(tables)?;
-        let (mut entries, mut tasks, mut under_way) = (Vec::new(), Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut tasks = Vec::new();
+        let mut under_way = 0;
         for row_id in [&invoice]
             .into_iter()
             .chain(&notes)

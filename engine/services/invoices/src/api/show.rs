@@ -14,11 +14,9 @@ pub(super) fn row(summary: &Summary) -> String {
         (0, overpaid) => format!("  {} overpaid", summary.currency.major(overpaid)),
         (open, _) => format!("  {} open", summary.currency.major(open)),
     };
-    let (status, total, customer) = (
-        word(&summary.status),
-        summary.currency.show(summary.total),
-        summary.customer_name.replace(char::is_control, " "),
-    );
+    let status = word(&summary.status);
+    let total = summary.currency.show(summary.total);
+    let customer = summary.customer_name.replace(char::is_control, " ");
     format!(
         "{}  {status:13}  {}  {total:>14}  {customer}{rest}\n",
         summary.name(),
@@ -150,10 +148,8 @@ pub(super) fn proof(proof: &Proof) -> String {
 }
 
 pub(super) fn subscription(subscription: &Subscription) -> String {
-    let (terms, last) = (
-        &subscription.terms,
-        subscription.last_invoice.as_deref().unwrap_or("-"),
-    );
+    let terms = &subscription.terms;
+    let last = subscription.last_invoice.as_deref().unwrap_or("-");
     let next = match subscription.status {
         SubscriptionStatus::Active => format!("  next on {}", subscription.next_period().start),
         SubscriptionStatus::Ending => {
@@ -161,7 +157,8 @@ pub(super) fn subscription(subscription: &Subscription) -> String {
         }
         SubscriptionStatus::Ended => String::new(),
     };
-    let (status, interval) = (word(&subscription.status), word(&terms.interval));
+    let status = word(&subscription.status);
+    let interval = word(&terms.interval);
     let head = format!(
         "{}  {status}  {}  every {interval}  last invoice {last}{next}{}\n",
         terms.id,
@@ -176,12 +173,11 @@ pub(super) fn subscription(subscription: &Subscription) -> String {
 }
 
 pub(super) fn bank_line(line: &BankLine) -> String {
-    let (currency, payer) = (
-        line.currency
-            .map(|currency| currency.to_string())
-            .unwrap_or_default(),
-        line.payer.as_deref().unwrap_or("-"),
-    );
+    let currency = line
+        .currency
+        .map(|currency| currency.to_string())
+        .unwrap_or_default();
+    let payer = line.payer.as_deref().unwrap_or("-");
     let head = format!(
         "{:9}  {}  {:>12} {currency}  {payer}  {}",
         word(&line.state),

@@ -32,7 +32,8 @@ fn header_text(text: &str) -> String {
     {
         return text;
     }
-    let (mut rest, mut words) = (text.as_str(), Vec::new());
+    let mut rest = text.as_str();
+    let mut words = Vec::new();
     while !rest.is_empty() {
         let (word, more) = rest.split_at(rest.floor_char_boundary(WORD_BYTES));
         words.push(format!("=?utf-8?B?{}?=", BASE64.encode(word)));
@@ -59,7 +60,8 @@ fn multipart(kind: &str, [first, second]: [String; 2]) -> String {
 impl Message<'_> {
     /// Encodes the message. No line begins with a dot, so SMTP dot-stuffing is unnecessary.
     pub fn write(&self) -> String {
-        let ((name, from), (file, media, bytes)) = (self.from, self.file);
+        let (name, from) = self.from;
+        let (file, media, bytes) = self.file;
         let text = part(
             "text/plain; charset=utf-8",
             self.letter.text.replace('\n', "\r\n").as_bytes(),

@@ -246,7 +246,8 @@ impl WorkerContext {
 
     async fn perform(&self, effect: &Effect) -> Result<Report, CallError> {
         let row = store::task_of(&effect.payload);
-        let (now, mutant) = (self.host.unix_time().as_nanos(), self.mutant);
+        let now = self.host.unix_time().as_nanos();
+        let mutant = self.mutant;
         let read = self.read(move |tables| {
             let row = store::task(tables, row)?;
             let pause_reason = match row.task.work {

@@ -45,7 +45,8 @@ impl Task for Review {
                 .tables
                 .read(Consistency::Linearizable, store::last_booked);
             let last = last.await?;
-            let (mut after, mut step) = (last, RUN);
+            let mut after = last;
+            let mut step = RUN;
             while after > 0 && !self.has_run(after).await? {
                 (after, step) = (after - step, 2 * step);
             }

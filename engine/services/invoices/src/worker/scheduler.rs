@@ -60,7 +60,8 @@ impl Task for Scheduler {
 impl Scheduler {
     /// Proposes one command if there is work. Returns whether it processed anything.
     async fn propose_due(&mut self) -> Result<bool, CallError> {
-        let (now, mutant) = (self.host.unix_time().as_nanos(), self.mutant);
+        let now = self.host.unix_time().as_nanos();
+        let mutant = self.mutant;
         let due = self
             .tables
             .read(Consistency::Stale, move |tables| {

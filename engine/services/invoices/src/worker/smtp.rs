@@ -49,7 +49,8 @@ struct Session(BufReader<Box<dyn Wire>>);
 impl Session {
     /// Reads a reply, whose code must begin with the digit `class`. Returns its lines without the codes.
     async fn reply(&mut self, class: char) -> Result<Vec<String>, Failure> {
-        let (mut reader, mut lines) = ((&mut self.0).take(REPLY_BYTES), Vec::new());
+        let mut reader = (&mut self.0).take(REPLY_BYTES);
+        let mut lines = Vec::new();
         loop {
             let mut line = Vec::new();
             reader.read_until(b'\n', &mut line).await?;

@@ -155,10 +155,8 @@ impl Stripe {
             })
             .await;
         let response = response.map_err(|error| unknown(&error))?;
-        let (status, body) = (
-            response.head.status,
-            serde_json::from_slice::<Value>(&response.body).unwrap_or_default(),
-        );
+        let status = response.head.status;
+        let body = serde_json::from_slice::<Value>(&response.body).unwrap_or_default();
         if status == StatusCode::OK && body.is_object() {
             Ok(body)
         } else {

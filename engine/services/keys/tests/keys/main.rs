@@ -186,7 +186,8 @@ fn what_cannot_be_is_rejected_and_nothing_happens() {
 
         let scopes = |scopes: &[&str]| scopes.iter().map(|scope| scope.to_string()).collect();
         let too_many: Vec<String> = (0..=MAX_SCOPES).map(|n| format!("area{n}:read")).collect();
-        let (long, far) = ("a".repeat(MAX_SCOPE_BYTES + 1), u64::MAX / 2 + 1);
+        let long = "a".repeat(MAX_SCOPE_BYTES + 1);
+        let far = u64::MAX / 2 + 1;
         let bad = |change: &dyn Fn(&mut NewKey)| {
             let mut bad = new(3);
             change(&mut bad);
@@ -268,7 +269,8 @@ fn a_repetition_returns_the_first_outcome_and_the_audit_log_names_the_caller() {
             }),
         };
         // The second attempt has drawn another key, as a node does that is asked once more.
-        let (first, second) = (Command::Create(new(1)), Command::Create(new(2)));
+        let first = Command::Create(new(1));
+        let second = Command::Create(new(2));
         let replies = world.propose_as(Some(caller("createKey")), &[first, second]);
         let [Reply::Done(done), Reply::Replayed(replayed)] = &replies[..] else {
             panic!("{replies:?}");

@@ -124,7 +124,8 @@ pub struct Compact {
 
 /// Runs one command.
 pub async fn run(host: Host, kv: Kv, connection: Connection) -> ExitCode {
-    let (host, connection) = (&host, &connection);
+    let host = &host;
+    let connection = &connection;
     finish(match kv {
         Kv::Put(put) => put.run(host, connection).await,
         Kv::Get(get) => get.run(host, connection).await,
@@ -233,7 +234,8 @@ impl Delete {
         } else if reply.deleted == 0 && !self.prefix {
             return Err(not_found(&self.key));
         } else {
-            let (deleted, revision) = (reply.deleted, reply.revision);
+            let deleted = reply.deleted;
+            let revision = reply.revision;
             writeln!(io::stdout(), "deleted {deleted}, revision {revision}")?;
         }
         Ok(())
@@ -320,7 +322,8 @@ impl Watch {
                 match event {
                     WatchEvent::Put { kv } => {
                         let value = kv.value.as_ref().map_or(&b""[..], |value| &value.0);
-                        let (key, value) = (readable(&kv.key.0), readable(value));
+                        let key = readable(&kv.key.0);
+                        let value = readable(value);
                         writeln!(out, "{revision}\tput\t{key}\t{value}")?;
                     }
                     WatchEvent::Delete { key } => {
@@ -343,7 +346,8 @@ impl Compact {
         if connection.json {
             print_json(&reply)?;
         } else {
-            let (compacted, now) = (reply.compact_revision, reply.revision);
+            let compacted = reply.compact_revision;
+            let now = reply.revision;
             writeln!(io::stdout(), "readable from revision {compacted} to {now}")?;
         }
         Ok(())

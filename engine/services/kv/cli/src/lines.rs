@@ -105,8 +105,9 @@ impl Import {
         let client = connection.client(host).await?;
         try_extremes(&client, &pairs).await?;
         let mut max_bytes = BATCH_BYTES;
-        let (mut done, mut revision, mut progress) =
-            (0, None, Progress::every(host, REPORT_INTERVAL));
+        let mut done = 0;
+        let mut revision = None;
+        let mut progress = Progress::every(host, REPORT_INTERVAL);
         while done < pairs.len() {
             let batch = batch_of(&pairs[done..], max_bytes);
             match put(&client, batch).await {
@@ -165,7 +166,8 @@ async fn try_extremes(client: &Client, pairs: &[Pair]) -> Result<(), Failure> {
 
 /// Returns the leading pairs that fit in one transaction, which cannot contain duplicate keys.
 fn batch_of(pairs: &[Pair], max_bytes: usize) -> &[Pair] {
-    let (mut keys, mut bytes) = (BTreeSet::new(), 0);
+    let mut keys = BTreeSet::new();
+    let mut bytes = 0;
     let fitting = pairs.iter().take(BATCH_KEYS).take_while(|pair| {
         bytes += weight(pair);
         (keys.is_empty() || bytes <= max_bytes) && keys.insert(&pair.0)

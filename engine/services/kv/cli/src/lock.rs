@@ -54,7 +54,8 @@ fn lost(reason: &str) -> Failure {
 impl Lock {
     /// Returns the exit code.
     pub(super) async fn run(self, host: &Host, connection: &Connection) -> Result<u8, Failure> {
-        let (client, requested_at) = (connection.client(host).await?, host.now());
+        let client = connection.client(host).await?;
+        let requested_at = host.now();
         let ttl = Time::Seconds(self.ttl.as_millis().div_ceil(1000) as u64);
         let granted = client.ask::<Grant>(&GrantRequest { ttl }).await?;
         let ttl = Duration::from_secs(granted.ttl);

@@ -151,7 +151,8 @@ impl Target {
     }
 
     async fn add_keys(&mut self, keys: &[KeyValue], mut progress: Progress) -> Result<(), Failure> {
-        let (mut request, mut bytes) = (ImportRequest::default(), 0);
+        let mut request = ImportRequest::default();
+        let mut bytes = 0;
         for (index, kv) in keys.iter().enumerate() {
             if bytes >= BATCH_BYTES && kv.mod_revision as u64 > request.revision {
                 self.import(std::mem::take(&mut request)).await?;
@@ -246,7 +247,9 @@ impl Migrate {
             .set_leases(leases.iter().map(|(id, ttl)| (*id, *ttl)))
             .await?;
 
-        let (keys, leases, revision) = (keys.len(), leases.len(), target.revision);
+        let keys = keys.len();
+        let leases = leases.len();
+        let revision = target.revision;
         if connection.json {
             print_json(
                 &json!({"keys": keys, "leases": leases, "etcd_revision": copied_revision, "revision": revision}),

@@ -148,7 +148,8 @@ impl Record<'_> {
 
 /// Parses a sequence of JSON objects or arrays of objects.
 pub fn parse(text: &str) -> Result<Parsed, String> {
-    let (text, mut parsed) = (text.trim_start_matches('\u{feff}'), Parsed::default());
+    let text = text.trim_start_matches('\u{feff}');
+    let mut parsed = Parsed::default();
     for value in serde_json::Deserializer::from_str(text).into_iter::<&RawValue>() {
         let json = value
             .map_err(|error| format!("invalid JSON lines: {error}"))?

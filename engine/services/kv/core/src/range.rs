@@ -140,11 +140,9 @@ mod tests {
 
     #[test]
     fn ranges_overlap_where_they_share_a_key() {
-        let (ab, bc, all) = (
-            KeyRange::between("a", "b"),
-            KeyRange::between("b", "c"),
-            KeyRange::all(),
-        );
+        let ab = KeyRange::between("a", "b");
+        let bc = KeyRange::between("b", "c");
+        let all = KeyRange::all();
         assert!(!ab.overlaps(&bc) && !bc.overlaps(&ab));
         assert!(all.overlaps(&ab) && ab.overlaps(&all) && all.overlaps(&all));
         assert!(KeyRange::key("a").overlaps(&ab));

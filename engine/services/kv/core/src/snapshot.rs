@@ -142,7 +142,8 @@ pub fn write(kv: &Kv, sink: &mut dyn Write) -> io::Result<()> {
 /// Reads a snapshot into memory. The store gets the settings and the planted bugs of `template`.
 pub fn read(source: &mut dyn Read, template: &Kv) -> Result<Kv, CorruptSnapshot> {
     let [version] = take(source)?;
-    let (mut kv, mut last) = (read_head(source, version, template)?, 1);
+    let mut kv = read_head(source, version, template)?;
+    let mut last = 1;
     while read_revision(source, &mut kv, &mut last)? {}
     Ok(kv)
 }
@@ -159,7 +160,8 @@ pub fn read_with_files(
     if version == IN_FILES {
         return template.open_saved(&take_part(source)?, source.disk(), directory);
     }
-    let (mut kv, mut last) = (read_head(source, version, template)?, 1);
+    let mut kv = read_head(source, version, template)?;
+    let mut last = 1;
     while read_revision(source, &mut kv, &mut last)? {
         kv.make_room(source.disk(), directory, (last, index))?;
     }
@@ -199,7 +201,8 @@ fn read_revision(
     kv: &mut Kv,
     last: &mut u64,
 ) -> Result<bool, CorruptSnapshot> {
-    let (part, revision) = (take_part(source)?, kv.revision());
+    let part = take_part(source)?;
+    let revision = kv.revision();
     if part.is_empty() {
         return Ok(false);
     }

@@ -346,7 +346,8 @@ impl Kv {
                     bytes: MAX_TXN_RESPONSE_BYTES,
                 };
                 // The index already reflects this transaction's earlier steps.
-                let (revision, budget) = (batch.revision, &mut batch.budget);
+                let revision = batch.revision;
+                let budget = &mut batch.budget;
                 StepOutcome::Range(self.versions(&read.keys, revision, limits, budget)?)
             }
         })
@@ -437,7 +438,8 @@ impl Kv {
                     }
                     (SearchScope::Everywhere | SearchScope::InMemory, _) => None,
                 };
-                let (key, stored) = (Bytes::copy_from_slice(key), make(old.map(|old| old.1)));
+                let key = Bytes::copy_from_slice(key);
+                let stored = make(old.map(|old| old.1));
                 let index = Index::new(revision, stored.clone());
                 self.memory.keys.insert(key.clone(), index);
                 (key, old, stored)

@@ -288,7 +288,8 @@ impl Json for Bytes {
 /// Whether a member of a JSON object names a field, in `snake_case` or `camelCase`.
 pub fn names(member: &str, field: &str) -> bool {
     let letters = |name| str::bytes(name).filter(|letter| *letter != b'_');
-    let (member, field) = (letters(member), letters(field));
+    let member = letters(member);
+    let field = letters(field);
     let lower = |letter: u8| letter.to_ascii_lowercase();
     member.map(lower).eq(field.map(lower))
 }

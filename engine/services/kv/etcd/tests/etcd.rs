@@ -56,7 +56,8 @@ fn deep_transactions_are_rejected() {
 
 #[test]
 fn any_bytes_are_rejected_or_survive_both_forms() {
-    let (mut rng, mut decoded) = (ChaCha8Rng::seed_from_u64(1), 0);
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
+    let mut decoded = 0;
     for _ in 0..100_000 {
         let byte = |_| {
             rng.random_range(0..5) << [0, 3][rng.random_range(0..2)] | rng.random_range(0..2) << 1

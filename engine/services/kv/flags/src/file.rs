@@ -112,7 +112,8 @@ impl<'a> Reader<'a> {
         if self.flags.has(flag) {
             return Err(self.fault(&format!("duplicate key `{key}`")));
         }
-        let (origin, event) = (self.fault(key), self.next());
+        let origin = self.fault(key);
+        let event = self.next();
         let text = match event {
             Event::SequenceStart(..) => self.list()?,
             event => self.scalar(event)?,

@@ -43,7 +43,8 @@ struct Value {
 impl Invocation {
     /// Parses the command's arguments and the environment variables.
     pub fn read(words: &[String], variables: &[(String, String)]) -> Result<Invocation, String> {
-        let (mut flags, mut words) = (Flags::default(), words.iter());
+        let mut flags = Flags::default();
+        let mut words = words.iter();
         while let Some(word) = words.next() {
             if word == "--" {
                 words.next().map_or(Ok(()), |word| Err(no_flag(word)))?;

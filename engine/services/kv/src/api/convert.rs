@@ -50,7 +50,8 @@ pub(super) fn key_set(query: &mut Query) -> KeySet {
 /// Converts a key set to a range. Fails if it does not specify exactly one.
 pub(super) fn key_range(keys: KeySet) -> Result<KeyRange, Problem> {
     let bytes = |key: Option<types::Key>| key.map(|key| key.0);
-    let (key, prefix) = (bytes(keys.key), bytes(keys.prefix));
+    let key = bytes(keys.key);
+    let prefix = bytes(keys.prefix);
     match (key, prefix, bytes(keys.start), bytes(keys.end)) {
         (Some(key), None, None, None) if key.is_empty() => Err(empty_key()),
         (Some(key), None, None, None) => Ok(KeyRange::key(key)),

@@ -22,7 +22,8 @@ use std::collections::BTreeSet;
 impl KvApi {
     /// Reads a key.
     pub(super) async fn get(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-        let (key, head) = (self.key(&call)?, call.head);
+        let key = self.key(&call)?;
+        let head = call.head;
         check_scope(&call, Scope::KV_READ, &KeyRange::key(key.clone()))?;
         let mut query = Query::parse(head.uri.query())?;
         let consistency = consistency(&mut query)?;
@@ -64,7 +65,8 @@ impl KvApi {
 
     /// Puts a key.
     pub(super) async fn put(&self, mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-        let (key, head) = (self.key(&call)?, call.head);
+        let key = self.key(&call)?;
+        let head = call.head;
         let mut query = Query::parse(head.uri.query())?;
         let lease = query.text("lease")?.as_deref().map(lease_id).transpose()?;
         let (return_previous, session) = command_options(query, head)?;
@@ -100,7 +102,8 @@ impl KvApi {
 
     /// Deletes a key.
     pub(super) async fn delete(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-        let (key, head) = (self.key(&call)?, call.head);
+        let key = self.key(&call)?;
+        let head = call.head;
         let (return_previous, session) = command_options(Query::parse(head.uri.query())?, head)?;
         check_change(&call, &KeyRange::key(key.clone()), return_previous)?;
         let compare = conditions(&head.headers, &key)?;

@@ -54,7 +54,8 @@ impl KvApi {
             ..etcd::PutRequest::default()
         };
         let identity = call.identity.clone().expect("a put asks for a scope");
-        let (etcd, caller) = (etcd(call), Caller::of_identity(identity));
+        let etcd = etcd(call);
+        let caller = Caller::of_identity(identity);
         let compare = conditions.iter().map(condition).collect();
         async move {
             holdfast_api::budget::admit_write(&self.backend.host, "kv", put.value.len() as u64)

@@ -269,7 +269,8 @@ async fn leases(context: RequestContext<'_>, request: ListRequest) -> HandlerRes
 }
 
 async fn show(context: RequestContext<'_>, request: LeaseRequest) -> HandlerResult<LeaseDetails> {
-    let ((etcd, caller), id) = (parts(&context), lease_id(&request.lease)?);
+    let (etcd, caller) = parts(&context);
+    let id = lease_id(&request.lease)?;
     let found = etcd.time_to_live(&caller, etcd::LeaseTimeToLiveRequest { id, keys: true });
     let (_, found) = found.await.map_err(to_problem)?;
     let details = LeaseDetails {
@@ -287,13 +288,15 @@ async fn revoke(
     context: RequestContext<'_>,
     request: LeaseRequest,
 ) -> HandlerResult<RevisionReply> {
-    let ((etcd, caller), id) = (parts(&context), lease_id(&request.lease)?);
+    let (etcd, caller) = parts(&context);
+    let id = lease_id(&request.lease)?;
     let revision = etcd.revoke(&caller, id).await.map_err(to_problem)?;
     Ok(RevisionReply { revision }.into())
 }
 
 async fn renew(context: RequestContext<'_>, request: LeaseRequest) -> HandlerResult<Lease> {
-    let ((etcd, caller), id) = (parts(&context), lease_id(&request.lease)?);
+    let (etcd, caller) = parts(&context);
+    let id = lease_id(&request.lease)?;
     match etcd.renew(&caller, vec![id]).await.map_err(to_problem)?.1[..] {
         [ttl] if ttl > 0 => Ok(Lease::new(id, ttl).into()),
         _ => Err(to_problem(Error::LEASE_NOT_FOUND)),
@@ -339,7 +342,8 @@ async fn lock(context: RequestContext<'_>, request: LockRequest) -> HandlerResul
         ),
         _ => to_problem(error),
     })?;
-    let (key, fence) = (Key(won.key), won.rev as u64);
+    let key = Key(won.key);
+    let fence = won.rev as u64;
     Ok(LockReply { key, fence }.into())
 }
 

@@ -335,7 +335,9 @@ impl Watcher {
         if !store.is_in_file(self.next) {
             return store.events(&self.keys, self.next, EVENTS);
         }
-        let (store, keys, next) = (store.clone(), self.keys.clone(), self.next);
+        let store = store.clone();
+        let keys = self.keys.clone();
+        let next = self.next;
         let read = self
             .host
             .blocking(move |_| store.events(&keys, next, EVENTS));

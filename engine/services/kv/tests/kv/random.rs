@@ -180,7 +180,8 @@ fn check_events(kv: &Kv, model: &Model, range: &KeyRange, from: u64) {
 }
 
 fn run(actions: &[Action], ranges: &[KeyRange]) {
-    let (mut kv, mut model) = (Kv::new(), Model::default());
+    let mut kv = Kv::new();
+    let mut model = Model::default();
     let mut snapshots = Vec::new();
     for action in actions {
         let command = match action {
@@ -214,7 +215,8 @@ fn run(actions: &[Action], ranges: &[KeyRange]) {
         assert_eq!(again.size(), kv.size());
         let mut compacted = kv.clone();
         compacted.skip(1);
-        let (size, bytes) = (compacted.size(), kv.size().bytes);
+        let size = compacted.size();
+        let bytes = kv.size().bytes;
         assert_eq!(
             (size.bytes, size.old_versions, size.old_bytes),
             (bytes, 0, 0)

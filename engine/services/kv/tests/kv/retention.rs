@@ -33,7 +33,9 @@ fn keep(retention: &mut Retention, bounds: &KvSection, kv: &mut Kv, second: u64)
 
 /// Puts a key each second for a thousand seconds. Returns the store, and the number of compactions.
 fn run(bounds: KvSection, key: impl Fn(u64) -> String) -> (Kv, usize) {
-    let (mut kv, mut retention, mut steps) = (Kv::new(), Retention::default(), 0);
+    let mut kv = Kv::new();
+    let mut retention = Retention::default();
+    let mut steps = 0;
     for second in 0..1000 {
         put(&mut kv, key(second));
         steps += keep(&mut retention, &bounds, &mut kv, second);

@@ -156,7 +156,9 @@ fn the_first_pair_comes_whatever_its_size() {
 #[track_caller]
 fn check_too_much(kv: &mut Kv, command: &KvCommand, expected: &KvError) {
     assert_eq!(command.check(), Ok(()), "it depends on what is there");
-    let (digest, revision, keys) = (kv.digest(), kv.revision(), kv.key_count());
+    let digest = kv.digest();
+    let revision = kv.revision();
+    let keys = kv.key_count();
     match apply(kv, command) {
         KvOutcome::Refused { error, .. } => assert_eq!(&error, expected),
         outcome => panic!("carried out: revision {}", outcome.revision()),
@@ -186,10 +188,8 @@ fn a_command_looks_at_so_many_keys() {
     check_too_much(&mut kv, &KvCommand::Delete(all(false)), &error);
     // Steps share what there is, and what the first of them did is undone.
     let half = MAX_COMMAND_KEYS / 2 + 1;
-    let (below, above) = (
-        KeyRange::between("0", format!("{half:08}")),
-        KeyRange::between(format!("{half:08}"), "1"),
-    );
+    let below = KeyRange::between("0", format!("{half:08}"));
+    let above = KeyRange::between(format!("{half:08}"), "1");
     let steps = vec![
         Step::Put(put("a", "1")),
         delete(below.clone()),

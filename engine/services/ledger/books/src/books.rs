@@ -189,7 +189,8 @@ impl Books {
         now: UnixTime,
         command: &DiskCommand,
     ) -> Result<Response, SegmentsError> {
-        let (before, mutant) = (self.records(), self.options.mutant);
+        let before = self.records();
+        let mutant = self.options.mutant;
         let stamp = Stamp {
             index: command.index,
             time: if planted!(mutant, OwnClock) {
@@ -313,7 +314,8 @@ fn read(applied: Index, source: &mut dyn Read) -> Result<State, String> {
     if length > MAX_SESSIONS_BYTES {
         return Err("the client session table is too large".into());
     }
-    let (mut sessions, mut part) = (Vec::new(), source.take(length));
+    let mut sessions = Vec::new();
+    let mut part = source.take(length);
     part.read_to_end(&mut sessions).map_err(|e| text(&e))?;
     let sessions = postcard::from_bytes(&sessions).map_err(|e| text(&e))?;
     let recent = Memory::read(source).map_err(|e| text(&e))?;
@@ -368,7 +370,8 @@ impl SegmentMachine for Books {
         } else {
             self.applied
         };
-        let (ledger, sessions) = (self.ledger.as_ref(), &self.sessions);
+        let ledger = self.ledger.as_ref();
+        let sessions = &self.sessions;
         let ledger = ledger.expect("nobody works with it");
         let mutant = self.options.mutant;
         let committed = self

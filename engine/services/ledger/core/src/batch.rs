@@ -184,7 +184,8 @@ impl<H: History> Ledger<H> {
 #[inline]
 fn check_time<R: Create>(record: &R, first: &R, time: u64) -> Result<(), R::Status> {
     let is_import = |record: &R| record.flags() & Transfer::IMPORTED != 0;
-    let (expected, imported) = (is_import(first), is_import(record));
+    let expected = is_import(first);
+    let imported = is_import(record);
     let timestamp = record.timestamp();
     match (expected, imported) {
         (false, true) => Err(R::STATUSES.imported_event_not_expected),

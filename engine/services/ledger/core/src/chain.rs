@@ -78,10 +78,8 @@ impl<H: History> Ledger<H> {
     /// Records the event that changed two accounts. Inside a chain, it reaches the history only on commit.
     #[inline(always)]
     pub(crate) fn record(&mut self, positions: [u32; 2], transfer: Transfer, timestamp: u64) {
-        let (debit, credit) = (
-            self.accounts.at(positions[0]),
-            self.accounts.at(positions[1]),
-        );
+        let debit = self.accounts.at(positions[0]);
+        let credit = self.accounts.at(positions[1]);
         assert_transfer(&transfer, debit, credit);
         assert!(
             timestamp > self.newest_transfer,

@@ -30,7 +30,8 @@ impl Digest {
     #[inline]
     pub(crate) fn add(&mut self, record: &[u8]) {
         // Two lanes, merged only at the end, let the CPU overlap the hashing of consecutive records.
-        let (mut left, mut right) = (KEYS[2], KEYS[3]);
+        let mut left = KEYS[2];
+        let mut right = KEYS[3];
         let (blocks, rest) = record.as_chunks::<32>();
         debug_assert!(rest.is_empty(), "records are multiples of 32 bytes");
         for block in blocks {

@@ -141,7 +141,8 @@ impl Events {
 
     /// Returns the number of events before `time`.
     pub(crate) fn before(&self, time: u64) -> usize {
-        let (mut from, mut to) = (0, self.len());
+        let mut from = 0;
+        let mut to = self.len();
         while from < to {
             let middle = from.midpoint(to);
             if self.timestamp(middle) < time {
@@ -282,7 +283,8 @@ impl<'a> Packed<'a> {
 fn packed_length(head: &[u8; HEAD]) -> usize {
     const LOW_BITS: u32 = 0x5555_5555 >> (32 - 2 * VALUES);
     let lengths = u32::from_le_bytes(*head.last_chunk().expect("4 bytes"));
-    let (low, high) = (lengths & LOW_BITS, lengths >> 1 & LOW_BITS);
+    let low = lengths & LOW_BITS;
+    let high = lengths >> 1 & LOW_BITS;
     // The low bit of a code counts 4 bytes, the high bit 8, and both together another 4.
     HEAD + 4 * (low.count_ones() + 2 * high.count_ones() + (low & high).count_ones()) as usize
 }
@@ -325,7 +327,8 @@ pub(crate) fn unpack(bytes: &[u8], account: impl Fn(u32) -> u128) -> Event {
         credits_posted: sums[first + 3],
     };
     let timestamp = number(0, 8) as u64;
-    let (debit, credit) = (number(24, 28) as u32, number(28, 32) as u32);
+    let debit = number(24, 28) as u32;
+    let credit = number(28, 32) as u32;
     Event {
         transfer: Transfer {
             id: number(8, 24),

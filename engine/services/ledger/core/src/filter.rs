@@ -48,7 +48,8 @@ impl AccountFilter {
         if self.account_id == 0 || self.account_id == u128::MAX || self.reserved != [0; 58] {
             return None;
         }
-        let (data_64, data_32) = (self.user_data_64.into(), self.user_data_32.into());
+        let data_64 = self.user_data_64.into();
+        let data_32 = self.user_data_32.into();
         Some(Query {
             account: Some((account, side)),
             keys: [self.user_data_128, data_64, data_32, 0, self.code.into()],
@@ -94,8 +95,10 @@ impl QueryFilter {
         if self.flags & !Self::REVERSED != 0 || self.reserved != [0; 6] {
             return None;
         }
-        let (data_64, data_32) = (self.user_data_64.into(), self.user_data_32.into());
-        let (ledger, code) = (self.ledger.into(), self.code.into());
+        let data_64 = self.user_data_64.into();
+        let data_32 = self.user_data_32.into();
+        let ledger = self.ledger.into();
+        let code = self.code.into();
         Some(Query {
             account: None,
             keys: [self.user_data_128, data_64, data_32, ledger, code],

@@ -293,10 +293,8 @@ impl History for Memory {
     }
 
     fn events(&self, times: RangeInclusive<u64>, limit: usize, show: &mut dyn FnMut(&Event)) {
-        let (mut transfer, mut expiry) = (
-            self.transfers.before(*times.start()),
-            self.expiries.before(*times.start()),
-        );
+        let mut transfer = self.transfers.before(*times.start());
+        let mut expiry = self.expiries.before(*times.start());
         let time = |events: &Events, position: usize| {
             (position < events.len()).then(|| events.timestamp(position))
         };

@@ -124,7 +124,8 @@ impl Part {
                 break;
             }
             let home = (entry >> 32) as usize & mask;
-            let (from_home, from_free) = (slot.wrapping_sub(home), slot.wrapping_sub(free));
+            let from_home = slot.wrapping_sub(home);
+            let from_free = slot.wrapping_sub(free);
             if from_home & mask >= from_free & mask {
                 self.slots[free] = entry;
                 free = slot;

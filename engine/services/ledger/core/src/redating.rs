@@ -87,7 +87,9 @@ impl Redating {
         }
 
         let transfer = &mut event.transfer;
-        let (mut reserved, mut released, mut posted) = (0, 0, 0);
+        let mut reserved = 0;
+        let mut released = 0;
+        let mut posted = 0;
         if is_expiry {
             let pending = self.close(transfer.id);
             transfer.timestamp = pending.timestamp;

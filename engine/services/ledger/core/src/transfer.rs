@@ -92,10 +92,8 @@ impl<H: History> Ledger<H> {
         let debit_position = debit_position.ok_or(TransferStatus::DebitAccountNotFound)?;
         let credit_position = self.accounts.position(new.credit_account_id);
         let credit_position = credit_position.ok_or(TransferStatus::CreditAccountNotFound)?;
-        let (debit, credit) = (
-            self.accounts.at(debit_position),
-            self.accounts.at(credit_position),
-        );
+        let debit = self.accounts.at(debit_position);
+        let credit = self.accounts.at(credit_position);
         reject! { TransferStatus:
             debit.ledger != credit.ledger => AccountsMustHaveTheSameLedger,
             debit.ledger != new.ledger => TransferMustHaveTheSameLedgerAsAccounts,

@@ -128,7 +128,8 @@ pub(super) fn transfers(
     let ledgers: BTreeSet<u32> = debits.iter().chain(credits).map(|s| s.ledger).collect();
     let mut transfers = Vec::new();
     for ledger in ledgers {
-        let (mut debits, mut credits) = (in_ledger(debits, ledger), in_ledger(credits, ledger));
+        let mut debits = in_ledger(debits, ledger);
+        let mut credits = in_ledger(credits, ledger);
         while let (Some(debit), Some(credit)) = (debits.last_mut(), credits.last_mut()) {
             let amount = debit.amount.min(credit.amount);
             let part = transfers.len() as u32;
@@ -261,7 +262,8 @@ pub(super) async fn book(
     description: Description,
     transfers: Vec<Transfer>,
 ) -> Result<Result<bool, Cause>, Problem> {
-    let (id, name) = (description.id, description.name.clone());
+    let id = description.id;
+    let name = description.name.clone();
     let command = crate::journal::Command::Describe(description);
     let described = context.propose_part::<Journal>(&command).await?;
     let closed = described
@@ -343,7 +345,8 @@ fn rejection(known: &BTreeMap<u128, Named>, name: &str, cause: &Cause) -> Proble
         _ => None,
     };
     if let Some(account) = beyond {
-        let (account, status) = (shown(known, account), status.name());
+        let account = shown(known, account);
+        let status = status.name();
         let words = format!("the balance of `{account}` would be beyond its limit ({status})");
         return Problem::new(P::WrongStatus, format!("{name} was refused: {words}"));
     }

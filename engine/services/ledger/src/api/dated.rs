@@ -59,7 +59,8 @@ pub(crate) struct DatedTotals {
 impl DatedTotals {
     fn add(&mut self, transaction: &Dated, events: &[Event]) {
         for event in events {
-            let (booked_on, amount) = ((event.timestamp / DAY) as u32, event.transfer.amount);
+            let booked_on = (event.timestamp / DAY) as u32;
+            let amount = event.transfer.amount;
             if booked_on != transaction.day {
                 self.corrections.add(event, transaction.day, amount);
                 self.corrections

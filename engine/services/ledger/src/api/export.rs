@@ -57,7 +57,8 @@ impl Export {
             chart(reader, usize::MAX >> 1)
         });
         let names = names.await?;
-        let (mut accounts, mut used_names) = (BTreeMap::new(), BTreeSet::new());
+        let mut accounts = BTreeMap::new();
+        let mut used_names = BTreeSet::new();
         for account in sums.accounts {
             let known = shown(&names, account.id);
             let class = names.get(&account.id).and_then(|named| named.class);
@@ -132,12 +133,14 @@ impl Export {
     /// Formats a transaction.
     pub fn transaction(&self, reply: &TransactionReply) -> String {
         let mut text = String::new();
-        let (day, id) = (&reply.date, &reply.id);
+        let day = &reply.date;
+        let id = &reply.id;
         let described = reply.description.replace(char::is_control, " ");
         let written = match self.format {
             ExportFormat::Hledger => {
                 // `)` would end the code, and `;` the description.
-                let (id, described) = (id.replace(')', "]"), described.replace(';', ","));
+                let id = id.replace(')', "]");
+                let described = described.replace(';', ",");
                 // The query `not:tag:period-end` excludes closing entries from a report.
                 let end = if reply.ends_period {
                     "  ; period-end:"

@@ -89,7 +89,8 @@ impl Amount {
         let currency = currency(ledger).ok_or_else(|| {
             format!("ledger {ledger} is not a currency, so its amounts must be integers")
         })?;
-        let (code, scale) = (currency.code(), decimals(currency));
+        let code = currency.code();
+        let scale = decimals(currency);
         let number = text.strip_suffix(code).map_or(&**text, str::trim_end);
         let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
 

@@ -158,7 +158,8 @@ impl Period {
         });
         let names = names.await?;
         for account in accounts {
-            let (debits, credits) = (account.debits_posted, account.credits_posted);
+            let debits = account.debits_posted;
+            let credits = account.credits_posted;
             if let Some(named) = names.get(&account.id)
                 && named.name.starts_with(TRANSIT_PREFIX)
                 && debits != credits
@@ -334,7 +335,8 @@ fn ending(lines: &[Line], equity: u128, ledger: u32) -> [Vec<Side>; 2] {
     let debits = own().map(|line| side(line.id, line.credits.saturating_sub(line.debits)));
     let credits = own().map(|line| side(line.id, line.debits.saturating_sub(line.credits)));
     let (mut debits, mut credits): (Vec<_>, Vec<_>) = (debits.collect(), credits.collect());
-    let (debit, credit) = (sum(&debits), sum(&credits));
+    let debit = sum(&debits);
+    let credit = sum(&credits);
     debits.push(side(equity, credit.saturating_sub(debit)));
     credits.push(side(equity, debit.saturating_sub(credit)));
     debits.retain(|side| side.amount > 0);

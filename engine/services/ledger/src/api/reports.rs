@@ -214,7 +214,8 @@ pub(super) fn trial_balance_of(books: &Books) -> WithCurrency<TrialBalanceReply>
 }
 
 fn show_trial_balance(reply: &WithCurrency<TrialBalanceReply>) -> String {
-    let (currency, reply) = (reply.unit(), &reply.report);
+    let currency = reply.unit();
+    let reply = &reply.report;
     let mut rows = vec![["account", "debit", "credit"].map(str::to_owned)];
     let amount = |number: Number| {
         if number.is_zero() {
@@ -341,7 +342,8 @@ pub(super) fn balance_sheet_of(
 }
 
 fn show_balance_sheet(reply: &WithCurrency<BalanceSheetReply>) -> String {
-    let (currency, reply) = (reply.unit(), &reply.report);
+    let currency = reply.unit();
+    let reply = &reply.report;
     let mut rows = reply.assets.rows("assets", currency);
     rows.extend(reply.liabilities.rows("liabilities", currency));
     rows.extend(reply.equity.rows("equity", currency));
@@ -417,7 +419,8 @@ async fn income(
 }
 
 pub(super) fn income_of(Books { lines, ledger, .. }: &Books) -> WithCurrency<IncomeReply> {
-    let (income, expenses) = (Some(Class::Income), Some(Class::Expense));
+    let income = Some(Class::Income);
+    let expenses = Some(Class::Expense);
     let is_earned = |line: &&Line| line.class == income || line.class == expenses;
     let (debits, credits) = totals(lines.iter().filter(is_earned));
     let reply = IncomeReply {
@@ -430,7 +433,8 @@ pub(super) fn income_of(Books { lines, ledger, .. }: &Books) -> WithCurrency<Inc
 }
 
 fn show_income(reply: &WithCurrency<IncomeReply>) -> String {
-    let (currency, reply) = (reply.unit(), &reply.report);
+    let currency = reply.unit();
+    let reply = &reply.report;
     let mut rows = reply.income.rows("income", currency);
     rows.extend(reply.expenses.rows("expenses", currency));
     rows.push(["net income".to_owned(), money::format(currency, &reply.net)]);

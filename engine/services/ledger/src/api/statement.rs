@@ -170,7 +170,8 @@ async fn statement(
 }
 
 fn show_statement(reply: &WithCurrency<StatementReply>) -> String {
-    let (currency, reply) = (reply.unit(), &reply.report);
+    let currency = reply.unit();
+    let reply = &reply.report;
     let row = |entry: &StatementEntry| {
         let kind = match entry.kind {
             TransferKind::Final => String::new(),

@@ -34,7 +34,8 @@ pub(super) async fn sums(
             flags: QueryFilter::REVERSED,
             ..QueryFilter::default()
         });
-        let (mut accounts, mut from) = (Vec::new(), 0);
+        let mut accounts = Vec::new();
+        let mut from = 0;
         while accounts.len() <= MAX_ACCOUNTS {
             let some = books.query_accounts(&QueryFilter {
                 ledger,

@@ -227,7 +227,8 @@ impl BookRequest {
             );
             return Err(Problem::bad_request(reason));
         }
-        let (mut seen, mut sides) = (BTreeSet::new(), Vec::new());
+        let mut seen = BTreeSet::new();
+        let mut sides = Vec::new();
         for (name, amount) in &names {
             let id = ids.get(name);
             // Reject before writing anything, so that the id can be reused once the account is open.
@@ -248,7 +249,8 @@ impl BookRequest {
 
     /// Builds the error message for a transaction that spans ledgers, naming one account in each.
     fn across_ledgers<'a>(&self, sides: impl Iterator<Item = &'a Side>) -> String {
-        let (mut seen, names) = (BTreeSet::new(), self.debit.keys().chain(self.credit.keys()));
+        let mut seen = BTreeSet::new();
+        let names = self.debit.keys().chain(self.credit.keys());
         let firsts = names
             .zip(sides)
             .filter(|(_, side)| seen.insert(side.ledger));
@@ -355,7 +357,8 @@ impl TransactionReply {
             };
             let currency = money::currency(posting.ledger);
             let amount = money::format(currency, amount);
-            let (account, balance) = (&posting.account, money::format(currency, &posting.balance));
+            let account = &posting.account;
+            let balance = money::format(currency, &posting.balance);
             writeln!(
                 text,
                 "    {account:width$}  {side:6} {amount:>12}  balance {balance}"
@@ -431,7 +434,8 @@ async fn transaction(
     id: &str,
     consistency: Consistency,
 ) -> Result<(TransactionReply, Vec<Event>), Problem> {
-    let (name, requested) = (id.to_owned(), id.to_owned());
+    let name = id.to_owned();
+    let requested = id.to_owned();
     let tried = tables(context, consistency, move |reader| {
         let mut tried = Vec::new();
         for attempt in 1..=MAX_REVERSALS {
@@ -538,7 +542,8 @@ async fn book_resolved(
     ids: &Ids,
 ) -> HandlerResult<TransactionReply> {
     let (description, transfers) = request.prepare(ids)?;
-    let (number, execution) = (description.id, Execution::for_lookups(transfers.len()));
+    let number = description.id;
+    let execution = Execution::for_lookups(transfers.len());
     let is_new = match booking::book(&context, description, transfers).await? {
         Ok(is_new) => is_new,
         Err(cause) => {

@@ -216,7 +216,8 @@ pub(super) fn event_of<H: History>(ledger: &Ledger<H>, id: u128) -> Option<Event
     let Found::Transfer(transfer) = ledger.history().find(id) else {
         return None;
     };
-    let (mut found, times) = (None, transfer.timestamp..=transfer.timestamp);
+    let mut found = None;
+    let times = transfer.timestamp..=transfer.timestamp;
     let mut show = |event: &Event| found = Some(*event);
     ledger.history().events(times, 1, &mut show);
     found

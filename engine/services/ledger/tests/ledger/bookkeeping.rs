@@ -124,10 +124,8 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
         ("1.00 USD", "1.00", "an amount in EUR"),
         ("1.00", "100", "needs a decimal point"),
     ] {
-        let (debit, credit) = (
-            format!("assets:bank={debit}"),
-            format!("income:sales={credit}"),
-        );
+        let debit = format!("assets:bank={debit}");
+        let credit = format!("income:sales={credit}");
         shop.assert_rejected(
             &["book", "x", "--debit", &debit, "--credit", &credit],
             error,

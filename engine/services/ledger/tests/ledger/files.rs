@@ -57,7 +57,8 @@ fn run(disk: &mut dyn Disk) -> (u64, Vec<String>) {
         ..BooksOptions::new("books".into(), 1)
     };
     let mut books = Books::open(disk, options).unwrap();
-    let (mut index, mut responses) = (0, Vec::new());
+    let mut index = 0;
+    let mut responses = Vec::new();
     let mut apply = |change: Change<'_>| {
         index += 1;
         let command = DiskCommand {

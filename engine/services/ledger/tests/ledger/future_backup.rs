@@ -91,7 +91,8 @@ fn a_restore_moves_the_time_back() {
     let node = &mut nodes[0];
     let directory = tempfile::tempdir().unwrap();
     let path = |name| format!("{}/{name}", directory.path().display());
-    let (first, second) = (path("first"), path("second"));
+    let first = path("first");
+    let second = path("second");
     run(node, "ledger open 1");
     run(node, "ledger open 2");
     write(node, 1);

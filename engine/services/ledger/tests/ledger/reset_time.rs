@@ -68,7 +68,8 @@ fn reset(
     disk: &mut dyn Disk,
     time: u64,
 ) -> Result<(Books, (usize, usize)), Box<dyn Error>> {
-    let (file, time) = (Path::new("backup/ledger"), UnixTime::from_nanos(time));
+    let file = Path::new("backup/ledger");
+    let time = UnixTime::from_nanos(time);
     let mut bytes = Vec::new();
     for part in books.hold(disk, time, file)?.parts() {
         match part {

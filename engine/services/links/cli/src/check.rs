@@ -211,7 +211,8 @@ impl Check {
                 directory: None,
             });
         };
-        let (site, checks_external) = (self.site.as_ref(), self.how.options().external);
+        let site = self.site.as_ref();
+        let checks_external = self.how.options().external;
         let served = directory
             .serve(host, site, checks_external, &working)
             .await?;
@@ -299,7 +300,8 @@ impl Check {
             }
         }
         if is_interrupted {
-            let (id, version) = (job.id, None);
+            let id = job.id;
+            let version = None;
             job = match propose(host, tables, &Command::Cancel { id, version }).await {
                 // The job ended just before it could be cancelled.
                 Err(Failure::Rejected(LinksError::WrongStatus(_))) => find(tables, &job).await?,
@@ -415,7 +417,8 @@ async fn write(
         places: paths,
         ..ReportOptions::default()
     };
-    let (job, all) = (job.clone(), Filter::All);
+    let job = job.clone();
+    let all = Filter::All;
     let mut report = ReportStream::begin(host, tables.clone(), job, all, format, &options);
     while let Some(text) = report.next().await? {
         output.write_all(text.as_bytes())?;
@@ -426,7 +429,8 @@ async fn write(
 
 /// Lists the start pages and why each could not be read.
 async fn reasons(tables: &TablesHandle, job: &CheckJob) -> Result<String, Failure> {
-    let (id, limit) = (job.id, MAX_STARTS);
+    let id = job.id;
+    let limit = MAX_STARTS;
     let read = move |reader: holdfast_tables::Reader<'_>| {
         query::results(reader, id, Filter::All, 0, limit)
     };

@@ -159,7 +159,8 @@ impl Talk {
             Talk::Results(results) => {
                 let mut cursor: Option<String> = None;
                 loop {
-                    let (id, filter) = (results.job, &results.filter);
+                    let id = results.job;
+                    let filter = &results.filter;
                     let page = client.links_results(id, filter, cursor.as_deref()).await?;
                     for result in &page.results {
                         if is_json {
@@ -303,7 +304,8 @@ fn write_result(result: &LinkResult) -> io::Result<()> {
     let mut out = io::stdout().lock();
     let verdict = result.verdict.map_or("pending", Verdict::name);
     let source = result.source.as_deref().unwrap_or("-");
-    let (line, column) = (result.line, result.column);
+    let line = result.line;
+    let column = result.column;
     // Text from a site is untrusted and may contain any bytes.
     let target = holdfast_cli::readable(result.target.as_bytes());
     let reason = &result.reason;

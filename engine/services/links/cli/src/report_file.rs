@@ -52,7 +52,8 @@ impl ReportFile {
         };
         host.blocking(move |disk| {
             disk.rename(&partial, &existing).map_err(|error| {
-                let (from, to) = (partial.display(), existing.display());
+                let from = partial.display();
+                let to = existing.display();
                 io::Error::new(
                     error.kind(),
                     format!("cannot rename {from} to {to}: {error}"),

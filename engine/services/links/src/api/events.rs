@@ -116,7 +116,9 @@ impl Follower {
 
     /// Waits until the job may have changed and the next event may be sent. Returns `false` if the node is stopping.
     async fn wait(&mut self) -> Result<bool, Gone> {
-        let (host, changed, closing) = (self.host.clone(), &mut self.changed, &mut self.closing);
+        let host = self.host.clone();
+        let changed = &mut self.changed;
+        let closing = &mut self.closing;
         let update = async {
             host.sleep(GAP).await;
             // The sender is dropped with the tables, which the next read detects.

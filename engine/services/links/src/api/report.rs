@@ -72,7 +72,8 @@ pub(super) async fn links_report(call: Call<'_>) -> Result<Response<ReplyBody>, 
         &options,
     );
     let (chunks, body) = mpsc::channel(MAX_BUFFERED_CHUNKS);
-    let (host, timeout) = (call.backend.host.clone(), call.backend.limits.write_timeout);
+    let host = call.backend.host.clone();
+    let timeout = call.backend.limits.write_timeout;
     call.backend.host.spawn("links-report", async move {
         let _slot = slot;
         write(&host, report, &chunks, timeout).await;

@@ -191,7 +191,8 @@ fn invocation(job: &CheckJob) -> serde_json::Value {
 }
 
 fn message(result: &LinkResult, verdict: Verdict) -> String {
-    let (title, target) = (title(verdict), &result.target);
+    let title = title(verdict);
+    let target = &result.target;
     match (&result.final_url, verdict) {
         (Some(to), Verdict::Moved) => format!("{title}: {target} (replace with {to})"),
         _ if result.detail.is_empty() => format!("{title}: {target}"),

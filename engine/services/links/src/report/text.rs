@@ -84,7 +84,8 @@ impl Text {
         self.styled(&format!("{BOLD}{style}"), &broken, out);
         match &self.options.comparison {
             Some(Comparison::Counted(counts)) => {
-                let (new, fixed) = (counts.newly_broken, counts.fixed);
+                let new = counts.newly_broken;
+                let fixed = counts.fixed;
                 let _ = write!(out, " ({new} new, {fixed} fixed");
                 if counts.unclear > 0 {
                     let _ = write!(out, ", {} unclear", counts.unclear);

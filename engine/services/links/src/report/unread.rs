@@ -51,7 +51,8 @@ impl Unread {
         }
         let is_unasked = verdict == Verdict::Unverifiable && result.source.is_none();
         if is_unasked && self.starts.len() < MAX_STARTS {
-            let (start, reason) = (&result.target, &result.detail);
+            let start = &result.target;
+            let reason = &result.detail;
             self.starts.push(format!("{start}: {reason}"));
         }
         if let Some(reason) = unread_reason(result, verdict)

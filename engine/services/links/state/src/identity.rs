@@ -60,7 +60,8 @@ mod tests {
 
     #[test]
     fn everything_that_makes_a_link_counts() {
-        let (a, b) = (Some("http://a.test/"), Some("http://b.test/"));
+        let a = Some("http://a.test/");
+        let b = Some("http://b.test/");
         let all = [
             identity(a, "anchor", &PointsTo::Url("http://c.test/", None)),
             identity(b, "anchor", &PointsTo::Url("http://c.test/", None)),

@@ -230,7 +230,8 @@ pub fn results(
     let Some((number, _)) = by_id(reader, id)? else {
         return Ok(None);
     };
-    let (after, limit) = (after.cast_signed(), limit.min(MAX_PAGE + 1) as i64);
+    let after = after.cast_signed();
+    let limit = limit.min(MAX_PAGE + 1) as i64;
     let read = |row: &Row<'_>| result(id, row);
     let page = params![number, after, limit];
     let found = match filter {

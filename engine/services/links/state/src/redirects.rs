@@ -313,7 +313,8 @@ fn is_cut(target: &StoredTarget) -> bool {
 
 /// Derives the result of `own`, which redirects to `end`. Returns `None` if it cannot be derived.
 fn through(own: &StoredTarget, end: &StoredTarget) -> Option<Checked> {
-    let (first, last) = (&own.checked, &end.checked);
+    let first = &own.checked;
+    let last = &end.checked;
     let redirects: Vec<Redirect> = first
         .redirects
         .iter()
@@ -357,7 +358,8 @@ fn through(own: &StoredTarget, end: &StoredTarget) -> Option<Checked> {
 
 /// Returns the verdict of `end`, with the attempts and timings of both targets combined.
 fn joined(own: &StoredTarget, end: &StoredTarget) -> Checked {
-    let (first, last) = (&own.checked, &end.checked);
+    let first = &own.checked;
+    let last = &end.checked;
     Checked {
         final_url: Some(last.final_url.clone().unwrap_or_else(|| end.url.clone())),
         attempts: first.attempts.max(last.attempts),

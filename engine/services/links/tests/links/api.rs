@@ -60,7 +60,8 @@ fn all_pages(node: &TestNode, target: &str, list: &str, limit: usize) -> Vec<Val
 
 #[test]
 fn a_site_is_checked_and_every_link_has_its_verdict() {
-    let (node, site) = (start(), Site::start());
+    let node = start();
+    let site = Site::start();
     let job = start_check(&node, &site);
     let over = wait_until_over(&node, &job);
     assert_eq!(over["status"], "completed", "{over}");
@@ -114,7 +115,8 @@ fn a_site_is_checked_and_every_link_has_its_verdict() {
 
 #[test]
 fn a_run_is_compared_with_the_one_before() {
-    let (node, site) = (start(), Site::start());
+    let node = start();
+    let site = Site::start();
     let first = start_check(&node, &site);
     let over = wait_until_over(&node, &first);
     assert!(over.get("comparison").is_none(), "{over}");
@@ -168,7 +170,8 @@ fn a_run_is_compared_with_the_one_before() {
 
 #[test]
 fn pages_lead_from_one_to_the_next() {
-    let (node, site) = (start(), Site::start());
+    let node = start();
+    let site = Site::start();
     let job = start_check(&node, &site);
     wait_until_over(&node, &job);
     let unpaged = node.get(&format!("{job}/results")).expect_json();
@@ -303,7 +306,8 @@ fn what_is_not_there_is_not_found() {
 
 #[test]
 fn a_failed_job_starts_over_when_resumed() {
-    let (node, site) = (start(), Site::start());
+    let node = start();
+    let site = Site::start();
     site.change("/", "503 Service Unavailable");
     let job = start_check(&node, &site);
     assert_eq!(wait_until_over(&node, &job)["status"], "failed");
@@ -328,7 +332,8 @@ fn a_failed_job_starts_over_when_resumed() {
 
 #[test]
 fn a_job_is_stopped_resumed_and_deleted_by_who_knows_its_version() {
-    let (node, site) = (start(), Site::start());
+    let node = start();
+    let site = Site::start();
     site.hold("/a");
     let job = start_check(&node, &site);
     let tag = |response: &Response| format!("If-Match: {}", response.headers["etag"]);
@@ -377,7 +382,8 @@ fn a_job_is_stopped_resumed_and_deleted_by_who_knows_its_version() {
 
 #[test]
 fn a_request_with_a_key_is_executed_once() {
-    let (node, site) = (start(), Site::start());
+    let node = start();
+    let site = Site::start();
     let body = json!({"start_urls": [site.url("/")]});
     let key = "Idempotency-Key: \"once\"";
     let first = create(&node, &body, &[key]);
@@ -408,7 +414,8 @@ fn a_request_with_a_key_is_executed_once() {
 
 #[test]
 fn reports_come_in_every_format() {
-    let (node, site) = (start(), Site::start());
+    let node = start();
+    let site = Site::start();
     let job = start_check(&node, &site);
     let over = wait_until_over(&node, &job);
     let read = |format: &str| {
@@ -451,7 +458,8 @@ fn reports_come_in_every_format() {
 
 #[test]
 fn events_report_progress_and_the_end() {
-    let (node, site) = (start(), Site::start());
+    let node = start();
+    let site = Site::start();
     site.hold("/a");
     let job = start_check(&node, &site);
     let target = format!("{job}/events");
@@ -483,7 +491,8 @@ fn events_report_progress_and_the_end() {
 
 #[test]
 fn events_end_when_the_node_stops() {
-    let (mut node, site) = (start(), Site::start());
+    let mut node = start();
+    let site = Site::start();
     site.hold("/a");
     let job = start_check(&node, &site);
     let mut stream = node.connect();
@@ -504,7 +513,8 @@ fn events_end_when_the_node_stops() {
 
 #[test]
 fn changes_are_in_the_audit_log() {
-    let (node, site) = (start(), Site::start());
+    let node = start();
+    let site = Site::start();
     let jobs: Vec<String> = (0..3).map(|_| start_check(&node, &site)).collect();
     for job in &jobs {
         wait_until_over(&node, job);

@@ -150,13 +150,14 @@ impl Graph<'_> {
             View::Plain => INPUT.to_owned(),
             View::Floor => self.apply("Floor", &[INPUT]),
             View::Truncated => {
-                let (sign, magnitude) = (self.apply("Sign", &[INPUT]), self.apply("Abs", &[INPUT]));
+                let sign = self.apply("Sign", &[INPUT]);
+                let magnitude = self.apply("Abs", &[INPUT]);
                 let integer = self.apply("Floor", &[&magnitude]);
                 self.apply("Mul", &[&sign, &integer])
             }
             View::ZeroIsMissing => {
-                let (magnitude, missing) =
-                    (self.apply("Abs", &[INPUT]), self.floats(&[], &[f64::NAN]));
+                let magnitude = self.apply("Abs", &[INPUT]);
+                let missing = self.floats(&[], &[f64::NAN]);
                 let is_zero = self.with("LessOrEqual", &magnitude, &[ZERO]);
                 self.apply("Where", &[&is_zero, &missing, INPUT])
             }
@@ -171,9 +172,16 @@ impl Graph<'_> {
     ) -> String {
         let ensemble = self.ensemble;
         let mut views = vec![View::Plain];
-        let (mut roots, mut features, mut modes, mut missing) = (vec![], vec![], vec![], vec![]);
-        let (mut thresholds, mut members, mut aims, mut weights) = (vec![], vec![], vec![], vec![]);
-        let (mut ids, mut are_leaves) = ([vec![], vec![]], [vec![], vec![]]);
+        let mut roots = vec![];
+        let mut features = vec![];
+        let mut modes = vec![];
+        let mut missing = vec![];
+        let mut thresholds = vec![];
+        let mut members = vec![];
+        let mut aims = vec![];
+        let mut weights = vec![];
+        let mut ids = [vec![], vec![]];
+        let mut are_leaves = [vec![], vec![]];
         // ONNX has no tree without a split.
         let stump = [Split {
             feature: 0,
@@ -184,7 +192,8 @@ impl Graph<'_> {
             no: Child::Leaf(0),
         }];
         for (index, tree) in ensemble.trees.iter().enumerate() {
-            let (first_split, first_leaf) = (modes.len(), weights.len());
+            let first_split = modes.len();
+            let first_leaf = weights.len();
             roots.push(first_split as i64);
             for split in if tree.splits.is_empty() {
                 &stump[..]
@@ -256,11 +265,9 @@ impl Graph<'_> {
     /// Finds each tree's leaf, evaluates its linear model, and sums the results. Trees take turns among the targets.
     fn linear_scores(&mut self) -> Result<String, String> {
         let ensemble = self.ensemble;
-        let (trees, targets, count) = (
-            ensemble.trees.len(),
-            ensemble.base.len(),
-            leaves(ensemble).count(),
-        );
+        let trees = ensemble.trees.len();
+        let targets = ensemble.base.len();
+        let count = leaves(ensemble).count();
         let widths = leaves(ensemble)
             .flat_map(|leaf| &leaf.linear)
             .map(|(_, terms)| terms.len());
@@ -271,11 +278,10 @@ impl Graph<'_> {
             ));
         }
         // Unused terms read an extra column of zeros.
-        let (mut columns, mut coefficients) = (
-            vec![ensemble.features as i64; count * width],
-            vec![0.0; count * width],
-        );
-        let (mut constants, mut fallbacks) = (Vec::new(), Vec::new());
+        let mut columns = vec![ensemble.features as i64; count * width];
+        let mut coefficients = vec![0.0; count * width];
+        let mut constants = Vec::new();
+        let mut fallbacks = Vec::new();
         for (index, leaf) in leaves(ensemble).enumerate() {
             fallbacks.push(leaf.value);
             constants.push(
@@ -300,10 +306,8 @@ impl Graph<'_> {
         let found = self.out.apply("Cast", &[&found], &[Int("to", INT64)]);
         let [columns, coefficients, constants, fallbacks] =
             tables.map(|table| self.apply("Gather", &[&table, &found]));
-        let (pads, columns) = (
-            self.out.ints(&[0, 0, 0, 1]),
-            self.reshape(&columns, &[0, (trees * width) as i64]),
-        );
+        let pads = self.out.ints(&[0, 0, 0, 1]);
+        let columns = self.reshape(&columns, &[0, (trees * width) as i64]);
         let padded = self.apply("Pad", &[INPUT, &pads]);
         let values = self
             .out

@@ -54,7 +54,8 @@ pub fn read(file: &[u8]) -> Result<Ensemble, String> {
             (key, value) => drop(blocks.last_mut().map(|block| block.0.insert(key, value))),
         }
     }
-    let (header, blocks) = (&blocks[0], &blocks[1..]);
+    let header = &blocks[0];
+    let blocks = &blocks[1..];
     let targets = header.number("num_tree_per_iteration")?;
     if targets == 0 || !blocks.len().is_multiple_of(targets) {
         return Err("its last iteration is incomplete".to_owned());
@@ -147,21 +148,16 @@ fn link(objective: &str) -> Result<Link, String> {
 
 fn tree(block: &Block, target: usize) -> Result<Tree, String> {
     let count = block.number("num_leaves")?.saturating_sub(1);
-    let (features, thresholds) = (
-        block.list("split_feature", count)?,
-        block.list::<f64>("threshold", count)?,
-    );
-    let (left, right) = (
-        block.list("left_child", count)?,
-        block.list("right_child", count)?,
-    );
-    let (kinds, mut sets) = (
-        block.list::<u8>("decision_type", count)?,
-        category_sets(block)?,
-    );
+    let features = block.list("split_feature", count)?;
+    let thresholds = block.list::<f64>("threshold", count)?;
+    let left = block.list("left_child", count)?;
+    let right = block.list("right_child", count)?;
+    let kinds = block.list::<u8>("decision_type", count)?;
+    let mut sets = category_sets(block)?;
     let child = |at: isize| usize::try_from(at).map_or(Child::Leaf(!at as usize), Child::Split);
     let split = |at: usize| {
-        let (kind, threshold) = (kinds[at], thresholds[at]);
+        let kind = kinds[at];
+        let threshold = thresholds[at];
         let (view, test, takes_missing) = if kind & CATEGORICAL != 0 {
             let set = sets.get_mut(threshold as usize).and_then(Option::take);
             (
@@ -227,10 +223,8 @@ fn leaves(block: &Block, count: usize) -> Result<Vec<Leaf>, String> {
         linear: None,
     }));
     if block.0.get("is_linear") == Some(&"1") {
-        let (constants, lengths) = (
-            block.list("leaf_const", count)?,
-            block.list::<u32>("num_features", count)?,
-        );
+        let constants = block.list("leaf_const", count)?;
+        let lengths = block.list::<u32>("num_features", count)?;
         let total = lengths.iter().map(|length| *length as usize).sum();
         let mut terms = block
             .list("leaf_features", total)?

@@ -113,7 +113,9 @@ pub fn is_model(file: &[u8]) -> bool {
 
 /// Replaces the bare `NaN` that XGBoost writes for the threshold of a categorical split.
 fn without_nan(json: &[u8]) -> Vec<u8> {
-    let (mut out, mut rest, mut is_quoted) = (Vec::with_capacity(json.len()), json, false);
+    let mut out = Vec::with_capacity(json.len());
+    let mut rest = json;
+    let mut is_quoted = false;
     while let Some(&byte) = rest.split_off_first() {
         match byte {
             b'N' if !is_quoted && rest.starts_with(b"aN") => {
@@ -152,7 +154,8 @@ pub fn read(file: &[u8]) -> Result<Ensemble, String> {
     let learner = document
         .map_err(|error| format!("{:.300}", error.to_string()))?
         .learner;
-    let (booster, parameters) = (&learner.gradient_booster, &learner.learner_model_param);
+    let booster = &learner.gradient_booster;
+    let parameters = &learner.learner_model_param;
     if !matches!(&*booster.name, "gbtree" | "dart") {
         return Err(format!(
             "the booster `{:.100}` is not supported",
@@ -173,7 +176,8 @@ pub fn read(file: &[u8]) -> Result<Ensemble, String> {
         .max(1);
     let (link, to_score) = objective(&learner.objective.name)?;
 
-    let (mut used, mut notes) = (forest.trees.len(), Vec::new());
+    let mut used = forest.trees.len();
+    let mut notes = Vec::new();
     if learner.attributes.contains_key("best_iteration") {
         let iterations = count(&learner.attributes, "best_iteration")? + 1;
         let trees_per_iteration =
@@ -191,7 +195,8 @@ pub fn read(file: &[u8]) -> Result<Ensemble, String> {
         }
     }
     let tree = |(at, stored)| {
-        let (target, weight) = (forest.tree_info.get(at), weights.get(at).unwrap_or(&1.0));
+        let target = forest.tree_info.get(at);
+        let weight = weights.get(at).unwrap_or(&1.0);
         tree(stored, *target.unwrap_or(&targets), *weight)
             .map_err(|reason| format!("tree {at}: {reason}"))
     };
@@ -309,7 +314,8 @@ fn tree(stored: &StoredTree, target: usize, weight: f64) -> Result<Tree, String>
 
 /// Collects the nodes that can be reached from the root. A pruned tree also has others.
 fn nodes(stored: &StoredTree, target: usize, weight: f64) -> Option<Tree> {
-    let (mut sets, mut first) = (BTreeMap::new(), 0usize);
+    let mut sets = BTreeMap::new();
+    let mut first = 0usize;
     for (at, node) in stored.categories_nodes.iter().enumerate() {
         // Segments must not overlap, or a small file could expand without limit.
         first = *stored
@@ -324,7 +330,9 @@ fn nodes(stored: &StoredTree, target: usize, weight: f64) -> Option<Tree> {
         first += set.len();
     }
     let condition = |node: usize| stored.split_conditions.get(node).copied()?.map(f64::from);
-    let (mut splits, mut leaves, mut queue) = (Vec::new(), Vec::new(), Vec::new());
+    let mut splits = Vec::new();
+    let mut leaves = Vec::new();
+    let mut queue = Vec::new();
     let mut visit = |node: isize, queue: &mut Vec<usize>| {
         let node = usize::try_from(node)
             .ok()

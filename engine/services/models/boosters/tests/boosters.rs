@@ -97,7 +97,8 @@ fn a_truncated_file_is_rejected() {
 
 #[test]
 fn a_corrupt_file_causes_no_panic() {
-    let (mut rng, mut accepted) = (ChaCha8Rng::seed_from_u64(1), 0);
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
+    let mut accepted = 0;
     let frames = [
         lightgbm_frame("[0:1] -1:2", "1", r#"[["a", "b"], [1, 2, 3]]"#),
         ubjson(&xgboost_frame(Some(
@@ -141,7 +142,8 @@ fn lightgbm_frame(infos: &str, listed: &str, lists: &str) -> Vec<u8> {
 #[test]
 fn a_lightgbm_feature_gets_a_list_only_if_no_other_can_be_its_own() {
     let two = r#"[["a", "b"], ["x", "y", "z"]]"#;
-    let (first, second) = (json!(["a", "b"]), json!(["x", "y", "z"]));
+    let first = json!(["a", "b"]);
+    let second = json!(["x", "y", "z"]);
     for (infos, listed, lists, expected) in [
         (
             "[0:1] -1:1:0 -1:2",

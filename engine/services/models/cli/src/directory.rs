@@ -40,7 +40,8 @@ fn config(directory: &Path, name: &str) -> Result<Value, Failure> {
 
 /// Returns the pooling that the directory declares. Fails if it declares a step that cannot be reproduced.
 fn declared_pooling(directory: &Path) -> Result<Option<Pooling>, Failure> {
-    let (modules, mut location) = (config(directory, "modules.json")?, "1_Pooling");
+    let modules = config(directory, "modules.json")?;
+    let mut location = "1_Pooling";
     for module in modules.as_array().into_iter().flatten() {
         match module["type"]
             .as_str()

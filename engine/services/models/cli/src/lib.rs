@@ -97,11 +97,10 @@ fn read(file: &Path) -> Result<Vec<u8>, Failure> {
 /// Reads a model file, with the external weights that it names.
 fn read_model(file: &Path) -> Result<Vec<u8>, Failure> {
     let mut external = |location: &str| {
-        let (location, directory) = (
-            Path::new(location),
-            file.parent()
-                .filter(|_| real_path(file).is_some() || is_url(file)),
-        );
+        let location = Path::new(location);
+        let directory = file
+            .parent()
+            .filter(|_| real_path(file).is_some() || is_url(file));
         let is_inside = location
             .components()
             .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));

@@ -195,10 +195,8 @@ impl Predict {
             sha256: version.file.sha256,
             columns: version.columns,
         };
-        let (output, done) = (
-            job.output.clone(),
-            drive(host, &client, job, &served).await?,
-        );
+        let output = job.output.clone();
+        let done = drive(host, &client, job, &served).await?;
         if connection.json {
             return Ok(print_json(&serde_json::json!({
                 "model": served.name, "version": number, "output": output, "rows": done.rows, "resumed_rows": done.resumed_rows, "bad_rows": done.bad_rows,
@@ -212,20 +210,16 @@ impl Predict {
                 String::new()
             }
         };
-        let (resumed, bad) = (
-            part(done.resumed_rows, "were processed by an earlier run"),
-            part(done.bad_rows, "have an error"),
-        );
+        let resumed = part(done.resumed_rows, "were processed by an earlier run");
+        let bad = part(done.bad_rows, "have an error");
         let nan = part(
             done.nan_rows,
             "have NaN outputs, so their labels are meaningless; check that the model supports missing values",
         );
-        let (output, rows, name, features) = (
-            output.display(),
-            done.rows,
-            served.name,
-            done.features.join(", "),
-        );
+        let output = output.display();
+        let rows = done.rows;
+        let name = served.name;
+        let features = done.features.join(", ");
         Ok(writeln!(
             io::stdout(),
             "{output}: {rows} rows predicted by version {number} of {name}{resumed}{bad}{nan}
@@ -245,10 +239,8 @@ async fn drive(
         Vec<Tensor>,
         oneshot::Sender<Result<Vec<Tensor>, RequestError>>,
     )>(1);
-    let (own, mut progress) = (
-        served.clone(),
-        Progress::every(host, Duration::from_secs(2)),
-    );
+    let own = served.clone();
+    let mut progress = Progress::every(host, Duration::from_secs(2));
     let work = host.blocking(move |_| {
         let mut predict = |inputs| {
             let (reply, outputs) = oneshot::channel();
@@ -263,7 +255,8 @@ async fn drive(
             progress.report(format_args!("{} rows", done.rows))
         })
     });
-    let (mut failure, mut warnings) = (None, BTreeSet::new());
+    let mut failure = None;
+    let mut warnings = BTreeSet::new();
     let respond = async {
         while let Some((inputs, reply)) = requests.recv().await {
             match infer(client, served, inputs, &mut warnings).await {

@@ -8,7 +8,8 @@ use std::cmp::Ordering;
 ///
 /// Ties go to the lower index, and NaN sorts last. Returns all classes if there are fewer than `count`.
 pub fn classify(tensor: &Tensor, count: usize, labels: &[String]) -> Result<Tensor, Malformed> {
-    let (data, datatype) = (tensor.data(), tensor.datatype());
+    let data = tensor.data();
+    let datatype = tensor.datatype();
     if matches!(datatype, DataType::Bytes | DataType::Bool) {
         return Err(Malformed(format!(
             "classification requires a numeric output, but this one is {datatype}"
@@ -20,7 +21,8 @@ pub fn classify(tensor: &Tensor, count: usize, labels: &[String]) -> Result<Tens
         ));
     };
     let count = count.min(classes);
-    let (mut texts, mut order) = (Vec::new(), Vec::new());
+    let mut texts = Vec::new();
+    let mut order = Vec::new();
     for start in (0..data.len()).step_by(classes.max(1)) {
         let rank = |a: &usize, b: &usize| compare(data, start + b, start + a).then(a.cmp(b));
         order.clear();

@@ -148,7 +148,8 @@ fn take_typed(
     datatype: DataType,
 ) -> Result<(&'static str, Data), Malformed> {
     use DataType as T;
-    let (ints, uints) = (&mut from.int_contents, &mut from.uint_contents);
+    let ints = &mut from.int_contents;
+    let uints = &mut from.uint_contents;
     Ok(match datatype {
         T::Bool => ("bool_contents", Data::Bool(take(&mut from.bool_contents))),
         T::U8 => ("uint_contents", Data::U8(narrow(take(uints), datatype)?)),

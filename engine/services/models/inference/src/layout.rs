@@ -44,7 +44,8 @@ pub(crate) fn shaped(shape: &[i64], data: Data) -> Result<Tensor, Malformed> {
     if shape.len() > MAX_RANK {
         return Err(too_many_dimensions());
     }
-    let (mut sizes, mut open) = (Vec::with_capacity(shape.len()), None);
+    let mut sizes = Vec::with_capacity(shape.len());
+    let mut open = None;
     for (at, &size) in shape.iter().enumerate() {
         sizes.push(match usize::try_from(size) {
             Ok(size) => size,
@@ -57,7 +58,8 @@ pub(crate) fn shaped(shape: &[i64], data: Data) -> Result<Tensor, Malformed> {
         });
     }
     if let Some(at) = open {
-        let (actual, others) = (data.len(), Tensor::count(&sizes));
+        let actual = data.len();
+        let others = Tensor::count(&sizes);
         let Some(others) = others.filter(|others| *others > 0 && actual.is_multiple_of(*others))
         else {
             return Err(Malformed(format!(

@@ -39,15 +39,18 @@ pub fn agreement(
 }
 
 fn compare(name: &str, first: &Tensor, second: &Tensor) -> OutputAgreement {
-    let (mut equal_rows, mut differences) = (0, Vec::new());
+    let mut equal_rows = 0;
+    let mut differences = Vec::new();
     if (first.datatype(), first.shape()) == (second.datatype(), second.shape()) {
         let is_equal = |&row: &usize| {
-            let (a, b) = (first.slice(row..row + 1), second.slice(row..row + 1));
+            let a = first.slice(row..row + 1);
+            let b = second.slice(row..row + 1);
             a.difference(&b, TOLERANCE).is_none()
         };
         equal_rows = (0..first.rows()).filter(is_equal).count() as u64;
         if first.datatype().is_float() {
-            let (a, b) = (first.data(), second.data());
+            let a = first.data();
+            let b = second.data();
             let gaps = (0..a.len()).filter_map(|at| Some((a.number(at)? - b.number(at)?).abs()));
             differences.extend(gaps.filter(|gap| gap.is_finite()));
         }

@@ -102,7 +102,8 @@ impl Dense {
 
     /// Multiplies a tensor whose last dimension holds the inputs.
     pub fn apply(&self, x: &Tensor, budget: &Budget) -> Result<Tensor, Fault> {
-        let (shape, inputs) = (x.shape(), self.inputs);
+        let shape = x.shape();
+        let inputs = self.inputs;
         if shape.last() != Some(&inputs) {
             let reason = format!("shape {shape:?} does not match weights for {inputs} columns");
             return Err(Fault::Shape(reason));
@@ -120,10 +121,8 @@ impl Dense {
     /// Multiplies `rows` rows of inputs.
     pub fn multiply(&self, x: &[f32], rows: usize, budget: &Budget) -> Result<Vec<f32>, Fault> {
         budget.spend(rows, 1 + self.cost())?;
-        let (count, panels) = (
-            budget.reserve(&[rows, self.outputs])?,
-            self.outputs.div_ceil(LANES),
-        );
+        let count = budget.reserve(&[rows, self.outputs])?;
+        let panels = self.outputs.div_ceil(LANES);
         if rows > 1 && planted!(self.setting.mutant, SumDependsOnBatch) {
             let mut y = vec![0.0; count];
             self.multiply_backwards(x, &mut y);
@@ -132,7 +131,8 @@ impl Dense {
         // Tiles write whole lines, so rows are padded first and compacted afterwards.
         let mut lines = vec![[0.0; LANES]; budget.reserve(&[rows, panels, LANES])? / LANES];
         dispatch!(self.setting.level, simd => self.blocks(simd, x, &mut lines, rows));
-        let (mut y, padded) = (lines.into_flattened(), panels * LANES);
+        let mut y = lines.into_flattened();
+        let padded = panels * LANES;
         if padded != self.outputs {
             for row in 1..rows {
                 y.copy_within(
@@ -147,8 +147,10 @@ impl Dense {
 
     fn multiply_backwards(&self, x: &[f32], y: &mut [f32]) {
         for (at, y) in y.iter_mut().enumerate() {
-            let (row, output) = (at / self.outputs, at % self.outputs);
-            let (panel, lane) = (output / LANES, output % LANES);
+            let row = at / self.outputs;
+            let output = at % self.outputs;
+            let panel = output / LANES;
+            let lane = output % LANES;
             for input in (0..self.inputs).rev() {
                 let weight = self.weights[panel * self.inputs + input].0[lane];
                 *y += x[row * self.inputs + input] * weight;
@@ -191,7 +193,8 @@ impl Dense {
         rows: Range<usize>,
         panels: Range<usize>,
     ) -> Range<usize> {
-        let (end, width) = (rows.end - rows.len() % R, self.outputs.div_ceil(LANES));
+        let end = rows.end - rows.len() % R;
+        let width = self.outputs.div_ceil(LANES);
         for panel in panels.step_by(P) {
             for row in (rows.start..end).step_by(R) {
                 let sums = self.tile::<S, R, P>(simd, &x[row * self.inputs..], panel);
@@ -215,7 +218,8 @@ impl Dense {
         panel: usize,
     ) -> [[f32x16<S>; P]; R] {
         let inputs = self.inputs;
-        let (mut rows, mut panels) = ([&x[..inputs]; R], [&self.weights[..inputs]; P]);
+        let mut rows = [&x[..inputs]; R];
+        let mut panels = [&self.weights[..inputs]; P];
         for (r, row) in rows.iter_mut().enumerate() {
             *row = &x[r * inputs..][..inputs];
         }
@@ -295,15 +299,18 @@ mod tests {
                 let random_value = |_| rng.random_range(-1.0..1.0f32) * scale;
                 (0..count).map(random_value).collect()
             };
-            let (x, w) = (draw(rows * inputs, scale), draw(inputs * outputs, scale));
+            let x = draw(rows * inputs, scale);
+            let w = draw(inputs * outputs, scale);
             let bias = draw(outputs, scale * scale);
             let expected = (0..rows * outputs).map(|at| {
-                let (x, output) = (&x[at / outputs * inputs..], at % outputs);
+                let x = &x[at / outputs * inputs..];
+                let output = at % outputs;
                 let add = |sum, input: usize| x[input].mul_add(w[input * outputs + output], sum);
                 ((0..inputs).fold(0.0, add) + bias[output]).to_bits()
             });
             for level in levels() {
-                let (opset, mutant) = (18, None);
+                let opset = 18;
+                let mutant = None;
                 let setting = Setting {
                     opset,
                     mutant,

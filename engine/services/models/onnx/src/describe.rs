@@ -168,7 +168,8 @@ pub(crate) fn signature(graph: &Graph) -> Result<Signature, ModelError> {
     if graph.outputs.is_empty() {
         return Err(ModelError::Malformed("the model has no outputs".into()));
     }
-    let (mut signature, mut known) = (Signature::default(), BTreeMap::new());
+    let mut signature = Signature::default();
+    let mut known = BTreeMap::new();
     for &(name, value) in &graph.inputs {
         let input = declared(value)?;
         signature.inputs.push(input.clone().spec(name)?);
@@ -189,9 +190,11 @@ pub(crate) fn signature(graph: &Graph) -> Result<Signature, ModelError> {
         let outputs = infer(node, input.cloned().unwrap_or_default(), &counts).unwrap_or_default();
         known.extend(node.outputs.iter().copied().zip(outputs));
     }
-    let (has_rows, mut label_bytes) = (signature.inputs.iter().any(Spec::has_rows), 0);
+    let has_rows = signature.inputs.iter().any(Spec::has_rows);
+    let mut label_bytes = 0;
     for &(name, value) in &graph.outputs {
-        let (mut stated, found) = (declared(value)?, known.remove(name).unwrap_or_default());
+        let mut stated = declared(value)?;
+        let found = known.remove(name).unwrap_or_default();
         // A converter given a one-row example may declare a fixed batch size of 1.
         if let Some([rows @ 1, rest @ ..]) = stated.shape.as_deref_mut()
             && has_rows

@@ -185,7 +185,8 @@ impl Reader {
         depth: usize,
     ) -> Result<Node<'a>, ModelError> {
         self.count()?;
-        let (mut attributes, mut subgraphs) = (BTreeMap::new(), Vec::new());
+        let mut attributes = BTreeMap::new();
+        let mut subgraphs = Vec::new();
         for (name, attribute) in self.named(node, 5, 1)? {
             reject_external(attribute.message(5)?.unwrap_or_default())?;
             for bytes in attribute.all(6).chain(attribute.all(11)) {
@@ -230,7 +231,8 @@ impl<'a> File<'a> {
     }
 
     fn parse(bytes: &'a [u8]) -> Result<File<'a>, ModelError> {
-        let (model, mut reader) = (Message::new(bytes)?, Reader { entries: 0 });
+        let model = Message::new(bytes)?;
+        let mut reader = Reader { entries: 0 };
         let graph = model.message(7)?.ok_or_else(broken)?;
         let opsets = reader.named(model, 8, 1)?;
         // Only the first two versions of the format may omit the operator set.

@@ -38,7 +38,8 @@ pub fn marked(axes: &[i64], rank: usize) -> Result<Vec<bool>, Fault> {
 
 /// Returns the number of elements before, along and after an axis.
 pub fn around(shape: &[usize], axis: usize) -> (usize, usize, usize) {
-    let (before, after) = (&shape[..axis], &shape[axis + 1..]);
+    let before = &shape[..axis];
+    let after = &shape[axis + 1..];
     (before.iter().product(), shape[axis], after.iter().product())
 }
 

@@ -35,7 +35,8 @@ impl Step {
             constants,
             computed,
         };
-        let (inputs, first) = (&self.inputs[..], computed.len());
+        let inputs = &self.inputs[..];
+        let first = computed.len();
         budget.spend(1, STEP_COST + inputs.len())?;
         for input in inputs.iter().filter_map(|slot| store.get((*slot)?.source)) {
             budget.spend(1, budget::weight(input) / 4)?;
@@ -178,7 +179,8 @@ impl Plan {
 
     /// Computes the outputs from inputs of the planned types.
     pub fn run(&self, inputs: &[Tensor], budget: &Budget) -> Result<Vec<Tensor>, Fault> {
-        let (mut computed, constants) = (Vec::with_capacity(self.computed), &self.constants[..]);
+        let mut computed = Vec::with_capacity(self.computed);
+        let constants = &self.constants[..];
         for step in &self.steps {
             let done = step.run((inputs, constants), &mut computed, budget);
             done.map_err(|fault| fault.at(&step.location))?;
@@ -225,10 +227,8 @@ impl<'a> Planner<'a> {
 
     fn keep(&mut self, constant: Tensor) -> Result<Value, ModelError> {
         budget::count(constant.shape()).map_err(|fault| ModelError::Unsupported(fault.text()))?;
-        let (source, datatype) = (
-            Source::Constant(self.plan.constants.len()),
-            constant.datatype(),
-        );
+        let source = Source::Constant(self.plan.constants.len());
+        let datatype = constant.datatype();
         self.plan.constants.push(constant);
         Ok(Value { source, datatype })
     }

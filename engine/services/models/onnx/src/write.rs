@@ -51,7 +51,8 @@ impl Attribute<'_> {
 }
 
 fn encode_tensor(tensor: &Tensor) -> Vec<u8> {
-    let (mut out, mut raw) = (Vec::new(), Vec::new());
+    let mut out = Vec::new();
+    let mut raw = Vec::new();
     (tensor.shape().iter()).for_each(|size| put_int(&mut out, 1, *size as i64));
     put_int(&mut out, 2, file::code(tensor.datatype()));
     tensor.data().write_raw(&mut raw);
@@ -295,7 +296,8 @@ impl Inliner<'_> {
             let entry = Message::new(entry)?;
             entries.insert(entry.text(1)?, entry.text(2)?);
         }
-        let (name, location) = (tensor.text(8)?, *entries.get("location").unwrap_or(&""));
+        let name = tensor.text(8)?;
+        let location = *entries.get("location").unwrap_or(&"");
         let error = |reason: &str| {
             ModelError::Unsupported(format!(
                 "the external data of `{name:.200}` in `{location:.200}`: {reason}"
@@ -312,7 +314,8 @@ impl Inliner<'_> {
                 .transpose()
                 .map_err(|_| wire::broken())
         };
-        let (offset, length) = (number("offset")?.unwrap_or(0), number("length")?);
+        let offset = number("offset")?.unwrap_or(0);
+        let length = number("length")?;
         let rest = self.files[location].get(offset..);
         let data = rest.and_then(|rest| rest.get(..length.unwrap_or(rest.len())));
         let data = data.ok_or_else(|| error("the file is too short"))?;
@@ -337,7 +340,8 @@ pub fn inline_external_data(
     if !matches!(File::read(file), Err(ModelError::Unsupported(_))) {
         return Ok(None);
     }
-    let (files, remaining) = (BTreeMap::new(), limit);
+    let files = BTreeMap::new();
+    let remaining = limit;
     let mut inliner = Inliner {
         read,
         files,

@@ -40,7 +40,8 @@ pub(crate) struct Identity {
 impl Identity {
     /// Describes how a later run differs from this one, or returns `None` if they match.
     pub fn difference(&self, later: &Identity) -> Option<String> {
-        let (model, version) = (&self.model, self.version);
+        let model = &self.model;
+        let version = self.version;
         Some(if (model, version) != (&later.model, later.version) {
             format!("used version {version} of model {model}")
         } else if self.sha256 != later.sha256 {

@@ -93,7 +93,8 @@ fn push_plain(data: &mut Data, text: &str) -> Option<Result<(), String>> {
 }
 
 fn push_float(data: &mut Data, value: f64) -> Result<(), String> {
-    let (datatype, single) = (data.datatype(), value as f32);
+    let datatype = data.datatype();
+    let single = value as f32;
     let check = |narrowed: f32| {
         if narrowed.is_infinite() && value.is_finite() {
             Err(format!("{value:e} is out of range for {datatype}"))
@@ -161,7 +162,8 @@ pub(crate) fn push_list(data: &mut Data, text: &str) -> Result<Vec<usize>, Strin
     };
     // The items so far in each open list, and the length of the closed lists at each depth.
     let (mut open, mut sizes): (Vec<usize>, Vec<Option<usize>>) = (Vec::new(), Vec::new());
-    let (mut rest, before) = (text.trim(), data.len());
+    let mut rest = text.trim();
+    let before = data.len();
     while let Some(first) = rest.bytes().next() {
         let mut used = 1;
         match (first, open.last_mut()) {

@@ -116,7 +116,8 @@ impl Survey {
         if let Some(feeds) = share_by_name(specs, &chosen) {
             return Ok(feeds);
         }
-        let (mut feeds, mut open) = (Vec::new(), Vec::new());
+        let mut feeds = Vec::new();
+        let mut open = Vec::new();
         for spec in specs {
             let feed = self
                 .find(&spec.name)?
@@ -152,7 +153,8 @@ impl Survey {
         known: &[String],
     ) -> Result<Vec<Feed<'a>>, String> {
         let error = |reason: &str| {
-            let (expected, found) = (describe_inputs(open), self.found());
+            let expected = describe_inputs(open);
+            let found = self.found();
             format!(
                 "{expected}, and {found}{reason}; list the model's features in order with --columns a,b,c"
             )
@@ -162,7 +164,8 @@ impl Survey {
                 .iter()
                 .any(|spec| loose(&spec.name) == loose(name) && !open.contains(&spec))
         };
-        let (mut present, mut absent) = (Vec::new(), Vec::new());
+        let mut present = Vec::new();
+        let mut absent = Vec::new();
         for name in known.iter().filter(|name| !is_taken(name)) {
             match self.find(name)? {
                 Some(column) => present.push(column),
@@ -245,7 +248,9 @@ fn single_column_feed<'a>(spec: &'a Spec, column: &'a Column) -> Option<Feed<'a>
 
 /// Assigns all the columns to inputs: first by matching name, then the rest in order.
 fn share_by_name<'a>(specs: &'a [Spec], columns: &[&'a Column]) -> Option<Vec<Feed<'a>>> {
-    let (mut rest, mut open, mut feeds) = (columns.to_vec(), Vec::new(), Vec::new());
+    let mut rest = columns.to_vec();
+    let mut open = Vec::new();
+    let mut feeds = Vec::new();
     for spec in specs {
         let at = rest
             .iter()
@@ -265,7 +270,8 @@ fn share_by_name<'a>(specs: &'a [Spec], columns: &[&'a Column]) -> Option<Vec<Fe
 fn share<'a>(specs: &[&'a Spec], mut columns: &[&'a Column]) -> Option<Vec<Feed<'a>>> {
     let mut feeds = Vec::new();
     for (at, spec) in specs.iter().enumerate() {
-        let (first, is_last) = (columns.first()?, at + 1 == specs.len());
+        let first = columns.first()?;
+        let is_last = at + 1 == specs.len();
         let is_single_column = first.has_lists == Some(true) || is_last && columns.len() == 1;
         let feed = match single_column_feed(spec, first).filter(|_| is_single_column) {
             Some(feed) => feed,

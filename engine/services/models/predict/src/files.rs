@@ -101,7 +101,9 @@ fn has_name(_: &File) -> io::Result<bool> {
 
 /// Hashes the content of a file.
 pub(crate) fn hash(path: &Path) -> Result<u128> {
-    let (mut file, mut hasher, mut buffer) = (open(path)?, Xxh3::new(), vec![0; 256 << 10]);
+    let mut file = open(path)?;
+    let mut hasher = Xxh3::new();
+    let mut buffer = vec![0; 256 << 10];
     loop {
         match file.read(&mut buffer).at(path)? {
             0 => return Ok(hasher.digest128()),

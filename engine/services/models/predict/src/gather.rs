@@ -40,10 +40,8 @@ fn shape_for(spec: &Spec, written: &[usize], shape: &mut Vec<usize>) -> Result<(
             .iter()
             .filter_map(|size| usize::try_from(*size).ok())
     };
-    let (known, free) = (
-        fixed().fold(1, usize::saturating_mul),
-        expected.len() - fixed().count(),
-    );
+    let known = fixed().fold(1, usize::saturating_mul);
+    let free = expected.len() - fixed().count();
     if written.len() == expected.len() {
         shape.extend(written);
     } else if free <= 1 && (written.len() <= 1 || expected.len() <= 1) {
@@ -190,11 +188,13 @@ pub fn read_sample(
 ) -> Result<(Vec<Tensor>, Vec<String>), Error> {
     let survey = Survey::of(file, features::expected(signature, columns, &[]))?;
     let feeds = survey.feeds(signature, columns, &[])?;
-    let (rows, count) = (u128::from(survey.rows), survey.rows.min(max_rows as u64));
+    let rows = u128::from(survey.rows);
+    let count = survey.rows.min(max_rows as u64);
     if count == 0 {
         return Err(Error::at(file, "the sample has no rows"));
     }
-    let (mut source, mut gatherer) = (survey.source()?, Gatherer::new(&feeds));
+    let mut source = survey.source()?;
+    let mut gatherer = Gatherer::new(&feeds);
     for at in 0..count {
         // Take one row from each interval, at a varying offset, since a file may repeat a pattern of labels.
         let [first, end] =

@@ -190,7 +190,8 @@ impl Run<'_> {
         predict: Predict<'_>,
         progress: &mut dyn FnMut(&Progress),
     ) -> Result<()> {
-        let (job, model) = (self.job, self.model);
+        let job = self.job;
+        let model = self.model;
         if !self.is_resumable {
             job.check_absent()?;
         }
@@ -231,7 +232,9 @@ impl Run<'_> {
         check_absent()?;
         self.send_all(&survey, &feeds, predict, progress)?;
         self.checkpoint.sync()?;
-        let (survey, passthrough, widths) = (&survey, &passthrough[..], &self.tally.widths[..]);
+        let survey = &survey;
+        let passthrough = &passthrough[..];
+        let widths = &self.tally.widths[..];
         Output {
             job,
             format,
@@ -302,8 +305,9 @@ impl Run<'_> {
         } else {
             self.job.rows
         };
-        let (mut source, mut gatherer, mut bad) =
-            (survey.source()?, Gatherer::new(feeds), Vec::new());
+        let mut source = survey.source()?;
+        let mut gatherer = Gatherer::new(feeds);
+        let mut bad = Vec::new();
         for number in self.tally.progress.rows + 1..=survey.rows {
             source.go_to(number)?;
             match gatherer.read(&source) {
@@ -338,7 +342,8 @@ impl Run<'_> {
         bad: &mut Vec<(usize, String)>,
         predict: Predict<'_>,
     ) -> Result<&Progress> {
-        let (good, done) = (gatherer.rows, self.tally.progress.rows);
+        let good = gatherer.rows;
+        let done = self.tally.progress.rows;
         let mut result = BatchResult {
             rows: good + bad.len(),
             bad: std::mem::take(bad),
@@ -355,7 +360,8 @@ impl Run<'_> {
             let positions = Vec::from_iter((0..result.rows).filter(|at| !is_bad(at)));
             let mut pending = vec![(&positions[..], gatherer.take())];
             while let Some((positions, inputs)) = pending.pop() {
-                let (rows, half) = (positions.len(), positions.len() / 2);
+                let rows = positions.len();
+                let half = positions.len() / 2;
                 match predict(inputs.clone()) {
                     Ok(tensors) => append_outputs(
                         &mut result.outputs,

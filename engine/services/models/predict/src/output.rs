@@ -159,7 +159,8 @@ fn value_of(data: &Data, at: usize) -> Value {
 
 /// Formats elements as a JSON array. NaN and infinity are written as strings, as they are for scalars.
 fn list_of(data: &Data, elements: Range<usize>) -> Value {
-    let (mut json, ty) = (vec![b'['], type_of(data.datatype()));
+    let mut json = vec![b'['];
+    let ty = type_of(data.datatype());
     for at in elements.clone() {
         json.extend((at > elements.start).then_some(b','));
         match value_of(data, at) {
@@ -221,7 +222,8 @@ impl Output<'_> {
         ];
         last.extend(self.job.skip_bad_rows.then(|| field("error", Type::Text)));
         for (spec, spread) in self.model.signature.outputs.iter().zip(spreads) {
-            let (name, ty) = (&spec.name, type_of(spec.datatype));
+            let name = &spec.name;
+            let ty = type_of(spec.datatype);
             match *spread {
                 None => fields.push(field(name, Type::Json)),
                 Some(1) => fields.push(field(name, ty)),
@@ -274,14 +276,16 @@ impl Output<'_> {
             rows: 0,
             bytes: 0,
         };
-        let (mut source, mut entries) = (self.survey.source()?, Entries::open(&self.job.output)?);
+        let mut source = self.survey.source()?;
+        let mut entries = Entries::open(&self.job.output)?;
         while source.number < self.survey.rows {
             let Entry::Answer(result) = entries.next()?.ok_or_else(|| self.corruption_error())?
             else {
                 continue;
             };
-            let (outputs, mut bad, mut good) =
-                (self.outputs(&result)?, result.bad.iter().peekable(), 0);
+            let outputs = self.outputs(&result)?;
+            let mut bad = result.bad.iter().peekable();
+            let mut good = 0;
             for row in 0..result.rows {
                 source.go_to(source.number + 1)?;
                 for column in self.passthrough {

@@ -126,7 +126,9 @@ impl Source {
             Rows::Typed {
                 fields, batch, row, ..
             } => {
-                let (array, ty, row) = (&batch.columns[at], fields[at].ty, row - 1);
+                let array = &batch.columns[at];
+                let ty = fields[at].ty;
+                let row = row - 1;
                 let text = match array {
                     _ if array.is_null(row) => return Cell::Null,
                     Array::Text(texts) => str::from_utf8(texts.value(row)).ok(),

@@ -177,7 +177,9 @@ fn choose_marks(columns: &mut [Column], delimiter: Option<u8>) {
 impl Survey {
     /// Scans the whole input. The first row is a header if it contains one of the `expected` names.
     pub fn of(path: &Path, expected: Vec<String>) -> Result<Survey> {
-        let (mut source, mut columns, mut rows) = (Source::open(path, &expected)?, Vec::new(), 0);
+        let mut source = Source::open(path, &expected)?;
+        let mut columns = Vec::new();
+        let mut rows = 0;
         let (delimiter, has_names) = match &source.rows {
             Rows::Text(text) => (text.delimiter(), text.has_names()),
             Rows::Typed { fields, .. } => {

@@ -36,13 +36,15 @@ impl Rten {
     ///
     /// `threads` does not limit loading: rten prepares weights on all cores.
     pub fn new(threads: usize) -> Rten {
-        let (threads, idle) = (threads.max(1), IdlePool::new(Vec::new()));
+        let threads = threads.max(1);
+        let idle = IdlePool::new(Vec::new());
         let pools = Arc::new(Pools { threads, idle });
         Rten { pools }
     }
 
     fn prepare(&self, file: &[u8], description: Description) -> Result<Network, ModelError> {
-        let (file, mut watched) = (File::read(file)?, Vec::new());
+        let file = File::read(file)?;
+        let mut watched = Vec::new();
         let facts = Facts::of(&file)?;
         let file = file.rewrite(&mut |node, out| {
             if facts.may_overflow(node) && !out.is_subgraph() {
@@ -99,7 +101,8 @@ pub fn is_on_own_thread() -> bool {
 /// Finds an input or output. Fails if rten does not support its type.
 fn node(model: &rten::Model, spec: &Spec) -> Result<NodeId, ModelError> {
     if !values::is_supported(spec.datatype) {
-        let (name, datatype) = (&spec.name, spec.datatype);
+        let name = &spec.name;
+        let datatype = spec.datatype;
         let reason = format!("`{name}` has the type {datatype}, which rten does not support");
         return Err(ModelError::Unsupported(reason));
     }

@@ -107,7 +107,8 @@ fn lacking(reason: &str) -> Option<Lacking<'_>> {
         let (domain, name) = operator.rsplit_once(':')?;
         (Some(domain), name, None)
     };
-    let (domain, node) = (domain.unwrap_or_default(), node.unwrap_or_default());
+    let domain = domain.unwrap_or_default();
+    let node = node.unwrap_or_default();
     Some(Lacking { domain, name, node })
 }
 

@@ -209,7 +209,8 @@ impl Embedder {
 
     /// Embeds texts that have the same number of tokens.
     fn embed(&self, texts: &[&Encoding]) -> Result<Vec<Vec<f32>>, String> {
-        let (rows, tokens) = (texts.len(), texts[0].len());
+        let rows = texts.len();
+        let tokens = texts[0].len();
         let input = |&(feature, datatype): &(Feature, DataType)| {
             let values = texts
                 .iter()

@@ -77,7 +77,8 @@ const LONG_BYTES: u64 = 1 << 20;
 
 /// Reads and decompresses a body of at most `limit` bytes. `key` is the configuration key that sets the limit.
 pub(crate) async fn body(call: &mut Call<'_>, limit: u64, key: &str) -> Result<Bytes, Problem> {
-    let (backend, limit) = (call.backend, limit as usize);
+    let backend = call.backend;
+    let limit = limit as usize;
     let too_large = || {
         Problem::new(
             P::TooLarge,
@@ -86,7 +87,8 @@ pub(crate) async fn body(call: &mut Call<'_>, limit: u64, key: &str) -> Result<B
         .with("limit", limit)
     };
     let is_long = call.body.announced() > LONG_BYTES;
-    let (host, timeout) = (&backend.host, backend.limits.body_timeout);
+    let host = &backend.host;
+    let timeout = backend.limits.body_timeout;
     let read = if is_long {
         Box::pin(call.body.read_long(host, limit, timeout)).await
     } else {
@@ -106,7 +108,8 @@ pub(crate) async fn body(call: &mut Call<'_>, limit: u64, key: &str) -> Result<B
     call.reserve(limit.min(16 * bytes.len()) as u64).await?;
     let headers = call.head.headers.clone();
     let decoded = backend.host.blocking(move |_| {
-        let (mut decoder, mut all) = (Decoder::for_headers(&headers)?, Vec::new());
+        let mut decoder = Decoder::for_headers(&headers)?;
+        let mut all = Vec::new();
         let flow = decoder.push(&bytes, &mut |chunk| {
             all.extend_from_slice(chunk);
             if all.len() > limit {

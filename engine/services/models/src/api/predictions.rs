@@ -237,7 +237,8 @@ fn agreement(outputs: &[OutputAgreement]) -> String {
 }
 
 fn repeated(reply: &Repeated) -> String {
-    let (version, outputs) = (reply.version, tensors(&reply.outputs, 2_000));
+    let version = reply.version;
+    let outputs = tensors(&reply.outputs, 2_000);
     if reply.is_identical {
         format!("version {version} returns bit-identical outputs: {outputs}\n")
     } else {

@@ -122,7 +122,8 @@ async fn get(server: &Server, Named { name }: Named) -> Result<Shown, Problem> {
 }
 
 fn shown(Shown { model, versions }: &Shown) -> String {
-    let (tuning, name) = (&model.tuning, &model.name);
+    let tuning = &model.tuning;
+    let name = &model.name;
     let delay = format_duration(Duration::from_micros(tuning.delay_micros));
     let state = if model.is_unloaded { "; unloaded" } else { "" };
     let mut text = show::lines(&[
@@ -155,14 +156,12 @@ fn shown(Shown { model, versions }: &Shown) -> String {
         .or(versions.first());
     text += &main.map(Version::text).unwrap_or_default();
     for version in versions {
-        let (file, sample) = (
-            &version.file,
-            if version.sample.is_some() {
-                ", with a sample"
-            } else {
-                ""
-            },
-        );
+        let file = &version.file;
+        let sample = if version.sample.is_some() {
+            ", with a sample"
+        } else {
+            ""
+        };
         text += &format!(
             "version {}\t{}\t{}\t{:.12}, {}, {}{sample}\n",
             version.number,

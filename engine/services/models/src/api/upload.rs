@@ -120,7 +120,8 @@ fn placing(query: &mut Query) -> Result<Placing, Problem> {
     let role = role
         .transpose()
         .map_err(|_| Problem::bad_request("role must be live, canary, shadow or none"))?;
-    let (role, is_forced) = (role.unwrap_or_default(), query.switch("force")?);
+    let role = role.unwrap_or_default();
+    let is_forced = query.switch("force")?;
     let percent = match (role, number(query, "percent")?) {
         (Role::Canary, None) => return Err(Problem::bad_request("a canary requires `percent`")),
         (Role::Live | Role::None, Some(_)) => {
@@ -164,15 +165,11 @@ fn unpack(json: &[u8]) -> Result<Upload, Problem> {
 }
 
 async fn add(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let (server, mut query) = (
-        Server::of(call.parts)?,
-        Query::parse(call.head.uri.query())?,
-    );
-    let (placement, runtime, tolerance) = (
-        placing(&mut query)?,
-        query.text("runtime")?,
-        number(&mut query, "tolerance")?,
-    );
+    let server = Server::of(call.parts)?;
+    let mut query = Query::parse(call.head.uri.query())?;
+    let placement = placing(&mut query)?;
+    let runtime = query.text("runtime")?;
+    let tolerance = number(&mut query, "tolerance")?;
     query.finish()?;
     let media_type = call.head.headers.get(header::CONTENT_TYPE);
     let declares_json =
@@ -186,10 +183,8 @@ async fn add(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let bytes = body(&mut call, limit, "models.file_bytes").await?;
     // The file is parsed and loaded for a trial run.
     call.reserve(3 * bytes.len() as u64).await?;
-    let (caller, name) = (
-        call.caller(&bytes)?,
-        String::from_utf8_lossy(&call.path.get("name")).into_owned(),
-    );
+    let caller = call.caller(&bytes)?;
+    let name = String::from_utf8_lossy(&call.path.get("name")).into_owned();
     // An ONNX file starts with the byte 8.
     let upload =
         if declares_json && bytes.first() != Some(&8) && !holdfast_boosters::is_native(&bytes) {

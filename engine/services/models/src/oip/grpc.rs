@@ -231,7 +231,8 @@ async fn infer(
     message: ModelInferRequest,
 ) -> Result<ModelInferResponse, Problem> {
     access.check(&message.model_name)?;
-    let (name, version) = (message.model_name.clone(), message.model_version.clone());
+    let name = message.model_name.clone();
+    let version = message.model_version.clone();
     let (_, _, request) =
         read_request(message).map_err(|malformed| server.unread(&name, &version, malformed))?;
     Ok(write_reply(&server.infer(&name, &version, request).await?))
@@ -243,13 +244,15 @@ fn stream(
     access: ModelAccess,
     mut requests: Streaming<ModelInferRequest>,
 ) -> ReceiverStream<Result<ModelStreamInferResponse, Status>> {
-    let ((replies, stream), (turns, mut waiting)) =
-        (mpsc::channel(1), mpsc::channel(STREAM_WINDOW));
-    let (own, mut closing) = (server.clone(), server.store().backend.listeners.closing());
+    let (replies, stream) = mpsc::channel(1);
+    let (turns, mut waiting) = mpsc::channel(STREAM_WINDOW);
+    let own = server.clone();
+    let mut closing = server.store().backend.listeners.closing();
     let read = async move {
         while let Some(message) = requests.message().await.transpose() {
-            let ((reply, turn), is_broken, server) =
-                (oneshot::channel(), message.is_err(), own.clone());
+            let (reply, turn) = oneshot::channel();
+            let is_broken = message.is_err();
+            let server = own.clone();
             if turns.send(turn).await.is_err() {
                 return;
             }
@@ -368,7 +371,8 @@ async fn change(server: &Arc<Server>, request: http::Request<Body>) -> GrpcRespo
     }
     let load = |message: RepositoryModelLoadRequest| async move {
         check_repository(&message.repository_name)?;
-        let (mut config, mut files) = (None, Vec::new());
+        let mut config = None;
+        let mut files = Vec::new();
         for (key, parameter) in message.parameters {
             match (key.strip_prefix("file:"), parameter.parameter_choice) {
                 (Some(path), Some(RepositoryChoice::Bytes(file))) => {

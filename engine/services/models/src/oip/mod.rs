@@ -238,16 +238,14 @@ impl Server {
                 .await?;
         }
         for (number, file) in numbered {
-            let (upload, placement) = (
-                Upload {
-                    file,
-                    ..Upload::default()
-                },
-                Placing {
-                    is_forced: true,
-                    ..Placing::default()
-                },
-            );
+            let upload = Upload {
+                file,
+                ..Upload::default()
+            };
+            let placement = Placing {
+                is_forced: true,
+                ..Placing::default()
+            };
             self.add(caller.clone(), name, upload, placement, number)
                 .await?;
         }

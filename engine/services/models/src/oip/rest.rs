@@ -216,7 +216,8 @@ async fn stats(call: Call<'_>, names: Names) -> RestResult {
 }
 
 async fn infer(mut call: Call<'_>, names: Names) -> RestResult {
-    let (server, (name, version)) = (Server::of(call.parts)?, names.of(&call));
+    let server = Server::of(call.parts)?;
+    let (name, version) = names.of(&call);
     let length = call.head.headers.get(HEADER_LENGTH).map(|value| {
         let length = value
             .to_str()
@@ -226,15 +227,13 @@ async fn infer(mut call: Call<'_>, names: Names) -> RestResult {
             Problem::bad_request("the Inference-Header-Content-Length header must be a number")
         })
     });
-    let (length, bytes) = (
-        length.transpose()?,
-        body(
-            &mut call,
-            server.section.request_bytes,
-            "models.request_bytes",
-        )
-        .await?,
-    );
+    let length = length.transpose()?;
+    let bytes = body(
+        &mut call,
+        server.section.request_bytes,
+        "models.request_bytes",
+    )
+    .await?;
     call.reserve(TENSOR_FACTOR * bytes.len() as u64).await?;
     let request = if bytes.len() < LARGE_BYTES {
         read_request(&bytes, length)
@@ -273,7 +272,8 @@ async fn infer(mut call: Call<'_>, names: Names) -> RestResult {
 
 /// Serves KServe's V1 protocol, which has rows instead of tensors.
 async fn predict(mut call: Call<'_>) -> RestResult {
-    let (server, (name, version)) = (Server::of(call.parts)?, Names::Model.of(&call));
+    let server = Server::of(call.parts)?;
+    let (name, version) = Names::Model.of(&call);
     let bytes = body(
         &mut call,
         server.section.request_bytes,
@@ -338,7 +338,8 @@ fn caller(call: &Call<'_>) -> Caller {
 }
 
 async fn load(mut call: Call<'_>) -> RestResult {
-    let (server, (name, _)) = (Server::of(call.parts)?, Names::Model.of(&call));
+    let server = Server::of(call.parts)?;
+    let (name, _) = Names::Model.of(&call);
     let Options { mut parameters } = optional_body(
         &mut call,
         server.section.file_bytes / 3 * 4 + 4096,

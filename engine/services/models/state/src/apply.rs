@@ -236,7 +236,9 @@ impl Service for Models {
 
 impl Models {
     fn append(&self, change: &Change<'_>, page: &Page) -> Result<(), SqlError> {
-        let (name, writer, first) = (&page.name, page.writer as i64, page.first as i64);
+        let name = &page.name;
+        let writer = page.writer as i64;
+        let first = page.first as i64;
         let Some(model) = Model::find(**change, name)?.filter(|model| !model.is_deleted()) else {
             return Ok(());
         };
@@ -259,14 +261,12 @@ impl Models {
         if model.is_deleted() && !matches!(order, Order::Publish { .. }) {
             return Err(Fault::Refused(RegistryError::no_model(&model.name)));
         }
-        let (mut edit, mut added) = (
-            Edit {
-                change,
-                model,
-                mutant: self.mutant,
-            },
-            None,
-        );
+        let mut edit = Edit {
+            change,
+            model,
+            mutant: self.mutant,
+        };
+        let mut added = None;
         let done = match order {
             Order::Publish {
                 version,
@@ -344,7 +344,8 @@ impl Edit<'_, '_> {
     }
 
     fn publish(&mut self, mut version: Version, placement: Placing) -> Applied<(Version, String)> {
-        let (change, name) = (self.change, self.model.name.clone());
+        let change = self.change;
+        let name = self.model.name.clone();
         let identity = |candidate: &Version| {
             (
                 candidate.file.clone(),
@@ -400,7 +401,8 @@ impl Edit<'_, '_> {
     }
 
     fn assign_role(&mut self, version: &Version, placement: Placing) -> Applied<String> {
-        let (number, percent) = (version.number, placement.percent);
+        let number = version.number;
+        let percent = placement.percent;
         let live = self.model.live.map(|_| self.version("live")).transpose()?;
         let broken = live.as_ref().and_then(|live| live.break_by(version));
         let (role, share) = match (placement.role, broken) {
@@ -516,7 +518,8 @@ impl Edit<'_, '_> {
     }
 
     fn delete(&mut self, version: Option<String>) -> Applied<String> {
-        let (change, name) = (self.change, self.model.name.clone());
+        let change = self.change;
+        let name = self.model.name.clone();
         let doomed = match &version {
             Some(version) => vec![self.version(version)?],
             None => Version::all(**change, &name)?,

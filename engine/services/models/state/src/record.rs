@@ -244,7 +244,8 @@ impl Model {
                 let newest = self.versions.iter().rev().take(20).map(u64::to_string);
                 let known: Vec<String> = newest.chain(self.aliases.keys().cloned()).collect();
                 let version = if version.is_empty() { "live" } else { version };
-                let (name, known) = (&self.name, known.join(", "));
+                let name = &self.name;
+                let known = known.join(", ");
                 format!("`{name}` has no version `{version:.100}` (available: {known})")
             })
     }
@@ -266,7 +267,8 @@ impl Version {
 
     /// Returns the reason why `next` is incompatible with clients of this version, if it is.
     pub(crate) fn break_by(&self, next: &Version) -> Option<String> {
-        let (old, new) = (&self.signature, &next.signature);
+        let old = &self.signature;
+        let new = &next.signature;
         let list = |specs: &[Spec]| Vec::from_iter(specs.iter().map(Spec::to_string)).join(", ");
         let is_preserved = |spec: &Spec, among: &[Spec]| {
             let sizes = |spec: &Spec| Vec::from_iter(spec.shape.iter().flatten().skip(1).copied());
@@ -283,7 +285,8 @@ impl Version {
                 .iter()
                 .all(|spec| is_preserved(spec, &new.inputs))
         {
-            let (new, old) = (list(&new.inputs), list(&old.inputs));
+            let new = list(&new.inputs);
+            let old = list(&old.inputs);
             return Some(format!("it takes {new}, but version {number} takes {old}"));
         }
         if let Some(lost) = old
@@ -302,7 +305,8 @@ impl Version {
                 .iter()
                 .filter(|other| other.name == spec.name && !other.labels.is_empty());
             if let Some(other) = same.find(|other| other.labels != spec.labels) {
-                let (new, old) = (other.labels.join(", "), spec.labels.join(", "));
+                let new = other.labels.join(", ");
+                let old = spec.labels.join(", ");
                 return Some(format!(
                     "its classes are {new:.300}, but those of version {number} are {old:.300}"
                 ));

@@ -5,7 +5,8 @@
 
 /// Returns the value of an IEEE 754 half-precision float.
 pub fn f16_to_f32(bits: u16) -> f32 {
-    let (exponent, fraction) = (u32::from(bits >> 10 & 0x1f), u32::from(bits & 0x3ff));
+    let exponent = u32::from(bits >> 10 & 0x1f);
+    let fraction = u32::from(bits & 0x3ff);
     let size = match exponent {
         0 => fraction as f32 / 16_777_216.0,
         31 => f32::from_bits(0x7f80_0000 | fraction << 13),
@@ -16,7 +17,8 @@ pub fn f16_to_f32(bits: u16) -> f32 {
 
 /// Rounds to the nearest half-precision float, ties to even.
 pub fn f16_from_f32(value: f32) -> u16 {
-    let (sign, size) = ((value.to_bits() >> 16 & 0x8000) as u16, value.abs());
+    let sign = (value.to_bits() >> 16 & 0x8000) as u16;
+    let size = value.abs();
     sign | if size.is_nan() {
         0x7e00
     } else if size >= 65_520.0 {

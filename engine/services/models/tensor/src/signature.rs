@@ -64,7 +64,8 @@ impl Spec {
     }
 
     fn check(&self, tensor: &Tensor) -> Result<(), Mismatch> {
-        let (name, datatype) = (&self.name, tensor.datatype());
+        let name = &self.name;
+        let datatype = tensor.datatype();
         if datatype != self.datatype {
             return Err(Mismatch(format!(
                 "input `{name}` has the type {datatype}, but the model expects {self}"

@@ -297,7 +297,8 @@ impl Tensor {
     /// If `rows` is out of bounds.
     #[must_use]
     pub fn slice(&self, rows: Range<usize>) -> Tensor {
-        let (mut data, width) = (Data::zeros(self.datatype(), 0), self.row_len());
+        let mut data = Data::zeros(self.datatype(), 0);
+        let width = self.row_len();
         data.extend_from(&self.data, rows.start * width..rows.end * width);
         let shape = [&[rows.len()], self.row_shape()].concat();
         Tensor { shape, data }
@@ -359,7 +360,8 @@ mod tests {
                 DataType::Bytes => b"\x02\0\0\0hi\0\0\0\0",
                 _ => &[1, 0, 0, 1, 1, 0, 1, 0],
             };
-            let (data, mut back) = (Data::from_raw(datatype, raw).unwrap(), Vec::new());
+            let data = Data::from_raw(datatype, raw).unwrap();
+            let mut back = Vec::new();
             data.write_raw(&mut back);
             assert_eq!((&*back, data.raw_len()), (raw, raw.len()));
             let is_cut = Data::from_raw(datatype, &raw[1..]).is_none();
@@ -385,10 +387,8 @@ mod tests {
         let near = of(Data::F32(vec![f32::NAN, 1000.001]));
         assert_eq!(floats.difference(&near, 1e-5), None);
         assert_eq!(floats.difference(&near, 1e-7), Some(1));
-        let (a, b) = (
-            Data::I64(vec![1, 1 << 60]),
-            Data::I64(vec![1, (1 << 60) + 1]),
-        );
+        let a = Data::I64(vec![1, 1 << 60]);
+        let b = Data::I64(vec![1, (1 << 60) + 1]);
         assert_eq!(of(a).difference(&of(b), 1.0), Some(1));
     }
 }

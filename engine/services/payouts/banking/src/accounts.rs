@@ -29,7 +29,8 @@ const PATTERNS: [(&str, &str); 12] = [
 /// Returns a message describing the cause.
 pub fn iban(text: &str) -> Result<String, String> {
     let iban = holdfast_money::iban(text)?;
-    let (country, account) = (&iban[..2], &iban.as_bytes()[4..]);
+    let country = &iban[..2];
+    let account = &iban.as_bytes()[4..];
     let invalid = |cause: String| Err(format!("`{text}` is not a valid IBAN: {cause}"));
     let pattern = PATTERNS.iter().find(|(_, all)| all.contains(country));
     let pattern = pattern.map_or("c", |(pattern, _)| pattern).as_bytes();

@@ -195,7 +195,8 @@ impl Hours {
     /// Returns the departure of a file written at `time`. Uses the first cut-off at or after `time`, ignoring the lead
     /// time.
     pub fn leaving(&self, time: u64) -> Departure {
-        let (zone, today) = (self.time_zone(), self.local(time).0);
+        let zone = self.time_zone();
+        let today = self.local(time).0;
         let first_cut_off = |day: Date| {
             let end = self
                 .cut_offs
@@ -235,7 +236,8 @@ impl Hours {
         let time = Timestamp::from_second(time.min(LAST_TIME) as i64).expect("the time is bounded");
         let local = self.time_zone().to_datetime(time);
         let day = Date::new(local.year(), local.month(), local.day()).expect("the time is bounded");
-        let (hour, minute) = (local.hour() as u8, local.minute() as u8);
+        let hour = local.hour() as u8;
+        let minute = local.minute() as u8;
         (day, TimeOfDay { hour, minute })
     }
 

@@ -101,7 +101,9 @@ pub fn read_with(
 
     let mut rows = Vec::with_capacity(table.rows.len());
     let mut records = Vec::with_capacity(table.rows.len());
-    let (mut is_named, mut totals, mut errors) = (Vec::new(), Vec::new(), Vec::new());
+    let mut is_named = Vec::new();
+    let mut totals = Vec::new();
+    let mut errors = Vec::new();
     for (at, record) in table.rows.iter().enumerate() {
         let above = at
             .checked_sub(1)
@@ -214,7 +216,9 @@ fn wrong_totals(reader: &Reader, rows: &[Row], totals: &[(&Record, usize)]) -> V
         }
         sums.into_values().collect::<Vec<_>>()
     };
-    let (overall, mut part, mut end) = (sums(rows), Vec::new(), 0);
+    let overall = sums(rows);
+    let mut part = Vec::new();
+    let mut end = 0;
     let mixed = overall.iter().fold(Number::ZERO, |all, (currency, sum)| {
         Number(all.0 + currency.major(*sum).0)
     });

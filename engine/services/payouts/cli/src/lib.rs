@@ -90,7 +90,8 @@ pub struct Import {
 
 impl Payouts {
     pub async fn run(self, host: Host, connection: Connection) -> ExitCode {
-        let (host, connection) = (&host, &connection);
+        let host = &host;
+        let connection = &connection;
         finish(match self {
             Payouts::Import(import) => import.run(host, connection).await,
             Payouts::Read { files } => read(&files, host, connection).await,
@@ -184,10 +185,8 @@ async fn take(
         .ask::<GetFile>(&FileName { file: id.clone() })
         .await?;
     let out = out.unwrap_or_else(|| file.name.clone().unwrap_or_default().into());
-    let (content, target) = (
-        content(&id, host, connection).await?,
-        Some(&*out).filter(|out| *out != Path::new("-")),
-    );
+    let content = content(&id, host, connection).await?;
+    let target = Some(&*out).filter(|out| *out != Path::new("-"));
     // Mark the file as sent only if it can be saved, and save it only once it is marked as sent. A file that was
     // already sent is rejected below.
     let mut saved = None;

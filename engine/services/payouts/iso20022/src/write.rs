@@ -26,7 +26,8 @@ pub fn write_order_v3(order: &Order) -> Vec<u8> {
 }
 
 fn initiation(mut xml: Xml, order: &Order) -> Vec<u8> {
-    let (count, sum) = (order.transfers.len().to_string(), total(order));
+    let count = order.transfers.len().to_string();
+    let sum = total(order);
     let (name, date) = if xml.is_version_3 {
         ("pain.001.001.03", "ReqdExctnDt")
     } else {
@@ -72,7 +73,8 @@ fn initiation(mut xml: Xml, order: &Order) -> Vec<u8> {
 /// Writes an order's transfers as a bank-to-clearing-system message: pacs.008.001.08. `TxId` repeats the end-to-end id.
 pub fn write_transfer(order: &Order) -> Vec<u8> {
     let mut xml = Xml::new(order.service, order.currency);
-    let (created, date) = (time(order.created), order.date.to_string());
+    let created = time(order.created);
+    let date = order.date.to_string();
     // SEPA requires the date and the total in the header. Other schemes require the date in each transaction, and no
     // total.
     let is_sepa = xml.is_sepa();
@@ -125,7 +127,8 @@ pub fn write_transfer(order: &Order) -> Vec<u8> {
 pub fn write_recall(recall: &Recall) -> Vec<u8> {
     // The scheme is unknown here, and the SEPA character set is valid in all schemes.
     let mut xml = Xml::new(Service::Sepa, recall.currency);
-    let (debtor, transfer) = (&recall.debtor, &recall.transfer);
+    let debtor = &recall.debtor;
+    let transfer = &recall.transfer;
     let is_between_banks = recall.original_name.starts_with("pacs");
     xml.document("camt.056.001.08", "FIToFIPmtCxlReq", |xml| {
         xml.group("Assgnmt", |xml| {
@@ -199,7 +202,9 @@ fn decimal(amount: i128, currency: Currency) -> String {
 fn time(seconds: u64) -> String {
     let epoch = Date::new(1970, 1, 1).expect("a day of the calendar");
     let day = epoch.plus((seconds / SECONDS_PER_DAY) as i64);
-    let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
+    let hour = seconds / 3600 % 24;
+    let minute = seconds / 60 % 60;
+    let second = seconds % 60;
     format!("{day}T{hour:02}:{minute:02}:{second:02}+00:00")
 }
 

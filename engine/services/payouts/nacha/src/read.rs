@@ -172,8 +172,11 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Reader<I> {
         }
         rules::file_header(&header)?;
         let before = self.records - 1;
-        let (mut batches, mut faults) = (Vec::new(), Vec::new());
-        let (mut count, mut stated, mut counted) = (0, Totals::default(), Totals::default());
+        let mut batches = Vec::new();
+        let mut faults = Vec::new();
+        let mut count = 0;
+        let mut stated = Totals::default();
+        let mut counted = Totals::default();
         let control = loop {
             let record = self.expect("", "file control")?;
             let batch = match record.kind() {

@@ -80,7 +80,9 @@ impl Record {
     /// Parses a YYMMDD field as a date from 2000 to 2099.
     pub fn date(&self, field: &str) -> Option<Date> {
         let number = self.number(field).filter(|number| *number < 1_000_000)?;
-        let (year, month, day) = (number / 10_000, number / 100 % 100, number % 100);
+        let year = number / 10_000;
+        let month = number / 100 % 100;
+        let day = number % 100;
         Date::new(2000 + year as i16, month as i8, day as i8)
     }
 

@@ -72,7 +72,8 @@ pub(crate) fn batch(batch: &Batch, totals: Totals) -> Result<(), Fault> {
         ("originating_dfi_identification", 80, 87),
         ("batch_number", 88, 94),
     ] {
-        let (value, expected) = (control.text(field), header.columns(first, last).trim());
+        let value = control.text(field);
+        let expected = header.columns(first, last).trim();
         let is_left_out = field == "company_identification" && value.is_empty();
         if value != expected && !is_left_out {
             return Err(control.must(

@@ -291,7 +291,8 @@ fn write_file(order: &Order, offset: Option<&Offset>) -> Result<Vec<u8>, WriteEr
         bytes: Vec::with_capacity((credits.len() + 20) * (WIDTH + 1)),
     };
     writer.file_header()?;
-    let (mut batches, mut totals) = (0, Totals::default());
+    let mut batches = 0;
+    let mut totals = Totals::default();
     for mut rest in credits.chunk_by(|first, second| first.class == second.class) {
         while !rest.is_empty() {
             let mut records = u64::from(offset.is_some());
@@ -470,8 +471,10 @@ impl Writer<'_> {
     }
 
     fn entry(&mut self, bank: u64, credit: &Credit, side: Side) -> Result<Totals, WriteError> {
-        let (receiver, addenda) = (identification(&credit.routing), credit.addenda());
-        let (amount, sequence) = (credit.amount.unsigned_abs(), u64::from(credit.sequence));
+        let receiver = identification(&credit.routing);
+        let addenda = credit.addenda();
+        let amount = credit.amount.unsigned_abs();
+        let sequence = u64::from(credit.sequence);
         let (action, debit) = match side {
             Side::Credit => (2, 0),
             Side::Debit => (7, amount),

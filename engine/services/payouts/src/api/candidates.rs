@@ -107,14 +107,12 @@ fn of_attempts(
     line: &Line,
     open: &[Open],
 ) -> Result<Vec<(u32, Candidate)>, SqlError> {
-    let (size, mark) = (
-        line.amount.abs(),
-        if line.amount < 0 {
-            Mark::Debited
-        } else {
-            Mark::Credited
-        },
-    );
+    let size = line.amount.abs();
+    let mark = if line.amount < 0 {
+        Mark::Debited
+    } else {
+        Mark::Credited
+    };
     let mut near: Vec<&Open> = open
         .iter()
         .filter(|entry| entry.marks & mark as i64 == 0)
@@ -158,7 +156,8 @@ fn of_attempts(
     {
         let entry = entry?;
         let ordered = store::ordered(tables, entry.payout_row_id())?;
-        let (payee, end) = (entry.payee(&ordered), entry.end_to_end());
+        let payee = entry.payee(&ordered);
+        let end = entry.end_to_end();
         let signs = [
             (
                 line.ends.contains(&end) || is_mentioned(Some(&end)),

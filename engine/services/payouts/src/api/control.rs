@@ -104,7 +104,8 @@ async fn send(
     SendRequest { rail }: SendRequest,
 ) -> Result<TypedResponse<SendReply>, Problem> {
     let books = &**books(context.parts)?;
-    let (backend, proposer) = (context.backend, proposer(&context).in_parts());
+    let backend = context.backend;
+    let proposer = proposer(&context).in_parts();
     until_booked(backend).await?;
     let (rails, before) = read(backend, Consistency::Stale, move |tables| {
         let mut rails = rails::read(tables)?;
@@ -168,10 +169,8 @@ async fn check(
     context: RequestContext<'_>,
     _: NoMembers,
 ) -> Result<TypedResponse<CheckReply>, Problem> {
-    let (now, own) = (
-        now(&context.backend.host),
-        outside(context.parts).troubles.all(),
-    );
+    let now = now(&context.backend.host);
+    let own = outside(context.parts).troubles.all();
     let backlog = context
         .backend
         .read_tables(Consistency::Linearizable, move |tables| {

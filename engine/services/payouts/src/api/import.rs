@@ -158,10 +158,8 @@ fn item(row: Row, options: &Options, seen: &mut BTreeMap<String, usize>) -> Resu
     let is_derived = row.id.is_none();
     let id = row.id.unwrap_or_else(|| {
         // These ids are persisted, so the hash inputs and their order must not change.
-        let (to, day) = (
-            recipient.clone().unwrap_or_else(|| payee.key()),
-            row.date.map(|day| day.to_string()).unwrap_or_default(),
-        );
+        let to = recipient.clone().unwrap_or_else(|| payee.key());
+        let day = row.date.map(|day| day.to_string()).unwrap_or_default();
         let reference = words(row.reference.as_deref().unwrap_or_default()).join(" ");
         format!(
             "L-{}",
@@ -221,8 +219,10 @@ fn items(
 ) -> Result<(Vec<Item>, ImportReply), Vec<String>> {
     let list = list::read_with(bytes, usual, &options.table)
         .map_err(|faults| faults.iter().map(ToString::to_string).collect::<Vec<_>>())?;
-    let (mut seen, mut items, mut faults, mut content) =
-        (BTreeMap::new(), Vec::new(), Vec::new(), String::new());
+    let mut seen = BTreeMap::new();
+    let mut items = Vec::new();
+    let mut faults = Vec::new();
+    let mut content = String::new();
     for row in list.rows {
         let number = row.number;
         match item(row, options, &mut seen).and_then(|item| {
@@ -354,11 +354,10 @@ pub(super) async fn import(
     bytes: Bytes,
     options: Options,
 ) -> Result<ImportReply, Problem> {
-    let (backend, is_only_new) = (proposer.backend, options.is_only_new);
-    let (own, now) = (
-        read(backend, Consistency::Linearizable, currencies).await?,
-        now(&backend.host),
-    );
+    let backend = proposer.backend;
+    let is_only_new = options.is_only_new;
+    let own = read(backend, Consistency::Linearizable, currencies).await?;
+    let now = now(&backend.host);
     let usual = options.currency.map_or(own, |currency| vec![currency]);
     let items = backend
         .host
@@ -374,13 +373,12 @@ pub(super) async fn import(
                 .collect(),
         )
         .await?;
-    let (mut items, mut all) = (items.into_iter().peekable(), Checked::default());
+    let mut items = items.into_iter().peekable();
+    let mut all = Checked::default();
     while items.peek().is_some() {
-        let (some, timetable, list) = (
-            items.by_ref().take(AT_ONCE).collect(),
-            proposer.timetable.clone(),
-            reply.list.clone(),
-        );
+        let some = items.by_ref().take(AT_ONCE).collect();
+        let timetable = proposer.timetable.clone();
+        let list = reply.list.clone();
         all = read(backend, Consistency::Stale, move |tables| {
             all.add(tables, timetable, &list, some)
         })
@@ -415,7 +413,8 @@ pub(super) async fn import(
             currency,
         });
     }
-    let (mut specs, mut ordered) = (all.new.into_iter().peekable(), 0);
+    let mut specs = all.new.into_iter().peekable();
+    let mut ordered = 0;
     while specs.peek().is_some() && !reply.is_dry_run {
         let some = specs.by_ref().take(AT_ONCE).collect();
         let done = proposer

@@ -265,7 +265,8 @@ async fn create(
     context: RequestContext<'_>,
     request: CreateRequest,
 ) -> Result<TypedResponse<Payout>, Problem> {
-    let (books, backend) = (books(context.parts)?, context.backend);
+    let books = books(context.parts)?;
+    let backend = context.backend;
     let currency = match request.currency {
         Some(currency) => currency,
         None => match read(backend, Consistency::Linearizable, currencies).await?[..] {
@@ -280,12 +281,10 @@ async fn create(
     let spec = payout_spec(request, currency)
         .and_then(|spec| checked(spec, &**books, now(&backend.host)))
         .map_err(Problem::bad_request)?;
-    let (proposer, may_lack_funds) = (
-        proposer(&context)
-            .timed(&spec.on.into_iter().collect())
-            .await?,
-        spec.source.is_some(),
-    );
+    let proposer = proposer(&context)
+        .timed(&spec.on.into_iter().collect())
+        .await?;
+    let may_lack_funds = spec.source.is_some();
     let (done, is_replayed) = proposer
         .carry(
             Order::Create {
@@ -295,7 +294,8 @@ async fn create(
             Vec::new(),
         )
         .await?;
-    let (mut changed, began) = (backend.tables.changed(), backend.host.now());
+    let mut changed = backend.tables.changed();
+    let began = backend.host.now();
     loop {
         changed.mark_unchanged();
         let payout = read_back(backend, move |tables| Ok(view::whole(tables, done.place)?)).await?;
@@ -338,7 +338,8 @@ async fn change_list(
         .in_parts()
         .timed(&BTreeSet::new())
         .await?;
-    let (mut reply, mut after) = (CountReply::default(), 0);
+    let mut reply = CountReply::default();
+    let mut after = 0;
     loop {
         let done = proposer
             .propose(order(Targets::List {
@@ -402,11 +403,10 @@ fn page(
          AND (?3 IS NULL OR (instr(lower(o.body), ?3) OR instr(o.body, ?4)) AND EXISTS (SELECT 1 FROM json_tree(o.body) \
          WHERE key IN ('id', 'name', 'iban', 'account_number', 'recipient', 'reference') AND (instr(lower(atom), ?3) OR instr(atom, ?4))))"
     );
-    let (search, mut payouts) = (request.search.as_deref().map(str::trim), Vec::new());
-    let (status, lowered) = (
-        request.status.map(|status| status as i64),
-        search.map(str::to_lowercase),
-    );
+    let search = request.search.as_deref().map(str::trim);
+    let mut payouts = Vec::new();
+    let status = request.status.map(|status| status as i64);
+    let lowered = search.map(str::to_lowercase);
     for (at, row_id) in row_ids.iter().enumerate() {
         if payouts.len() == limit {
             return Ok((payouts, Some(row_ids[at - 1])));

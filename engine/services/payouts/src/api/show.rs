@@ -38,17 +38,13 @@ pub(super) fn reconciliation_failure(page: &Page<Reconciliation>) -> Option<Stri
 
 /// Formats a payout as one line that begins with its id.
 pub(super) fn row(payout: &Payout) -> String {
-    let (amount, attempt) = (
-        format!("{} {}", payout.amount, payout.currency),
-        payout.attempts.last(),
-    );
+    let amount = format!("{} {}", payout.amount, payout.currency);
+    let attempt = payout.attempts.last();
     let reason = attempt
         .and_then(|attempt| attempt.reason.as_ref())
         .map(|reason| format!("  ({})", plain(&reason.to_string())));
-    let (rail, name) = (
-        attempt.map_or("", |attempt| &attempt.rail),
-        payout.payee.name.as_deref().unwrap_or_default(),
-    );
+    let rail = attempt.map_or("", |attempt| &attempt.rail);
+    let name = payout.payee.name.as_deref().unwrap_or_default();
     format!(
         "{}  {:17}  {amount:>16}  {rail}  {}{}\n",
         payout.id,
@@ -123,7 +119,8 @@ pub(super) fn payout(payout: &Payout) -> String {
 }
 
 pub(super) fn file(file: &File) -> String {
-    let (state, name) = (word(&file.state), file.name.as_deref().unwrap_or("-"));
+    let state = word(&file.state);
+    let name = file.name.as_deref().unwrap_or("-");
     format!(
         "{}  {state:11}  {}  {} payouts  {} {}  {name}\n",
         file.id, file.rail, file.payouts, file.total, file.currency

@@ -199,7 +199,8 @@ async fn import_list(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem>
         table: holdfast_tabular::Options::parse(|name| query.text(name), Problem::bad_request)?,
     };
     query.finish()?;
-    let (bytes, books) = (uploaded(&mut call).await?, books(call.parts)?.clone());
+    let bytes = uploaded(&mut call).await?;
+    let books = books(call.parts)?.clone();
     let proposer = Proposer::new(call.backend, Some(call.caller(&[])?));
     Ok(json_reply(
         &import::import(proposer, books, bytes, options).await?,

@@ -99,13 +99,12 @@ fn is_due(tables: Reader<'_>, terms: &Terms, status: Status, now: i64) -> Result
 
 /// Proposes the commands that are due. Returns true if they changed anything.
 async fn start_due(context: &WorkerContext) -> Result<bool, Problem> {
-    let (now, is_planted) = (
-        now(&context.backend.host),
-        planted!(context.mutant, SilenceIsFailure),
-    );
+    let now = now(&context.backend.host);
+    let is_planted = planted!(context.mutant, SilenceIsFailure);
     let (departing, has_tick) = read(&context.backend, Consistency::Stale, move |tables| {
         let control = ControlState::read(tables)?;
-        let (mut departing, mut has_tick) = (Vec::new(), control.is_stale(now));
+        let mut departing = Vec::new();
+        let mut has_tick = control.is_stale(now);
         for terms in rails::read(tables)?
             .into_values()
             .filter(|_| control.pause_reason(now).is_none())
@@ -150,9 +149,11 @@ async fn write_files(context: &WorkerContext) -> Result<bool, String> {
     let files = read(&context.backend, Consistency::Stale, |tables| {
         Ok(store::files_in(tables, FileState::Cut, 0, FILES_AT_ONCE)?)
     });
-    let (mut has_written, mut fault) = (false, None);
+    let mut has_written = false;
+    let mut fault = None;
     for file in files.await.map_err(words)? {
-        let (row_id, id) = (file.row_id, file.id.clone());
+        let row_id = file.row_id;
+        let id = file.id.clone();
         let draft = read(&context.backend, Consistency::Stale, |tables| {
             Ok(Draft::read(tables, file)?)
         })

@@ -247,14 +247,12 @@ impl Dav {
 
     async fn list(&self, directory: &str) -> Result<Vec<String>, String> {
         const PROPFIND_BODY: &str = r#"<?xml version="1.0"?><propfind xmlns="DAV:"><prop><resourcetype/></prop></propfind>"#;
-        let (path, headers) = (
-            if directory.is_empty() {
-                String::new()
-            } else {
-                format!("{directory}/")
-            },
-            [("depth", "1"), ("content-type", "application/xml")],
-        );
+        let path = if directory.is_empty() {
+            String::new()
+        } else {
+            format!("{directory}/")
+        };
+        let headers = [("depth", "1"), ("content-type", "application/xml")];
         let reply = self
             .send("PROPFIND", &path, &headers, PROPFIND_BODY.into(), 0)
             .await?

@@ -91,7 +91,9 @@ impl Handover<'_> {
             self.is_ready = true;
         }
         self.retract().await?;
-        let (host, mut seen, mut has_worked) = (&self.context.backend.host, BTreeMap::new(), false);
+        let host = &self.context.backend.host;
+        let mut seen = BTreeMap::new();
+        let mut has_worked = false;
         for state in [FileState::Staged, FileState::Written] {
             let mut after = 0;
             loop {

@@ -168,10 +168,8 @@ async fn post_all(
             ids::hashed(&[&event.sequence.to_string(), &event.end_to_end, &event.time])
         );
         let body = json!({"type": format!("payout.{}", event.status), "timestamp": event.time, "data": event}).to_string();
-        let (url, secret) = (
-            hook.url.as_deref().unwrap_or_default(),
-            hook.secret.as_deref().unwrap_or_default(),
-        );
+        let url = hook.url.as_deref().unwrap_or_default();
+        let secret = hook.secret.as_deref().unwrap_or_default();
         let sent = match webhook::request(client, url, secret, &id, &body) {
             Some(request) => webhook::send(client, &request).await,
             None => Err("the URL or secret is missing or invalid".to_owned()),

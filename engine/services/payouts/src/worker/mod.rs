@@ -218,10 +218,8 @@ impl Worker {
             config.timeouts.total = timeout;
             Client::new(&backend.host, config, &outside.roots).map_err(|error| error.to_string())
         };
-        let (webhooks, dav) = (
-            client(outside.addresses, WEBHOOK_TIMEOUT)?,
-            client(Addresses::Any, DAV_TIMEOUT)?,
-        );
+        let webhooks = client(outside.addresses, WEBHOOK_TIMEOUT)?;
+        let dav = client(Addresses::Any, DAV_TIMEOUT)?;
         let context = WorkerContext {
             backend: backend.clone(),
             books,
@@ -276,7 +274,8 @@ impl Task for Starter {
 
 impl Starter {
     fn start_tasks(&mut self) {
-        let (context, host) = (&self.context, &self.context.backend.host);
+        let context = &self.context;
+        let host = &self.context.backend.host;
         let mut tasks = vec![
             host.spawn("payouts-booking", booking::run(context.clone())),
             host.spawn("payouts-checks", checks::run(context.clone())),

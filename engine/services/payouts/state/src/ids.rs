@@ -79,7 +79,8 @@ mod tests {
     #[test]
     fn every_id_gives_an_end_to_end_id_that_banks_take_and_that_leads_back() {
         for id in ["PO-0011-1", "x-a1", "INV_2027/001", &"y".repeat(64)] {
-            let (code, attempt) = (code(id), 7 * SPAN + 15);
+            let code = code(id);
+            let attempt = 7 * SPAN + 15;
             let text = end_to_end(&code, attempt);
             assert!(text.len() <= 35 && !text.contains(['_', '/']), "{text}");
             assert_eq!(

@@ -233,7 +233,8 @@ impl Terms {
 
     /// Returns the reason why the rail cannot send a payout, if any.
     pub fn obstacle(&self, payee: &Payee, amount: i64, currency: Currency) -> Option<String> {
-        let (scheme, limit) = (self.scheme, self.max_amount.min(self.daily_limit));
+        let scheme = self.scheme;
+        let limit = self.max_amount.min(self.daily_limit);
         let iban = payee.iban.as_deref();
         let is_at_home = || match (iban, &self.account.iban) {
             (Some(theirs), Some(ours)) => theirs[..2] == ours[..2],

@@ -106,7 +106,8 @@ pub fn events(
             Status::from_row(row, 3)?,
         ))
     })?;
-    let (last, mut events) = (rows.last().map_or(after, |row| row.0), Vec::new());
+    let last = rows.last().map_or(after, |row| row.0);
+    let mut events = Vec::new();
     for (sequence, seconds, id, status) in rows.into_iter().filter(|row| is_subscribed(row.3)) {
         let attempt = store::attempt(tables, id)?.ok_or(SqlError::QueryReturnedNoRows)?;
         let spec = store::ordered(tables, id / SPAN)?.spec;

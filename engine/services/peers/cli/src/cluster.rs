@@ -151,7 +151,8 @@ fn print(reply: &DhtClusterReply, is_json: bool) -> io::Result<()> {
 fn write_members(out: &mut impl Write, members: &[DhtMember]) -> io::Result<()> {
     let address = |address: &Option<String>| address.clone().unwrap_or_else(|| "-".to_owned());
     for member in members {
-        let (peer, client) = (address(&member.peer), address(&member.client));
+        let peer = address(&member.peer);
+        let client = address(&member.client);
         writeln!(out, "{}\t{peer}\t{client}", member.node)?;
     }
     Ok(())

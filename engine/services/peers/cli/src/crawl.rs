@@ -41,7 +41,9 @@ impl Crawl {
         let style = ProgressStyle::with_template("{spinner} {msg}");
         bar.set_style(style.expect("a template that is one"));
         while let Some(region) = crawl.next(&mut rng) {
-            let (known, lookups, left) = (crawl.nodes().len(), crawl.lookups(), crawl.left());
+            let known = crawl.nodes().len();
+            let lookups = crawl.lookups();
+            let left = crawl.left();
             bar.set_message(format!(
                 "{known} nodes, {lookups} lookups, {left} regions left"
             ));
@@ -75,7 +77,9 @@ impl Crawl {
         }
         out.flush()?;
         drop(out);
-        let (nodes, lookups, left) = (crawl.nodes().len(), crawl.lookups(), crawl.left());
+        let nodes = crawl.nodes().len();
+        let lookups = crawl.lookups();
+        let left = crawl.left();
         let end = if crawl.is_cut_short() {
             format!("; stopped at a limit with {left} regions left")
         } else {

@@ -15,13 +15,16 @@ pub fn status(reply: &DhtStatusReply, is_json: bool) -> io::Result<()> {
     let mut out = io::stdout().lock();
     writeln!(out, "id        {}", reply.id)?;
     for family in &reply.families {
-        let (name, address) = (&family.family, family.address);
+        let name = &family.family;
+        let address = family.address;
         if family.id == reply.id {
             writeln!(out, "{name:<9} {address}")?;
         } else {
             writeln!(out, "{name:<9} {address} as {}", family.id)?;
         }
-        let (good, quiet, bad) = (family.good, family.questionable, family.bad);
+        let good = family.good;
+        let quiet = family.questionable;
+        let bad = family.bad;
         writeln!(
             out,
             "  contacts  {good} good, {quiet} questionable, {bad} bad, in {} buckets",
@@ -98,7 +101,9 @@ fn write_report(out: &mut impl Write, report: &DhtReport) -> io::Result<()> {
             }
             None => "dead".to_owned(),
         };
-        let (id, address, at) = (hop.id, hop.address.to_string(), millis(hop.asked_us));
+        let id = hop.id;
+        let address = hop.address.to_string();
+        let at = millis(hop.asked_us);
         writeln!(
             out,
             "  {index:>3}  {from:>4}  {id}  {address:<21}  {at:>6.1}  {elapsed:>9}"
@@ -163,7 +168,8 @@ pub fn samples(reply: &DhtSamplesReply, is_json: bool) -> io::Result<()> {
     let mut rows = String::new();
     for sample in &reply.samples {
         for info_hash in &sample.info_hashes {
-            let (total, from) = (sample.total, sample.from.address);
+            let total = sample.total;
+            let from = sample.from.address;
             rows += &format!("{info_hash}\t{from}\tone of {total}\n");
         }
     }
@@ -179,7 +185,9 @@ pub fn republished(reply: &DhtKeptReply, is_json: bool) -> io::Result<()> {
         let stored = entry
             .stored
             .map_or("-".to_owned(), |count| count.to_string());
-        let (kind, target, next) = (&entry.kind, entry.target, entry.next_s);
+        let kind = &entry.kind;
+        let target = entry.target;
+        let next = entry.next_s;
         let port = entry
             .port
             .map_or(String::new(), |port| format!("\tport {port}"));

@@ -88,7 +88,8 @@ impl Roster {
             if i64::try_from(member).is_err() || member == 0 {
                 return Err(RosterError::Number(member as i64));
             }
-            let (peer, client) = (addresses.peer.as_deref(), addresses.client.as_deref());
+            let peer = addresses.peer.as_deref();
+            let client = addresses.client.as_deref();
             if !peer.is_none_or(is_address) || !client.is_none_or(is_address) {
                 return Err(RosterError::Address { member });
             }
@@ -150,7 +151,8 @@ impl Roster {
 
     /// Decodes an item value. Unknown keys are ignored for forward compatibility.
     pub fn decode(value: &[u8]) -> Result<Roster, RosterError> {
-        let (mut members, mut version) = (None, None);
+        let mut members = None;
+        let mut version = None;
         read_dictionary(value, |key, found| {
             match (key, found) {
                 (b"m", Value::List(list)) => members = Some(list),
@@ -219,7 +221,8 @@ fn read_member(entry: Value<'_>) -> Option<(i64, Addresses)> {
         let text = std::str::from_utf8(bytes).ok()?;
         Some((!text.is_empty()).then(|| text.to_owned()))
     };
-    let (peer, client) = (known(peer)?, known(client)?);
+    let peer = known(peer)?;
+    let client = known(client)?;
     Some((number.to_i64()?, Addresses { peer, client }))
 }
 
@@ -333,7 +336,9 @@ impl SignedRoster {
 
     /// Decodes a file written by `to_file`. The signature also serves as a checksum.
     pub fn from_file(bytes: &[u8], name: &ItemName) -> Option<SignedRoster> {
-        let (mut sequence, mut signature, mut value) = (None, None, None);
+        let mut sequence = None;
+        let mut signature = None;
+        let mut value = None;
         read_dictionary(bytes, |key, found| {
             match (key, found) {
                 (b"seq", Value::Integer(number)) => sequence = number.to_i64(),

@@ -90,7 +90,8 @@ impl Index {
             fields: self.open(&client).await?.fields,
             is_day_first: None,
         };
-        let (written, progress) = (WritesReply::default(), progress());
+        let written = WritesReply::default();
+        let progress = progress();
         let mut import = Import {
             arguments: &self,
             client,
@@ -324,7 +325,9 @@ impl Import<'_> {
                 &json!({"created": created, "replaced": replaced, "refused": self.rejected, "skipped": self.skipped, "index": index}),
             )?;
         } else {
-            let (name, documents, version) = (&index.index, index.documents, index.version);
+            let name = &index.index;
+            let documents = index.documents;
+            let version = index.version;
             writeln!(
                 io::stdout(),
                 "{created} added, {replaced} replaced; {name} has {documents} in version {version}\nfields: {}",

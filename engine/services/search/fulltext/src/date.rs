@@ -435,7 +435,8 @@ impl DateFormat {
 }
 
 fn parse_pattern(pattern: &str) -> Result<Vec<Item>, String> {
-    let (mut items, mut is_quoted) = (Vec::new(), false);
+    let mut items = Vec::new();
+    let mut is_quoted = false;
     let mut open_sections = 0_usize;
     for written in pattern.chars() {
         let letter = if written == 'u' { 'y' } else { written };

@@ -91,7 +91,8 @@ impl<'a> Reader<'a> {
 
     /// Parses the strict syntax.
     fn alternatives(&mut self, field: Option<&str>) -> Read {
-        let (mut alternatives, mut required) = (Vec::new(), Vec::new());
+        let mut alternatives = Vec::new();
+        let mut required = Vec::new();
         loop {
             match self.clauses(field, &[Kind::And, Kind::Or, Kind::Close, Kind::End])? {
                 Some(Query::Bool { clauses, .. }) if only_excludes(&clauses) => {
@@ -117,7 +118,9 @@ impl<'a> Reader<'a> {
 
     /// Parses a flat list of clauses, up to one of these tokens.
     fn clauses(&mut self, field: Option<&str>, ends: &[Kind]) -> Read {
-        let (begin, mut clauses, mut last_joint) = (self.next, Vec::new(), None);
+        let begin = self.next;
+        let mut clauses = Vec::new();
+        let mut last_joint = None;
         // If the only clause is the first and has no sign, it is returned unwrapped.
         let mut is_bare = false;
         while self.next == begin || !ends.contains(&self.peek(0).kind) {
@@ -196,7 +199,8 @@ impl<'a> Reader<'a> {
         field: Option<&str>,
         clauses: &mut Vec<(Occur, Query)>,
     ) -> Result<(), SyntaxError> {
-        let (at, mut words) = (self.peek(0).at, Vec::new());
+        let at = self.peek(0).at;
+        let mut words = Vec::new();
         while self.is_plain_word(0)
             && let Some(word) = self.take(&[Kind::Word])
         {
@@ -219,7 +223,8 @@ impl<'a> Reader<'a> {
     }
 
     fn clause(&mut self, field: Option<&str>) -> Read {
-        let (first, mut named) = (self.peek(0), None);
+        let first = self.peek(0);
+        let mut named = None;
         if matches!(first.kind, Kind::Word | Kind::Star) && self.peek(1).kind == Kind::Colon {
             named = Some(unescape(first.text, first.at)?);
             self.next += 2;
@@ -329,10 +334,8 @@ impl<'a> Reader<'a> {
     }
 
     fn missing_term(&self) -> SyntaxError {
-        let (fault, found) = (
-            self.expected("a word, a phrase, a range or `(`"),
-            self.peek(0),
-        );
+        let fault = self.expected("a word, a phrase, a range or `(`");
+        let found = self.peek(0);
         match (self.tokens[..self.next].last(), found.kind) {
             (_, Kind::And | Kind::Or) => fault.replacing(found.at..self.peek(1).at, ""),
             (Some(last), Kind::End | Kind::Close)

@@ -54,7 +54,9 @@ fn is_space(letter: char) -> bool {
 
 /// Returns all tokens. The last one is [`Kind::End`].
 pub(crate) fn tokens(text: &str) -> Result<Vec<Token<'_>>, SyntaxError> {
-    let (mut tokens, mut at, mut is_in_range) = (Vec::new(), 0, false);
+    let mut tokens = Vec::new();
+    let mut at = 0;
+    let mut is_in_range = false;
     while let Some(first) = text[at..].chars().next() {
         let rest = &text[at..];
         let (kind, length) = match is_in_range {
@@ -201,7 +203,8 @@ pub(crate) fn unescaped(text: &str, mut predicate: impl FnMut(char) -> bool) -> 
 
 /// Returns the length of the longest text delimited by `mark` in which every inner `mark` follows a backslash.
 fn enclosed(text: &str, mark: char) -> Option<usize> {
-    let (inner, mut length) = (text.strip_prefix(mark)?, None);
+    let inner = text.strip_prefix(mark)?;
+    let mut length = None;
     for (at, _) in inner.match_indices(mark) {
         length = Some(at + 2);
         if !inner[..at].ends_with('\\') {
@@ -213,7 +216,8 @@ fn enclosed(text: &str, mark: char) -> Option<usize> {
 
 /// Removes backslashes, and decodes `\u0041` as a character. `at` is the offset of the text in the query.
 pub(crate) fn unescape(text: &str, at: usize) -> Result<String, SyntaxError> {
-    let (mut plain, mut rest) = (String::with_capacity(text.len()), text);
+    let mut plain = String::with_capacity(text.len());
+    let mut rest = text;
     while let Some(slash) = rest.find('\\') {
         plain.push_str(&rest[..slash]);
         rest = &rest[slash..];

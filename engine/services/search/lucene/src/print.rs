@@ -62,8 +62,8 @@ fn print_test(field: &str, test: &Test, default: &str) -> String {
         Test::Prefix(text) => named(&format!("{text}*")),
         Test::Regexp(text, _) => named(&format!("/{text}/")),
         Test::Range(lower, upper) => {
-            let ((from, open), (to, close)) =
-                (print_end(lower, ['[', '{']), print_end(upper, [']', '}']));
+            let (from, open) = print_end(lower, ['[', '{']);
+            let (to, close) = print_end(upper, [']', '}']);
             named(&format!("{open}{from} TO {to}{close}"))
         }
         Test::Numbers(ranges) => named(&joined(
@@ -92,7 +92,8 @@ fn print_phrase(phrase: &Phrase) -> String {
             terms => format!("({})", terms.join(" ")),
         });
     }
-    let (words, star) = (words.join(" "), if phrase.ends_open { "*" } else { "" });
+    let words = words.join(" ");
+    let star = if phrase.ends_open { "*" } else { "" };
     match phrase.slop {
         0 => format!("\"{words}{star}\""),
         slop => format!("\"{words}{star}\"~{slop}"),

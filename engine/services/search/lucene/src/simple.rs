@@ -45,10 +45,13 @@ pub(crate) fn read<'a>(
 
 impl Reader<'_> {
     fn group(&mut self, bytes: Range<usize>, depth: usize) -> Result<Group, SyntaxError> {
-        let (mut group, mut at, mut negates) = (Group::default(), bytes.start, false);
+        let mut group = Group::default();
+        let mut at = bytes.start;
+        let mut negates = false;
         while let Some(first) = self.text[at..bytes.end].chars().next() {
             let rest = &self.text[at..bytes.end];
-            let (mut query, mut length) = (None, 1);
+            let mut query = None;
+            let mut length = 1;
             match first {
                 _ if rest.starts_with("()")
                     || rest.starts_with("\"\"") && !rest[2..].starts_with('~') =>

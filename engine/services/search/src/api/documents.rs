@@ -184,7 +184,8 @@ pub struct DocumentReply {
 }
 
 async fn get(context: RequestContext<'_>, request: GetRequest) -> HandlerResult<DocumentReply> {
-    let (reach, id) = (reach(&context)?, request.id.clone());
+    let reach = reach(&context)?;
+    let id = request.id.clone();
     let view = reach.view(&request.index, request.version).await?;
     let found = reach
         .render(move |budget| {

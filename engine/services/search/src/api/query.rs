@@ -223,10 +223,8 @@ pub(super) async fn search(
         return Err(foreign());
     }
 
-    let (ranking, mut note) = (
-        Ranking::of(&view.definition).map_err(Problem::bad_request)?,
-        None,
-    );
+    let ranking = Ranking::of(&view.definition).map_err(Problem::bad_request)?;
+    let mut note = None;
     if let Some(embedding) = ranking
         .as_ref()
         .and_then(|ranking| ranking.embedding.as_ref())

@@ -119,7 +119,8 @@ fn fuse(
             .map(|(_, score)| *score)
             .fold(f32::MIN_POSITIVE, f32::max)
     };
-    let (best, nearest) = (highest(&matches), highest(neighbours));
+    let best = highest(&matches);
+    let nearest = highest(neighbours);
     let farthest = neighbours
         .iter()
         .map(|(_, score)| *score)

@@ -114,7 +114,8 @@ impl CompleteRequest {
 /// Returns the query text with corrections for words that occur in no searched field, or `None` if there are no
 /// corrections.
 pub(super) fn corrected(view: &View, query: &Query, text: &str) -> Result<Option<String>, Error> {
-    let (mut names, mut terms) = (BTreeSet::new(), BTreeSet::new());
+    let mut names = BTreeSet::new();
+    let mut terms = BTreeSet::new();
     query.for_each_positive_test(&mut |name, test| {
         match test {
             Test::Term(term) => terms.extend([term.as_str()]),
@@ -157,9 +158,8 @@ pub(super) fn corrected(view: &View, query: &Query, text: &str) -> Result<Option
 
 /// Returns notes that explain why a query may match unexpected documents, or none.
 pub(super) fn notes(query: &Query, total: u64) -> BTreeSet<&'static str> {
-    let (mut notes, is_number) = (BTreeSet::new(), |text: &str| {
-        text.starts_with(|first: char| first.is_ascii_digit())
-    });
+    let mut notes = BTreeSet::new();
+    let is_number = |text: &str| text.starts_with(|first: char| first.is_ascii_digit());
     query.for_each_positive_test(&mut |_, test| notes.extend(match test {
 Test::Range(lower, upper) if lower.text.iter().chain(&upper.text).any(|end| is_number(end)) => {
 Some("this range is on a text field, which is compared lexicographically: 9 sorts after 10")

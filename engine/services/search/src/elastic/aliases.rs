@@ -136,11 +136,9 @@ impl Action {
         let reach = request.reach;
         match self {
             Action::Add(indexes, _, options) if options.contains_key("filter") => {
-                let (indexes, options, now) = (
-                    reach.describe(indexes, Absent::Refused).await?,
-                    Value::from(options.clone()),
-                    reach.now(),
-                );
+                let indexes = reach.describe(indexes, Absent::Refused).await?;
+                let options = Value::from(options.clone());
+                let now = reach.now();
                 reach
                     .search(move || {
                         indexes.into_iter().try_for_each(|index| {
@@ -306,7 +304,9 @@ fn move_alias(alias: &str, old: &IndexInfo, new: &str) -> Vec<AliasAction> {
 
 /// Creates the next index for an alias or a data stream, and makes it the write index.
 pub(super) async fn rollover(request: &Request<'_>, name: Option<&str>) -> HandlerResult {
-    let (reach, alias, is_dry_run) = (request.reach, request.names(), request.flag("dry_run"));
+    let reach = request.reach;
+    let alias = request.names();
+    let is_dry_run = request.flag("dry_run");
     let mut definition = request.json()?;
     let conditions = definition
         .as_object_mut()

@@ -95,7 +95,8 @@ fn read(
     let mut lines = (1..)
         .zip(body.lines())
         .filter(|(_, text)| !text.trim().is_empty());
-    let (mut items, mut writes) = (Vec::new(), Vec::new());
+    let mut items = Vec::new();
+    let mut writes = Vec::new();
     while let Some((line, mut text)) = lines.next() {
         let (mut item, change) = read_action(text, line, index, defaults)
             .map_err(|fault| format!("Malformed action/metadata line [{line}]: {fault}"))?;
@@ -123,7 +124,9 @@ fn read(
 }
 
 fn build_response(items: Vec<Item>, results: Vec<Result<Written, SearchError>>) -> Object {
-    let (mut results, mut responses, mut has_errors) = (results.into_iter(), Vec::new(), false);
+    let mut results = results.into_iter();
+    let mut responses = Vec::new();
+    let mut has_errors = false;
     for item in items {
         let result = item.fault.map_or_else(
             || results.next().expect("each write has a result"),
@@ -152,11 +155,9 @@ fn build_response(items: Vec<Item>, results: Vec<Result<Written, SearchError>>) 
 
 pub(super) async fn bulk(request: &Request<'_>) -> HandlerResult {
     // Parsing a large body inline would stall the cluster's own tasks.
-    let (host, body, index) = (
-        &request.reach.backend.host,
-        request.body().to_owned(),
-        request.indexes.clone(),
-    );
+    let host = &request.reach.backend.host;
+    let body = request.body().to_owned();
+    let index = request.indexes.clone();
     let defaults = request.parameters_as_json(&["routing", "require_alias"]);
     request.parameters.finish()?;
 

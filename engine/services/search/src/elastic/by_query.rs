@@ -73,7 +73,8 @@ impl Job {
     }
 
     async fn start(mut self, request: &Request<'_>) -> HandlerResult {
-        let (reach, now) = (request.reach, request.reach.now());
+        let reach = request.reach;
+        let now = request.reach.now();
         lookups::resolve(reach, &mut self.query).await?;
         let views = reach.views(&self.names, request.absent()).await?;
         request.parameters.finish()?;
@@ -109,7 +110,8 @@ impl Work {
         let mut writes = Vec::new();
         let mut bytes = 0;
         for address in self.matches[first..].iter().take(BATCH.0) {
-            let (document, view) = (search.document(*address)?, &self.views[address.view()]);
+            let document = search.document(*address)?;
+            let view = &self.views[address.view()];
             let source_bytes = document.source.len();
             let (index, source, if_version) = match &self.job.change {
                 Change::Copy(target) => (
@@ -177,7 +179,8 @@ impl Work {
             if let Some(task) = task {
                 task.report(reach, &tally).await?;
             }
-            let (work, first) = (self.clone(), tally.done);
+            let work = self.clone();
+            let first = tally.done;
             let writes = reach.search(move || work.writes(first)).await?;
             tally.done += writes.len();
             tally.noops += writes.iter().filter(|write| write.is_none()).count();

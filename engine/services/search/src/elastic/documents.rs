@@ -151,7 +151,8 @@ async fn fetch(request: &Request<'_>, id: &str) -> Result<Fetched, SearchError> 
     let reach = request.reach;
     let name = reach.searchable(request.names())?;
     let attempt = move |budget: Arc<Budget>| {
-        let (name, id) = (name.clone(), id.to_owned());
+        let name = name.clone();
+        let id = id.to_owned();
         reach.with_store(move |store, disk| {
             let (index, document) = store.get(disk, &name, &id)?;
             budget.spend_bytes(document.as_ref().map_or(0, |found| found.source.len()))?;
@@ -233,7 +234,8 @@ fn read_requested(
     body: &Value,
 ) -> Result<Vec<(String, String, Shown)>, String> {
     let body = Options::of("mget", body)?;
-    let (source, stored) = (request.source(), stored_fields(request));
+    let source = request.source();
+    let stored = stored_fields(request);
     let ids: Vec<Value> = body
         .list("ids")
         .iter()

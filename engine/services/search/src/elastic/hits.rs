@@ -369,8 +369,10 @@ impl<'a> HitsRequest<'a> {
         highlighters: &Highlighters<'_>,
         mut extras: Extras,
     ) -> Result<Object, Error> {
-        let (search, number) = (self.scope.search, hit.address.view());
-        let (view, document) = (&search.0[number], search.document(hit.address)?);
+        let search = self.scope.search;
+        let number = hit.address.view();
+        let view = &search.0[number];
+        let document = search.document(hit.address)?;
         let position = search.position(hit.address, &document.source)?;
         let mut output = Object::default()
             .with("_index", &view.name)

@@ -14,7 +14,8 @@ use holdfast_fulltext::{
 use serde_json::{Value, json};
 
 pub(super) async fn count(request: &Request<'_>) -> HandlerResult {
-    let (query, now) = (request.query().await?, request.reach.now());
+    let query = request.query().await?;
+    let now = request.reach.now();
     let views = request
         .reach
         .views(request.names(), request.absent())
@@ -34,7 +35,9 @@ pub(super) async fn count(request: &Request<'_>) -> HandlerResult {
 }
 
 pub(super) async fn explain(request: &Request<'_>, id: &str) -> HandlerResult {
-    let (query, now, id) = (request.query().await?, request.reach.now(), id.to_owned());
+    let query = request.query().await?;
+    let now = request.reach.now();
+    let id = id.to_owned();
     let view = request.reach.view(request.names(), None).await?;
     let source = request.source();
     let filter = SourceFilter::read(&source)?.filter(|_| !source.is_null());
@@ -54,7 +57,8 @@ if let Some(document) = view.get(&id)?.filter(|_| filter.is_some()) {
 }
 
 pub(super) async fn validate(request: &Request<'_>) -> HandlerResult {
-    let (query, now) = (request.query().await?, request.reach.now());
+    let query = request.query().await?;
+    let now = request.reach.now();
     let views = request
         .reach
         .views(request.names(), request.absent())
@@ -168,7 +172,8 @@ fn stages(
             str::to_owned,
         )
     };
-    let (characters, filters) = (listed(&steps["char_filter"]), listed(&steps["filter"]));
+    let characters = listed(&steps["char_filter"]);
+    let filters = listed(&steps["filter"]);
     let filtered = (0..characters.len()).map(|last| {
         let filtered = tokens_of(&json!({"char_filter": characters[..=last], "tokenizer": "keyword"}))?;
         Ok(json!({"name": name(&characters[last]), "filtered_text": Vec::from_iter(filtered.iter().map(|token| &token["token"]))}))
@@ -195,7 +200,8 @@ fn tokens(analyzer: &Analyzer, text: &str, limit: usize) -> Result<Vec<Value>, S
         ));
     }
     let described = tokens.iter().map(|(term, token)| {
-        let (start, end) = (units(&text[..token.bytes().start]), units(&text[..token.bytes().end]));
+        let start = units(&text[..token.bytes().start]);
+let end = units(&text[..token.bytes().end]);
         json!({"token": term, "start_offset": start, "end_offset": end, "type": "word", "position": token.position})
     });
     Ok(described.collect())

@@ -202,14 +202,18 @@ impl Reply {
         if !self.is_json() {
             return self;
         }
-        let (mut body, mut depth, mut is_quoted, mut last) = (String::new(), 0, false, ' ');
+        let mut body = String::new();
+        let mut depth = 0;
+        let mut is_quoted = false;
+        let mut last = ' ';
         for letter in self.body.chars() {
             if is_quoted {
                 is_quoted = letter != '"' || last == '\\';
             } else if letter.is_whitespace() {
                 continue;
             } else {
-                let (opened, closes) = (matches!(last, '{' | '['), matches!(letter, '}' | ']'));
+                let opened = matches!(last, '{' | '[');
+                let closes = matches!(letter, '}' | ']');
                 depth = depth + usize::from(opened) - usize::from(closes);
                 if opened != closes || last == ',' {
                     body.extend(["\n", &"  ".repeat(depth)]);

@@ -178,10 +178,8 @@ impl<'a> Request<'a> {
         identity: Option<&'a Identity>,
         memory: &'a Reservation,
     ) -> Result<Request<'a>, SearchError> {
-        let (reach, uri) = (
-            Reach::new(call.backend, call.parts, identity, call.operation.scope())?,
-            &call.head.uri,
-        );
+        let reach = Reach::new(call.backend, call.parts, identity, call.operation.scope())?;
+        let uri = &call.head.uri;
         let text = |bytes: Bytes| String::from_utf8_lossy(&bytes).into_owned();
         let segments = uri.path()[ROOT.len()..]
             .split('/')
@@ -407,7 +405,8 @@ impl<'a> Request<'a> {
 
     /// Returns the `_source` member equivalent to the parameters, or `null`.
     pub fn source(&self) -> Value {
-        let (includes, excludes) = (self.list("_source_includes"), self.list("_source_excludes"));
+        let includes = self.list("_source_includes");
+        let excludes = self.list("_source_excludes");
         let excludes_vectors = self.flag("_source_exclude_vectors");
         match self.parameter("_source") {
             Some("false") => false.into(),

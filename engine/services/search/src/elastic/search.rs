@@ -47,10 +47,8 @@ struct Page {
 
 impl Progress {
     fn new(request: &Request<'_>, body: Value) -> Progress {
-        let (is_typed, is_total_bare) = (
-            request.flag("typed_keys"),
-            request.flag("rest_total_hits_as_int"),
-        );
+        let is_typed = request.flag("typed_keys");
+        let is_total_bare = request.flag("rest_total_hits_as_int");
         Progress {
             body,
             now: request.reach.now(),
@@ -79,7 +77,8 @@ impl Progress {
             filters: &filters,
         };
         let aggregations = Some(body.either("aggs", "aggregations")?).filter(|all| !all.is_null());
-        let (suggestions, rescore) = (body.get("suggest"), body.list("rescore"));
+        let suggestions = body.get("suggest");
+        let rescore = body.list("rescore");
         let only_suggests = suggestions.is_some()
             && aggregations.is_none()
             && ["query", "knn", "retriever"]
@@ -462,11 +461,9 @@ pub(super) async fn close(request: &Request<'_>, ids: Option<&str>) -> HandlerRe
 }
 
 pub(super) async fn multi_search(request: &Request<'_>) -> HandlerResult {
-    let (lines, mut responses, budget) = (
-        request.body().trim_end().lines().collect::<Vec<_>>(),
-        Vec::new(),
-        Budget::new(request.reach.memory),
-    );
+    let lines = request.body().trim_end().lines().collect::<Vec<_>>();
+    let mut responses = Vec::new();
+    let budget = Budget::new(request.reach.memory);
     let (pairs, []) = lines.as_chunks() else {
         return Err("each search requires two lines: a header and a body"
             .to_owned()

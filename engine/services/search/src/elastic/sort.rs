@@ -363,7 +363,8 @@ fn read_distance(scope: Scope<'_>, options: &Options<'_>) -> Result<Source, Stri
 impl Mode {
     fn choose(self, mut keys: Vec<Key>) -> Option<Key> {
         keys.sort_unstable();
-        let (first, count) = (keys.first()?, keys.len());
+        let first = keys.first()?;
+        let count = keys.len();
         let sum = |keys: &[Key]| keys.iter().filter_map(Key::number).sum::<f64>();
         let middle = &keys[(count - 1) / 2..=count / 2];
         let number = match self {

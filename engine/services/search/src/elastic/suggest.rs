@@ -30,7 +30,8 @@ pub(super) fn of(
     selection: Option<&SourceFilter>,
 ) -> Result<Value, Error> {
     let all = Options::of("suggest", all)?;
-    let (common, mut outputs) = (all.text("text")?, Map::new());
+    let common = all.text("text")?;
+    let mut outputs = Map::new();
     for (name, entry) in all.others() {
         let entry = Options::of(name, entry)?;
         let text = entry
@@ -113,10 +114,8 @@ impl Suggester<'_> {
         let edits = options
             .choice("max_edits", &[("1", 1), ("2", 2)])?
             .unwrap_or(2);
-        let (prefix, shortest) = (
-            options.count("prefix_length")?.unwrap_or(1),
-            options.count("min_word_length")?.unwrap_or(4),
-        );
+        let prefix = options.count("prefix_length")?.unwrap_or(1);
+        let shortest = options.count("min_word_length")?.unwrap_or(4);
         let is_by_count = options
             .choice("sort", &[("score", false), ("frequency", true)])?
             .unwrap_or(false);
@@ -210,14 +209,13 @@ impl Suggester<'_> {
         };
 
         let tags = Options::of("highlight", self.options.value("highlight"))?;
-        let (before, after) = (
-            tags.text("pre_tag")?.unwrap_or_default(),
-            tags.text("post_tag")?.unwrap_or_default(),
-        );
+        let before = tags.text("pre_tag")?.unwrap_or_default();
+        let after = tags.text("post_tag")?.unwrap_or_default();
         tags.finish()?;
         let mut options = Vec::new();
         for (view, field) in &self.fields {
-            let (mut text, mut marked) = (self.text.clone(), self.text.clone());
+            let mut text = self.text.clone();
+            let mut marked = self.text.clone();
             let mut corrections = view.corrections(&[field], &self.text, &|word| {
                 word.chars().count() >= min_length
             })?;
@@ -264,13 +262,13 @@ impl Suggester<'_> {
         scope: &Scope<'_>,
         selection: Option<&SourceFilter>,
     ) -> Result<Vec<Value>, Error> {
-        let (typed, skips_duplicates) = (
-            self.typed()?,
-            self.options.flag("skip_duplicates")?.unwrap_or(false),
-        );
-        let (mut found, mut texts) = (Vec::new(), BTreeSet::new());
+        let typed = self.typed()?;
+        let skips_duplicates = self.options.flag("skip_duplicates")?.unwrap_or(false);
+        let mut found = Vec::new();
+        let mut texts = BTreeSet::new();
         for (view, field) in &self.fields {
-            let (mut completions, mut ids) = (view.completions(field, &typed)?, BTreeSet::new());
+            let mut completions = view.completions(field, &typed)?;
+            let mut ids = BTreeSet::new();
             while ids.len() < self.size
                 && let Some(completion) = completions.next().transpose()?
             {

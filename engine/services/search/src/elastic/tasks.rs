@@ -73,12 +73,10 @@ pub(super) async fn spawn(reach: Reach<'_>, names: &str, work: Arc<Work>) -> Han
         .await?;
     let id = format!("{NODE}:{:x}", task.pin);
 
-    let (handle, identity, consistency, scope) = (
-        reach.handle.clone(),
-        reach.identity.cloned(),
-        reach.consistency,
-        reach.scope,
-    );
+    let handle = reach.handle.clone();
+    let identity = reach.identity.cloned();
+    let consistency = reach.consistency;
+    let scope = reach.scope;
     reach.backend.host.spawn(TASK, async move {
         let reach = Reach {
             handle: &handle,

@@ -163,7 +163,8 @@ impl Change {
         }
         let others = Options::of("update", &others)?;
         others.ignore(&["doc", "upsert"]);
-        let (upsert, script) = (documents.remove("upsert"), others.get("script"));
+        let upsert = documents.remove("upsert");
+        let script = others.get("script");
         self.source = others.value("_source").clone();
         self.write.options.writes_unchanged =
             others.flag("detect_noop")? == Some(false) && script.is_none();
@@ -347,7 +348,8 @@ async fn apply_scripted(
                 .map(|_| Step::Done(Err(rejection.clone())))
                 .collect(),
         };
-        let (mut positions, mut writes) = (Vec::new(), Vec::new());
+        let mut positions = Vec::new();
+        let mut writes = Vec::new();
         for (position, step) in pending.drain(..).zip(steps) {
             match step {
                 Step::Done(result) => results[position] = result,

@@ -14,7 +14,8 @@ const MAX_PATHS: usize = 10_000;
 
 pub(super) fn read<'a>(text: &'a str, index: &str) -> Records<'a> {
     let named: BTreeSet<String> = records(text).filter_map(|(_, index)| index).collect();
-    let (mut warnings, selected) = (Vec::new(), (named.len() > 1).then(|| index.to_owned()));
+    let mut warnings = Vec::new();
+    let selected = (named.len() > 1).then(|| index.to_owned());
     if selected.is_some() {
         warnings.push(format!(
             "the file contains indexes {}; only the documents of {index} are imported",
@@ -68,15 +69,14 @@ fn content(text: &str) -> std::ops::Range<usize> {
 
 /// Returns each document, and its index if a bulk action names one.
 fn records(text: &str) -> impl Iterator<Item = (Record, Option<String>)> + Send {
-    let (mut bytes, mut lines) = (content(text), Lines::of(text));
+    let mut bytes = content(text);
+    let mut lines = Lines::of(text);
     let mut values = std::iter::from_fn(move || {
         let rest = text[bytes.clone()].trim_start_matches([' ', '\t', '\r', '\n', ',', '\u{feff}']);
-        let (begin, value) = (
-            bytes.end - rest.len(),
-            Deserializer::from_str(rest)
-                .into_iter::<&RawValue>()
-                .next()?,
-        );
+        let begin = bytes.end - rest.len();
+        let value = Deserializer::from_str(rest)
+            .into_iter::<&RawValue>()
+            .next()?;
         // After an error, resume at the next object with the same indentation.
         let next = || {
             rest.find(&format!(
@@ -135,8 +135,9 @@ fn bulk_action(json: &str) -> Option<(&'static str, Value)> {
 /// Maps a numeric field as `double` if any value has a fraction, and a field as text if its first value is a date but
 /// other strings follow.
 fn mappings(records: impl Iterator<Item = Record>) -> BTreeMap<String, Value> {
-    let (mut firsts, mut mappings, format) =
-        (BTreeMap::new(), BTreeMap::new(), DateFormat::default());
+    let mut firsts = BTreeMap::new();
+    let mut mappings = BTreeMap::new();
+    let format = DateFormat::default();
     let is_date = |json: &str| {
         json.len() > 11
             && json.starts_with('"')

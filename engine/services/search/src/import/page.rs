@@ -58,7 +58,9 @@ pub(super) fn read(name: &str, text: &str) -> Records<'static> {
 fn of_html(html: &str) -> (String, String) {
     let mut emitter = DefaultEmitter::default();
     emitter.naively_switch_states(true);
-    let (mut title, mut text, mut within) = (String::new(), String::new(), Vec::new());
+    let mut title = String::new();
+    let mut text = String::new();
+    let mut within = Vec::new();
     for Ok(token) in Tokenizer::new_with_emitter(html, emitter) {
         let tag = match token {
             Token::StartTag(tag) => {

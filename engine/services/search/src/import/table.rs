@@ -26,7 +26,8 @@ fn names(header: &[String], options: &Options) -> Vec<String> {
 
 pub(super) fn read<'a>(text: &'a str, known: &Known, options: &Options) -> Records<'a> {
     let layout = Layout::detect(text, options.delimiter);
-    let (separator, start) = (layout.separator, layout.header);
+    let separator = layout.separator;
+    let start = layout.header;
     let rows =
         || Rows::new(text, separator).filter(move |row| row.line >= start && !row.is_empty());
     let header = rows().next().map_or(Vec::new(), |row| row.cells);

@@ -38,17 +38,16 @@ fn nearest_neighbours_are_exact_before_and_after_a_restart() {
     let Some(mut nodes) = Engine::cluster_with("search-vectors", 1, small_parts) else {
         return;
     };
-    let (node, mut random) = (&mut nodes[0], Random::new());
+    let node = &mut nodes[0];
+    let mut random = Random::new();
     // One large coordinate makes the quantized others imprecise.
     let mut vector = || {
         Vec::from_iter((0..19).map(|dimension| {
             (random.below(2001) as f64 - 1000.0) / if dimension == 0 { 8.0 } else { 256.0 }
         }))
     };
-    let (vectors, queries) = (
-        Vec::from_iter((0..400).map(|_| vector())),
-        Vec::from_iter((0..5).map(|_| vector())),
-    );
+    let vectors = Vec::from_iter((0..400).map(|_| vector()));
+    let queries = Vec::from_iter((0..5).map(|_| vector()));
     let similarities = ["cosine", "l2_norm", "max_inner_product"];
     for index in similarities {
         let field = json!({"type": "dense_vector", "dims": 19, "similarity": index});
@@ -135,10 +134,8 @@ fn rank_fusion_adds_reciprocal_ranks() {
             (3, json!({"t": "salt", "v": [1]})),
         ],
     );
-    let (query, knn) = (
-        json!({"match": {"t": "sea"}}),
-        json!({"field": "v", "query_vector": [0], "k": 2}),
-    );
+    let query = json!({"match": {"t": "sea"}});
+    let knn = json!({"field": "v", "query_vector": [0], "k": 2});
 
     let ranked = json!({"query": query, "knn": knn, "rank": {"rrf": {"rank_constant": 1}}});
     let retrieved = json!({"retriever": {"rrf": {"rank_constant": 1, "retrievers": [{"standard": {"query": query}}, {"knn": knn}]}}});

@@ -80,7 +80,8 @@ fn recorded_calls_have_responses_of_the_same_shape() {
             .parse()
             .expect("JSON"),
     ) {
-        let (request, response) = (&recorded["request"], &recorded["response"]);
+        let request = &recorded["request"];
+        let response = &recorded["response"];
         let body = request
             .get("body")
             .map(|body| body.as_str().map_or(body.to_string(), str::to_owned))

@@ -99,30 +99,22 @@ fn random_queries_print_as_lucene_prints_them() {
         .chain(words.clone())
         .chain(["\t", "\u{3000}"])
         .collect();
-    let (mut random, index) = (
-        Random::new(),
-        Definition::new(&Value::Null, &Value::Null).expect("it is empty"),
-    );
+    let mut random = Random::new();
+    let index = Definition::new(&Value::Null, &Value::Null).expect("it is empty");
     let case = |number: usize| {
-        let (query, name) = (
-            random.text(
-                if number.is_multiple_of(4) {
-                    &words
-                } else {
-                    &all
-                },
-                10,
-            ),
-            random.pick(&["simple", "whitespace", "standard"]),
+        let query = random.text(
+            if number.is_multiple_of(4) {
+                &words
+            } else {
+                &all
+            },
+            10,
         );
-        let (syntax, operator) = (
-            random.pick(&[Syntax::Classic, Syntax::Classic, Syntax::Simple]),
-            random.pick(&[Operator::Or, Operator::And]),
-        );
-        let (analyzer, leading_wildcards) = (
-            index.analyzer(&name.into()).expect("it is built in"),
-            random.pick(&[true, false]),
-        );
+        let name = random.pick(&["simple", "whitespace", "standard"]);
+        let syntax = random.pick(&[Syntax::Classic, Syntax::Classic, Syntax::Simple]);
+        let operator = random.pick(&[Operator::Or, Operator::And]);
+        let analyzer = index.analyzer(&name.into()).expect("it is built in");
+        let leading_wildcards = random.pick(&[true, false]);
         let parsed = Parser {
             syntax,
             operator,
@@ -328,10 +320,8 @@ fn measures(hits: &[Value], relevant: &[Value]) -> [f64; 3] {
         .filter(|(_, hit)| is_relevant(hit))
         .map(|(rank, _)| f64::from(rank))
         .collect();
-    let (first, gain) = (
-        ranks.iter().copied().filter(|rank| *rank <= 10.0),
-        |rank: f64| 1.0 / (rank + 1.0).log2(),
-    );
+    let first = ranks.iter().copied().filter(|rank| *rank <= 10.0);
+    let gain = |rank: f64| 1.0 / (rank + 1.0).log2();
     [
         (1..)
             .zip(&ranks)

@@ -32,10 +32,8 @@ use std::{
 
 /// Sends a request. Returns the status, and the body if it is JSON.
 fn call(node: &Engine, method: &str, target: &str, body: &str) -> (u16, Value) {
-    let (mut stream, mut response) = (
-        TcpStream::connect(("127.0.0.1", node.port)).expect("the node runs"),
-        String::new(),
-    );
+    let mut stream = TcpStream::connect(("127.0.0.1", node.port)).expect("the node runs");
+    let mut response = String::new();
     let head =
         "Host: node\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length";
     stream

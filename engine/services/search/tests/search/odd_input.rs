@@ -38,11 +38,9 @@ fn odd_requests_are_served_or_rejected() {
         include_str!("odd_input.json").parse().expect("JSON"),
         Random::new(),
     );
-    let (definition, document, searches) = (
-        &samples["definition"],
-        &samples["document"],
-        items(&samples["searches"]),
-    );
+    let definition = &samples["definition"];
+    let document = &samples["document"];
+    let searches = items(&samples["searches"]);
     elastic(&node, "PUT", "good", definition);
     elastic(&node, "POST", "good/_doc", document);
     searches
@@ -88,7 +86,8 @@ fn random_scripts_and_templates_are_served_or_rejected() {
         return;
     };
     elastic(&node, "POST", "t/_doc", r#"{"n": 0}"#);
-    let (mut random, mut accepted) = (Random::new(), 0);
+    let mut random = Random::new();
+    let mut accepted = 0;
     let [script, template] =
         [SCRIPT, TEMPLATE].map(|fragments| Vec::from_iter(fragments.split(' ')));
     for _ in 0..1000 {

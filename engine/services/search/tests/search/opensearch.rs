@@ -24,7 +24,8 @@ fn difference(expected: &Value, actual: &Value, path: &str) -> Option<String> {
             });
         }
         (Value::Number(left), Value::Number(other)) if left.is_f64() || other.is_f64() => {
-            let (left, other) = (left.as_f64()?, other.as_f64()?);
+            let left = left.as_f64()?;
+            let other = other.as_f64()?;
             (left - other).abs() <= 1e-5 * left.abs().max(0.1)
         }
         _ => expected == actual,

@@ -143,7 +143,8 @@ fn after_a_clean_close_or_with_a_hint_there_is_no_ambiguity() {
 
 #[test]
 fn the_verifier_finds_every_flipped_bit_that_would_lose_a_record() {
-    let (built, options) = (build(700, false, None), options(700, None));
+    let built = build(700, false, None);
+    let options = options(700, None);
     let verify = |disk: &mut CrashDisk| -> Result<(), LogError> {
         let mut verifier = Verifier::new(disk, directory(), options, 10)?;
         while verifier.step(disk)?.is_some() {}

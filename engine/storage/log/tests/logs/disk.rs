@@ -159,7 +159,8 @@ impl CrashDisk {
 impl Node {
     fn power_cut(&mut self, cut: Cut, rng: &mut Rng) {
         if cut == Cut::Random {
-            let (old, new) = (self.durable.len() as u64, self.cached.len() as u64);
+            let old = self.durable.len() as u64;
+            let new = self.cached.len() as u64;
             let len = match rng.below(3) {
                 0 => old,
                 1 => new,

@@ -55,7 +55,8 @@ fn apply(bytes: &mut Vec<u8>, edit: &Edit) {
             bytes.drain(at..end);
         }
         Edit::CopyWithin(from, to, count) => {
-            let (from, to) = ((from % len).min(bytes.len()), (to % len).min(bytes.len()));
+            let from = (from % len).min(bytes.len());
+            let to = (to % len).min(bytes.len());
             let count = (*count).min(bytes.len() - from).min(bytes.len() - to);
             bytes.copy_within(from..from + count, to);
         }

@@ -37,7 +37,8 @@ fn a_batch_costs_one_write_and_one_sync() {
     let mut appended = Vec::new();
     append(&mut log, &mut appended, 8);
     log.sync(&mut disk).unwrap();
-    let (writes, syncs) = (disk.writes, disk.syncs);
+    let writes = disk.writes;
+    let syncs = disk.syncs;
     for _ in 0..1000 {
         append(&mut log, &mut appended, 100);
     }

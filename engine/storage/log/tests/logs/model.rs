@@ -123,12 +123,14 @@ impl Harness {
     }
 
     fn step(&mut self) -> Result<(), LogError> {
-        let (disk, log) = (&mut self.disk, &mut self.log);
+        let disk = &mut self.disk;
+        let log = &mut self.log;
         match self.rng.below(20) {
             0..=9 => {
                 self.serial += 1;
                 let length = self.rng.below(500) as usize;
-                let (kind, bytes) = (self.serial as u8, payload(self.serial, length));
+                let kind = self.serial as u8;
+                let bytes = payload(self.serial, length);
                 let position = log.append(kind, &[&bytes])?;
                 assert_eq!(position, self.model.next());
                 self.model.records.push((position, kind, bytes));
@@ -261,7 +263,8 @@ impl Harness {
 
 #[test]
 fn random_lives_follow_the_model() {
-    let (mut crashes, mut torn) = (0, 0);
+    let mut crashes = 0;
+    let mut torn = 0;
     for seed in 0..1500 {
         let mut harness = Harness::new(seed, None);
         harness

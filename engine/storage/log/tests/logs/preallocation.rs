@@ -20,7 +20,8 @@ fn segment_lengths(disk: &CrashDisk) -> Vec<usize> {
 fn synced_log(records: usize) -> (CrashDisk, Log, Vec<OwnedRecord>, usize) {
     let mut disk = CrashDisk::default();
     let (mut log, ..) = open(&mut disk, options(SEGMENT_BYTES, None)).unwrap();
-    let (mut appended, mut extensions) = (Vec::new(), 0);
+    let mut appended = Vec::new();
+    let mut extensions = 0;
     for _ in 0..records {
         let before = segment_lengths(&disk);
         append(&mut log, &mut appended, 100);

@@ -85,7 +85,8 @@ fn check_every_tear(mutant: Option<Mutant>) -> Result<(), String> {
     for step in 1..=4 {
         for tear in (0..=slot).filter(|tear| *tear < 600 || tear % 7 == 0) {
             let mut rng = Rng(tear as u64);
-            let (mut disk, mut register) = (disk.clone(), register.clone());
+            let mut disk = disk.clone();
+            let mut register = register.clone();
             disk.dies_at = Some(disk.changes + step);
             disk.tear = tear;
             let acknowledged = register.write(&mut disk, &value(3)).is_ok();

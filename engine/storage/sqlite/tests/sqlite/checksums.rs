@@ -68,7 +68,8 @@ fn flipped_zeroed_misdirected_and_lost_writes_are_detected_in_every_page() {
         assert_eq!(total(disk).unwrap(), 2222 * ROWS);
         let intact = fs::read(path).unwrap();
 
-        let (pages, mut failed_reads) = (intact.len() / PAGE, 0);
+        let pages = intact.len() / PAGE;
+        let mut failed_reads = 0;
         for number in 0..pages {
             let page_of = |bytes: &[u8], number: usize| bytes[number * PAGE..][..PAGE].to_vec();
             let mut flipped = page_of(&intact, number);

@@ -80,7 +80,8 @@ fn trial_balance(currency: Currency, day: Day) -> String {
 }
 
 fn tax_report(days: &RangeInclusive<Day>) -> String {
-    let (since, until) = (date(*days.start()), date(*days.end()));
+    let since = date(*days.start());
+    let until = date(*days.end());
     format!("/invoices/billing/taxes?since={since}&until={until}")
 }
 

@@ -317,7 +317,8 @@ impl Bookkeeper {
 
     /// Orders a payout. The bank debits it if its file is written soon.
     async fn pay_supplier(&mut self, day: Day) -> Check {
-        let (id, amount) = (format!("bill-{day}"), *self.rng.pick(&PRICES));
+        let id = format!("bill-{day}");
+        let amount = *self.rng.pick(&PRICES);
         let order = json!({"id": id, "amount": decimal(amount, 2), "name": SUPPLIER, "iban": "DE02120300000000202051"});
         self.write(Method::POST, "/payouts", order).await?;
         let mut payout = Value::Null;
@@ -374,7 +375,8 @@ impl Bookkeeper {
         let Some(invoice) = self.invoices.iter_mut().find(|invoice| !invoice.is_paid) else {
             return;
         };
-        let (name, total) = (CUSTOMERS[invoice.customer], invoice.total);
+        let name = CUSTOMERS[invoice.customer];
+        let total = invoice.total;
         // A line can then always be assigned to one invoice of its price.
         let is_confusable = other.customer != invoice.customer || other.total == total;
         let (name, amount, text) = match self.rng.range(0, 9) {
@@ -452,7 +454,8 @@ impl Bookkeeper {
     /// Resolves the lines that may be duplicates, by looking at the account.
     async fn review(&mut self) -> Check {
         for line in self.lines("possible-duplicate").await? {
-            let (day, size) = (text(&line["date"]), amount(&line["amount"]));
+            let day = text(&line["date"]);
+            let size = amount(&line["amount"]);
             let transfers = self.account.0.iter();
             let real = transfers
                 .filter(|transfer| date(transfer.day) == day && transfer.amount == size)

@@ -31,7 +31,8 @@ impl Bookkeeper {
             self.issue(day, total).await?;
             let invoice = self.invoices.last_mut().expect("it was just issued");
             invoice.is_paid = true;
-            let (own, number) = (CUSTOMERS[invoice.customer], invoice.number.as_str());
+            let own = CUSTOMERS[invoice.customer];
+            let number = invoice.number.as_str();
             let (name, amount, text, state) = match kind {
                 0 => (own, total, number, "matched"),
                 1 => (own, total / 2, number, "matched"),

@@ -178,7 +178,8 @@ fn check_pointer(rng: &mut SeededRng) -> Checked {
 
 fn check_ids(rng: &mut Chance, test_rng: &mut SeededRng) -> Checked {
     let bytes: [u8; 20] = random_bytes(test_rng);
-    let (id, text) = (Id::new(bytes), hex(&bytes));
+    let id = Id::new(bytes);
+    let text = hex(&bytes);
     expect("a printed id", &text, &id.to_string())?;
     let spellings = [
         respell(&text, 0.0, test_rng),

@@ -139,7 +139,8 @@ impl Offer {
 
     /// Checks that a publisher and a reader notice the flaw, and that a reader notices a wrong or incomplete item.
     fn check_verification(&self, key: &SecretKey, rng: &mut SeededRng) -> Checked {
-        let (put, flaw) = (self.put(), self.flaw.map(|(error, _)| error));
+        let put = self.put();
+        let flaw = self.flaw.map(|(error, _)| error);
         let request = Request::Put(self.request.clone());
         expect(
             "the target of a put",
@@ -158,7 +159,8 @@ impl Offer {
             )?;
         }
 
-        let (mut item, mut target) = (self.item(None), self.target());
+        let mut item = self.item(None);
+        let mut target = self.target();
         let expected = match rng.range(0, 8) {
             0 => item.value.take().map(|_| ItemError::Missing("v")),
             1 => item.key.take().map(|_| ItemError::Missing("k")),

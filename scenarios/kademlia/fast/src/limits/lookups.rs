@@ -106,11 +106,9 @@ impl Subject {
         request: Option<Request>,
         respond: impl Fn(&Sent) -> Option<(u64, Vec<u8>)>,
     ) -> Traffic {
-        let (start, mut traffic, mut pending) = (
-            self.now,
-            Traffic::default(),
-            BTreeMap::<(u64, usize), Vec<u8>>::new(),
-        );
+        let start = self.now;
+        let mut traffic = Traffic::default();
+        let mut pending = BTreeMap::<(u64, usize), Vec<u8>>::new();
         if let Some(request) = request {
             self.start(request, &[]);
         }
@@ -269,7 +267,9 @@ impl Store {
             .iter()
             .try_for_each(|sent| self.check_call(sent, traffic))?;
 
-        let (mut stored, mut rejections, mut longest) = (0_u32, BTreeMap::<i64, u32>::new(), 0_u64);
+        let mut stored = 0_u32;
+        let mut rejections = BTreeMap::<i64, u32>::new();
+        let mut longest = 0_u64;
         for peer in holders.iter().map(|peer| &self.peers[*peer]) {
             match peer.rejection.filter(|code| *code != 302 || !peer.has_same) {
                 Some(code) => *rejections.entry(code).or_insert(0) += 1,
@@ -373,10 +373,8 @@ fn draw_request(is_put: bool, key: &SecretKey, rng: &mut SeededRng) -> Request {
             mutable: Some(signed),
         })
     } else {
-        let (info_hash, port) = (
-            Id::new(random_bytes(rng)),
-            NonZeroU16::new(rng.range(0, 2) as u16),
-        );
+        let info_hash = Id::new(random_bytes(rng));
+        let port = NonZeroU16::new(rng.range(0, 2) as u16);
         Request::Announce {
             info_hash,
             port,
@@ -455,7 +453,8 @@ pub fn check_store(rng: &mut SeededRng) -> Checked {
 
 /// Checks the schedule of a lookup whose contacts are all silent: each is queried twice, alpha at a time.
 pub fn check_timeouts(rng: &mut SeededRng) -> Checked {
-    let (alpha, target) = (rng.range(1, 4), Id::new(random_bytes(rng)));
+    let alpha = rng.range(1, 4);
+    let target = Id::new(random_bytes(rng));
     let contacts = draw_contacts(rng.range(1, 2 * alpha + 1), target, rng);
     let mut subject = Subject::new(
         Config {

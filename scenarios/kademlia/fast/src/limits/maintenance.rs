@@ -78,7 +78,8 @@ impl Network {
         let mut queue = VecDeque::from(sent);
         for _ in 0..10_000 {
             let Some(sent) = queue.pop_front() else { break };
-            let (now, mut table) = (self.subject.now, self.subject.node.table().clone());
+            let now = self.subject.now;
+            let mut table = self.subject.node.table().clone();
             let mut body = Body::Error(ErrorCode::Server.into());
             let pinged = match self.contacts.get(sent.peer) {
                 None => None,
@@ -126,7 +127,8 @@ impl Network {
 
     /// Checks that a peer that sends queries is pinged once, unless it is verified and the table has no room for it.
     fn check_visit(&mut self, peer: usize) -> Checked {
-        let (contact, node) = (self.contacts[peer], &self.subject.node);
+        let contact = self.contacts[peer];
+        let node = &self.subject.node;
         let has_room = node.table().has_room_for(contact.id, node.config());
         let age = self
             .verified
@@ -150,7 +152,8 @@ impl Network {
 
     /// Checks that a self-lookup starts with the closest contacts and, unless it bootstraps, with distant ones too.
     fn check_self_lookup(&self, queried: &BTreeSet<usize>, has_distant: bool) -> Checked {
-        let (table, config) = (self.subject.node.table(), self.subject.node.config());
+        let table = self.subject.node.table();
+        let config = self.subject.node.config();
         let bad = indexes(table.bad());
         let live = &indexes(table.contacts()) - &bad;
         let pool = if live.is_empty() { &bad } else { &live };
@@ -166,7 +169,8 @@ impl Network {
 
     /// Checks that each stale bucket gets a lookup of an id in its range.
     fn check_refreshes(&self, stale: Vec<u32>, sent: &[Sent], choices: &mut Choices) -> Checked {
-        let (own, last) = (self.subject.node.id(), self.subject.node.table().depth());
+        let own = self.subject.node.id();
+        let last = self.subject.node.table().depth();
         let targets = BTreeSet::from_iter(
             sent.iter()
                 .filter_map(Sent::target)
@@ -187,7 +191,9 @@ impl Network {
 
     fn check_timer(&mut self, choices: &mut Choices) -> Checked {
         let node = &self.subject.node;
-        let (own, now, mut table) = (node.id(), node.wake_at(), node.table().clone());
+        let own = node.id();
+        let now = node.wake_at();
+        let mut table = node.table().clone();
         let self_lookup_by = self.last_self_lookup + INTERVAL;
         let deadline = self_lookup_by
             .min(table.stale_at())
@@ -233,7 +239,8 @@ impl Network {
         if !queried.is_empty() {
             self.check_self_lookup(&queried, !bootstraps)?;
         }
-        let (bad, pinged) = (indexes(table.bad()), peers_of(&sent, is_ping));
+        let bad = indexes(table.bad());
+        let pinged = peers_of(&sent, is_ping);
         let revivals = if is_periodic { bad.len().min(4) } else { 0 };
         expect(
             "the pinged contacts, and the bad ones among them",

@@ -120,8 +120,10 @@ impl<'a> Fields<'a> {
             ipv4: terms.contains(&Term::text("n4")),
             ipv6: terms.contains(&Term::text("n6")),
         };
-        let (want, token) = (self.list("want").map(wants), self.at_most("token", 64));
-        let (target, info_hash) = (self.id("target"), self.id("info_hash"));
+        let want = self.list("want").map(wants);
+        let token = self.at_most("token", 64);
+        let target = self.id("target");
+        let info_hash = self.id("info_hash");
         let port = self
             .number("port")
             .and_then(|port| NonZeroU16::new(port.try_into().ok()?));
@@ -333,10 +335,8 @@ fn corrupt(entries: &mut Entries, rng: &mut SeededRng) {
 }
 
 fn draw_message(rng: &mut SeededRng) -> Entries {
-    let (kind, method) = (
-        *rng.pick(&["q", "q", "q", "q", "r", "r", "e"]),
-        *rng.pick(&METHODS),
-    );
+    let kind = *rng.pick(&["q", "q", "q", "q", "r", "r", "e"]);
+    let method = *rng.pick(&METHODS);
     let (required, optional) = match (kind, method) {
         ("r", _) => (
             "id",
@@ -551,7 +551,8 @@ fn check_shortening<A: Endpoint>(hosts: &[A], rng: &mut SeededRng) -> Checked {
         .rev()
         .map(encode)
         .find(|bytes| bytes.len() <= limit + 1);
-    let (full, mut bytes) = (response(hosts.len(), hosts.len()), vec![0]);
+    let full = response(hosts.len(), hosts.len());
+    let mut bytes = vec![0];
     let fits = full.encode_within(limit, &mut bytes).is_ok();
     expect(
         "a shortened response",

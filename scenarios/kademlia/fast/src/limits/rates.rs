@@ -42,7 +42,8 @@ fn check_one_source(rng: &mut SeededRng) -> Checked {
     // A token bucket whose content is measured in the time that it takes to refill.
     let token = SECOND / u64::from(rates.queries_per_second);
     let capacity = token * u64::from(rates.query_burst);
-    let (mut content, mut blocked_until) = (capacity, 0);
+    let mut content = capacity;
+    let mut blocked_until = 0;
 
     for _ in 0..40 {
         let pause = *rng.pick(&[0, 0, 0, token - MS, token, rates.block]);

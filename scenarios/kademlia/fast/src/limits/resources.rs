@@ -57,7 +57,8 @@ fn check_refreshes(rng: &mut SeededRng) -> Checked {
         },
         rng,
     );
-    let (own, created) = (subject.node.id(), subject.now);
+    let own = subject.node.id();
+    let created = subject.now;
     let depth = rng.range(40, 70) as u32;
     for peer in 0..2 {
         let contact = Contact {
@@ -183,7 +184,8 @@ fn check_memory(rng: &mut SeededRng) -> Checked {
     for source in 1..rng.range(10, 80) as u8 {
         subject.verify(address(source, 1), Id::new(random_bytes(rng)));
         subject.wake();
-        let (node, exact) = (&subject.node, subject.node.clone());
+        let node = &subject.node;
+        let exact = subject.node.clone();
         let spare = node.table().heap_bytes() - exact.table().heap_bytes();
         at_most("the spare bytes of a table", 7 * 40, spare)?;
         at_most(
@@ -204,7 +206,10 @@ fn check_sources(rng: &mut SeededRng) -> Checked {
     };
     let mut limiter = Limiter::default();
     let mut idle_at = BTreeMap::new();
-    let (mut now, mut swept_at, mut survivors, mut pause) = (SECOND, 0, 0, 0);
+    let mut now = SECOND;
+    let mut swept_at = 0;
+    let mut survivors = 0;
+    let mut pause = 0;
     let mut peak = 0;
     for source in 0..=u8::MAX {
         if rng.chance(0.03) {

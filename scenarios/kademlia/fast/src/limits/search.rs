@@ -192,7 +192,8 @@ impl Model<'_> {
             let is_repeated = self.has(contact.address, |candidate| {
                 candidate.status != Status::Unqueried
             });
-            let (index, budget) = (self.steps.len(), self.config.lookup_queries);
+            let index = self.steps.len();
+            let budget = self.config.lookup_queries;
             let next = self.candidate(contact).expect("it is on a shortlist");
             if is_repeated && next.queries.is_empty() && !next.is_confirmed {
                 next.status = Status::Failed;
@@ -242,7 +243,8 @@ impl Model<'_> {
     }
 
     fn receive(&mut self, index: usize, now: u64) {
-        let (step, peer) = (self.steps[index], &self.peers[self.peer(index)]);
+        let step = self.steps[index];
+        let peer = &self.peers[self.peer(index)];
         let actual = Contact {
             id: peer.id_at(step.asked_after),
             ..step.contact

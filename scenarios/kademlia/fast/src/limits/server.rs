@@ -40,10 +40,8 @@ fn dual_stack(config: &Config, rng: &mut SeededRng) -> (Subject, Node<SocketAddr
         &mut subject.rng,
     );
     for source in 100..120_u8 {
-        let (id, v6) = (
-            Id::new(random_bytes(rng)),
-            SocketAddrV6::new([source; 16].into(), 1, 0, 0),
-        );
+        let id = Id::new(random_bytes(rng));
+        let v6 = SocketAddrV6::new([source; 16].into(), 1, 0, 0);
         subject.node.adopt(
             subject.now,
             Contact {
@@ -136,7 +134,8 @@ pub fn check_contacts(rng: &mut SeededRng) -> Checked {
     let (mut subject, sibling) = dual_stack(&config, rng);
     let mut pings = 0;
     for source in 0..24 {
-        let (from, target) = (address(source, 1), Id::new(random_bytes(rng)));
+        let from = address(source, 1);
+        let target = Id::new(random_bytes(rng));
         let (call, want) = draw_search(target, rng);
         let mut v4 = closest(&subject.node, target, want.is_none_or(|want| want.ipv4));
         let v6 = closest(&sibling, target, want.is_some_and(|want| want.ipv6));
@@ -247,11 +246,9 @@ pub fn check_announces(rng: &mut SeededRng) -> Checked {
         } else {
             *rng.pick(&[0, MINUTE, 5 * MINUTE])
         };
-        let (from, is_seed, port) = (
-            address(source, 1),
-            rng.chance(0.5),
-            AnnouncedPort::Implied { fallback: None },
-        );
+        let from = address(source, 1);
+        let is_seed = rng.chance(0.5);
+        let port = AnnouncedPort::Implied { fallback: None };
         let response = subject.call(
             from,
             Call::AnnouncePeer {
@@ -333,7 +330,8 @@ pub fn check_verified(rng: &mut SeededRng) -> Checked {
                     .map(|(source, _)| *source),
             )
         };
-        let (recent, possible) = (within(10 * MINUTE), within(20 * MINUTE));
+        let recent = within(10 * MINUTE);
+        let possible = within(20 * MINUTE);
         let is_complete = if limit >= 4 {
             recent.is_subset(&trusted)
         } else {

@@ -154,7 +154,8 @@ pub fn check_items(rng: &mut SeededRng) -> Checked {
     for _ in 0..STEPS {
         subject.now += *rng.pick(&PAUSES);
         sources.retain(|id, _| expiries[id] > subject.now);
-        let (key, source) = (rng.range(0, KEYS), rng.range(0, SOURCES) as u8);
+        let key = rng.range(0, KEYS);
+        let source = rng.range(0, SOURCES) as u8;
         let is_stored = admit(
             &mut sources,
             limit,
@@ -259,7 +260,8 @@ pub fn check_torrents(rng: &mut SeededRng) -> Checked {
             .for_each(|swarm| swarm.retain(|_, expiry| *expiry > subject.now));
         sources.retain(|id, _| !swarms[id].is_empty());
 
-        let (info_hash, source) = (*rng.pick(&torrents), rng.range(0, SOURCES) as u8);
+        let info_hash = *rng.pick(&torrents);
+        let source = rng.range(0, SOURCES) as u8;
         let from = address(source, rng.range(1, 4) as u16);
         let is_accepted = subject.announce(from, info_hash);
 

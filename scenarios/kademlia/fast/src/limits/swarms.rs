@@ -162,7 +162,8 @@ impl<A: Endpoint> Swarms<A> {
             .iter()
             .filter(|((torrent, _), _)| *torrent == info_hash);
         let swarm = Vec::from_iter(swarm.map(|((_, peer), (is_seed, _))| (*peer, *is_seed)));
-        let (no_seeds, limit) = (rng.chance(0.5), rng.range(1, 5) as usize);
+        let no_seeds = rng.chance(0.5);
+        let limit = rng.range(1, 5) as usize;
         let expected = BTreeSet::from_iter(
             swarm
                 .iter()
@@ -264,10 +265,8 @@ pub fn check<A: Endpoint>(
         let now = swarms.now;
         swarms.peers.retain(|_, (_, expiry)| *expiry > now);
 
-        let (info_hash, is_seed) = (
-            torrents[test_rng.magnitude(1, 6) as usize - 1],
-            test_rng.chance(0.4),
-        );
+        let info_hash = torrents[test_rng.magnitude(1, 6) as usize - 1];
+        let is_seed = test_rng.chance(0.4);
         let (source, is_host) = draw_address(test_rng);
         let explicit = NonZeroU16::new(test_rng.range(0, 3) as u16);
         let port = explicit.map_or(

@@ -210,7 +210,8 @@ impl Model {
         first: ContactV4,
         rng: &mut SeededRng,
     ) -> Checked {
-        let (count, with_bad) = (rng.magnitude(1, 30) as usize, rng.chance(0.5));
+        let count = rng.magnitude(1, 30) as usize;
+        let with_bad = rng.chance(0.5);
         let eligible = self
             .known
             .iter()
@@ -389,7 +390,8 @@ pub fn check(rng: &mut SeededRng) -> Checked {
         per_network: rng.range(1, 4) as usize,
         ..Config::default()
     };
-    let (own, mut now) = (Id::new(random_bytes(rng)), TICK * rng.range(0, 1_000));
+    let own = Id::new(random_bytes(rng));
+    let mut now = TICK * rng.range(0, 1_000);
     let mut table = Table::new(own, now);
     let mut model = Model {
         own,

@@ -101,7 +101,8 @@ impl Term {
                 _ => Term::Bytes(input.split_off(..usize::try_from(number).ok()?)?.to_vec()),
             });
         }
-        let (levels, mut terms) = (levels.checked_sub(1)?, Vec::new());
+        let levels = levels.checked_sub(1)?;
+        let mut terms = Vec::new();
         *input = &original[1..];
         while *input.first()? != b'e' {
             terms.push(Term::parse_next(input, levels, elements)?);
@@ -126,7 +127,8 @@ impl Term {
                 integer.to_i64().map_or(Term::Integer(digits), Term::number)
             }
             Value::List(raw) => {
-                let (mut decoder, mut terms) = (raw.decoder(), Vec::new());
+                let mut decoder = raw.decoder();
+                let mut terms = Vec::new();
                 decoder.list()?;
                 while let Some(element) = decoder.element()? {
                     terms.push(Term::of(element)?);
@@ -134,7 +136,8 @@ impl Term {
                 Term::List(terms)
             }
             Value::Dictionary(raw) => {
-                let (mut decoder, mut entries) = (raw.decoder(), Vec::new());
+                let mut decoder = raw.decoder();
+                let mut entries = Vec::new();
                 decoder.dictionary()?;
                 while let Some(key) = decoder.key()? {
                     entries.push((key.to_vec(), Term::of(decoder.value()?)?));

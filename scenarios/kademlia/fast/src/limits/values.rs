@@ -93,7 +93,8 @@ impl Network {
     }
 
     fn check_peers(&mut self, rng: &mut SeededRng) -> Checked {
-        let (info_hash, is_announce) = (Id::new(random_bytes(rng)), rng.chance(0.6));
+        let info_hash = Id::new(random_bytes(rng));
+        let is_announce = rng.chance(0.6);
         let no_seeds = !is_announce && rng.chance(0.5);
         let ports = *rng.pick(&[9, 60_000, 60_000]);
         let lists = Vec::from_iter(self.contacts.iter().map(|_| {
@@ -155,7 +156,8 @@ impl Network {
     /// Checks that only valid and newer versions are reported, and that one copy of an immutable item ends the lookup.
     fn check_items(&mut self, rng: &mut SeededRng) -> Checked {
         let key = SecretKey::from_seed(&random_bytes(rng));
-        let (is_signed, is_mutable) = (rng.chance(0.5), rng.chance(0.5));
+        let is_signed = rng.chance(0.5);
+        let is_mutable = rng.chance(0.5);
         let value = raw(b"i1e");
         let signatures =
             [0, 1, 2].map(|sequence| key.sign(b"s", sequence, value).expect("the item is valid"));
@@ -214,7 +216,8 @@ impl Network {
 
     fn check_samples(&mut self, rng: &mut SeededRng) -> Checked {
         let [target, id] = [(); 2].map(|()| Id::new(random_bytes(rng)));
-        let (ids, interval) = ([id], rng.range(0, 100) as u32);
+        let ids = [id];
+        let interval = rng.range(0, 100) as u32;
         let call = Call::SampleInfohashes { target, want: None };
         let traffic = self.run(Request::Sample { target }, (call, 1_024), |peer, reply| {
             let samples = Samples {

@@ -59,7 +59,8 @@ impl Model {
             return self.reset_timer();
         }
 
-        let (own, term) = (self.config.id, self.term + 1);
+        let own = self.config.id;
+        let term = self.term + 1;
         let pre = self.config.pre_vote && cause == Campaign::Timeout;
         if pre {
             self.enter(self.term, Role::PreCandidate);
@@ -67,7 +68,8 @@ impl Model {
             self.enter(term, Role::Candidate);
             self.vote = Some(own);
         }
-        let ((last_term, last_index), transfer) = (self.log.end(), cause == Campaign::Transfer);
+        let (last_term, last_index) = self.log.end();
+        let transfer = cause == Campaign::Transfer;
         for to in self.peers() {
             if self.is_voter(to) {
                 self.send_in(
@@ -111,8 +113,10 @@ impl Model {
         else {
             return;
         };
-        let (from, end) = (message.from, (last_term, last_index));
-        let (is_newer, is_up_to_date) = (message.term > self.term, end >= self.log.end());
+        let from = message.from;
+        let end = (last_term, last_index);
+        let is_newer = message.term > self.term;
+        let is_up_to_date = end >= self.log.end();
         if is_newer && (self.dismiss(from, end) || (self.is_bound() && !transfer)) {
             return;
         }

@@ -98,7 +98,8 @@ impl Follower {
     }
 
     fn is_full(&self) -> bool {
-        let (bytes, max_bytes) = (self.in_flight.iter().map(|batch| batch.1), self.limits.1);
+        let bytes = self.in_flight.iter().map(|batch| batch.1);
+        let max_bytes = self.limits.1;
         self.in_flight.len() >= self.window || (max_bytes > 0 && bytes.sum::<u64>() >= max_bytes)
     }
 
@@ -237,7 +238,8 @@ impl Follower {
 impl Model {
     /// Checks a message, and returns true, if it is an append or a snapshot.
     pub fn check_replication(&mut self, message: &Message) -> Result<bool, String> {
-        let (log, to) = (&self.log, message.to);
+        let log = &self.log;
+        let to = message.to;
         let Some(follower) = self.followers.get_mut(&to) else {
             return Ok(false);
         };
@@ -346,7 +348,8 @@ impl Model {
 
     /// Checks that the leader has sent every required message, and reports its followers' progress.
     pub fn check_followers(&mut self, raft: &Raft, wants_snapshot: bool) -> Checked {
-        let (log, mut lacks_snapshot) = (&self.log, false);
+        let log = &self.log;
+        let mut lacks_snapshot = false;
         for (id, follower) in &mut self.followers {
             let due = std::mem::take(&mut follower.due);
             let is_owed = if due.ends.is_empty() || follower.is_waiting() {

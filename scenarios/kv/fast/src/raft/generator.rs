@@ -191,8 +191,8 @@ impl Generator {
     }
 
     fn group(&mut self) -> Configuration {
-        let (group, (changes, transition)) =
-            (Configuration::from(&self.membership()), self.changes());
+        let group = Configuration::from(&self.membership());
+        let (changes, transition) = self.changes();
         group::changed(&group, &changes, transition).unwrap_or(group)
     }
 
@@ -200,7 +200,9 @@ impl Generator {
         if self.rng.chance(0.95) {
             return Bytes::from_static(&b"cmd"[..self.rng.range(0, 4) as usize]);
         }
-        let (changes, configuration, context) = (Vec::new(), self.group(), Bytes::new());
+        let changes = Vec::new();
+        let configuration = self.group();
+        let context = Bytes::new();
         GroupChange {
             changes,
             configuration,
@@ -230,7 +232,8 @@ impl Generator {
     pub fn config(&mut self) -> Config {
         let membership = self.membership();
         let rng = &mut self.rng;
-        let (election_timeout, check_quorum) = (rng.range(2, 24), rng.chance(0.7));
+        let election_timeout = rng.range(2, 24);
+        let check_quorum = rng.chance(0.7);
         Config {
             id: self.own,
             membership,
@@ -270,7 +273,8 @@ impl Generator {
     }
 
     pub fn recovered(&mut self) -> Recovered {
-        let (mut recovered, mut term) = (Recovered::default(), 0);
+        let mut recovered = Recovered::default();
+        let mut term = 0;
         let last = *self.rng.pick(&[0, 0, 0, 1, 3, 6, 12]);
         let covered = self.rng.range(0, last + 1) * self.rng.range(0, 2);
         for index in 1..=last {
@@ -316,7 +320,8 @@ impl Generator {
         }
         self.now += u64::from(self.rng.chance(0.2));
         let usual = usual_kinds(model);
-        let (log, mut followers) = (&model.log, model.followers.iter());
+        let log = &model.log;
+        let mut followers = model.followers.iter();
         let lagging = followers.find(|(_, peer)| matches!(peer.mode, Mode::Snapshot(_)));
         let kind = match self
             .rng
@@ -421,14 +426,12 @@ impl Generator {
     }
 
     fn message(&mut self, kind: Kind, model: &Model) -> Input {
-        let (own, newer) = (
-            model.term,
-            if model.role == Role::Leader {
-                0.005
-            } else {
-                0.1
-            },
-        );
+        let own = model.term;
+        let newer = if model.role == Role::Leader {
+            0.005
+        } else {
+            0.1
+        };
         let mut term = match kind {
             Kind::Election => self.near(&[own, own + 1, own + 1]),
             _ if self.rng.chance(newer) => own + 1,
@@ -526,10 +529,8 @@ impl Generator {
 
     fn replication(&mut self, model: &Model, term: Term) -> Body {
         let (last, last_term) = self.position(model, term);
-        let (commit, round) = (
-            self.near(&[0, model.log.commit, last + 1]),
-            self.rng.range(0, 9),
-        );
+        let commit = self.near(&[0, model.log.commit, last + 1]);
+        let round = self.rng.range(0, 9);
         match self.rng.range(0, 16) {
             0 | 1 => return Body::Heartbeat { commit, round },
             2..5 => {
@@ -547,7 +548,8 @@ impl Generator {
             7 => return Body::TimeoutNow,
             _ => {}
         }
-        let (mut entries, mut min_term) = (Vec::new(), last_term.max(1));
+        let mut entries = Vec::new();
+        let mut min_term = last_term.max(1);
         for index in (last + 1..).take(self.rng.range(0, 5) as usize) {
             let entry = match model.log.entries.get(index as usize) {
                 Some(own) if (min_term..=term).contains(&own.term) && self.rng.chance(0.7) => {
@@ -571,13 +573,15 @@ impl Generator {
     }
 
     fn response(&mut self, kind: Kind, model: &Model, from: NodeId) -> Body {
-        let (last, rounds) = (model.log.last(), model.leadership.rounds.len() as u64);
+        let last = model.log.last();
+        let rounds = model.leadership.rounds.len() as u64;
         let follower = model.followers.get(&from);
         let (matched, sent) = follower.map_or((0, 0), |peer| (peer.matched, peer.next - 1));
         match kind {
             Kind::Election => {
                 let (last_index, last_term) = self.position(model, model.term + 1);
-                let (pre, transfer) = (self.rng.chance(0.5), self.rng.chance(0.2));
+                let pre = self.rng.chance(0.5);
+                let transfer = self.rng.chance(0.2);
                 Body::Vote {
                     last_index,
                     last_term,
@@ -611,7 +615,8 @@ impl Generator {
     fn forwarding(&mut self, model: &Model) -> Body {
         let incarnation = model.incarnation ^ u64::from(self.rng.chance(0.2));
         let number = self.near(&[1, 2, PROPOSAL_WINDOW + 1, 2 * PROPOSAL_WINDOW + 1]);
-        let (context, index) = (number, model.log.commit);
+        let context = number;
+        let index = model.log.commit;
         match self.rng.range(0, 7) + if model.role == Role::Leader { 3 } else { 0 } {
             0 | 1 => Body::ReadIndexReply {
                 incarnation,

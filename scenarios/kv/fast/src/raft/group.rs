@@ -146,7 +146,8 @@ impl Model {
     }
 
     fn lead_new_group(&mut self) {
-        let (peers, last) = (self.peers(), self.log.last());
+        let peers = self.peers();
+        let last = self.log.last();
         self.followers.retain(|id, _| peers.contains(id));
         for id in peers {
             let added = || Follower::added(&self.config, last);
@@ -168,7 +169,9 @@ impl Model {
     }
 
     fn respond(&mut self, to: NodeId, incarnation: u64) {
-        let (has_log, is_member, leader) = (self.log.last() > 0, self.is_member(to), self.leader);
+        let has_log = self.log.last() > 0;
+        let is_member = self.is_member(to);
+        let leader = self.leader;
         self.send(
             to,
             Body::Answer {
@@ -199,7 +202,8 @@ impl Model {
     }
 
     pub fn query_peers(&mut self) {
-        let (peers, incarnation) = (self.peers(), self.incarnation);
+        let peers = self.peers();
+        let incarnation = self.incarnation;
         let Some(joining) = self
             .joining
             .as_mut()
@@ -224,7 +228,8 @@ impl Model {
     }
 
     pub fn receive_joining(&mut self, message: &Message) {
-        let (from, term) = (message.from, message.term);
+        let from = message.from;
+        let term = message.term;
         match (&message.body, &mut self.joining) {
             (&Body::Ask { incarnation }, _) => self.receive_query(from, term, incarnation),
             (Body::Answer { incarnation: 0, .. }, _)
@@ -265,7 +270,8 @@ impl Model {
 
     /// A leader admits a member without a disk once it has committed an entry without it.
     fn receive_query(&mut self, from: NodeId, term: Term, incarnation: u64) {
-        let (until, admissions) = (self.log.commit, &self.leadership.admissions);
+        let until = self.log.commit;
+        let admissions = &self.leadership.admissions;
         let barrier = admissions.get(&from).filter(|entry| entry.0 == incarnation);
         match (self.followers.get_mut(&from).filter(|_| term == 0), barrier) {
             (Some(_), Some(&(_, barrier))) if barrier <= until => {
@@ -286,10 +292,12 @@ impl Model {
     /// Bootstraps the group if the responses prove that nothing has ever been committed.
     fn bootstrap(&mut self) {
         let Some(joining) = &self.joining else { return };
-        let (own, responses) = (self.config.id, &joining.responses);
+        let own = self.config.id;
+        let responses = &joining.responses;
         let has_reported =
             |id: &NodeId| *id == own || responses.iter().any(|response| response.from == *id);
-        let (voters, cluster) = (&self.group.voters, &joining.cluster);
+        let voters = &self.group.voters;
+        let cluster = &joining.cluster;
         let silent = voters.iter().filter(|id| !has_reported(id)).count();
         let have_left = cluster.contains(&own) && cluster.iter().all(has_reported);
         let is_complete = silent == 0 || (have_left && 2 * silent < voters.len());

@@ -51,7 +51,8 @@ impl Model {
     pub fn append(&mut self, payloads: &[Bytes]) {
         for payload in payloads.iter().cloned() {
             self.leadership.uncommitted += payload.len() as u64;
-            let (term, index) = (self.term, self.log.last() + 1);
+            let term = self.term;
+            let index = self.log.last() + 1;
             self.log.put(Entry {
                 term,
                 index,
@@ -76,8 +77,9 @@ impl Model {
             None => Err(ProposeError::NoLeader),
             Some(leader) if leader != self.config.id => {
                 self.forwarded += 1;
-                let (incarnation, number, payloads) =
-                    (self.incarnation, self.forwarded, payloads.to_vec());
+                let incarnation = self.incarnation;
+                let number = self.forwarded;
+                let payloads = payloads.to_vec();
                 self.send(
                     leader,
                     Body::Propose {
@@ -94,7 +96,8 @@ impl Model {
                 Err(ProposeError::TooMuchUncommitted)
             }
             _ => {
-                let (term, first_index) = (self.term, self.log.last() + 1);
+                let term = self.term;
+                let first_index = self.log.last() + 1;
                 self.append(payloads);
                 Ok(Proposal::Appended { term, first_index })
             }
@@ -102,7 +105,8 @@ impl Model {
     }
 
     pub fn receive_as_leader(&mut self, message: &Message) {
-        let (from, last) = (message.from, self.log.last());
+        let from = message.from;
+        let last = self.log.last();
         let rounds = self.leadership.rounds.len() as u64;
         match (&message.body, self.followers.get_mut(&from)) {
             (
@@ -153,7 +157,8 @@ impl Model {
                 };
                 let had = follower.matched;
                 follower.reject(prev_index, hint, last);
-                let (node, has) = (from, follower.matched);
+                let node = from;
+                let has = follower.matched;
                 if has < had {
                     self.emit(Event::Forgot { node, had, has });
                 }
@@ -248,7 +253,8 @@ impl Model {
     }
 
     fn is_idle(&self) -> bool {
-        let (quiescence, last) = (&self.quiescence, self.log.last());
+        let quiescence = &self.quiescence;
+        let last = self.log.last();
         let has_work = self.log.applied < last
             || !self.leadership.reads.is_empty()
             || self.leadership.transfer.is_some()
@@ -265,7 +271,8 @@ impl Model {
     fn start_round(&mut self) {
         self.leadership.next_heartbeat = self.now + self.config.heartbeat_interval;
         self.leadership.rounds.push(self.now);
-        let (round, is_idle) = (self.leadership.rounds.len() as u64, self.is_idle());
+        let round = self.leadership.rounds.len() as u64;
+        let is_idle = self.is_idle();
         self.quiescence.round = self.quiescence.round.or(Some(round)).filter(|_| is_idle);
         let (last_term, last) = self.log.end();
         for to in self.peers() {
@@ -309,7 +316,8 @@ impl Model {
     }
 
     pub fn holds_lease(&self) -> bool {
-        let (leadership, drift) = (&self.leadership, u64::from(self.config.max_clock_drift_ppm));
+        let leadership = &self.leadership;
+        let drift = u64::from(self.config.max_clock_drift_ppm);
         let lease = self.config.election_timeout * (1_000_000 - drift) / (1_000_000 + drift);
         let is_void = leadership.has_ordered_campaign || leadership.transfer.is_some();
         self.config.lease_reads
@@ -320,7 +328,8 @@ impl Model {
     }
 
     pub fn read(&mut self, context: u64) -> Result<(), ReadError> {
-        let (leader, incarnation) = (self.leader.ok_or(ReadError::NoLeader)?, self.incarnation);
+        let leader = self.leader.ok_or(ReadError::NoLeader)?;
+        let incarnation = self.incarnation;
         if leader == self.config.id {
             return self.accept_read((leader, incarnation, context));
         }
@@ -359,7 +368,8 @@ impl Model {
         if self.log.term(self.log.commit) != self.term {
             return;
         }
-        let (confirmed, mut reads) = (self.leadership.confirmed, 0);
+        let confirmed = self.leadership.confirmed;
+        let mut reads = 0;
         while let Some((_, read)) = self
             .leadership
             .reads

@@ -126,7 +126,8 @@ impl Log {
     }
 
     pub fn install(&mut self, meta: SnapshotMeta) {
-        let (index, term) = (meta.index, meta.term);
+        let index = meta.index;
+        let term = meta.term;
         let placeholder = |index| Entry {
             term,
             index,
@@ -184,7 +185,8 @@ impl Log {
             };
             compare("write", &expected, &write)?;
             self.stored = write.hard_state.unwrap_or(self.stored);
-            let (id, last) = (write.id, first.map(|_| self.last()));
+            let id = write.id;
+            let last = first.map(|_| self.last());
             self.writes.push_back(Write { id, last, own_vote });
         } else if has_changes || own_vote.is_some() {
             return Err("does not write its changes".into());
@@ -217,7 +219,8 @@ impl Log {
             raft.evicted_bytes(),
         )?;
 
-        let (to, limit) = (self.applied, self.last() % 8);
+        let to = self.applied;
+        let limit = self.last() % 8;
         let excess = (self.evicted..to).rfind(|after| size(*after, to) > limit);
         compare(
             "log within a size",

@@ -38,7 +38,8 @@ pub(crate) fn check(seed: u64) -> Result<(), Violation> {
     (0..EPISODES).try_for_each(|episode| {
         let mut inputs = Vec::new();
         run(seed, episode, &mut inputs).map_err(|problem| {
-            let (steps, last) = (inputs.len(), inputs.rchunks(REPORTED_INPUTS).next());
+            let steps = inputs.len();
+            let last = inputs.rchunks(REPORTED_INPUTS).next();
             let last = last.unwrap_or_default();
             let message = format!("episode {episode}, step {steps}: {problem}; after {last:?}");
             Violation::new("raft-specification", message)
@@ -48,7 +49,8 @@ pub(crate) fn check(seed: u64) -> Result<(), Violation> {
 
 fn run(seed: u64, episode: u32, inputs: &mut Vec<(u64, Input)>) -> Checked {
     let mut generator = Generator::new(seed, episode);
-    let (config, now) = (generator.config(), generator.now);
+    let config = generator.config();
+    let now = generator.now;
     let start = |config: &Config, recovered| {
         let rng = node_rng(seed, episode, 0, "specification", 0);
         Raft::new(config.clone(), recovered, rng, now)
@@ -143,7 +145,9 @@ impl Model {
             )
         };
         self.expect_applied();
-        let (mut write, mut has_promised, mut wants_snapshot) = (None, false, false);
+        let mut write = None;
+        let mut has_promised = false;
+        let mut wants_snapshot = false;
         let mut actual = Vec::new();
         while let Some(output) = raft.poll_output() {
             match output {

@@ -60,7 +60,8 @@ pub(super) struct Model {
 
 impl Model {
     pub fn new(config: Config, recovered: Recovered, incarnation: u64, now: Nanos) -> Model {
-        let (stored, log) = (recovered.hard_state, Log::recover(recovered));
+        let stored = recovered.hard_state;
+        let log = Log::recover(recovered);
         let term = stored.term.max(log.end().0);
         let group = match log.snapshot.index {
             0 => Configuration::from(&config.membership),
@@ -213,7 +214,8 @@ impl Model {
 
     /// Expects all entries that are committed and durable to be applied.
     pub fn expect_applied(&mut self) {
-        let (log, leadership) = (&mut self.log, &mut self.leadership);
+        let log = &mut self.log;
+        let leadership = &mut self.leadership;
         let last = log.commit.min(log.stable);
         while log.applying < last {
             let batch = log
@@ -365,7 +367,8 @@ impl Model {
         prev: (Index, Term),
         entries: &[Entry],
     ) -> Option<Index> {
-        let (log, (prev_index, prev_term)) = (&self.log, prev);
+        let log = &self.log;
+        let (prev_index, prev_term) = prev;
         let is_changed = |entry: &&Entry| {
             (log.evicted + 1..=log.commit).contains(&entry.index)
                 && log.entries[entry.index as usize] != **entry

@@ -110,7 +110,8 @@ impl<'a> Drawer<'a> {
                 failure: self.up_to(3, Self::step),
             }),
             Kind::Range => {
-                let (keys, limit) = (self.range(), self.limit());
+                let keys = self.range();
+                let limit = self.limit();
                 let revision = self.rng.chance(0.5).then(|| self.revision());
                 return Request::Range {
                     keys,
@@ -119,7 +120,9 @@ impl<'a> Drawer<'a> {
                 };
             }
             Kind::Watch => {
-                let (keys, from, limit) = (self.range(), self.revision(), self.limit().max(1));
+                let keys = self.range();
+                let from = self.revision();
+                let limit = self.limit().max(1);
                 return Request::Watch { keys, from, limit };
             }
         };

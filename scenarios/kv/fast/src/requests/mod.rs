@@ -141,7 +141,9 @@ impl Requests {
         limit: usize,
     ) -> Result<Events, KvError> {
         at.keeps(from)?;
-        let (mut revisions, mut next, mut count) = (Vec::new(), from, 0);
+        let mut revisions = Vec::new();
+        let mut next = from;
+        let mut count = 0;
         while next <= at.newest && count < limit {
             let events = self.model.events_at(keys, next);
             count += events.len();
@@ -300,7 +302,8 @@ impl Workload for Requests {
             .execute(&KvCommand::decode(&payload).expect("a client made it"));
         let outcome = KvOutcome::decode(outcome).expect("the store made it");
         if !agree(&outcome, &expected) {
-            let (outcome, expected) = (Reply::Outcome(outcome), Reply::Outcome(expected));
+            let outcome = Reply::Outcome(outcome);
+            let expected = Reply::Outcome(expected);
             return Err(Violation::new(
                 "model",
                 format!("{request} -> {outcome}; the model expects {expected}"),

@@ -108,7 +108,8 @@ fn compare(compare: &Compare) -> String {
 }
 
 fn pair(pair: &KeyValue) -> String {
-    let (key, value) = (text(&pair.key), text(&pair.value));
+    let key = text(&pair.key);
+    let value = text(&pair.value);
     format!(
         "{key} = {value} at rev {} (version {}, created at rev {})",
         pair.mod_revision, pair.version, pair.create_revision

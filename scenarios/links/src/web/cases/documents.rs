@@ -17,7 +17,8 @@ const BOMB_BYTES: usize = 256 << 20;
 
 pub(super) const CASES: [Case; 36] = [
     fault("base-href", |s| {
-        let (page, below) = (s.path(".html"), s.path("/below/"));
+        let page = s.path(".html");
+        let below = s.path("/below/");
         let head = format!("<base href=\"{below}\"><base href=\"/second-is-ignored/\">");
         s.own_html(
             &page,
@@ -33,7 +34,8 @@ pub(super) const CASES: [Case; 36] = [
         in_own_page(s, "<meta http-equiv=\"Refresh\" content=\"300; URL='{}'\">");
     }),
     fault("frameset", |s| {
-        let (page, missing) = (s.path(".html"), s.path("/missing.html"));
+        let page = s.path(".html");
+        let missing = s.path("/missing.html");
         let html = format!(
             "<!doctype html><html><head><title>Frames</title></head>\n\
              <frameset cols=\"50%,50%\"><frame src=\"{missing}\"><frame src=\"/p/0.html\"></frameset></html>"
@@ -42,14 +44,16 @@ pub(super) const CASES: [Case; 36] = [
         s.expect(&page, LinkLocation::OwnPage, &missing, &[Dead]);
     }),
     fault("header-link", |s| {
-        let (page, missing) = (s.path(".html"), s.path("/missing.css"));
+        let page = s.path(".html");
+        let missing = s.path("/missing.css");
         let value = format!("<{missing}>; rel=\"stylesheet\", </p/0.html>; rel=next");
         let reply = Reply::html(200, text::small("<p>See the head.</p>"));
         s.own_page(&page, reply.with("link", &value));
         s.expect(&page, LinkLocation::Header, &missing, &[Dead]);
     }),
     fault("header-refresh", |s| {
-        let (page, missing) = (s.path(".html"), s.path("/missing.html"));
+        let page = s.path(".html");
+        let missing = s.path("/missing.html");
         let reply = Reply::html(200, text::small("<p>Wait.</p>"));
         s.own_page(&page, reply.with("refresh", &format!("300; url={missing}")));
         s.expect(&page, LinkLocation::Header, &missing, &[Dead]);
@@ -62,7 +66,8 @@ pub(super) const CASES: [Case; 36] = [
     }),
     fault("sheet-escaped", |s| {
         // `\6d` is an m, and the space ends the escape (CSS Syntax, §4.3.7).
-        let (sheet, missing) = (s.path(".css"), s.path("/missing.png"));
+        let sheet = s.path(".css");
+        let missing = s.path("/missing.png");
         let escaped = missing.replace("/missing", "/\\6d issing");
         serve_sheet(
             s,
@@ -85,7 +90,8 @@ pub(super) const CASES: [Case; 36] = [
         s.expect(&page, LinkLocation::OwnPage, &missing, &[Dead]);
     }),
     fault("page-xhtml", |s| {
-        let (page, missing) = (s.path(".xhtml"), s.path("/missing"));
+        let page = s.path(".xhtml");
+        let missing = s.path("/missing");
         let xhtml = format!(
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
              <html xmlns=\"http://www.w3.org/1999/xhtml\"><head><title>X</title></head>\n\
@@ -104,7 +110,8 @@ pub(super) const CASES: [Case; 36] = [
     fault("page-windows-1252", |s| {
         // The é in the path is one byte in the page, and two percent-encoded bytes in the request.
         let page = s.path(".html");
-        let (before, after) = (s.path("/caf"), ".html");
+        let before = s.path("/caf");
+        let after = ".html";
         let mut bytes = b"<!doctype html><meta charset=windows-1252><a href=\"".to_vec();
         bytes.extend(before.bytes().chain([0xE9]).chain(after.bytes()));
         bytes.extend(b"\">x</a>");
@@ -119,7 +126,8 @@ pub(super) const CASES: [Case; 36] = [
     }),
     fault("page-behind-redirect", |s| {
         // Links resolve against the final URL, not the requested one.
-        let (path, page) = (s.path(""), s.path("/deep/down.html"));
+        let path = s.path("");
+        let page = s.path("/deep/down.html");
         s.serve(&path, Reply::redirect(302, &page));
         s.a(&path, &[Alive]);
         s.own_html(&page, "<a href=\"missing.html\">beside it</a>");
@@ -130,7 +138,8 @@ pub(super) const CASES: [Case; 36] = [
         in_own_page(s, &format!("{filler}<a href=\"{{}}\">at last</a>"));
     }),
     healthy("markup-in-plain-text", |s| {
-        let (page, decoy) = (s.path(".txt"), s.path("/decoy"));
+        let page = s.path(".txt");
+        let decoy = s.path("/decoy");
         let html = text::small(&format!("<a href=\"{decoy}\">only text</a>"));
         s.serve(&page, Reply::of(200, "text/plain", html));
         s.a(&page, &[Alive]);
@@ -138,7 +147,8 @@ pub(super) const CASES: [Case; 36] = [
     }),
     healthy("links-of-a-redirect", |s| {
         // The body of a redirect is only for clients that do not follow it.
-        let (page, decoy) = (s.path(""), s.path("/decoy"));
+        let page = s.path("");
+        let decoy = s.path("/decoy");
         let html = text::small(&format!("<a href=\"{decoy}\">elsewhere</a>"));
         let wall = Reply::redirect(302, "/p/0.html");
         s.serve(&page, wall.with_body(Body::Full(html.into())));
@@ -222,14 +232,16 @@ pub(super) const CASES: [Case; 36] = [
 
 /// Serves `body` as a separate page, with `{}` replaced by a broken link.
 fn in_own_page(s: &mut Scene<'_>, body: &str) {
-    let (page, missing) = (s.path(".html"), s.path("/missing.html"));
+    let page = s.path(".html");
+    let missing = s.path("/missing.html");
     s.own_html(&page, &body.replace("{}", &missing));
     s.expect(&page, LinkLocation::OwnPage, &missing, &[Dead]);
 }
 
 /// Serves `css` as a style sheet, with `{}` replaced by a broken link.
 fn in_sheet(s: &mut Scene<'_>, css: &str) {
-    let (sheet, missing) = (s.path(".css"), s.path("/missing.css"));
+    let sheet = s.path(".css");
+    let missing = s.path("/missing.css");
     serve_sheet(s, &sheet, &css.replace("{}", &missing));
     s.expect(&sheet, LinkLocation::Sheet, &missing, &[Dead]);
 }
@@ -240,7 +252,8 @@ fn serve_sheet(s: &mut Scene<'_>, path: &str, css: &str) {
 }
 
 fn page_with_missing(s: &Scene<'_>) -> (String, String, String) {
-    let (page, missing) = (s.path(".html"), s.path("/missing.html"));
+    let page = s.path(".html");
+    let missing = s.path("/missing.html");
     let html = text::small(&format!("<p><a href=\"{missing}\">not there</a>"));
     (page, html, missing)
 }

@@ -90,7 +90,8 @@ fn named(s: &mut Scene<'_>, fragment: &str, verdicts: &[Verdict]) {
 
 /// Links to a fragment through a redirect, which inherits the fragment (RFC 9110, §10.2.2).
 fn redirected(s: &mut Scene<'_>, fragment: &str, verdicts: &[Verdict]) {
-    let (path, end) = (s.path(""), s.path(".html"));
+    let path = s.path("");
+    let end = s.path(".html");
     s.serve(&path, Reply::redirect(302, &end));
     s.own_html(&end, DOCUMENT);
     s.a(&format!("{path}{fragment}"), verdicts);

@@ -16,7 +16,8 @@ pub(super) const CASES: [Case; 33] = [
         s.a(&path, &[RedirectLoop]);
     }),
     fault("redirect-loop", |s| {
-        let (first, other) = (s.path("/one"), s.path("/other"));
+        let first = s.path("/one");
+        let other = s.path("/other");
         s.serve(&first, Reply::redirect(301, &other));
         s.serve(&other, Reply::redirect(301, &first));
         s.a(&first, &[RedirectLoop]);
@@ -46,7 +47,8 @@ pub(super) const CASES: [Case; 33] = [
     fault("redirect-302-to-404", |s| to_missing(s, 302)),
     fault("redirect-301-to-404", |s| to_missing(s, 301)),
     fault("redirect-307-to-500", |s| {
-        let (path, end) = (s.path(""), s.path("/end"));
+        let path = s.path("");
+        let end = s.path("/end");
         s.serve(&path, Reply::redirect(307, &end));
         s.serve(&end, Reply::empty(500));
         s.a(&path, &[Dead]);
@@ -85,7 +87,8 @@ pub(super) const CASES: [Case; 33] = [
         chain(s, 4, 301, &[Moved])
     }),
     healthy("redirect-relative", |s| {
-        let (path, end) = (s.path("/a/b"), s.path("/end"));
+        let path = s.path("/a/b");
+        let end = s.path("/end");
         s.serve(&path, Reply::redirect(302, "../end?x=1#there"));
         s.serve(
             &end,
@@ -94,7 +97,8 @@ pub(super) const CASES: [Case; 33] = [
         s.a(&path, &[Alive]);
     }),
     healthy("redirect-without-scheme", |s| {
-        let (path, end) = (s.path(""), s.path("/end"));
+        let path = s.path("");
+        let end = s.path("/end");
         let url = s.url(&end);
         let url = url.trim_start_matches("http:");
         s.serve(&path, Reply::redirect(302, url));
@@ -109,7 +113,8 @@ pub(super) const CASES: [Case; 33] = [
     })
     .needing(Role::Partner),
     healthy("redirect-utf8-location", |s| {
-        let (path, end) = (s.path(""), s.path("/stra\u{df}e"));
+        let path = s.path("");
+        let end = s.path("/stra\u{df}e");
         s.serve(&path, Reply::redirect(302, &end));
         s.serve(&end, ok());
         s.a(&path, &[Alive]);
@@ -129,7 +134,8 @@ pub(super) const CASES: [Case; 33] = [
         s.a(&path, &[Alive]);
     }),
     healthy("redirect-cookie-detour", |s| {
-        let (path, detour) = (s.path(""), s.path("/consent"));
+        let path = s.path("");
+        let detour = s.path("/consent");
         s.serve(
             &path,
             Behaviour::ByCookie {
@@ -187,14 +193,16 @@ pub(super) const CASES: [Case; 33] = [
 ];
 
 fn to(s: &mut Scene<'_>, status: u16, verdicts: &[Verdict]) {
-    let (path, end) = (s.path(""), s.path("/end"));
+    let path = s.path("");
+    let end = s.path("/end");
     s.serve(&path, Reply::redirect(status, &end));
     s.serve(&end, ok());
     s.a(&path, verdicts);
 }
 
 fn to_missing(s: &mut Scene<'_>, status: u16) {
-    let (path, end) = (s.path(""), s.path("/end"));
+    let path = s.path("");
+    let end = s.path("/end");
     s.serve(&path, Reply::redirect(status, &end));
     s.a(&path, &[Dead]);
 }
@@ -202,10 +210,12 @@ fn to_missing(s: &mut Scene<'_>, status: u16) {
 fn chain(s: &mut Scene<'_>, length: usize, status: u16, verdicts: &[Verdict]) {
     let step = |s: &Scene<'_>, i: usize| s.path(&format!("/{i}"));
     for i in 0..length {
-        let (from, to) = (step(s, i), step(s, i + 1));
+        let from = step(s, i);
+        let to = step(s, i + 1);
         s.serve(&from, Reply::redirect(status, &to));
     }
-    let (begin, end) = (step(s, 0), step(s, length));
+    let begin = step(s, 0);
+    let end = step(s, length);
     s.serve(&end, ok());
     s.a(&begin, verdicts);
 }

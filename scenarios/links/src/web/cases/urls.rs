@@ -22,7 +22,8 @@ pub(super) const CASES: [Case; 27] = [
         s.a(&path, &[Dead]);
     }),
     fault("url-missing-encoded-slash", |s| {
-        let (path, other) = (s.path("/a%2Fb"), s.path("/a/b"));
+        let path = s.path("/a%2Fb");
+        let other = s.path("/a/b");
         s.serve(&other, ok());
         s.a(&path, &[Dead]);
     }),

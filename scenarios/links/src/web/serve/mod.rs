@@ -183,9 +183,11 @@ impl Site {
         S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     {
         let end = End::default();
-        let (site, ending) = (self.clone(), end.clone());
+        let site = self.clone();
+        let ending = end.clone();
         let service = service_fn(move |request| {
-            let (site, ending) = (site.clone(), ending.clone());
+            let site = site.clone();
+            let ending = ending.clone();
             // Boxed, so that the stream can be taken back from hyper afterwards.
             let responding: BoxFuture<'static, io::Result<Response<Sending>>> =
                 Box::pin(async move {

@@ -117,13 +117,11 @@ fn totals(records: &[String], count_width: usize) -> String {
         .clone()
         .filter(|entry| entry.starts_with("627"))
         .count();
-    let (all, count) = (
-        entries.count(),
-        records
-            .iter()
-            .filter(|record| record.starts_with(['6', '7']))
-            .count(),
-    );
+    let all = entries.count();
+    let count = records
+        .iter()
+        .filter(|record| record.starts_with(['6', '7']))
+        .count();
     format!(
         "{count:0count_width$}{:010}{:012}{:012}",
         all * BANK,

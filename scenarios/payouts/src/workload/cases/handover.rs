@@ -91,7 +91,8 @@ impl Workload {
 
     /// Only the leader uploads a file. It cleans up, and takes back only a withdrawn file.
     async fn check_uncollected_file(&mut self) -> Checked {
-        let (term, began) = (self.term().await?, self.world.now());
+        let term = self.term().await?;
+        let began = self.world.now();
         let uncollected = self.send_file("KEPT", "handed-over").await?;
         self.await_removal(&uncollected.id).await?;
         if self.term().await? == term && self.world.now() - began < HEAD_START {

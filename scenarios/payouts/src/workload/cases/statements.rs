@@ -188,11 +188,9 @@ impl Workload {
         open.sort_unstable();
         expect_equal("lines-matched", "unmatched lines", open, amounts)?;
 
-        let (unpaid, paid, back) = (
-            booked("sent", false, false),
-            booked("settled", true, false),
-            booked("returned", false, true),
-        );
+        let unpaid = booked("sent", false, false);
+        let paid = booked("settled", true, false);
+        let back = booked("returned", false, true);
         let expected = json!({
             "COSTLY": paid, "HALVED": paid, "CHARGED": paid, "PAIR-1": paid, "PAIR-2": paid, "REPEATED": paid, "PART-1": paid,
             "PART-2": paid, "TOO-COSTLY": unpaid, "OVER-HALF": unpaid, "UNDERPAID": unpaid, "LIKELY": unpaid,
@@ -336,7 +334,8 @@ impl Workload {
         let content = content.replace("<Stmt>", &format!("{foreign}<Stmt>"));
         self.read_response("lines of files", &content, [9, 4, 5])
             .await?;
-        let (sent, paid) = (status("sent"), booked("settled", true, false));
+        let sent = status("sent");
+        let paid = booked("settled", true, false);
         let expected = json!({
             "BY-ID": paid, "BEFORE": paid, "AFTER": paid, "TO-US": paid,
             "TOO-EARLY": sent, "TOO-LATE": sent, "TO-OTHERS": sent, "EQUAL": sent, "TWIN-1": sent, "TWIN-2": sent,

@@ -37,7 +37,8 @@ fn main() -> ExitCode {
 /// Runs a workload. Returns `Err` if it could not be started, and `Ok(Err)` if the test failed.
 fn run(mut arguments: impl Iterator<Item = String>) -> Result<Result<String, String>, String> {
     let mut settings = Settings::default();
-    let (mut workload, mut seconds) = (None, 10.0);
+    let mut workload = None;
+    let mut seconds = 10.0;
     while let Some(argument) = arguments.next() {
         if argument == "--" {
             settings.arguments = arguments.by_ref().collect();

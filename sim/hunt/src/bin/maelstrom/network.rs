@@ -385,7 +385,8 @@ impl Network {
 
     fn endpoint_of(&self, name: &str) -> Option<u32> {
         let number = |prefix| name.strip_prefix(prefix)?.parse::<u32>().ok();
-        let (nodes, clients) = (self.settings.nodes, self.settings.clients);
+        let nodes = self.settings.nodes;
+        let clients = self.settings.clients;
         if let Some(node) = number("n") {
             return (node < nodes).then_some(node);
         }
@@ -400,7 +401,8 @@ impl Network {
     }
 
     fn deliver(&mut self, to: u32, message: Message) -> Result<(), String> {
-        let (nodes, clients) = (self.settings.nodes, self.settings.clients);
+        let nodes = self.settings.nodes;
+        let clients = self.settings.clients;
         if to < nodes {
             self.nodes[to as usize].write_message(&message);
             return Ok(());

@@ -81,7 +81,8 @@ impl Workload {
             Workload::Counter => json!({"type": "add", "delta": rng.range(1, 10)}),
             Workload::LinKv if reads => json!({"type": "read", "key": key}),
             Workload::LinKv if rng.chance(0.5) => {
-                let (from, to) = (rng.range(0, 5), rng.range(0, 5));
+                let from = rng.range(0, 5);
+                let to = rng.range(0, 5);
                 json!({"type": "cas", "key": key, "from": from, "to": to})
             }
             Workload::LinKv => json!({"type": "write", "key": key, "value": rng.range(0, 5)}),
@@ -247,7 +248,8 @@ fn counter(operations: &[Operation]) -> Result<String, String> {
     let deltas = operations
         .iter()
         .filter(|operation| operation.request["type"] == "add");
-    let (mut low, mut high) = (0, 0);
+    let mut low = 0;
+    let mut high = 0;
     for operation in deltas {
         let delta = operation.request["delta"].as_i64().unwrap_or(0);
         match operation.response {

@@ -94,10 +94,12 @@ impl History<'_> {
             self.call(&json!({"do": "edit", "document": document, "number": number}));
             return;
         };
-        let (text, map) = (TypeRef::from("text"), TypeRef::from("map"));
+        let text = TypeRef::from("text");
+        let map = TypeRef::from("map");
         let length = self.ours[own].length(&text) as usize;
         let at = self.draw(length + 1);
-        let (some, action) = (self.draw((length - at).min(6) + 1) as u32, self.draw(6));
+        let some = self.draw((length - at).min(6) + 1) as u32;
+        let action = self.draw(6);
         let mut edit = self.ours[own].edit(1_000 + own as u64);
         let at = at as u32;
         let edited = match action {

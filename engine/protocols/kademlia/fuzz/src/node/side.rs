@@ -214,7 +214,8 @@ impl<A: Family> Side<A> {
     /// Checks all of the node's pending output.
     fn settle(&mut self, now: Nanos, cause: Cause<'_, A>) {
         let mut out = std::mem::take(&mut self.out);
-        let (mut responses, mut queries) = (0, 0);
+        let mut responses = 0;
+        let mut queries = 0;
         for (to, bytes) in out.datagrams() {
             self.played.digest = crc32c::crc32c_append(self.played.digest, bytes);
             assert!(to.is_contactable(), "sent to uncontactable address {to}");

@@ -77,7 +77,8 @@ impl Leader {
             term: leader.replica.raft.term(),
             body: Body::Appended { matched: 1 },
         };
-        let (now, response) = (leader.now, Message::Raft(response));
+        let now = leader.now;
+        let response = Message::Raft(response);
         leader.replica.handle_message(now, 0, response);
         leader
     }
@@ -186,7 +187,8 @@ fn a_stalled_transfer_keeps_its_snapshot_and_log_up_to_the_limit() {
     let mut leader = Leader::new();
     leader.wait();
     assert!(!leader.retains_log_after(SNAPSHOT_ENTRIES));
-    let (now, file) = (leader.now, leader.replica.sendable().unwrap());
+    let now = leader.now;
+    let file = leader.replica.sendable().unwrap();
     let index = file.meta.index;
     leader.replica.handle_whole_snapshot(now, file.clone());
     leader.replica.transfers.begin(now, 2, file);

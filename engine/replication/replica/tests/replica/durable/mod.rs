@@ -52,7 +52,8 @@ impl StateMachine for Journal {
         let corrupt = |error: io::Error| CorruptSnapshot(error.to_string());
         let mut bytes = Vec::new();
         source.read_to_end(&mut bytes).map_err(corrupt)?;
-        let (mut rest, mut payloads) = (&bytes[..], Vec::new());
+        let mut rest = &bytes[..];
+        let mut payloads = Vec::new();
         while !rest.is_empty() {
             let mut len = [0; 4];
             rest.read_exact(&mut len).map_err(corrupt)?;

@@ -148,7 +148,8 @@ fn receive(
 
 #[test]
 fn a_snapshot_travels_in_chunks() {
-    let (mut disk_a, mut disk_b) = (CrashDisk::default(), CrashDisk::default());
+    let mut disk_a = CrashDisk::default();
+    let mut disk_b = CrashDisk::default();
     let (mut a, file, state) = with_snapshot(&mut disk_a);
     let chunks = read_chunks(&mut a, &mut disk_a, &file);
     assert!(chunks.len() > 5);
@@ -183,7 +184,8 @@ fn a_snapshot_travels_in_chunks() {
 
 #[test]
 fn a_snapshot_corrupt_on_its_way_is_received_again() {
-    let (mut disk_a, mut disk_b) = (CrashDisk::default(), CrashDisk::default());
+    let mut disk_a = CrashDisk::default();
+    let mut disk_b = CrashDisk::default();
     let (mut a, file, state) = with_snapshot(&mut disk_a);
     let chunks = read_chunks(&mut a, &mut disk_a, &file);
     let (mut b, _) = open(&mut disk_b).unwrap();
@@ -327,7 +329,8 @@ fn what_the_disk_machine_has_already_is_not_sent() {
             .unwrap()
             .0
             .sharing(Some(Arc::new(OwnFile(known))));
-        let (mut sent, mut received) = (0, 0);
+        let mut sent = 0;
+        let mut received = 0;
         let complete = loop {
             let is_next = |(offset, bytes): &&(u64, Bytes)| offset + bytes.len() as u64 > received;
             let chunk = chunks.iter().find(is_next).expect("it is not complete");

@@ -168,7 +168,8 @@ impl ApplyContext<'_, '_> {
         report: &Report,
         counts: &mut BTreeMap<(i64, i64), i64>,
     ) -> Result<String, SqlError> {
-        let (day, amount) = (report.line.date.number(), report.line.amount);
+        let day = report.line.date.number();
+        let amount = report.line.amount;
         let count = match counts.entry((day, amount)) {
             Entry::Occupied(count) => count.into_mut(),
             Entry::Vacant(count) => {
@@ -328,7 +329,8 @@ fn complete(first: &mut Report, other: &Report) {
         return;
     }
 
-    let (line, other) = (&mut first.line, &other.line);
+    let line = &mut first.line;
+    let other = &other.line;
     line.name = line.name.take().or_else(|| other.name.clone());
     line.account = line.account.take().or_else(|| other.account.clone());
     if line.text.is_empty() {

@@ -281,7 +281,8 @@ impl Rows<'_> {
 
     /// Checks the running balances, given each row's fee. Returns the opening balance if they determine it.
     fn opening(&self, fees: &[i64]) -> Result<Option<i128>, SheetError> {
-        let (reader, currency) = (self.reader, self.statement.currency);
+        let reader = self.reader;
+        let currency = self.statement.currency;
         let Some(column) = reader.columns.best(Role::Balance) else {
             return Ok(None);
         };

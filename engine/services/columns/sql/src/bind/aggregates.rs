@@ -70,11 +70,9 @@ impl<'a> Planner<'a> {
         // Arguments are evaluated before the aggregate, so they cannot contain another aggregate.
         let scope = self.scope();
         let sets = scope.sets.take();
-        let (windows, aggregates, before) = (
-            scope.windows.take(),
-            scope.aggregates.take_if(|_| window.is_none()),
-            scope.subqueries.len(),
-        );
+        let windows = scope.windows.take();
+        let aggregates = scope.aggregates.take_if(|_| window.is_none());
+        let before = scope.subqueries.len();
         let (mut over, mut arguments) = self.over(function, window)?;
         let scope = self.scope();
         (scope.windows, scope.sets) = (windows, sets);
@@ -203,10 +201,8 @@ impl<'a> Planner<'a> {
                 self.folded(Fold::Mode, values.clone(), values.ty, over)
             }
             (_, 2) if name.starts_with("regr_") => {
-                let (y, x) = (
-                    float(self, arguments.remove(0))?,
-                    float(self, arguments.remove(0))?,
-                );
+                let y = float(self, arguments.remove(0))?;
+                let x = float(self, arguments.remove(0))?;
                 self.regression(name, y, x, over)
             }
             ("bool_and" | "every" | "bool_or", 1) => {
@@ -251,10 +247,8 @@ impl<'a> Planner<'a> {
                 })
             }
             ("corr" | "covar_pop" | "covar_samp", 2) => {
-                let (first, other) = (
-                    float(self, arguments.remove(0))?,
-                    float(self, arguments.remove(0))?,
-                );
+                let first = float(self, arguments.remove(0))?;
+                let other = float(self, arguments.remove(0))?;
                 self.covariance(name, [first, other], fewer, over)
             }
             ("string_agg", 2) => {
@@ -268,7 +262,8 @@ impl<'a> Planner<'a> {
                 self.folded(Fold::Joined(separator.bytes().to_vec()), text, ty, over)
             }
             ("arg_min" | "argmin" | "min_by" | "arg_max" | "argmax" | "max_by", 2) => {
-                let (value, key) = (arguments.remove(0), arguments.remove(0));
+                let value = arguments.remove(0);
+                let key = arguments.remove(0);
                 over.order = vec![
                     SortKey {
                         descending: name.contains("max"),
@@ -315,7 +310,8 @@ impl<'a> Planner<'a> {
         }
         if name.contains("json") {
             let is_row = value.subtype.is_composite();
-            let (mut text, mut brackets) = (self.json_of(value)?.cast(Type::Text), ["[", "]"]);
+            let mut text = self.json_of(value)?.cast(Type::Text);
+            let mut brackets = ["[", "]"];
             if let Some(key) = arguments.pop() {
                 let key = json_key(self.convert(key, Type::Text)?);
                 (text, brackets) = (
@@ -388,7 +384,8 @@ impl<'a> Planner<'a> {
         let covariance = self.covariance("covar_pop", [y.clone(), x.clone()], 0, over)?;
         let mut variance =
             |of: &Expr| self.folded(Fold::Variance(0), of.clone(), Type::Float64, over);
-        let (variance_y, variance_x) = (variance(&y)?, variance(&x)?);
+        let variance_y = variance(&y)?;
+        let variance_x = variance(&x)?;
         if !matches!(name, "regr_slope" | "regr_intercept" | "regr_r2") {
             let count = self.folded(Fold::Count, Expr::int(1), Type::Int64, over)?;
             return match name {

@@ -96,10 +96,8 @@ impl<'a> Planner<'a> {
                     .into_iter()
                     .chain(chain.iter().map_while(name))
                     .collect();
-                let (rest, column) = (
-                    &chain[parts.len() - 1..],
-                    parts.pop().expect("there is a first"),
-                );
+                let rest = &chain[parts.len() - 1..];
+                let column = parts.pop().expect("there is a first");
                 let table = (!parts.is_empty())
                     .then(|| self.table_name(parts))
                     .transpose()?;
@@ -124,8 +122,8 @@ impl<'a> Planner<'a> {
                             .map_or(Ok(Expr::int(default)), |bound| self.expr(bound))?;
                         self.coerce(bound, Type::Int64)
                     };
-                    let (lower, upper) =
-                        (bound(lower_bound, i64::MIN)?, bound(upper_bound, i64::MAX)?);
+                    let lower = bound(lower_bound, i64::MIN)?;
+                    let upper = bound(upper_bound, i64::MAX)?;
                     typed(
                         ":array_slice",
                         element_of(&value)?.array(),
@@ -216,7 +214,8 @@ impl<'a> Planner<'a> {
         left: &Expr,
         right: &Expr,
     ) -> Result<Option<Expr>> {
-        let (left, right) = (left.clone(), right.clone());
+        let left = left.clone();
+        let right = right.clone();
         let name = match symbol {
             _ if !is_array(&left) && !is_array(&right) => return Ok(None),
             "||" if !is_array(&right) && !is_open(&right) => "array_append",

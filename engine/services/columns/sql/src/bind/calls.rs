@@ -148,10 +148,8 @@ impl<'a> Planner<'a> {
             .zip(&function.parameters)
             .map(argument)
             .collect();
-        let (ty, arguments) = (
-            function.result.ty,
-            arguments.map_err(|error| error.at(&function.name))?,
-        );
+        let ty = function.result.ty;
+        let arguments = arguments.map_err(|error| error.at(&function.name))?;
         Ok(Expr::call(Op::External(Arc::new(function)), ty, arguments))
     }
 
@@ -351,7 +349,8 @@ impl<'a> Planner<'a> {
 
     /// Binds the shorthand functions for casts and date parts, most of which come from ClickHouse.
     fn shorthand(&mut self, name: &str, argument: &Expr) -> Result<Option<Expr>> {
-        let (argument, bare) = (argument.clone(), name.strip_prefix("to").unwrap_or(name));
+        let argument = argument.clone();
+        let bare = name.strip_prefix("to").unwrap_or(name);
         let ty = match bare {
             "date" | "date32" => Type::Date,
             "datetime" if argument.ty.is_number() => {
@@ -470,7 +469,8 @@ impl<'a> Planner<'a> {
                 suggestion(names, name)
             )));
         };
-        let (count, takes) = (arguments.len(), function.takes);
+        let count = arguments.len();
+        let takes = function.takes;
         if count + function.optional < takes.len() || count > takes.len() && !function.repeats {
             return Err(wrong_count(function.name(), count));
         }

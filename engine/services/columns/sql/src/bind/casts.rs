@@ -30,7 +30,8 @@ impl Planner<'_> {
     /// Binds `CAST`.
     pub(super) fn cast(&mut self, expr: Expr, written: &DataType) -> Result<Expr> {
         let to = type_of(written)?.0;
-        let (from, ty) = (expr.sql_type(), to.ty);
+        let from = expr.sql_type();
+        let ty = to.ty;
         let is_whole = ty.is_integer() || to == SqlType::UINT64;
         match expr.value() {
             _ if self.is_clickhouse() && is_whole && expr.ty.is_number() => self
@@ -92,7 +93,8 @@ impl Planner<'_> {
 
     /// Converts as `CAST` does.
     pub(super) fn convert(&mut self, expr: Expr, to: impl Into<SqlType>) -> Result<Expr> {
-        let (from, to) = (expr.sql_type(), to.into());
+        let from = expr.sql_type();
+        let to = to.into();
         match &expr.kind {
             Kind::Parameter(number) if is_open(&expr) => {
                 // The name of an object is sent as text.
@@ -165,7 +167,8 @@ impl Planner<'_> {
 
     /// Returns a value of a plain type that can be converted to `to` in its place.
     fn without_subtype(&mut self, expr: Expr, to: SqlType) -> Result<Expr> {
-        let (from, is_text) = (expr.sql_type(), to.ty == Type::Text);
+        let from = expr.sql_type();
+        let is_text = to.ty == Type::Text;
         let plain = match from.subtype {
             Subtype::Widened => return Ok(expr),
             Subtype::Vector if is_text => {
@@ -204,7 +207,8 @@ impl Planner<'_> {
 
     /// Converts to the representation of a subtype.
     fn convert_to_subtype(&mut self, expr: Expr, to: SqlType) -> Result<Expr> {
-        let (from, is_constant) = (expr.sql_type(), expr.value().is_some());
+        let from = expr.sql_type();
+        let is_constant = expr.value().is_some();
         let is_text = from.ty == Type::Text && !from.subtype.is_composite();
         match to.subtype {
             Subtype::Array(_) | Subtype::OidArray | Subtype::Vector | Subtype::Map(..) => {

@@ -104,11 +104,14 @@ impl<'a> Planner<'a> {
         if strictness == Strictness::All {
             return self.join_filled(left, kind, right, on);
         }
-        let (of_left, of_right, mut conditions) = (left.plan.ids(), right.plan.ids(), Vec::new());
+        let of_left = left.plan.ids();
+        let of_right = right.plan.ids();
+        let mut conditions = Vec::new();
         on.iter()
             .for_each(|condition| condition.clone().split(&Op::And, &mut conditions));
-        let (mut left_keys, mut right_keys, mut inequalities) =
-            (Vec::new(), Vec::new(), Vec::new());
+        let mut left_keys = Vec::new();
+        let mut right_keys = Vec::new();
+        let mut inequalities = Vec::new();
         // Comparisons of floats come with a test for NaN.
         conditions.retain(|condition| {
             !condition
@@ -232,7 +235,8 @@ impl<'a> Planner<'a> {
 
     /// Binds `array[index]`. A negative index counts from the end, and one out of range gives the default value.
     pub(super) fn element_or_zero(&mut self, array: Expr, index: Expr) -> Result<Expr> {
-        let (ty, index) = (element_of(&array)?, self.coerce(index, Type::Int64)?);
+        let ty = element_of(&array)?;
+        let index = self.coerce(index, Type::Int64)?;
         let slice = planned("arrayslice", Type::Text, vec![array, index, Expr::int(1)]);
         let is_missing = self.compare(
             Comparison::Equal,
@@ -262,7 +266,8 @@ impl<'a> Planner<'a> {
     }
 
     pub(super) fn map_value(&mut self, map: Expr, key: Expr) -> Result<Expr> {
-        let (keys, values) = (self.map_part(map.clone(), 0)?, self.map_part(map, 1)?);
+        let keys = self.map_part(map.clone(), 0)?;
+        let values = self.map_part(map, 1)?;
         let index = self.index_of(keys, key)?;
         self.element_or_zero(values, index)
     }
@@ -275,7 +280,8 @@ impl<'a> Planner<'a> {
     fn map(&mut self, arguments: &[Expr]) -> Result<Expr> {
         let mut part =
             |first| self.unify(arguments.iter().skip(first).step_by(2).cloned().collect());
-        let (keys, values) = (part(0)?, part(1)?);
+        let keys = part(0)?;
+        let values = part(1)?;
         let subtype = match (keys.first(), values.first()) {
             _ if keys.len() != values.len() => {
                 return invalid("map requires pairs of keys and values");
@@ -450,7 +456,8 @@ impl<'a> Planner<'a> {
         left: &Expr,
         right: &Expr,
     ) -> Result<Option<Expr>> {
-        let (left, right) = (left.clone(), right.clone());
+        let left = left.clone();
+        let right = right.clone();
         Ok(Some(match op {
             _ if !left.ty.is_timestamp() => return Ok(None),
             Arithmetic::Add | Arithmetic::Subtract if right.ty.is_number() => {
@@ -458,7 +465,8 @@ impl<'a> Planner<'a> {
                 self.arithmetic(op, left, seconds)?
             }
             Arithmetic::Subtract if right.ty.is_timestamp() => {
-                let (left, right) = (self.extract("epoch", left)?, self.extract("epoch", right)?);
+                let left = self.extract("epoch", left)?;
+                let right = self.extract("epoch", right)?;
                 self.arithmetic(op, left, right)?
             }
             _ => return Ok(None),

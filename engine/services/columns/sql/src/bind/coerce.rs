@@ -49,7 +49,8 @@ fn common(this: SqlType, other: SqlType) -> Option<SqlType> {
 impl Planner<'_> {
     /// Converts implicitly to a type that is at least as wide.
     pub(super) fn coerce(&mut self, expr: Expr, to: impl Into<SqlType>) -> Result<Expr> {
-        let (from, to) = (expr.sql_type(), to.into());
+        let from = expr.sql_type();
+        let to = to.into();
         let ty = to.ty;
         // Functions such as `floor` and `date_part` return whole numbers as floats.
         if expr.ty.is_float() && ty == Type::Int64 {

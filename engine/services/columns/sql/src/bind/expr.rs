@@ -21,7 +21,8 @@ type Compare<'a, 'c> = dyn Fn(&mut Planner<'a>, Comparison, &'a ast::Expr) -> Re
 
 /// Returns the operands of a chain such as `a AND b AND c`.
 pub(super) fn operands<'a>(chain: &'a ast::Expr, joint: &BinaryOperator) -> Vec<&'a ast::Expr> {
-    let (mut open, mut operands) = (vec![chain], Vec::new());
+    let mut open = vec![chain];
+    let mut operands = Vec::new();
     while let Some(next) = open.pop() {
         match next {
             ast::Expr::BinaryOp { left, op, right } if op == joint => {
@@ -256,7 +257,8 @@ impl<'a> Planner<'a> {
                 list,
                 negated,
             } => {
-                let (value, list) = (self.expr(expr)?, self.exprs(list)?);
+                let value = self.expr(expr)?;
+                let list = self.exprs(list)?;
                 negated_if(
                     negated,
                     self.reusing(value, |planner, value| planner.among(value, list))?,
@@ -348,7 +350,8 @@ impl<'a> Planner<'a> {
                 {
                     return self.quantified_match(expr, patterns, syntax, negated, Op::And);
                 }
-                let (text, pattern) = (self.expr(expr)?, self.expr(pattern)?);
+                let text = self.expr(expr)?;
+                let pattern = self.expr(pattern)?;
                 negated_if(negated, self.matches(text, pattern, syntax)?)
             }
             _ => return self.special_call(written),
@@ -599,7 +602,8 @@ impl<'a> Planner<'a> {
         right: &'a ast::Expr,
     ) -> Result<Expr> {
         let (ast::Expr::Tuple(left), ast::Expr::Tuple(right)) = (left, right) else {
-            let (left, right) = (self.expr(left)?, self.expr(right)?);
+            let left = self.expr(left)?;
+            let right = self.expr(right)?;
             return self.compare(comparison, left, right);
         };
         if left.len() != right.len() || left.is_empty() || left.len() > 32 {
@@ -675,7 +679,8 @@ impl<'a> Planner<'a> {
             _ => {}
         }
 
-        let (value, array) = (self.expr(left)?, self.expr(right)?);
+        let value = self.expr(left)?;
+        let array = self.expr(right)?;
         self.any_element(value, comparison, array)
     }
 
@@ -688,7 +693,8 @@ impl<'a> Planner<'a> {
         is_negated: &bool,
         joint: Op,
     ) -> Result<Expr> {
-        let (text, patterns) = (self.expr(text)?, self.expr(patterns)?);
+        let text = self.expr(text)?;
+        let patterns = self.expr(patterns)?;
         let tests = self.match_each(text, patterns, syntax)?.into_iter();
         Ok(Expr::joined(
             joint,

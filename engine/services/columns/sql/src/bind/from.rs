@@ -248,7 +248,8 @@ impl<'a> Planner<'a> {
         mut right: From,
         names: &[String],
     ) -> Result<From> {
-        let (mut on, mut merged) = (Vec::new(), Vec::new());
+        let mut on = Vec::new();
+        let mut merged = Vec::new();
         for name in names {
             let side = |side: &mut From| {
                 let [only] = lookup(&side.entries, None, name)[..] else {
@@ -260,7 +261,8 @@ impl<'a> Planner<'a> {
                 side.entries[only].reach = Reach::Qualified;
                 Ok(side.entries[only].clone())
             };
-            let (this, other) = (side(&mut left)?, side(&mut right)?);
+            let this = side(&mut left)?;
+            let other = side(&mut right)?;
             on.push(self.compare(Comparison::Equal, this.expr.clone(), other.expr.clone())?);
             let expr = match kind.0 {
                 JoinKind::Right => other.expr,

@@ -123,7 +123,8 @@ impl Planner<'_> {
         left: &Expr,
         right: &Expr,
     ) -> Result<Option<Expr>> {
-        let (json, other) = (left.clone(), right.clone());
+        let json = left.clone();
+        let other = right.clone();
         let is_json = left.ty == Type::Json;
         let is_jsonb_pair = [left, right]
             .iter()

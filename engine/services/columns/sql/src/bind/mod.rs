@@ -157,13 +157,14 @@ impl Query {
 
     /// Returns the plan as human-readable lines.
     pub fn explain(&self) -> Vec<String> {
-        let (mut lines, name) = (Vec::new(), |id: usize| {
+        let mut lines = Vec::new();
+        let name = |id: usize| {
             self.names
                 .get(id)
                 .filter(|name| !name.is_empty())
                 .cloned()
                 .unwrap_or_else(|| format!("#{id}"))
-        });
+        };
         optimize(self.plan.clone()).explain(0, &name, &mut lines, &mut Vec::new());
         lines
     }
@@ -287,10 +288,8 @@ impl<'a> Planner<'a> {
         text: &str,
         field: &Field,
     ) -> Result<Value> {
-        let (written, mut planner) = (
-            crate::parse::parse_expression(text)?,
-            Planner::new(catalog, environment),
-        );
+        let written = crate::parse::parse_expression(text)?;
+        let mut planner = Planner::new(catalog, environment);
         let value = planner.bind_standalone(&written)?;
         if value.is_random() {
             return Err(crate::Error::unsupported("a random default value"));

@@ -40,7 +40,8 @@ pub(super) fn numbers(op: Arithmetic, left: Expr, right: Expr) -> Expr {
     match op {
         _ if left.ty.is_integer() && right.ty.is_integer() => call(Type::Int64, left, right),
         Arithmetic::Multiply => {
-            let (integer_digits, scale) = (left_whole + right_whole, left_scale + right_scale);
+            let integer_digits = left_whole + right_whole;
+            let scale = left_scale + right_scale;
             let rounded = rounded_type(integer_digits, [&left, &right]);
             let has_quotient = left_scale.max(right_scale) >= MIN_SCALE;
             if scale <= rounded.scale() || scale <= MAX_PRODUCT_SCALE && !has_quotient {

@@ -136,10 +136,8 @@ impl Planner<'_> {
             syntax
         };
         let text = self.padded(text)?;
-        let (text, pattern) = (
-            self.coerce(text, Type::Text)?,
-            self.coerce(pattern, Type::Text)?,
-        );
+        let text = self.coerce(text, Type::Text)?;
+        let pattern = self.coerce(pattern, Type::Text)?;
         let name = match (pattern.value(), syntax) {
             (Some(source @ Value::Text(_)), _) => {
                 return Ok(Expr::test(

@@ -162,7 +162,8 @@ impl<'a> Planner<'a> {
                 }
             }
             ("timezone", 2) if arguments[0].ty == Type::Interval => {
-                let (offset, time) = (arguments.remove(0), arguments.remove(0));
+                let offset = arguments.remove(0);
+                let time = arguments.remove(0);
                 // The conversions between the two types must not apply the session's zone.
                 if time.ty == Type::Timestamp {
                     self.arithmetic(Arithmetic::Subtract, time, offset)?

@@ -295,7 +295,8 @@ impl<'a> Planner<'a> {
         let sides = (0..).zip(sides).map(marked).collect();
         let mut both = self.union(sides)?;
         let (_, side) = both.columns.pop().expect("it was added");
-        let (columns, mut keys) = (both.unchanged(), both.unchanged());
+        let columns = both.unchanged();
+        let mut keys = both.unchanged();
         if is_all {
             // Numbering the duplicates of each input makes them distinct.
             let number = self.var("", Type::Int64, false);
@@ -344,7 +345,8 @@ impl<'a> Planner<'a> {
             value_keyword: _,
             rows: written_rows,
         } = values;
-        let (mut plans, mut rows) = (Vec::new(), Vec::new());
+        let mut plans = Vec::new();
+        let mut rows = Vec::new();
         for (number, written) in (1..).zip(written_rows) {
             let (row, scope) = self.within(Vec::new(), |planner| match targets {
                 None => written

@@ -244,7 +244,9 @@ impl<'a> Planner<'a> {
 
     /// Plans the checks of a table's new rows.
     pub fn checks(&mut self, rules: &TableRules) -> Result<Checks> {
-        let (mut inputs, mut entries, mut conditions) = (Vec::new(), Vec::new(), Vec::new());
+        let mut inputs = Vec::new();
+        let mut entries = Vec::new();
+        let mut conditions = Vec::new();
         for ColumnRules { field, subtype, .. } in
             rules.columns.iter().filter(|_| !rules.checks.is_empty())
         {

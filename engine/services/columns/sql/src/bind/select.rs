@@ -60,10 +60,8 @@ impl<'a> Planner<'a> {
         (self.scope().aggregates, self.scope().windows) = (Some(Vec::new()), Some(Vec::new()));
         self.scope().sets = Some(Vec::new());
         let mut late = self.late(select, ending)?;
-        let (aggregates, mut windows) = (
-            self.scope().aggregates.take().unwrap_or_default(),
-            self.scope().windows.take().unwrap_or_default(),
-        );
+        let aggregates = self.scope().aggregates.take().unwrap_or_default();
+        let mut windows = self.scope().windows.take().unwrap_or_default();
         let mut subqueries = std::mem::take(&mut self.scope().subqueries);
         let computed: BTreeSet<Id> = aggregates
             .iter()
@@ -255,7 +253,8 @@ impl<'a> Planner<'a> {
             );
         }
         // Sort keys are projected as extra columns, so that each is evaluated only once.
-        let (shown, mut indexes) = (late.items.len(), Vec::new());
+        let shown = late.items.len();
+        let mut indexes = Vec::new();
         for key in &late.order {
             indexes.push(
                 late.items
@@ -288,7 +287,8 @@ impl<'a> Planner<'a> {
             .collect();
         let has_more = bound.columns.len() > shown;
         bound.columns.truncate(shown);
-        let (columns, plan) = (bound.unchanged(), ending.apply(bound.plan, keys));
+        let columns = bound.unchanged();
+        let plan = ending.apply(bound.plan, keys);
         Ok(Bound {
             plan: if has_more {
                 plan.project(columns)
@@ -312,7 +312,8 @@ impl<'a> Planner<'a> {
                             ast::Expr::Identifier(_) | ast::Expr::CompoundIdentifier(_)
                         )
                     );
-                    let (name, entries) = (self.item_name(item), &self.scope().entries);
+                    let name = self.item_name(item);
+                    let entries = &self.scope().entries;
                     // The result uses the table's spelling of the column name.
                     let entry = entries.iter().find(|entry| {
                         is_column && entry.expr == bound && entry.name.eq_ignore_ascii_case(&name)

@@ -57,10 +57,8 @@ impl<'a> Planner<'a> {
             bound.columns.push(("ordinality".into(), number));
         }
         if !scope.subqueries.is_empty() {
-            let (columns, left) = (
-                bound.unchanged(),
-                self.attach(Plan::unit(), scope.subqueries),
-            );
+            let columns = bound.unchanged();
+            let left = self.attach(Plan::unit(), scope.subqueries);
             let join = Lateral {
                 left,
                 right: bound.plan,

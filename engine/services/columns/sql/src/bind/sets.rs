@@ -151,7 +151,8 @@ impl Planner<'_> {
         let Some(columns) = self.set_columns(name, arguments)? else {
             return Ok(None);
         };
-        let (mut arrays, mut items) = (Vec::new(), Vec::new());
+        let mut arrays = Vec::new();
+        let mut items = Vec::new();
         let column_name = if columns.len() == 1 {
             column_name
         } else {

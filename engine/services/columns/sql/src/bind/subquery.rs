@@ -27,7 +27,8 @@ pub(super) fn untie(mut plan: Plan, outer: &BTreeSet<Id>) -> Option<(Plan, Vec<E
     }
     match plan {
         Plan::Filter(input, conditions) => {
-            let ((input, mut tied), mut parts) = (untie(*input, outer)?, Vec::new());
+            let (input, mut tied) = untie(*input, outer)?;
+            let mut parts = Vec::new();
             conditions
                 .into_iter()
                 .for_each(|condition| condition.split(&Op::And, &mut parts));
@@ -244,10 +245,8 @@ impl<'a> Planner<'a> {
                     rows.join(kind, plan, tied).project(columns)
                 }
                 None if is_test => {
-                    let (found, marker) = (
-                        self.var("", Type::Bool, true),
-                        self.var("", Type::Bool, false),
-                    );
+                    let found = self.var("", Type::Bool, true);
+                    let marker = self.var("", Type::Bool, false);
                     let first = Plan::Limit(Box::new(plan), 0, 1)
                         .project(vec![(marker, Expr::literal(Type::Bool, true))]);
                     let columns = rows
@@ -280,8 +279,9 @@ impl<'a> Planner<'a> {
         if !no_keys.is_empty() || calls.iter().any(|(_, call)| is_tied(call)) {
             return None;
         }
-        let ((rows, tied), mut keys, mut on) =
-            (untie((**rows).clone(), outer)?, Vec::new(), Vec::new());
+        let (rows, tied) = untie((**rows).clone(), outer)?;
+        let mut keys = Vec::new();
+        let mut on = Vec::new();
         for condition in tied {
             let sides = condition.arguments_of(&Op::Compare(Comparison::Equal))?;
             let (own, other) = [(&sides[0], &sides[1]), (&sides[1], &sides[0])]

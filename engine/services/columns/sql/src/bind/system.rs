@@ -185,7 +185,8 @@ impl Planner<'_> {
 
     /// Converts the OID of an object to its name. An unknown OID is shown as a number.
     pub(super) fn object_name_of(&mut self, oid: Expr) -> Result<Expr> {
-        let (ty, oid) = (oid.sql_type(), oid.refined(Subtype::Oid));
+        let ty = oid.sql_type();
+        let oid = oid.refined(Subtype::Oid);
         let name = match ty.subtype {
             Subtype::RegType => {
                 self.call("format_type", vec![oid.clone(), Expr::null(Type::Int64)])?

@@ -80,7 +80,8 @@ impl<'a> Planner<'a> {
             State::Shared(shared, names) => (shared.clone(), names.clone()),
             State::Recursing(table, columns, references) => {
                 *references += 1;
-                let (table, columns) = (table.clone(), columns.clone());
+                let table = table.clone();
+                let columns = columns.clone();
                 let mut bound = self.scan(table);
                 for ((_, var), column) in bound.columns.iter_mut().zip(columns) {
                     var.subtype = column.subtype;

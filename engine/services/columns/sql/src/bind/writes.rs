@@ -241,10 +241,8 @@ impl<'a> Planner<'a> {
         rows: Option<&'a Select>,
         targets: &[Target],
     ) -> Result<Affected> {
-        let (mut plan, mut values) = (
-            Plan::unit(),
-            Vec::from_iter(targets.iter().map(|target| target.default.clone())),
-        );
+        let mut plan = Plan::unit();
+        let mut values = Vec::from_iter(targets.iter().map(|target| target.default.clone()));
         if let Some(rows) = rows {
             let provided = rules.column_indexes(columns)?;
             let bound = self.inserted(
@@ -309,7 +307,9 @@ impl<'a> Planner<'a> {
         condition: Option<&'a ast::Expr>,
         targets: &[Target],
     ) -> Result<Affected> {
-        let ((old, id), mut rows, mut others) = (table.row(), table.from, Vec::new());
+        let (old, id) = table.row();
+        let mut rows = table.from;
+        let mut others = Vec::new();
         if !from.is_empty() {
             let mut joined = self.from(from)?;
             joined.entries.retain(|entry| entry.name != "_row");
@@ -435,7 +435,8 @@ impl<'a> Planner<'a> {
         clauses: &'a [MergeClause],
         targets: &[Target],
     ) -> Result<Affected> {
-        let ((old, id), rules) = (table.row(), table.rules);
+        let (old, id) = table.row();
+        let rules = table.rules;
         let source = self.joined(source, &[])?;
         let of_source = source.entries.clone();
         let mut rows = self.join_on(source, (JoinKind::Left, Strictness::All), table.from, on)?;

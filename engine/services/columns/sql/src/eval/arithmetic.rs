@@ -23,7 +23,8 @@ fn zip<T: Copy + Default>(
 
 /// Collects the results in a plain loop, so that the failure flag stays in a register.
 fn gather<T: Copy + Default>(results: impl ExactSizeIterator<Item = (T, bool)>) -> (Vec<T>, bool) {
-    let (mut all, mut has_failed) = (vec![T::default(); results.len()], false);
+    let mut all = vec![T::default(); results.len()];
+    let mut has_failed = false;
     for (slot, (result, fails)) in all.iter_mut().zip(results) {
         *slot = result;
         has_failed |= fails;
@@ -39,7 +40,8 @@ pub(super) fn compute(op: Arithmetic, this: &Array, other: &Array, ty: Type) -> 
     let validity = both_valid(this, other);
     match (this, other) {
         (Array::Float(this), Array::Float(divisors)) => {
-            let (this, other) = (this.values(), divisors.values());
+            let this = this.values();
+            let other = divisors.values();
             let (results, has_zero) = match op {
                 Arithmetic::Add => zip(this, other, |this, other| (this + other, false)),
                 Arithmetic::Subtract => zip(this, other, |this, other| (this - other, false)),
@@ -61,7 +63,8 @@ pub(super) fn compute(op: Arithmetic, this: &Array, other: &Array, ty: Type) -> 
             ));
         }
         (Array::Int(this), Array::Int(other)) => {
-            let (this, other) = (this.values(), other.values());
+            let this = this.values();
+            let other = other.values();
             let checked = |result: Option<i64>| (result.unwrap_or(0), result.is_none());
             let (results, has_failed) = match op {
                 Arithmetic::Add => zip(this, other, i64::overflowing_add),

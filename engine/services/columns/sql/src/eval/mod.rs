@@ -145,7 +145,8 @@ impl Expr {
             )),
             Op::Arithmetic(op) => self.compute_arithmetic(*op, arguments, batch),
             Op::Cast => {
-                let (input, from) = (arguments[0].compute_scaled(batch)?, arguments[0].sql_type());
+                let input = arguments[0].compute_scaled(batch)?;
+                let from = arguments[0].sql_type();
                 let result = cast::cast_narrow(&input.clone().untagged(), from.ty, self.ty)?;
                 Ok(self.with_scales(result, |row| from.scale_of(input.int_at(row))))
             }
@@ -165,7 +166,8 @@ impl Expr {
             Op::Function(function) => call(function, arguments, self.ty, batch),
             Op::External(function) => call_external(function, arguments, batch),
             Op::Let(number) => {
-                let (mut batch, mut body) = (batch.clone(), arguments[1].clone());
+                let mut batch = batch.clone();
+                let mut body = arguments[1].clone();
                 body.replace(&mut |part| {
                     (part.kind == Kind::Operand(*number)).then_some(Expr {
                         kind: Kind::Column(batch.columns.len()),
@@ -231,10 +233,8 @@ fn both_valid(this: &Array, other: &Array) -> Option<Bitmap> {
 
 /// Evaluates `AND` or `OR` with SQL's three-valued logic.
 fn logic(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
-    let (mut decided, mut unknown) = (
-        Bitmap::new_zeroed(batch.rows),
-        Bitmap::new_zeroed(batch.rows),
-    );
+    let mut decided = Bitmap::new_zeroed(batch.rows);
+    let mut unknown = Bitmap::new_zeroed(batch.rows);
     for argument in arguments {
         let array = argument.eval(batch).or_else(|_| {
             // Rows whose result is already known must not cause an error, as in `x <> 0 AND 1 / x > 1`.
@@ -264,7 +264,9 @@ fn logic(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
 /// Evaluates `CASE` or `coalesce`. Each branch is evaluated only for the rows that reach it.
 fn choose(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
     let mut open: Vec<u32> = (0..batch.rows as u32).collect();
-    let (mut results, mut indexes, mut length) = (Vec::new(), vec![0; batch.rows], 0);
+    let mut results = Vec::new();
+    let mut indexes = vec![0; batch.rows];
+    let mut length = 0;
     let branches = arguments.chunks(if *op == Op::Case { 2 } else { 1 });
     let last = branches.len() - 1;
     for (number, branch) in branches.enumerate() {
@@ -324,7 +326,8 @@ fn compare(comparison: Comparison, this: &Array, other: &Array) -> Array {
         (Array::Bool(this), Array::Bool(other)) => kernel(comparison, this, other, &other.value(0)),
         // The Polars kernel uses SIMD only with a nightly compiler.
         (Array::Int(numbers), Array::Int(other)) if other.len() == 1 => {
-            let (numbers, other) = (numbers.values(), other.value(0));
+            let numbers = numbers.values();
+            let other = other.value(0);
             match comparison {
                 Comparison::Equal => bits(numbers, |number| *number == other),
                 Comparison::NotEqual => bits(numbers, |number| *number != other),
@@ -393,7 +396,8 @@ fn call(function: &Function, arguments: &[Expr], ty: Type, batch: &Batch) -> Res
             .zip(&arrays)
             .try_for_each(|(argument, array)| check_finite(array, argument.ty, function.name()))?;
     }
-    let (mut results, mut bytes) = (Builder::new(ty), 0);
+    let mut results = Builder::new(ty);
+    let mut bytes = 0;
     for row in 0..arrays.iter().map(Array::len).max().unwrap_or(1) {
         for (value, array) in call
             .values

@@ -69,7 +69,8 @@ fn translated(mut source: &str) -> String {
 
 /// Converts a `SIMILAR TO` pattern to a regular expression.
 fn similar(source: &str, escape: Option<char>) -> String {
-    let (mut result, mut is_in_class) = ("^(?:".to_owned(), false);
+    let mut result = "^(?:".to_owned();
+    let mut is_in_class = false;
     let mut letters = source.chars();
     while let Some(letter) = letters.next() {
         match letter {
@@ -133,7 +134,8 @@ impl Pattern {
             Matcher::Regex(regex) => return regex.is_match(text),
             Matcher::Segments(segments) => segments,
         };
-        let (first, last) = (segments[0].needle(), segments[segments.len() - 1].needle());
+        let first = segments[0].needle();
+        let last = segments[segments.len() - 1].needle();
         let within = text
             .strip_prefix(first)
             .and_then(|rest| rest.strip_suffix(last));
@@ -160,8 +162,9 @@ impl Pattern {
 }
 
 fn like(source: &str, escape: Option<char>, flags: &str) -> Result<Matcher> {
-    let (mut expression, mut segments, mut is_plain) =
-        (format!("{flags}^"), vec![String::new()], flags.is_empty());
+    let mut expression = format!("{flags}^");
+    let mut segments = vec![String::new()];
+    let mut is_plain = flags.is_empty();
     let mut letters = source.chars();
     while let Some(mut letter) = letters.next() {
         match letter {

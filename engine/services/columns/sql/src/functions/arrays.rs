@@ -188,7 +188,8 @@ pub(super) const ALL: &[Function] = &[
     .taking_nulls(),
     // Returns the keys for 0, and the values for 1.
     function(":map_part", &[ANY, INT], Text, |c| {
-        let (types, part) = (map_types(c.subtypes[0]), c.int(1) as usize);
+        let types = map_types(c.subtypes[0]);
+        let part = c.int(1) as usize;
         let values = list::entries(types, &c.values[0])?
             .into_iter()
             .skip(part)
@@ -280,7 +281,8 @@ fn cast(call: &mut Call) -> Result<Value> {
 
 /// Evaluates `value op ANY (array)`. The third argument has a bit for each of less, equal and greater.
 fn any(call: &mut Call) -> Result<Value> {
-    let (value, mut is_unknown) = (&call.values[1], call.values[0].is_null());
+    let value = &call.values[1];
+    let mut is_unknown = call.values[0].is_null();
     for element in call.list(0)? {
         if value.is_null() || element.is_null() {
             is_unknown = true;
@@ -300,7 +302,8 @@ fn dimension(call: &Call, property: fn(i64, i64) -> i64) -> Result<Value> {
 }
 
 fn series(call: &mut Call) -> Result<Value> {
-    let (first, step) = (call.values[0].int(), i128::from(call.int_or(2, 1)));
+    let first = call.values[0].int();
+    let step = i128::from(call.int_or(2, 1));
     if step == 0 {
         return invalid("the step of generate_series must not be zero");
     }
@@ -322,13 +325,12 @@ fn to_string(call: &mut Call) -> Result<Value> {
     if call.values[..2].iter().any(Value::is_null) {
         return Ok(Value::Null);
     }
-    let (text, null) = (
-        call.text(0),
-        call.values
-            .get(2)
-            .filter(|null| !null.is_null())
-            .map(Value::text),
-    );
+    let text = call.text(0);
+    let null = call
+        .values
+        .get(2)
+        .filter(|null| !null.is_null())
+        .map(Value::text);
     let parts: Vec<_> = list::split(&text)?
         .into_iter()
         .filter_map(|part| part.or(null.clone()))
@@ -343,7 +345,8 @@ fn to_string(call: &mut Call) -> Result<Value> {
 }
 
 fn from_string(call: &mut Call) -> Result<Value> {
-    let (text, separator) = (call.text(0), call.text(1));
+    let text = call.text(0);
+    let separator = call.text(1);
     let parts: Vec<&str> = match &*separator {
         _ if text.is_empty() => Vec::new(),
         _ if call.values[1].is_null() => text.split_inclusive(|_| true).collect(),
@@ -363,7 +366,9 @@ fn from_string(call: &mut Call) -> Result<Value> {
 
 fn regexp_split(call: &mut Call) -> Result<Value> {
     let (regex, values) = call.regex(&flagged(call, 2)?)?;
-    let (text, mut parts, mut start) = (values[0].text(), Vec::new(), 0);
+    let text = values[0].text();
+    let mut parts = Vec::new();
+    let mut start = 0;
     for found in regex.find_iter(text.as_bytes()) {
         // An empty match is ignored at either end, and directly after another match.
         if found.end() > start

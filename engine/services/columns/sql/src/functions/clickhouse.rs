@@ -172,7 +172,8 @@ fn valid_text(bytes: &[u8]) -> Result<Value> {
 
 /// Returns the range that an offset and a length select. Either counts from the end if it is negative.
 fn slice(call: &Call, size: usize) -> Range<usize> {
-    let (size, length) = (size as i64, call.int_or(2, i64::MAX));
+    let size = size as i64;
+    let length = call.int_or(2, i64::MAX);
     let start = match call.int(1) {
         0 => size,
         offset @ 1.. => offset - 1,
@@ -282,7 +283,8 @@ fn start_of_interval(call: &mut Call) -> Result<Value> {
 }
 
 fn format_date_time(call: &mut Call) -> Result<Value> {
-    let (format, mut result) = (call.text(1), String::new());
+    let format = call.text(1);
+    let mut result = String::new();
     let expand = |part: &str| {
         part.replace("%F", "%Y-%m-%d")
             .replace("%T", "%H:%i:%S")

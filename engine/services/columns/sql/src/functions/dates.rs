@@ -124,7 +124,9 @@ pub(super) const ALL: &[Function] = &[
 
 /// Combines the hours, minutes and seconds that start at this argument.
 fn time_of_day(call: &Call, first: usize) -> Result<i64> {
-    let (hour, minute, second) = (call.int(first), call.int(first + 1), call.float(first + 2));
+    let hour = call.int(first);
+    let minute = call.int(first + 1);
+    let second = call.float(first + 2);
     if !(0..24).contains(&hour) || !(0..60).contains(&minute) || !(0.0..=60.0).contains(&second) {
         return invalid(format!("invalid time {hour}:{minute}:{second}"));
     }
@@ -160,7 +162,9 @@ fn micros(call: &Call) -> i64 {
 }
 
 pub(super) fn whole_part(call: &Call) -> Result<i64> {
-    let (unit, ty, micros) = (call.text(0), call.types[1], micros(call));
+    let unit = call.text(0);
+    let ty = call.types[1];
+    let micros = micros(call);
     let (date, time) = match ty {
         Type::Interval if call.subtypes[1] == Subtype::Hours => (0, micros),
         Type::Interval => (micros / DAY, micros % DAY),
@@ -191,7 +195,8 @@ pub(super) fn whole_part(call: &Call) -> Result<i64> {
 }
 
 fn seconds(call: &mut Call) -> Result<Value> {
-    let (micros, is_interval) = (micros(call), call.types[1] == Type::Interval);
+    let micros = micros(call);
+    let is_interval = call.types[1] == Type::Interval;
     let within = if is_interval {
         micros % MINUTE
     } else {
@@ -215,12 +220,14 @@ fn seconds(call: &mut Call) -> Result<Value> {
 
 /// Subtracts field by field, borrowing days from the month of the earlier timestamp.
 fn age(call: &mut Call) -> Result<Value> {
-    let (earlier, later) = (call.int(0).min(call.int(1)), call.int(0).max(call.int(1)));
+    let earlier = call.int(0).min(call.int(1));
+    let later = call.int(0).max(call.int(1));
     let [from, to] = [earlier, later].map(|time| {
         let (year, month, day) = civil(time.div_euclid(DAY));
         (year * 12 + month, day * DAY + time.rem_euclid(DAY))
     });
-    let (mut months, mut micros) = (to.0 - from.0, to.1 - from.1);
+    let mut months = to.0 - from.0;
+    let mut micros = to.1 - from.1;
     if micros < 0 {
         months -= 1;
         micros += (first_of(0, from.0 + 1) - first_of(0, from.0)) * DAY;
@@ -279,9 +286,11 @@ fn date_bin(call: &mut Call) -> Result<Value> {
 
 /// Returns the text of a `to_char` field, and the width to which it is padded.
 pub(super) fn field(name: &str, micros: i64) -> Option<(String, usize)> {
-    let (date, time) = (micros.div_euclid(DAY), micros.rem_euclid(DAY));
+    let date = micros.div_euclid(DAY);
+    let time = micros.rem_euclid(DAY);
     let (year, month, day) = civil(date);
-    let (month_name, day_name) = (MONTHS[month as usize - 1], WEEKDAYS[weekday(date) as usize]);
+    let month_name = MONTHS[month as usize - 1];
+    let day_name = WEEKDAYS[weekday(date) as usize];
     let word = |word: &str, width| Some((word.to_owned(), width));
     let (number, width) = match name {
         "MONTH" => return word(month_name, 9),
@@ -312,7 +321,8 @@ pub(super) fn field(name: &str, micros: i64) -> Option<(String, usize)> {
 }
 
 fn to_char(call: &mut Call) -> Result<Value> {
-    let (format, mut result) = (call.text(1), String::new());
+    let format = call.text(1);
+    let mut result = String::new();
     let mut rest = &*format;
     while let Some(first) = rest.chars().next() {
         if let Some(quoted) = rest.strip_prefix('"') {

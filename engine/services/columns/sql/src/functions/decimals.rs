@@ -161,11 +161,13 @@ fn used_decimals(call: &Call, at: usize) -> i32 {
 /// Rounds at the same place as PostgreSQL, which keeps at least 16 significant digits, unless the result type has
 /// fewer places.
 fn quotient(call: &mut Call) -> Result<Value> {
-    let (dividend, divisor) = (operand(call, 0), operand(call, 1));
+    let dividend = operand(call, 0);
+    let divisor = operand(call, 1);
     if divisor.0 == 0 {
         return Err(division_by_zero());
     }
-    let (this, other) = (leading_digit(dividend), leading_digit(divisor));
+    let this = leading_digit(dividend);
+    let other = leading_digit(divisor);
     let position = this.0 - other.0 - i32::from(this.1 <= other.1);
     let scale = i32::from(call.result.scale());
     let decimals = (SIGNIFICANT_DIGITS - 4 * position)
@@ -180,7 +182,8 @@ fn quotient(call: &mut Call) -> Result<Value> {
 }
 
 fn product(call: &mut Call) -> Result<Value> {
-    let (this, other) = (operand(call, 0), operand(call, 1));
+    let this = operand(call, 0);
+    let other = operand(call, 1);
     let digits = i32::from(call.result.scale()) - this.1 - other.1;
     let product = divide(
         I256::new(this.0).wrapping_mul(other.0.into()),

@@ -119,7 +119,8 @@ pub(super) const ALL: &[Function] = &[
         Ok((c.int(0) ^ c.int(1)).into())
     }),
     function("gcd", &[INT, INT], Int64, |c| {
-        let (mut this, mut other) = (c.values[0].int().abs(), c.values[1].int().abs());
+        let mut this = c.values[0].int().abs();
+        let mut other = c.values[1].int().abs();
         while other != 0 {
             (this, other) = (other, this % other);
         }
@@ -187,7 +188,8 @@ pub(super) fn defined(call: &Call, name: &str, result: f64) -> Result<Value> {
 
 /// Rounds to the number of decimal places in the second argument.
 fn rounded(call: &Call, exactly: fn(i128, i128) -> i128, float: fn(f64) -> f64) -> Result<Value> {
-    let (ty, digits) = (call.types[0], call.int_or(1, 0).clamp(-400, 400));
+    let ty = call.types[0];
+    let digits = call.int_or(1, 0).clamp(-400, 400);
     let Value::Int(number) = call.values[0] else {
         let unit = 10f64.powi(digits.abs() as i32);
         let result = if digits < 0 {
@@ -228,10 +230,8 @@ fn rounded(call: &Call, exactly: fn(i128, i128) -> i128, float: fn(f64) -> f64) 
 }
 
 fn width_bucket(call: &mut Call) -> Result<Value> {
-    let (share, buckets) = (
-        (call.float(0) - call.float(1)) / (call.float(2) - call.float(1)),
-        call.int(3),
-    );
+    let share = (call.float(0) - call.float(1)) / (call.float(2) - call.float(1));
+    let buckets = call.int(3);
     if buckets < 1 || call.float(1) == call.float(2) || share.is_nan() {
         return invalid(
             "width_bucket requires a number, two different bounds and at least one bucket",

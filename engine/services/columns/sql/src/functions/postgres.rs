@@ -164,7 +164,9 @@ pub(super) const ALL: &[Function] = &[
     })
     .optional(1),
     function(":bytea_overlay", &[BYTES, BYTES, INT, INT], Bytes, |c| {
-        let (bytes, new, start) = (c.values[0].bytes(), c.values[1].bytes(), c.int(2));
+        let bytes = c.values[0].bytes();
+        let new = c.values[1].bytes();
+        let start = c.int(2);
         if start < 1 {
             return invalid("the position of overlay must be positive");
         }
@@ -222,7 +224,8 @@ pub(super) const ALL: &[Function] = &[
 ];
 
 fn extract(call: &mut Call) -> Result<Value> {
-    let (unit, ty) = (call.text(0), call.types[1]);
+    let unit = call.text(0);
+    let ty = call.types[1];
     let Value::Int(time) = call.values[1] else {
         return Ok(Value::Null);
     };

@@ -16,7 +16,8 @@ pub(super) const ALL: &[Function] = &[
     })
     .optional(1),
     function("pg:regexp_count", &[TEXT, TEXT, INT, TEXT], Int32, |c| {
-        let (regex, text) = (compiled(c, 3)?, c.text(0));
+        let regex = compiled(c, 3)?;
+        let text = c.text(0);
         let count = regex
             .matches(&text, start(c, 2)?)
             .try_fold(0i64, |count, found| found.map(|_| count + 1));
@@ -42,7 +43,8 @@ pub(super) const ALL: &[Function] = &[
     .optional(4)
     .making_nulls(),
     function("pg::substring", &[TEXT, TEXT], Text, |c| {
-        let (regex, text) = (compiled(c, 2)?, c.text(0));
+        let regex = compiled(c, 2)?;
+        let text = c.text(0);
         let found = nth(&regex, &text, 0, 0)?;
         Ok(part(
             &text,
@@ -179,7 +181,8 @@ fn position(call: &mut Call) -> Result<Value> {
 
 /// Replaces the matches with these indexes.
 fn replace(call: &Call, regex: &Posix, start: usize, indexes: Range<usize>) -> Result<Value> {
-    let (text, replacement) = (call.text(0), call.text(2));
+    let text = call.text(0);
+    let replacement = call.text(2);
     let mut result = String::new();
     let mut copied = 0;
     for (index, found) in regex.matches(&text, start).take(indexes.end).enumerate() {
@@ -232,7 +235,8 @@ fn arrays(regex: &Posix, text: &str, max_matches: usize) -> Result<Vec<Value>> {
 }
 
 fn split(call: &mut Call) -> Result<Value> {
-    let (regex, text) = (compiled(call, 2)?, call.text(0));
+    let regex = compiled(call, 2)?;
+    let text = call.text(0);
     let mut parts = Vec::new();
     let mut start = 0;
     for found in regex.matches(&text, 0) {
@@ -250,7 +254,8 @@ fn split(call: &mut Call) -> Result<Value> {
 /// Converts the pattern and the escape character of `SUBSTRING ... SIMILAR` to a regular expression. Its group is the part
 /// between the escaped quotes.
 fn similar_pattern(call: &mut Call) -> Result<Value> {
-    let (pattern, escape) = (call.text(0), call.text(1));
+    let pattern = call.text(0);
+    let escape = call.text(1);
     if escape.chars().count() > 1 {
         return invalid("ESCAPE requires a string of at most one character");
     }

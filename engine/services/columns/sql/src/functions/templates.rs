@@ -13,7 +13,8 @@ use crate::{
 pub(super) const ALL: &[Function] = &[
     function(":to_char", &[Takes::Number, TEXT], Text, number_to_char),
     function(":to_timestamp", &[TEXT, TEXT], Timestamp, |c| {
-        let (text, template) = (c.text(0), c.text(1));
+        let text = c.text(0);
+        let template = c.text(1);
         match read_timestamp(&text, &template)? {
             Some(micros) => Ok(micros.into()),
             None => invalid(format!(
@@ -92,7 +93,8 @@ fn number_to_char(call: &mut Call) -> Result<Value> {
 
 /// Supports `9`, `0`, separators, signs and a currency symbol.
 fn to_number(call: &mut Call) -> Result<Value> {
-    let (text, written) = (call.text(0), call.text(1));
+    let text = call.text(0);
+    let written = call.text(1);
     let template = written
         .to_uppercase()
         .replace("FM", "")
@@ -112,7 +114,8 @@ fn to_number(call: &mut Call) -> Result<Value> {
         let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
         [whole, fraction].map(|part| part.matches(char::is_numeric).count())
     };
-    let (found, allowed) = (digits(&number), digits(&template));
+    let found = digits(&number);
+    let allowed = digits(&template);
     // PostgreSQL would drop the digits that do not fit.
     if found[0] > allowed[0]
         || found[1] > allowed[1]
@@ -133,7 +136,8 @@ fn to_number(call: &mut Call) -> Result<Value> {
 /// Writes digits into a template from the right. Its first `0` and all places after it are filled with zeros.
 fn fill(template: &str, digits: &str) -> String {
     let zeros = template.find('0').unwrap_or(template.len());
-    let (mut digits, mut filled) = (digits.chars().rev().peekable(), Vec::new());
+    let mut digits = digits.chars().rev().peekable();
+    let mut filled = Vec::new();
     for (at, symbol) in template.char_indices().rev() {
         match symbol {
             _ if digits.peek().is_none() && at < zeros => break,
@@ -164,10 +168,13 @@ const FIELDS: [(&str, usize, usize); 14] = [
 
 /// Returns `None` if the text does not match the template.
 fn read_timestamp(text: &str, written: &str) -> Result<Option<i64>> {
-    let (text, template) = (text.to_ascii_uppercase(), written.to_ascii_uppercase());
-    let (mut text, mut template) = (text.trim(), template.trim());
+    let text = text.to_ascii_uppercase();
+    let template = written.to_ascii_uppercase();
+    let mut text = text.trim();
+    let mut template = template.trim();
     // The year, month, day, hour, minute, second and microsecond, and the hours that PM adds.
-    let (mut parts, mut has_12_hours) = ([0, 1, 1, 0, 0, 0, 0, 0], false);
+    let mut parts = [0, 1, 1, 0, 0, 0, 0, 0];
+    let mut has_12_hours = false;
     let mut is_set = parts.map(|_| false);
 
     while let Some(first) = template.chars().next() {

@@ -177,7 +177,8 @@ fn lower(letter: char) -> char {
 
 fn translate(call: &mut Call) -> Result<Value> {
     let mut replacements = BTreeMap::new();
-    let (from, to) = (call.text(1), call.text(2));
+    let from = call.text(1);
+    let to = call.text(2);
     for (letter, replacement) in from
         .chars()
         .zip(to.chars().map(Some).chain(std::iter::repeat(None)))
@@ -227,7 +228,8 @@ fn octet_length(call: &mut Call) -> Result<Value> {
 }
 
 fn initcap(call: &mut Call) -> Result<Value> {
-    let (mut result, mut is_within) = (String::new(), false);
+    let mut result = String::new();
+    let mut is_within = false;
     for letter in call.text(0).chars() {
         result.push(if is_within {
             lower(letter)
@@ -240,7 +242,8 @@ fn initcap(call: &mut Call) -> Result<Value> {
 }
 
 fn substring(call: &mut Call) -> Result<Value> {
-    let (first, length) = (call.int(1), call.int_or(2, i64::MAX));
+    let first = call.int(1);
+    let length = call.int_or(2, i64::MAX);
     if length < 0 {
         return invalid("substring length must not be negative");
     }
@@ -281,13 +284,16 @@ fn padding(call: &Call) -> Result<(String, String)> {
 }
 
 fn repeat(call: &mut Call) -> Result<Value> {
-    let (text, times) = (call.values[0].bytes(), call.int(1).max(0) as usize);
+    let text = call.values[0].bytes();
+    let times = call.int(1).max(0) as usize;
     bounded(text.len().saturating_mul(times))?;
     Ok(Value::Text(text.repeat(times)))
 }
 
 fn replace(call: &mut Call) -> Result<Value> {
-    let (text, old, new) = (call.text(0), call.text(1), call.text(2));
+    let text = call.text(0);
+    let old = call.text(1);
+    let new = call.text(2);
     if old.is_empty() {
         return Ok(call.values[0].clone());
     }
@@ -296,7 +302,9 @@ fn replace(call: &mut Call) -> Result<Value> {
 }
 
 fn split_part(call: &mut Call) -> Result<Value> {
-    let (text, separator, number) = (call.text(0), call.text(1), call.int(2));
+    let text = call.text(0);
+    let separator = call.text(1);
+    let number = call.int(2);
     let parts: Vec<&str> = if separator.is_empty() {
         vec![&text]
     } else {
@@ -364,7 +372,9 @@ fn regexp_replace(call: &mut Call) -> Result<Value> {
         1
     };
     let (regex, values) = call.regex(&flagged(call, 3)?)?;
-    let (text, mut result, mut done) = (values[0].bytes(), Vec::new(), 0);
+    let text = values[0].bytes();
+    let mut result = Vec::new();
+    let mut done = 0;
     for groups in regex.captures_iter(text).take(limit) {
         let full_match = groups.get_match();
         result.extend(&text[done..full_match.start()]);
@@ -389,7 +399,9 @@ fn regexp_replace(call: &mut Call) -> Result<Value> {
 }
 
 fn overlay(call: &mut Call) -> Result<Value> {
-    let (text, new, start) = (call.text(0), call.text(1), call.int(2));
+    let text = call.text(0);
+    let new = call.text(1);
+    let start = call.int(2);
     if start < 1 {
         return invalid("the position of overlay must be positive");
     }

@@ -42,7 +42,9 @@ pub(super) const ALL: &[Function] = &[
         },
     ),
     function(":trunc_local", &[TEXT, TEXT, MOMENT], TimestampTz, |c| {
-        let (zone, unit, utc) = (c.session_zone()?, c.text(1), c.int(2));
+        let zone = c.session_zone()?;
+        let unit = c.text(1);
+        let utc = c.int(2);
         let local = zone.to_local(utc);
         let start = truncate(local, &unit)?;
         // An hour that occurs twice keeps its offset.

@@ -21,12 +21,10 @@ fn sample(table: &Table) -> impl Iterator<Item = usize> {
 }
 
 fn table_rows(table: &Table) -> f64 {
-    let (sampled, row_groups) = (
-        sample(table)
-            .map(|row_group| table.rows.rows(row_group))
-            .sum::<usize>(),
-        table.rows.pieces(),
-    );
+    let sampled = sample(table)
+        .map(|row_group| table.rows.rows(row_group))
+        .sum::<usize>();
+    let row_groups = table.rows.pieces();
     sampled as f64 * row_groups as f64 / row_groups.clamp(1, SAMPLE) as f64
 }
 
@@ -71,7 +69,8 @@ pub(crate) fn rows(plan: &Plan) -> f64 {
                 .min(rows * USUAL)
         }
         Plan::Join(join) => {
-            let (left, right) = (rows(&join.left), rows(&join.right));
+            let left = rows(&join.left);
+            let right = rows(&join.right);
             match join.kind {
                 JoinKind::Inner => joined(left, right, &join.on, &|id| {
                     origin(&join.left, id).or_else(|| origin(&join.right, id))
@@ -90,7 +89,8 @@ type Span<'a> = &'a dyn Fn(Id) -> Option<(f64, f64)>;
 
 fn share_of_all(conditions: &[Expr], span: Span<'_>) -> f64 {
     // Two bounds on the same column are not independent: the fractions that they exclude add up.
-    let (mut ranges, mut others) = (std::collections::BTreeMap::new(), 1.0);
+    let mut ranges = std::collections::BTreeMap::new();
+    let mut others = 1.0;
     for condition in conditions {
         match condition.bound() {
             Some((id, comparison, _)) if comparison != Comparison::Equal && span(id).is_some() => {
@@ -144,10 +144,8 @@ pub(super) struct Origin {
 pub(super) fn origin(plan: &Plan, id: Id) -> Option<Origin> {
     match plan {
         Plan::Scan(table, columns, _) => {
-            let (column, rows) = (
-                columns.iter().position(|column| column.id == id)?,
-                table_rows(table).max(1.0),
-            );
+            let column = columns.iter().position(|column| column.id == id)?;
+            let rows = table_rows(table).max(1.0);
             Some(Origin {
                 rows,
                 distinct: span(table, column).map_or(rows, |(min, max)| rows.min(max - min + 1.0)),
@@ -181,7 +179,9 @@ pub(super) fn joined<'a>(
     on: impl IntoIterator<Item = &'a Expr>,
     origin: &dyn Fn(Id) -> Option<Origin>,
 ) -> f64 {
-    let (mut keys, mut max_keys, mut others) = (1.0, 1.0f64, 1.0);
+    let mut keys = 1.0;
+    let mut max_keys = 1.0f64;
+    let mut others = 1.0;
     for condition in on {
         let Some(sides) = condition.arguments_of(&Op::Compare(Comparison::Equal)) else {
             others *= USUAL;

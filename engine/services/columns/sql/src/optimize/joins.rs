@@ -26,7 +26,8 @@ fn flatten(plan: Plan, inputs: &mut Vec<Plan>, conditions: &mut Vec<Expr>) {
 }
 
 pub(super) fn order(plan: Plan, above: Vec<Expr>) -> Plan {
-    let (mut plans, mut conditions) = (Vec::new(), Vec::new());
+    let mut plans = Vec::new();
+    let mut conditions = Vec::new();
     flatten(plan, &mut plans, &mut conditions);
     conditions.extend(above);
     let random = conditions
@@ -68,7 +69,8 @@ pub(super) fn order(plan: Plan, above: Vec<Expr>) -> Plan {
     }
     while inputs.len() > 1 {
         let cost = |(first, second): (usize, usize)| {
-            let (left, other) = (&inputs[first], &inputs[second]);
+            let left = &inputs[first];
+            let other = &inputs[second];
             let on = || {
                 open.iter()
                     .filter(|(parts, _)| parts & !(left.parts | other.parts) == 0)
@@ -87,7 +89,8 @@ pub(super) fn order(plan: Plan, above: Vec<Expr>) -> Plan {
             .map(cost)
             .min_by(|left, other| left.0.cmp(&other.0).then(left.1.total_cmp(&other.1)));
         let (_, rows, first, second) = best.expect("there are two inputs");
-        let (other, left) = (inputs.remove(second), inputs.remove(first));
+        let other = inputs.remove(second);
+        let left = inputs.remove(first);
         let parts = left.parts | other.parts;
         let (large, small) = if left.rows >= other.rows {
             (left, other)

@@ -110,9 +110,11 @@ fn through(
     columns: &[(Var, Expr)],
     later: &BTreeSet<Id>,
 ) -> (Vec<Expr>, Vec<Expr>) {
-    let (mut below, mut above) = (Vec::new(), Vec::new());
+    let mut below = Vec::new();
+    let mut above = Vec::new();
     for condition in conditions {
-        let (mut moved, mut parts) = (condition.clone(), 0);
+        let mut moved = condition.clone();
+        let mut parts = 0;
         moved.substitute(columns);
         let is_large = moved.any(&mut |_| {
             parts += 1;
@@ -176,14 +178,16 @@ fn outer_join(join: Join, conditions: Vec<Expr>) -> Plan {
             .join(kind, optimize(right), conjuncts(on))
             .filter(conditions);
     }
-    let (of_left, of_right) = (left.ids(), right.ids());
+    let of_left = left.ids();
+    let of_right = right.ids();
     let (early, late) = conditions
         .into_iter()
         .partition(|condition| condition.columns().is_subset(&of_left));
     let (on_right, on) = conjuncts(on)
         .into_iter()
         .partition(|condition| condition.columns().is_subset(&of_right) && !condition.is_random());
-    let (left, right) = (push(left, early), push(right, on_right));
+    let left = push(left, early);
+    let right = push(right, on_right);
     let swapped = match kind {
         _ if estimate::rows(&left) * 2.0 >= estimate::rows(&right) => None,
         JoinKind::Left => Some(JoinKind::Right),

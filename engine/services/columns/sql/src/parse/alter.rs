@@ -77,7 +77,8 @@ impl Reader<'_> {
             )]);
         }
         self.takes("COLUMN");
-        let (if_there, mut constraints) = (self.if_there(), Vec::new());
+        let if_there = self.if_there();
+        let mut constraints = Vec::new();
         let (column, options) = self.column(&mut constraints)?;
         let constraints = constraints
             .into_iter()
@@ -105,14 +106,16 @@ impl Reader<'_> {
                 .column_name()
                 .map(|(table, column)| TableChange::OwnedBy(table, column));
         } else if self.takes("DROP CONSTRAINT") {
-            let (if_absent, name) = (self.if_absent(), self.word()?);
+            let if_absent = self.if_absent();
+            let name = self.word()?;
             // Nothing depends on a constraint.
             let _ = self.takes("CASCADE") || self.takes("RESTRICT");
             return Ok(TableChange::DropConstraint(name, if_absent));
         } else if self.takes("ALTER COLUMN") || self.takes("ALTER") {
             return self.column_change(table);
         } else if self.takes("DROP COLUMN") || self.takes("DROP") {
-            let (if_absent, name) = (self.if_absent(), self.word()?);
+            let if_absent = self.if_absent();
+            let name = self.word()?;
             // A column that a view uses is never dropped.
             let _ = self.takes("CASCADE") || self.takes("RESTRICT");
             Alteration::Drop(name, if_absent)
@@ -170,7 +173,8 @@ impl Reader<'_> {
 
     pub(super) fn drop(&mut self) -> Result<Command> {
         if self.takes_schema("DROP")? {
-            let (if_absent, name) = (self.if_absent(), self.schema_name()?);
+            let if_absent = self.if_absent();
+            let name = self.schema_name()?;
             if self.takes("CASCADE") || self.dialect == Dialect::ClickHouse {
                 return Ok(Command::Basic(Statement::DropSchema(name.schema)));
             }
@@ -185,7 +189,8 @@ impl Reader<'_> {
         else {
             return self.reject_object("DROP");
         };
-        let (if_absent, names) = (self.if_absent(), self.list(Reader::name)?);
+        let if_absent = self.if_absent();
+        let names = self.list(Reader::name)?;
         let cascades = self.takes("CASCADE");
         let _ = self.takes("RESTRICT") || self.takes("SYNC");
         Ok(Command::Drop(DropRelations {

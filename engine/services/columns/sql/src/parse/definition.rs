@@ -478,7 +478,8 @@ impl Reader<'_> {
         &mut self,
         constraints: &mut Vec<Constraint>,
     ) -> Result<(ColumnDefinition, ColumnOptions)> {
-        let (name, mut options) = (self.word()?, ColumnOptions::default());
+        let name = self.word()?;
+        let mut options = ColumnOptions::default();
         let serials = [
             ("smallserial", Type::Int16),
             ("serial", Type::Int32),
@@ -496,7 +497,8 @@ impl Reader<'_> {
         };
         options.subtype = ty.subtype;
 
-        let (mut nullable, mut default) = (is_nullable || self.dialect == Dialect::Postgres, None);
+        let mut nullable = is_nullable || self.dialect == Dialect::Postgres;
+        let mut default = None;
         loop {
             if self.takes("NULL") {
                 nullable = true;

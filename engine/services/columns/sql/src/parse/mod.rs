@@ -146,7 +146,8 @@ pub(crate) fn parse_query(text: &str, dialect: Dialect) -> Result<Select> {
 /// Renames a column in the text of an expression.
 pub fn rename_column(text: &str, dialect: Dialect, old: &str, new: &str) -> Result<String> {
     let reader = Reader::new(text, &dialect)?;
-    let (mut renamed, mut copied) = (String::new(), 0);
+    let mut renamed = String::new();
+    let mut copied = 0;
     for at in (0..).take_while(|at| reader.parser.token_at(*at).token != Token::EOF) {
         let TokenWithSpan { token, span } = reader.parser.token_at(at);
         let is_name =
@@ -455,7 +456,8 @@ impl<'a> Reader<'a> {
     }
 
     fn select(&mut self) -> Result<Select> {
-        let (first, query) = (self.parser.index(), self.parser.parse_query()?);
+        let first = self.parser.index();
+        let query = self.parser.parse_query()?;
         let has_word = |keyword: &str| {
             (first..self.parser.index())
                 .any(|at| precedence::is_word(&self.parser.token_at(at).token, keyword))
@@ -564,13 +566,11 @@ impl<'a> Reader<'a> {
     /// Parses `COPY` options, in parentheses or in the older form without them.
     fn copy_options(&mut self) -> Result<CopyOptions> {
         self.takes("WITH");
-        let (mut options, is_enclosed) = (
-            CopyOptions {
-                format: "text".into(),
-                ..CopyOptions::default()
-            },
-            self.parser.consume_token(&Token::LParen),
-        );
+        let mut options = CopyOptions {
+            format: "text".into(),
+            ..CopyOptions::default()
+        };
+        let is_enclosed = self.parser.consume_token(&Token::LParen);
         let mut specified = Vec::new();
         while !self.is_at_end() && self.parser.peek_token_ref().token != Token::RParen {
             let option = self.word()?.to_lowercase();

@@ -11,7 +11,8 @@ use sqlparser::{ast, tokenizer::Token};
 impl Reader<'_> {
     /// Returns whether the `WITH` clause that comes next belongs to a write.
     pub(super) fn sees_write_after_with(&self) -> bool {
-        let (mut depth, mut follows_query) = (0, false);
+        let mut depth = 0;
+        let mut follows_query = false;
         for token in (self.parser.index()..).map(|at| &self.parser.token_at(at).token) {
             match token {
                 Token::EOF | Token::SemiColon => break,

@@ -88,13 +88,12 @@ impl Aggregate {
     ) -> Result<()> {
         let mut pool: Pool<(Groups, Option<Part>)> = Pool::default();
         // Only the first part decides, so that the result does not depend on the number of parts in flight.
-        let (mut is_first, mut continues) = (true, true);
+        let mut is_first = true;
+        let mut continues = true;
         loop {
             pool.fill(context, |context| {
-                let (part, mut partial) = (
-                    continues.then(|| input.step.next_part(context))??,
-                    Groups::new(&self.grouping),
-                );
+                let part = continues.then(|| input.step.next_part(context))??;
+                let mut partial = Groups::new(&self.grouping);
                 Some(Box::new(move |context| {
                     let unfinished = drain(part, context, |batch| {
                         partial.add(&batch).map(|()| batch.rows)

@@ -137,13 +137,11 @@ impl Directory {
         };
         let numbered = || Array::ints(groups.iter().map(|group| i64::from(*group)).collect());
         if self.call.distinct {
-            let (pairs, mut is_new) = (
-                Batch {
-                    rows: batch.rows,
-                    columns: vec![numbered(), values.clone()],
-                },
-                vec![false; batch.rows],
-            );
+            let pairs = Batch {
+                rows: batch.rows,
+                columns: vec![numbered(), values.clone()],
+            };
+            let mut is_new = vec![false; batch.rows];
             if let Some((_, unseen)) = &mut self.unseen {
                 let is_unseen =
                     crate::bits(&self.seen.find(&pairs.columns, batch.rows), |number| {
@@ -489,10 +487,8 @@ fn ordered(fold: &Fold, all: &Batch, rows: &[u32]) -> Value {
                 let part = Interval::unpack(above - below).times(position.fract());
                 return part.map(|part| Value::Int(below + part.pack())).into();
             }
-            let (below, above) = (
-                value(position as usize).float(),
-                value(position.ceil() as usize).float(),
-            );
+            let below = value(position as usize).float();
+            let above = value(position.ceil() as usize).float();
             Value::Float(if below == above {
                 below
             } else {

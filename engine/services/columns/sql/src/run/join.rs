@@ -45,15 +45,16 @@ struct Running {
 }
 
 pub(super) fn build(join: plan::Join, needed: &BTreeSet<Id>, used: &BTreeSet<Id>) -> Input {
-    let (of_left, of_right) = (join.left.ids(), join.right.ids());
+    let of_left = join.left.ids();
+    let of_right = join.right.ids();
     let previews_left =
         matches!(join.kind, JoinKind::Single | JoinKind::Left) && is_grouped(&join.right);
-    let (left, right) = (
-        super::build(join.left, used),
-        super::build(join.right, used),
-    );
+    let left = super::build(join.left, used);
+    let right = super::build(join.right, used);
     let both = [&left.columns[..], &right.columns].concat();
-    let (mut left_keys, mut right_keys, mut others) = (Vec::new(), Vec::new(), Vec::new());
+    let mut left_keys = Vec::new();
+    let mut right_keys = Vec::new();
+    let mut others = Vec::new();
     for condition in join.on {
         match condition.comparison_between(&of_left, &of_right) {
             Some((operand, Comparison::Equal, other)) => {
@@ -116,7 +117,8 @@ impl Join {
             if std::mem::take(&mut self.previews_left) {
                 left = restrict_right(spec, left, &mut right, context)?;
             }
-            let (mut right, mut memory) = (right.gathered(), Reservation::new("a join"));
+            let mut right = right.gathered();
+            let mut memory = Reservation::new("a join");
             let may_spill = level < MAX_LEVELS && !spec.right_keys.is_empty() && !spec.is_random();
             let (batches, file) = right.read_all(
                 context,
@@ -208,8 +210,11 @@ fn restrict_right(
     right: &mut Input,
     context: &mut Context<'_>,
 ) -> Result<Input> {
-    let (mut left, mut batches, mut bytes) = (left.gathered(), VecDeque::new(), 0);
-    let (columns, mut memory) = (left.columns.clone(), Reservation::new("a join"));
+    let mut left = left.gathered();
+    let mut batches = VecDeque::new();
+    let mut bytes = 0;
+    let columns = left.columns.clone();
+    let mut memory = Reservation::new("a join");
     while let Some(batch) = left.next(context)? {
         bytes += batches.push_back_mut(batch.compact()).size();
         memory.resize(context.budget, bytes)?;

@@ -77,10 +77,8 @@ impl KeySet {
     /// Returns whether any key may lie within the zone.
     pub fn overlaps(&self, zone: &Zone) -> bool {
         let distance = |value: &Value| value.int() - i128::from(self.min);
-        let (first, last) = (
-            distance(&zone.least).max(0),
-            distance(&zone.most).min(self.span.into()),
-        );
+        let first = distance(&zone.least).max(0);
+        let last = distance(&zone.most).min(self.span.into());
         first <= last
             && (self.span >= MAX_BITS
                 || self.words[first as usize / 64..=last as usize / 64]

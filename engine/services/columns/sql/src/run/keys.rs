@@ -217,7 +217,8 @@ impl Keys {
 
     #[inline(always)]
     fn insert_words(&mut self, words: &[u64], width: usize) -> (Vec<u32>, Vec<u32>) {
-        let (mut numbers, mut new) = (vec![0; words.len() / width], Vec::new());
+        let mut numbers = vec![0; words.len() / width];
+        let mut new = Vec::new();
         for (row, (key, number)) in words.chunks_exact(width).zip(&mut numbers).enumerate() {
             self.preload(words, row, width);
             let slot = self.slot(key, width);
@@ -234,8 +235,10 @@ impl Keys {
 
     /// Inserts sorted keys, where a key is new if it differs from the previous one.
     fn insert_ascending(&mut self, words: &[u64]) -> (Vec<u32>, Vec<u32>) {
-        let (mut numbers, mut new) = (vec![0; words.len()], vec![0; words.len()]);
-        let (mut last, mut added) = (self.words.last().copied(), 0);
+        let mut numbers = vec![0; words.len()];
+        let mut new = vec![0; words.len()];
+        let mut last = self.words.last().copied();
+        let mut added = 0;
         for (row, (word, number)) in words.iter().zip(&mut numbers).enumerate() {
             new[added] = row as u32;
             added += usize::from(last.replace(*word) != Some(*word));
@@ -301,7 +304,8 @@ fn encode(
 ) -> (Vec<u64>, usize) {
     let (values, marks) = widths(columns);
     let width = values + if marks_nulls { marks } else { 0 };
-    let (mut words, mut at) = (vec![0u64; rows * width], 0);
+    let mut words = vec![0u64; rows * width];
+    let mut at = 0;
     for (number, column) in columns.iter().enumerate() {
         let keys = words.chunks_exact_mut(width);
         match column {

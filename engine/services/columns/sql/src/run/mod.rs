@@ -131,7 +131,8 @@ impl Input {
         bytes_per_row: usize,
         may_spill: bool,
     ) -> Result<(Vec<Batch>, Option<spill::SpillFile>)> {
-        let (mut batches, mut rows) = (vec![self.empty()], 0);
+        let mut batches = vec![self.empty()];
+        let mut rows = 0;
         while let Some(batch) = self.next(context)? {
             rows += batch.rows;
             memory::check_rows(rows)?;

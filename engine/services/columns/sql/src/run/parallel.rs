@@ -159,7 +159,8 @@ impl<T: Send + 'static> Pool<T> {
         queue.workers += missing;
         drop(queue);
         for _ in 0..missing {
-            let (shared, budget) = (self.shared.clone(), context.budget.clone());
+            let shared = self.shared.clone();
+            let budget = context.budget.clone();
             context.files.spawn(Box::new(move |files| {
                 loop {
                     if let Some(mut queue) = shared.run_one(shared.lock(), files, &budget) {

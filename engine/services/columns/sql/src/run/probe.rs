@@ -63,7 +63,8 @@ impl BuildSide {
         mut memory: Reservation,
         context: &Context<'_>,
     ) -> Result<BuildSide> {
-        let (mut keys, mut numbers) = (Keys::default(), Vec::with_capacity(rows.rows));
+        let mut keys = Keys::default();
+        let mut numbers = Vec::with_capacity(rows.rows);
         for slice in Slices::of(rows.clone()) {
             numbers.extend(
                 keys.insert(&eval_all(&spec.right_keys, &slice)?, slice.rows)
@@ -171,8 +172,9 @@ impl Prober {
             && build_side.ranges.is_none()
         {
             probe.at = probe.batch.rows;
-            let (mut lefts, mut rights, mut count) =
-                (vec![0; probe.at], std::mem::take(&mut probe.candidates), 0);
+            let mut lefts = vec![0; probe.at];
+            let mut rights = std::mem::take(&mut probe.candidates);
+            let mut count = 0;
             for row in 0..probe.at {
                 (lefts[count], rights[count]) = (row as u32, rights[row]);
                 count += usize::from(rights[count] != ABSENT);
@@ -182,12 +184,11 @@ impl Prober {
             return (lefts, rights);
         }
 
-        let (mut lefts, mut rights) = (Vec::new(), Vec::new());
+        let mut lefts = Vec::new();
+        let mut rights = Vec::new();
         while probe.at < probe.batch.rows && lefts.len() < BATCH_ROWS {
-            let (candidate, end) = (
-                &mut probe.candidates[probe.at],
-                probe.ends.get(probe.at).copied().unwrap_or(ABSENT),
-            );
+            let candidate = &mut probe.candidates[probe.at];
+            let end = probe.ends.get(probe.at).copied().unwrap_or(ABSENT);
             if *candidate >= end || !kind.shows_right() && probe.has_partner[probe.at] {
                 probe.at += 1;
             } else if marks_only {
@@ -210,7 +211,8 @@ impl Prober {
 
     /// Produces the next matching pairs for a left batch.
     fn pairs(&self, probe: &mut Probe) -> Result<Batch> {
-        let (spec, build_side) = (&*self.spec, &*self.build_side);
+        let spec = &*self.spec;
+        let build_side = &*self.build_side;
         let (mut lefts, mut rights) = self.candidates(probe);
         if let Some((condition, indexes)) = &spec.residue {
             let holds = condition.truths(&paired(

@@ -129,16 +129,14 @@ impl RangeIndex {
     /// Replaces the key id of each left row with its first candidate, and returns where the candidates end.
     pub fn narrow(&self, inequalities: &Inequalities, left: &Batch, keys: &mut [u32]) -> Vec<u32> {
         let values = |sides: &Option<(Expr, Expr)>| sides.as_ref()?.0.eval(left).ok();
-        let (starts, max_ends) = (
-            self.starts.as_ref().zip(values(&inequalities.start)),
-            self.max_ends.as_ref().zip(values(&inequalities.end)),
-        );
+        let starts = self.starts.as_ref().zip(values(&inequalities.start));
+        let max_ends = self.max_ends.as_ref().zip(values(&inequalities.end));
         let narrow = |(row, key): (usize, &mut u32)| {
             if *key == ABSENT {
                 return 0;
             }
-            let (mut first, mut end) =
-                (self.offsets[*key as usize], self.offsets[*key as usize + 1]);
+            let mut first = self.offsets[*key as usize];
+            let mut end = self.offsets[*key as usize + 1];
             if let Some((starts, values)) = &starts {
                 let value = values.get(row);
                 end = partition_point(first..end, |at| {

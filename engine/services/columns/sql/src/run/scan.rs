@@ -111,10 +111,12 @@ fn thinned(mask: &Bitmap, stays: &Bitmap) -> Bitmap {
         let rest = chunks.remainder() & !(u64::MAX << (bitmap.len() % 64));
         chunks.chain([rest, 0]).collect::<Vec<u64>>()
     };
-    let (stays, mut used) = (words(stays), 0);
+    let stays = words(stays);
+    let mut used = 0;
     let thin = |mut rows: u64| {
         let pair = u128::from(stays[used / 64]) | u128::from(stays[used / 64 + 1]) << 64;
-        let (mut next, mut retained) = ((pair >> (used % 64)) as u64, 0);
+        let mut next = (pair >> (used % 64)) as u64;
+        let mut retained = 0;
         used += rows.count_ones() as usize;
         while next != 0 && rows != 0 {
             retained |= rows & rows.wrapping_neg() & (next & 1).wrapping_neg();
@@ -175,7 +177,8 @@ impl RowGroupReader<'_> {
 
 impl Scan {
     fn read(&self, number: usize, context: &mut Context<'_>) -> Result<Batch> {
-        let (rows, width) = (&self.table.rows, self.table.fields.len());
+        let rows = &self.table.rows;
+        let width = self.table.fields.len();
         let mask = match &self.chosen {
             None => rows.visible(context.files, number)?,
             Some(chosen) => {

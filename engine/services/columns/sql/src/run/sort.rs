@@ -65,7 +65,8 @@ impl Order {
     }
 
     pub fn compare(&self, left: u32, other: u32) -> Ordering {
-        let (left, other) = (left as usize, other as usize);
+        let left = left as usize;
+        let other = other as usize;
         let by = |key: &Key| {
             let (order, is_reversed) = match (key.array.is_null(left), key.array.is_null(other)) {
                 (false, false) => (key.array.compare(left, other), key.descending),
@@ -154,7 +155,8 @@ enum Output {
 }
 
 pub(super) fn build(mut input: Input, keys: Vec<SortKey>, limit: Option<usize>) -> Input {
-    let (keys, columns) = (placed_keys(keys, &input.columns), input.columns.clone());
+    let keys = placed_keys(keys, &input.columns);
+    let columns = input.columns.clone();
     if let Some(rows) = limit {
         input.step.keep_first(keys.clone(), rows);
     }
@@ -201,8 +203,11 @@ impl Sort {
     }
 
     fn consume(&mut self, context: &mut Context<'_>) -> Result<Output> {
-        let (mut batches, mut rows) = (vec![self.input.empty()], 0);
-        let (mut is_too_late, mut file, mut runs) = (None::<Expr>, None, Vec::new());
+        let mut batches = vec![self.input.empty()];
+        let mut rows = 0;
+        let mut is_too_late = None::<Expr>;
+        let mut file = None;
+        let mut runs = Vec::new();
         while let Some(mut batch) = self.input.next(context)? {
             if let Some(is_too_late) = &is_too_late {
                 batch = batch.filter(&!&is_too_late.truths(&batch)?);
@@ -258,7 +263,8 @@ impl Sort {
         file: &SpillFile,
         context: &mut Context<'_>,
     ) -> Result<Run> {
-        let ((all, order), mut run) = (self.first(batches)?, file.run());
+        let (all, order) = self.first(batches)?;
+        let mut run = file.run();
         for rows in order.chunks(RUN_BLOCK_ROWS) {
             run.write(&all.take(rows), context)?;
         }

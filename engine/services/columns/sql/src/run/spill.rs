@@ -81,7 +81,8 @@ impl Run {
 
 impl Step for Run {
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
-        let (mut batches, mut rows) = (Vec::new(), 0);
+        let mut batches = Vec::new();
+        let mut rows = 0;
         while rows < BATCH_ROWS / 2
             && let Some(batch) = self.read(context)?
         {
@@ -192,7 +193,8 @@ fn decode(mut bytes: &[u8]) -> Batch {
     };
 
     let bytes = &mut bytes;
-    let (rows, mut columns) = (length(bytes), Vec::new());
+    let rows = length(bytes);
+    let mut columns = Vec::new();
     let bitmap =
         |bytes: &mut &[u8]| -> Bitmap { crate::bits(take(bytes, rows), |byte| *byte == 1) };
     while !bytes.is_empty() {

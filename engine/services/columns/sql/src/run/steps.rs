@@ -188,13 +188,11 @@ struct Apply {
 }
 
 pub(super) fn apply(input: Input, result: Var, subquery: Plan, outer: &BTreeSet<Id>) -> Input {
-    let (outer, columns) = (
-        outer
-            .iter()
-            .map(|id| column_index(*id, &input.columns))
-            .collect(),
-        [&input.columns[..], &[result]].concat(),
-    );
+    let outer = outer
+        .iter()
+        .map(|id| column_index(*id, &input.columns))
+        .collect();
+    let columns = [&input.columns[..], &[result]].concat();
     let memory = Reservation::new("a subquery");
     Input {
         step: Box::new(Apply {
@@ -224,7 +222,8 @@ impl Apply {
             let mut plan = self.subquery.clone();
             plan.each_expr(&mut |expr| expr.substitute(&constants));
             let outputs = plan.outputs();
-            let (mut cursor, mut result) = (Cursor::new(plan, &outputs), None);
+            let mut cursor = Cursor::new(plan, &outputs);
+            let mut result = None;
             while let Some(batch) = cursor.next(context)? {
                 if result.replace(batch.columns[0].get(0)).is_some() || batch.rows > 1 {
                     return Err(several_rows());

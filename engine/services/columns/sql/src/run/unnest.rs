@@ -92,7 +92,8 @@ impl Step for Unnest {
             .chain([Type::Int64])
             .map(Builder::new)
             .collect();
-        let (mut sources, mut row) = (Vec::new(), 0);
+        let mut sources = Vec::new();
+        let mut row = 0;
         while row < input.rows && sources.len() < BATCH_ROWS {
             let elements = |((ty, _), array): (&(Type, Expr), &Array)| match array.get(row) {
                 Value::Null => Ok(Vec::new()),

@@ -29,10 +29,8 @@ pub(super) fn build(input: Input, result: Var, mut window: Window) -> Input {
     window
         .exprs()
         .for_each(|expr| *expr = placed(expr.clone(), &input.columns));
-    let (columns, memory) = (
-        [&input.columns[..], &[result]].concat(),
-        Reservation::new("a window function"),
-    );
+    let columns = [&input.columns[..], &[result]].concat();
+    let memory = Reservation::new("a window function");
     Input {
         step: Box::new(Windowed {
             inputs: vec![(input, 0)],
@@ -89,7 +87,8 @@ fn compute(window: &Window, ty: Type, all: &Batch, context: &Context<'_>) -> Res
         .map(SortKey::ascending)
         .collect();
     let sorted = Order::of(&[&partition[..], &window.order].concat(), all)?.sort(all.rows);
-    let (partition, order) = (Order::of(&partition, all)?, Order::of(&window.order, all)?);
+    let partition = Order::of(&partition, all)?;
+    let order = Order::of(&window.order, all)?;
     let arguments = window
         .arguments
         .iter()
@@ -182,7 +181,8 @@ impl Walk<'_> {
                 self.group_starts[group.clamp(0, self.group_starts.len() as i64 - 1) as usize]
             }
             (Edge::Reach(argument), Some(key)) if !key.is_null(self.rows[at] as usize) => {
-                let (reach, order) = (self.argument(argument, at), &self.window.order[0]);
+                let reach = self.argument(argument, at);
+                let order = &self.window.order[0];
                 self.rows.partition_point(|row| {
                     if key.is_null(*row as usize) {
                         order.nulls_first
@@ -236,7 +236,8 @@ impl Walk<'_> {
             }
             WindowFunction::CumeDist => (self.peers.end as f64 / count as f64).into(),
             WindowFunction::Ntile(buckets) => {
-                let (small, larger) = (count / buckets, count % buckets);
+                let small = count / buckets;
+                let larger = count % buckets;
                 (1 + if at < larger * (small + 1) {
                     at / (small + 1)
                 } else {
@@ -268,7 +269,8 @@ impl Walk<'_> {
                     .into()
             }
             WindowFunction::Fold(fold) => {
-                let (values, rows) = (&self.arguments[0], self.rows);
+                let values = &self.arguments[0];
+                let rows = self.rows;
                 let ty = self.window.arguments[0].sql_type();
                 let value = |at: usize| Partial::of(values.get(rows[at] as usize), ty);
                 let [before, current, after] = frame;

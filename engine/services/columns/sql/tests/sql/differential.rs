@@ -54,10 +54,14 @@ fn generated_statements_give_the_results_of_postgres() {
     };
     let seeds = env::var("HOLDFAST_SQL_SEEDS").unwrap_or("0..10".into());
     let (first, end) = seeds.split_once("..").unwrap();
-    let (mut valid, mut invalid, mut rejected, mut mismatches) = (0, 0, Vec::new(), Vec::new());
+    let mut valid = 0;
+    let mut invalid = 0;
+    let mut rejected = Vec::new();
+    let mut mismatches = Vec::new();
 
     for seed in first.parse().unwrap()..end.parse().unwrap() {
-        let (mut ours, mut generator) = (Memory::default(), Generator::new(seed));
+        let mut ours = Memory::default();
+        let mut generator = Generator::new(seed);
         postgres.run("DROP TABLE IF EXISTS a, b, e, w").unwrap();
         for sql in generator.setup() {
             postgres.run(&sql).unwrap();

@@ -87,7 +87,8 @@ impl Generator {
             let seconds = self.pick(&["00", "07.25", "59"]);
             format!("'{} {hour}:{minute:02}:{seconds}'", self.pick(&DAYS))
         };
-        let (ts, tz) = (time(), time());
+        let ts = time();
+        let tz = time();
         let values = [
             self.rng.random_range(-2..6).to_string(),
             self.rng.random_range(-50..50).to_string(),

@@ -39,7 +39,8 @@ fn check_record(
             .map(str::to_owned)
             .collect::<Vec<_>>()
     };
-    let (left, other) = (words(&found), words(expected));
+    let left = words(&found);
+    let other = words(expected);
     let is_same = left.len() == other.len()
         && left
             .iter()
@@ -53,7 +54,8 @@ fn check_record(
 }
 
 fn check_files(database: &mut dyn Database, is_postgres: bool) {
-    let (mut failures, mut count) = (Vec::new(), 0);
+    let mut failures = Vec::new();
+    let mut count = 0;
     for file in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/logic")).unwrap() {
         let path = file.unwrap().path();
         let text = fs::read_to_string(&path).unwrap();

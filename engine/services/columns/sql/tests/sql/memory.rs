@@ -171,9 +171,11 @@ impl Memory {
         self.table(&write.table, None)?;
         let (rules, mut stored) = self.tables[&write.table.table].clone();
         let mut planner = Planner::new(self, &self.environment);
-        let (plan, checks) = (planner.write(write, &rules)?, planner.checks(&rules)?);
+        let plan = planner.write(write, &rules)?;
+        let checks = planner.checks(&rules)?;
 
-        let (mut deleted, mut returned) = (BTreeSet::new(), Vec::new());
+        let mut deleted = BTreeSet::new();
+        let mut returned = Vec::new();
         for batch in self.batches(plan.query.clone())? {
             let mut written = plan.split(batch);
             if !written.deleted.into_iter().all(|id| deleted.insert(id)) {

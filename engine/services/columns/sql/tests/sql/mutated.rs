@@ -56,7 +56,8 @@ fn no_statement_panics() {
     let seeds = std::env::var("HOLDFAST_SQL_SEEDS").unwrap_or("0..5".into());
     let (first, end) = seeds.split_once("..").unwrap();
     for seed in first.parse().unwrap()..end.parse().unwrap() {
-        let (mut rng, mut generator) = (StdRng::seed_from_u64(seed), Generator::new(seed));
+        let mut rng = StdRng::seed_from_u64(seed);
+        let mut generator = Generator::new(seed);
         let mut database = Memory::default();
         database.max_steps = Some(100);
 

@@ -102,7 +102,8 @@ impl Postgres {
         let message = [kind, &(body.len() as u32 + 4).to_be_bytes(), body].concat();
         self.stream.get_mut().write_all(&message).unwrap();
 
-        let (mut rows, mut error) = (Rows::default(), None);
+        let mut rows = Rows::default();
+        let mut error = None;
         loop {
             let mut head = [0; 5];
             self.stream.read_exact(&mut head).unwrap();

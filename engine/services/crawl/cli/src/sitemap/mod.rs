@@ -198,10 +198,8 @@ impl Sitemap {
             1 => String::new(),
             files => format!(" in {} files plus an index", files - 1),
         };
-        let (path, site) = (
-            out.directory.join("sitemap.xml"),
-            site.trim_end_matches('/'),
-        );
+        let path = out.directory.join("sitemap.xml");
+        let site = site.trim_end_matches('/');
         writeln!(
             io::stdout(),
             "{urls} URLs{parts}: {}\nfor robots.txt: Sitemap: {site}/sitemap.xml",
@@ -359,7 +357,8 @@ impl Sitemap {
             filter: Box::new(filter),
             ignored: self.local.job.0.ignore_parameters.clone(),
         };
-        let (mut read, mut stored) = (None, None);
+        let mut read = None;
+        let mut stored = None;
         let reading = host.blocking(move |_| {
             let statuses = source.read(&mut filling)?;
             filling.finish().map(|written| (written, statuses))
@@ -413,7 +412,8 @@ impl Sitemap {
 /// Validates a file, prints the result, and increments `faulty` if it is invalid. For an index, returns the names of
 /// its parts.
 fn check_file(path: &Path, faulty: &mut usize) -> io::Result<Vec<String>> {
-    let (name, mut out) = (path.display(), io::stdout().lock());
+    let name = path.display();
+    let mut out = io::stdout().lock();
     let mut bytes = read_input(path, 2 * BYTE_LIMIT as u64).map_err(in_file(path))?;
     if bytes.starts_with(&holdfast_web::gzip::MAGIC) {
         let packed = std::mem::take(&mut bytes);

@@ -188,14 +188,10 @@ impl Site {
     /// Records an archived response, replacing any earlier one for its URL. If the site is not known yet, the first
     /// page determines it.
     fn archived(&mut self, record: &Record, site: &mut Option<Url>) -> Option<()> {
-        let (message, url) = (
-            record.message().filter(|_| record.kind() == "response")?,
-            Url::parse(record.target()?).ok()?,
-        );
-        let (name, media) = (
-            canonical(&url, &[]),
-            message.header("Content-Type").unwrap_or_default(),
-        );
+        let message = record.message().filter(|_| record.kind() == "response")?;
+        let url = Url::parse(record.target()?).ok()?;
+        let name = canonical(&url, &[]);
+        let media = message.header("Content-Type").unwrap_or_default();
         self.statuses.insert(name.clone(), message.status?);
         let mut found = match message.status? {
             200 if url.path() == "/robots.txt" || url.path().ends_with(".xml") => return None,

@@ -378,7 +378,8 @@ impl<'t> Table<'t> {
     /// Counts the units of each variant, and finds those with several rows.
     fn count_units(&mut self, variant: &Column) -> Result<(), String> {
         let mut variants = variant.values.clone();
-        let (mut seen, mut repeated) = (BTreeSet::new(), BTreeSet::new());
+        let mut seen = BTreeSet::new();
+        let mut repeated = BTreeSet::new();
         let skipped = self.for_each_row(|row, _| {
             let hash = xxh3_128(row.unit.as_bytes());
             if self.unit.is_some() && !seen.insert(hash) {

@@ -12,8 +12,9 @@ fn assigner(design: &Design, first_slot: u32) -> Assigner {
 }
 
 fn flag_file(design: &Design, first_slot: u32) -> (FlagSet, Vec<String>) {
-    let (assignment, mut flags, mut keys) =
-        (Assignment { design, first_slot }, Map::new(), Vec::new());
+    let assignment = Assignment { design, first_slot };
+    let mut flags = Map::new();
+    let mut keys = Vec::new();
     for (key, names, condition, rule) in assignment.rules() {
         let variants: Map<String, Value> = names
             .iter()
@@ -57,10 +58,8 @@ fn flags_assigner_and_analysis_agree() {
         } else {
             0
         };
-        let ((set, flags), assigner) = (
-            flag_file(&design, first_slot),
-            assigner(&design, first_slot),
-        );
+        let (set, flags) = flag_file(&design, first_slot);
+        let assigner = assigner(&design, first_slot);
         let mut data = Data::default();
         for at in 0..3_000 {
             let country = if at % 7 == 0 { "DE" } else { "NL" };
@@ -100,7 +99,8 @@ fn flags_assigner_and_analysis_agree() {
 #[test]
 fn a_context_without_a_name_takes_no_part() {
     let design = design(&json!({"flag": "f", "unit": "user", "cluster": "company"}));
-    let ((set, _), assigner) = (flag_file(&design, 0), assigner(&design, 0));
+    let (set, _) = flag_file(&design, 0);
+    let assigner = assigner(&design, 0);
     for context in [
         json!({}),
         json!({"user": "u"}),

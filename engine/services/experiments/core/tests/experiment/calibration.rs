@@ -9,7 +9,8 @@ use serde_json::json;
 #[test]
 fn no_case_alarms_far_too_often() {
     for case in CASES {
-        let (alarms, expected) = (case.false_alarms(7, 400, None), 400.0 * case.promise);
+        let alarms = case.false_alarms(7, 400, None);
+        let expected = 400.0 * case.promise;
         assert!(
             f64::from(alarms) <= expected + 3.5 * expected.sqrt(),
             "{}: {alarms}",

@@ -91,7 +91,8 @@ impl Data {
         for line in &self.exposures {
             exposed.take(&line.row()).unwrap();
         }
-        let (mut join, mut passes) = (exposed.join(), 0);
+        let mut join = exposed.join();
+        let mut passes = 0;
         join.hold_at_most(bytes);
         loop {
             passes += 1;

@@ -56,10 +56,8 @@ fn draw(rng: &mut ChaCha8Rng) -> Data {
         });
     }
     for id in 0..8_000 {
-        let (unit, name) = (
-            format!("ü{}", rng.random_range(0..420)),
-            ["a", "b", "c"][id % 3],
-        );
+        let unit = format!("ü{}", rng.random_range(0..420));
+        let name = ["a", "b", "c"][id % 3];
         let value = rng
             .random_bool(0.9)
             .then(|| f64::from(rng.random_range(-1_000..9_000)) / 100.0);
@@ -120,7 +118,8 @@ fn plain_value(
     units: &[&(&Line, Vec<&Line>)],
 ) -> (Option<f64>, Option<f64>) {
     let span = metric.after.unwrap_or_default().0..metric.window.unwrap_or(design.plan.window).0;
-    let (mut groups, mut values) = (BTreeMap::new(), Vec::new());
+    let mut groups = BTreeMap::new();
+    let mut values = Vec::new();
     for (first, events) in units {
         let of = |name: &str| -> Vec<Option<f64>> {
             let counts =
@@ -135,10 +134,8 @@ fn plain_value(
             Term::Sum(name) => of(name).iter().flatten().sum(),
             Term::Count(name) => of(name).len() as f64,
         };
-        let (own, cap) = (
-            of(metric.event.as_deref().unwrap_or("")),
-            metric.cap.unwrap_or(f64::MAX),
-        );
+        let own = of(metric.event.as_deref().unwrap_or(""));
+        let cap = metric.cap.unwrap_or(f64::MAX);
         values.extend(own.iter().flatten().copied());
         let (y, x) = match metric.kind {
             Kind::Proportion | Kind::Retention => (f64::from(!own.is_empty()), 1.0),
@@ -169,7 +166,8 @@ fn plain_value(
     let (y, x) = groups
         .values()
         .fold((0.0, 0.0), |sum, (y, x)| (sum.0 + y, sum.1 + x));
-    let (n, value) = (groups.len() as f64, y / x);
+    let n = groups.len() as f64;
+    let value = y / x;
     let squares: f64 = groups
         .values()
         .map(|(y, x)| (y - value * x) * (y - value * x))
@@ -197,7 +195,8 @@ fn difference(report: &Report, data: &Data, design: &Design, horizon: Horizon) -
                 .iter()
                 .filter(|(first, _)| first.name == found.variant)
                 .collect();
-            let (all, (so_far, _)) = (own.len() as u64, plain_value(metric, design, &own));
+            let all = own.len() as u64;
+            let (so_far, _) = plain_value(metric, design, &own);
             own.retain(|(first, _)| first.time + window <= last_look);
             let (value, stderr) = plain_value(metric, design, &own);
             let is_right = (share.units, found.units) == (all, own.len() as u64)
@@ -219,10 +218,8 @@ fn difference(report: &Report, data: &Data, design: &Design, horizon: Horizon) -
 #[test]
 fn all_kinds_of_metrics_agree_with_a_plain_join() {
     for seed in 0..6 {
-        let (data, design) = (
-            draw(&mut ChaCha8Rng::seed_from_u64(seed)),
-            all_kinds(seed % 2 == 1),
-        );
+        let data = draw(&mut ChaCha8Rng::seed_from_u64(seed));
+        let design = all_kinds(seed % 2 == 1);
         for horizon in HORIZONS {
             assert_eq!(
                 difference(&data.report(&design, horizon), &data, &design, horizon),
@@ -234,7 +231,8 @@ fn all_kinds_of_metrics_agree_with_a_plain_join() {
 
 #[test]
 fn the_plain_join_finds_the_planted_bugs() {
-    let (data, horizon) = (draw(&mut ChaCha8Rng::seed_from_u64(0)), HORIZONS[3]);
+    let data = draw(&mut ChaCha8Rng::seed_from_u64(0));
+    let horizon = HORIZONS[3];
     for mutant in [
         Mutant::RepeatsCounted,
         Mutant::ArrivalDecides,
@@ -254,7 +252,8 @@ fn the_plain_join_finds_the_planted_bugs() {
 fn order_and_passes_change_no_bit() {
     for seed in 0..4 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let (mut data, mut design) = (draw(&mut rng), all_kinds(seed % 2 == 1));
+        let mut data = draw(&mut rng);
+        let mut design = all_kinds(seed % 2 == 1);
         design.start = design.start.filter(|_| seed < 2);
         // Some copies of events disagree in time and value.
         let copies = data.events[..500].iter().map(|line| Line {
@@ -281,7 +280,8 @@ fn order_and_passes_change_no_bit() {
 
 #[test]
 fn repeated_rows_change_no_result() {
-    let (data, design) = (draw(&mut ChaCha8Rng::seed_from_u64(9)), all_kinds(false));
+    let data = draw(&mut ChaCha8Rng::seed_from_u64(9));
+    let design = all_kinds(false);
     let mut twice = data.clone();
     twice.exposures.extend(data.exposures.iter().cloned());
     twice

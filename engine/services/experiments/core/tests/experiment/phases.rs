@@ -14,11 +14,9 @@ fn ramp(gain: f64) -> Data {
     let mut data = Data::default();
     for (week, share) in [1, 5, 9].into_iter().enumerate() {
         for number in 0..2_000 {
-            let (unit, time, is_new) = (
-                format!("{week}-{number}"),
-                week as i64 * 7 * DAY + HOUR,
-                number % 10 < share,
-            );
+            let unit = format!("{week}-{number}");
+            let time = week as i64 * 7 * DAY + HOUR;
+            let is_new = number % 10 < share;
             data.exposures.push(Line::new(
                 time,
                 &unit,
@@ -70,7 +68,8 @@ fn a_changing_split_neither_fakes_nor_hides_an_effect() {
 
 #[test]
 fn a_pause_is_shown_with_the_units_that_it_affects() {
-    let (mut design, mut timeline) = (design(&json!({})), Timeline::default());
+    let mut design = design(&json!({}));
+    let mut timeline = Timeline::default();
     timeline.pauses = vec![(2 * HOUR, Some(3 * HOUR)), (2 * DAY, None)];
     design.follow(timeline);
     let report = Data::default()
@@ -137,10 +136,8 @@ fn invalid_ramps_and_events_are_rejected() {
 /// Analyses CSV files. `links` has pairs of an anonymous id and a user id.
 fn analyse(changes: &Value, exposures: &str, events: &[&str], links: &[(&str, &str)]) -> Report {
     let design = Arc::new(design(changes));
-    let (mut exposed, mut admission) = (
-        Exposed::new(design.clone(), Horizon::Whole),
-        Admission::new(&design, None),
-    );
+    let mut exposed = Exposed::new(design.clone(), Horizon::Whole);
+    let mut admission = Admission::new(&design, None);
     let (options, table) = Default::default();
     read_with_attributes(
         Kind::Exposures,
@@ -271,12 +268,11 @@ fn events_that_would_be_misread_get_a_warning() {
 
 #[test]
 fn segments_are_corrected_together_and_decide_nothing() {
-    let (mut exposures, mut events) = (
-        "time,unit,variant,country".to_owned(),
-        "time,unit,event,value".to_owned(),
-    );
+    let mut exposures = "time,unit,variant,country".to_owned();
+    let mut events = "time,unit,event,value".to_owned();
     for unit in 0..800 {
-        let (variant, country) = (unit % 2, unit / 2 % 4);
+        let variant = unit % 2;
+        let country = unit / 2 % 4;
         exposures += &format!("\n@,{unit},{variant},c{country}");
         let gain = [0.3, -0.3, 0.15, -0.15][country] * variant as f64;
         events += &format!("\n@,{unit},e,{}", (unit / 8 % 2) as f64 + gain);

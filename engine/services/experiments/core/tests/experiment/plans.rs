@@ -157,7 +157,8 @@ fn odd_values() -> Value {
 #[test]
 fn mutated_plans_never_panic_and_survive_being_written() {
     let odd = odd_values();
-    let (odd, mut rng) = (odd.as_array().unwrap(), ChaCha8Rng::seed_from_u64(1));
+    let odd = odd.as_array().unwrap();
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
     let original = serde_json::to_value(Design::read(YAML).unwrap().plan).unwrap();
     let mut data =
         Data::default()

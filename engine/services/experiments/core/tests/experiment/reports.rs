@@ -66,11 +66,9 @@ fn guarded(margin: &str) -> Value {
 
 #[test]
 fn each_decision_is_reached() {
-    let (full, running, stopped) = (
-        Horizon::Whole,
-        Horizon::Running(3 * DAY),
-        Horizon::Stopped(3 * DAY),
-    );
+    let full = Horizon::Whole;
+    let running = Horizon::Running(3 * DAY);
+    let stopped = Horizon::Stopped(3 * DAY);
     let fixed = |duration| json!({"method": "fixed", "duration": duration});
     let grouped = |units| json!({"method": "group_sequential", "units": units});
     let lower =
@@ -212,7 +210,8 @@ fn the_page_plots_the_looks() {
 #[test]
 fn the_page_escapes_names() {
     let odd = |name: &str| format!("<{name}x>`\"'&");
-    let (variant, event) = (odd("v"), odd("e"));
+    let variant = odd("v");
+    let event = odd("e");
     let metrics = json!([{"name": odd("m"), "kind": "mean", "event": "e"}, {"name": "n", "kind": "count", "event": event}]);
     let design = design(
         &json!({"hypothesis": odd("h"), "variants": [odd("c"), variant], "metrics": metrics}),
@@ -328,7 +327,8 @@ fn shipping_waits_for_a_guardrail_with_an_open_window_and_not_for_one_that_stays
 
 #[test]
 fn events_in_another_case_or_before_their_exposures_are_reported() {
-    let (mut miscased, mut early) = (two(12.0), two(12.0));
+    let mut miscased = two(12.0);
+    let mut early = two(12.0);
     miscased.events[0].name = "E".to_owned();
     early
         .events

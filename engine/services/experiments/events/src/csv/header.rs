@@ -124,13 +124,15 @@ fn no_header(kind: Kind, nearest: Option<(u64, Layout)>, line: u64, first: &str)
     if let Some((line, layout)) = nearest
         && let Some(field) = layout.missing()
     {
-        let (word, names) = (field.word(kind), quote(&layout.names().join(", ")));
+        let word = field.word(kind);
+        let names = quote(&layout.names().join(", "));
         return Fault::of_line(
             line,
             format!("the header {names} has no column for the {word}: set `columns.{word}`"),
         );
     }
-    let (first, name) = (quote(first), Field::Name.word(kind));
+    let first = quote(first);
+    let name = Field::Name.word(kind);
     Fault::of_line(
         line,
         format!(

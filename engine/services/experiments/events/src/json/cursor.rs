@@ -47,7 +47,8 @@ pub const PROPERTIES: &str = "properties";
 
 /// Returns the members of an object that is written as text, if the text is one.
 pub fn embedded<'a>(outer: &str, text: &str) -> Option<Vec<Member<'a>>> {
-    let (mut cursor, mut members) = (Cursor { text, at: 0 }, Vec::new());
+    let mut cursor = Cursor { text, at: 0 };
+    let mut members = Vec::new();
     cursor.expect(b'{').ok()?;
     cursor
         .members(Nesting::Within(&outer.into()), &mut members)

@@ -14,11 +14,14 @@ pub fn parse(cell: &str) -> Option<(i64, &str)> {
         return None;
     }
     let pair = |at: usize| {
-        let (tens, ones) = (head[at].wrapping_sub(b'0'), head[at + 1].wrapping_sub(b'0'));
+        let tens = head[at].wrapping_sub(b'0');
+        let ones = head[at + 1].wrapping_sub(b'0');
         (tens < 10 && ones < 10).then(|| u32::from(tens) * 10 + u32::from(ones))
     };
     let day = day_number(pair(0)? * 100 + pair(2)?, pair(5)?, pair(8)?)?;
-    let (hour, minute, second) = (pair(11)?, pair(14)?, pair(17)?);
+    let hour = pair(11)?;
+    let minute = pair(14)?;
+    let second = pair(17)?;
     if hour > 23 || minute > 59 || second > 59 {
         return None;
     }

@@ -42,7 +42,8 @@ pub fn split(cell: &str) -> Option<Spelling<'_>> {
             zone: "",
         });
     };
-    let (date, (clock, zone)) = (&cell[..start], clock(&cell[start..])?);
+    let date = &cell[..start];
+    let (clock, zone) = clock(&cell[start..])?;
     // C and Java write the year last: `Mon Mar 2 14:05:06 CET 2026`.
     let (before, last) = zone.rsplit_once(' ').unwrap_or(("", zone));
     let (date, zone) = if last.len() == 4 && is_digits(last) {

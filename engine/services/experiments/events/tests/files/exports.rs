@@ -10,10 +10,8 @@ fn described(
     rows: &[Value],
     describe: fn(&Row<'_>, &Attributes<'_>) -> String,
 ) -> Vec<String> {
-    let (text, mut all) = (
-        Vec::from_iter(rows.iter().map(Value::to_string)).join("\n"),
-        Vec::new(),
-    );
+    let text = Vec::from_iter(rows.iter().map(Value::to_string)).join("\n");
+    let mut all = Vec::new();
     let mut on_row = |row: &Row<'_>, attributes: &Attributes<'_>| {
         all.push(describe(row, attributes));
         Ok(())

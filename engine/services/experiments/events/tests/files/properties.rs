@@ -33,10 +33,8 @@ fn corrupt_files_never_panic_and_chunking_does_not_matter() {
             rng.random_range(0..5)
         };
         for _ in 0..changes {
-            let (at, other) = (
-                rng.random_range(0..bytes.len()),
-                bytes[rng.random_range(0..bytes.len())],
-            );
+            let at = rng.random_range(0..bytes.len());
+            let other = bytes[rng.random_range(0..bytes.len())];
             match rng.random_range(0..4) {
                 0 => bytes[at] = rng.random(),
                 1 => bytes[at] = other,

@@ -510,7 +510,8 @@ mod tests {
         }
         let spaces = cases["inNamespace"].as_array().expect("cases");
         for row in spaces {
-            let (name, user) = (row[2][0].as_str(), row[1].as_str());
+            let name = row[2][0].as_str();
+            let user = row[1].as_str();
             let name = format!("__{}", name.expect("a name"));
             let hash = growthbook_hash(&name, user.expect("a user"), 1).expect("a place");
             let range = [1, 2].map(|at| row[2][at].as_f64().expect("a number"));

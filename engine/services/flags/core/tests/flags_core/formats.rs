@@ -108,7 +108,8 @@ fn growthbooks_cases_match_its_libraries() {
     }
     let mut runs = 0;
     for case in list(&cases, "run") {
-        let (context, mut experiment) = (&case[1], case[2].clone());
+        let context = &case[1];
+        let mut experiment = case[2].clone();
         // These are settings of their client library.
         let is_set = |name: &str| context.get(name).is_some();
         if ["url", "qaMode", "enabled", "forcedVariations"]

@@ -67,7 +67,9 @@ fn date(parent: Element) -> Result<Date, ReadError> {
     let element = parent.need("DateTimeString")?;
     let text = element.content();
     let read = || {
-        let (year, month, day) = (text.get(..4)?, text.get(4..6)?, text.get(6..)?);
+        let year = text.get(..4)?;
+        let month = text.get(4..6)?;
+        let day = text.get(6..)?;
         Date::new(year.parse().ok()?, month.parse().ok()?, day.parse().ok()?)
     };
     let date = read().filter(|_| text.len() == "20270131".len());

@@ -179,7 +179,8 @@ fn party(xml: &mut Writer, party: &Party, endpoint: Option<(&str, &str)>) {
     let registration = party.registration.as_ref();
     xml.optional("ram:SpecifiedLegalOrganization/ram:ID", registration);
     xml.group("ram:DefinedTradeContact", |xml| {
-        let (phone, email) = (party.phone.as_ref(), party.email.as_ref());
+        let phone = party.phone.as_ref();
+        let email = party.email.as_ref();
         xml.optional("ram:PersonName", party.contact.as_ref());
         xml.optional(
             "ram:TelephoneUniversalCommunication/ram:CompleteNumber",
@@ -295,7 +296,8 @@ fn tax_total(xml: &mut Writer, currency: Currency, total: &TaxTotal, output: Out
 }
 
 fn totals(xml: &mut Writer, document: &Document, converted_tax: Option<(Currency, i64)>) {
-    let (currency, totals) = (document.currency, document.totals);
+    let currency = document.currency;
+    let totals = document.totals;
     let (discounts, charges) = syntax::adjustment_totals(document);
     let [prepaid, rounding] = [totals.prepaid, totals.rounding].map(syntax::unless_zero);
     xml.group(

@@ -115,7 +115,8 @@ impl Column {
     fn parse(index: usize, header: &str) -> Option<Column> {
         let (header, currencies) = Currencies::split_off(header);
         let (name, brackets) = split_brackets(&header);
-        let (all, bare) = (Qualified::parse(&header), Qualified::parse(name));
+        let all = Qualified::parse(&header);
+        let bare = Qualified::parse(name);
         let implied = (bare.key.is_empty() && all.prices.is_some()).then_some("amount");
         let keys = [Some(all.key.as_str()), Some(bare.key.as_str()), implied];
         let known = keys.into_iter().find_map(|key| ROLES.ranked(key?));
@@ -346,7 +347,8 @@ impl Columns {
             .as_ref()
             .is_some_and(|price| price.prices == Some(Prices::Gross));
         let total = all(Role::Total).find(|total| !is_gross || total.prices != Some(Prices::Net));
-        let (mut name, mut product) = (best(Role::Name), best(Role::Product));
+        let mut name = best(Role::Name);
+        let mut product = best(Role::Product);
         let has_prices = price.is_some() || total.is_some();
         if name.is_none() && (has_prices || product.is_some()) {
             name = best(Role::Article);

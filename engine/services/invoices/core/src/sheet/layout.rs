@@ -29,7 +29,8 @@ impl<'a> Layout<'a> {
         // With a single numeric column, a text-only row may be a line whose number is missing.
         let allows_headings =
             columns.quantity.is_some() && (columns.price.is_some() || columns.total.is_some());
-        let (mut lines, mut closings) = (Vec::<&Record>::new(), Vec::new());
+        let mut lines = Vec::<&Record>::new();
+        let mut closings = Vec::new();
         for record in &table.rows {
             let is_apart = lines
                 .last()

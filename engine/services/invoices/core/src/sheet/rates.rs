@@ -68,7 +68,8 @@ impl Reader<'_> {
             return Ok(());
         };
         let has_decimals = |text: &str| text.contains(['.', ',']);
-        let (mut doubtful, mut may_be_amounts) = (None, true);
+        let mut doubtful = None;
+        let mut may_be_amounts = true;
         let cause = "may be a rate or an amount: name the column `VAT %` or `VAT amount`";
         for (record, row) in lines.iter().zip(rows).filter(|(_, row)| row.tax.is_some()) {
             let text = record.get(column.index).unwrap_or_default();

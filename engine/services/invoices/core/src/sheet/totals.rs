@@ -176,8 +176,10 @@ impl Reader<'_> {
             let of_rate = by_rate.entry(rate(row)).or_default();
             *of_rate = of_rate.plus(sums, 1);
         }
-        let (all, decimals) = (running[rows.len()], self.decimals());
-        let (mut start, mut end) = (0, 0);
+        let all = running[rows.len()];
+        let decimals = self.decimals();
+        let mut start = 0;
+        let mut end = 0;
         for total in stated {
             let above = rows.partition_point(|row| row.row < total.record.number);
             if above > end {

@@ -185,7 +185,8 @@ fn adjustment(element: Element, currency: Currency) -> Result<Adjustment, ReadEr
 }
 
 fn line(line: Element, quantity_name: &str, currency: Currency) -> Result<Line, ReadError> {
-    let (item, billed) = (line.need("Item")?, line.need(quantity_name)?);
+    let item = line.need("Item")?;
+    let billed = line.need(quantity_name)?;
     let names = ["PriceAmount", "BaseQuantity"];
     let (quantity, price) = syntax::read_quantity_and_price(billed, line.need("Price")?, names)?;
     Ok(Line {

@@ -190,7 +190,8 @@ fn the_official_examples_follow_from_their_lines() {
 fn a_category_keeps_the_reasons_of_all_its_lines() {
     let joined = |reasons: &[(Option<&str>, Option<&str>)]| {
         let items = reasons.iter().map(|(reason, code)| {
-            let (reason, reason_code) = (reason.map(str::to_owned), code.map(str::to_owned));
+            let reason = reason.map(str::to_owned);
+            let reason_code = code.map(str::to_owned);
             single_item(
                 100,
                 Tax {

@@ -65,7 +65,9 @@ fn notifications_and_statements_together_give_the_closing_balance() {
     for day in entries(&days) {
         let expected = json(&day.join("expected.json"));
         let balance = |name: &str| number(expected[name].as_str().expect("an amount")).0;
-        let (mut seen, mut sum, mut again) = (BTreeSet::new(), balance("opening_balance"), 0);
+        let mut seen = BTreeSet::new();
+        let mut sum = balance("opening_balance");
+        let mut again = 0;
         for file in entries(&day) {
             let name = file.display().to_string();
             let lines = statement::read(&bytes(&file));

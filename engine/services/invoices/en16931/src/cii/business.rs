@@ -214,7 +214,8 @@ fn payment(check: &Checker, document: &Document<'_>) {
 }
 
 fn period(check: &Checker, period: Node<'_>, order: RuleId, dates: RuleId) {
-    let (has_start, has_end) = (period.has([StartDateTime]), period.has([EndDateTime]));
+    let has_start = period.has([StartDateTime]);
+    let has_end = period.has([EndDateTime]);
     check.require(dates, period, has_start || has_end);
     if has_start && has_end {
         let texts = |bound| {

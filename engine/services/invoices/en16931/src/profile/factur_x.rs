@@ -225,7 +225,8 @@ fn hierarchy(check: &Checker, lines: &[Node<'_>]) {
     let mut sums = BTreeMap::<&str, Sum>::new();
     let mut incomplete = BTreeSet::new();
     for line in lines {
-        let (parent, subtype) = (text(*line, PARENT_ID), text(*line, SUBTYPE));
+        let parent = text(*line, PARENT_ID);
+        let subtype = text(*line, SUBTYPE);
         if parent.is_empty() {
             continue;
         }
@@ -241,7 +242,8 @@ fn hierarchy(check: &Checker, lines: &[Node<'_>]) {
     }
 
     for group in lines.iter().filter(|line| text(**line, SUBTYPE) == "GROUP") {
-        let (id, amount) = (text(*group, LINE_ID), stated(*group, LINE_AMOUNT));
+        let id = text(*group, LINE_ID);
+        let amount = stated(*group, LINE_AMOUNT);
         if amount.value.is_some() {
             let sum = sums.get(id).copied().unwrap_or_default();
             check.equal("BR-FXEXT-08", amount, Some(cents(sum.amount)));

@@ -116,7 +116,8 @@ impl<'a> Block<'a> {
 
     /// Returns a block with one element that fills the column.
     pub fn of(ink: Ink<'a>, column: Column, height: f32) -> Block<'a> {
-        let (x, width) = (column.left, column.width());
+        let x = column.left;
+        let width = column.width();
         Block {
             height,
             marks: vec![Mark {

@@ -206,7 +206,8 @@ fn kern(pairs: &PairPos<'_>, left: skrifa::GlyphId, right: skrifa::GlyphId) -> O
                 .get(set.into())
                 .ok()?
                 .pair_value_records();
-            let (mut low, mut high) = (0, records.len());
+            let mut low = 0;
+            let mut high = records.len();
             while low < high {
                 let middle = low.midpoint(high);
                 let record = records.get(middle).ok()?;

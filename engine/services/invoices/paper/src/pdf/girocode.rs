@@ -18,7 +18,8 @@ const LARGEST_VERSION: u8 = 13;
 pub(super) fn code(document: &Document, cents: i64) -> Option<QrCode> {
     let segments = [QrSegment::make_bytes(payload(document, cents)?.as_bytes())];
     // EPC069-12 mandates the error correction level, so the encoder must not raise it.
-    let (level, largest) = (QrCodeEcc::Medium, Version::new(LARGEST_VERSION));
+    let level = QrCodeEcc::Medium;
+    let largest = Version::new(LARGEST_VERSION);
     QrCode::encode_segments_advanced(&segments, level, Version::MIN, largest, None, false).ok()
 }
 

@@ -220,7 +220,8 @@ impl<'a> Layout<'a> {
             let name = self.text(&self.sheet.seller[0], LEAD, LEFT_HALF);
             return name.padded(TITLE_TOP + TITLE.baseline() - LEAD.baseline(), 0.0);
         };
-        let (width, height) = (logo.size().0 as f32, logo.size().1 as f32);
+        let width = logo.size().0 as f32;
+        let height = logo.size().1 as f32;
         let scale = (LOGO_WIDTH / width).min(LOGO_HEIGHT / height);
         let column = Column::new(LEFT, LEFT + width * scale);
         let top = TITLE_TOP + (TITLE.leading - height * scale) / 2.0;
@@ -271,7 +272,8 @@ impl<'a> Layout<'a> {
 
     /// Sizes the numeric columns to their content, and gives the remaining width to the descriptions.
     fn grid(&self) -> Grid {
-        let (rows, heads) = (&self.sheet.rows, self.sheet.figure_heads());
+        let rows = &self.sheet.rows;
+        let heads = self.sheet.figure_heads();
         let widths: [f32; 4] = std::array::from_fn(|at| {
             let figures = self.widest(rows.iter().map(|row| row.figures[at].as_str()), BODY);
             GUTTER + figures.max(TABLE_HEAD.width(heads[at], self.fonts))
@@ -389,7 +391,8 @@ impl<'a> Layout<'a> {
 
     /// Lays out the last line of a page, with the document title and page number.
     fn folio(&self, page: usize, pages: usize) -> Block<'a> {
-        let (page, pages) = (page.to_string(), pages.to_string());
+        let page = page.to_string();
+        let pages = pages.to_string();
         let count = fill(self.sheet.words.page, &[("page", &page), ("pages", &pages)]);
         Block::row([
             self.excerpt(

@@ -140,7 +140,8 @@ fn a_copy_asks_only_for_the_open_amount() {
         let text = letter(&invoice(Language::En), Occasion::Copy { open }).text;
         text.split_whitespace().collect::<Vec<_>>().join(" ")
     };
-    let (part, paid) = (copy(1_050), copy(0));
+    let part = copy(1_050);
+    let paid = copy(0);
     assert!(
         part.contains("Please pay €10.50 by") && part.contains("IBAN"),
         "{part}"

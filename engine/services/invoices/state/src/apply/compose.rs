@@ -68,7 +68,8 @@ impl ApplyContext<'_, '_> {
         more: &[Line],
         earlier: &[NamedRate],
     ) -> Applied<FullDocument> {
-        let (seller, customer) = (&self.seller, self.customer(&draft.customer)?);
+        let seller = &self.seller;
+        let customer = self.customer(&draft.customer)?;
         if seller.name.is_none() {
             return Err(invalid(
                 "BR-06: there is no seller yet. `engine invoices set-seller` sets it",
@@ -200,11 +201,9 @@ impl ApplyContext<'_, '_> {
     }
 
     fn item(&self, path: &str, line: &DraftLine, setting: &Setting<'_>) -> Applied<Item> {
-        let (id, name, currency) = (
-            non_blank(&line.product),
-            non_blank(&line.name),
-            setting.currency,
-        );
+        let id = non_blank(&line.product);
+        let name = non_blank(&line.name);
+        let currency = setting.currency;
         let product = id
             .as_ref()
             .map(|id| store::record::<Product>(self.tables(), id));

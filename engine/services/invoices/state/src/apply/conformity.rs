@@ -11,7 +11,8 @@ pub(super) fn fault(document: &Document) -> Option<String> {
     if document.lines.is_empty() {
         return Some("`lines`: BR-16: an invoice needs at least one line".to_owned());
     }
-    let (issued, totals) = (document.issue_date, document.totals);
+    let issued = document.issue_date;
+    let totals = document.totals;
     if let Some(due) = document.due_date.filter(|due| *due < issued) {
         return Some(format!(
             "`due_date`: {due} is before the invoice's date, {issued}"
@@ -41,7 +42,9 @@ pub fn tax_error(document: &Document) -> Option<String> {
 
 /// Returns the first field that a profile requires, and that a document lacks.
 pub fn missing_field(document: &FullDocument, profile: Profile) -> Option<String> {
-    let (seller, buyer, supplement) = (&document.seller, &document.buyer, &document.supplement);
+    let seller = &document.seller;
+    let buyer = &document.buyer;
+    let supplement = &document.supplement;
     let is_peppol = profile == Profile::Peppol;
     let is_domestic = seller.address.country == "DE" && buyer.address.country == "DE";
     // Peppol includes the rules of XRechnung for invoices within Germany.
@@ -136,7 +139,8 @@ fn of_rate(tax: &Tax) -> Option<String> {
 
 fn of_category(document: &Document, category: Category) -> Option<String> {
     use Category::*;
-    let (seller, buyer) = (&document.seller, &document.buyer);
+    let seller = &document.seller;
+    let buyer = &document.buyer;
     let rules = match category {
         IntraCommunity => "IC",
         CanaryIslands => "AF",

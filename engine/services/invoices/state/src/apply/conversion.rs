@@ -242,7 +242,8 @@ impl ApplyContext<'_, '_> {
         payment: &Payment,
         (amount, currency): (i64, Currency),
     ) -> Applied {
-        let (tables, summary) = (self.tables(), &invoice.summary);
+        let tables = self.tables();
+        let summary = &invoice.summary;
         let home = require_home(tables)?;
         let billed = Converter::on(tables, summary.currency, home, summary.issue_date)?;
         let received = Converter::on(tables, currency, home, payment.date)?;
@@ -339,7 +340,8 @@ impl ApplyContext<'_, '_> {
         let Some((mut invoices, settles)) = self.foreign_invoices(items, currency)? else {
             return Ok(None);
         };
-        let (amount, sign) = (offer.line.amount, offer.line.amount.signum());
+        let amount = offer.line.amount;
+        let sign = offer.line.amount.signum();
         let parts = settled_parts(&invoices, settles, sign)?;
         if settles.is_none() {
             let settled = parts
@@ -424,7 +426,8 @@ fn settled_parts(invoices: &[Placed], settles: Option<i64>, sign: i64) -> Applie
         };
         left = left.map(|left| left - part);
 
-        let (name, received) = (summary.name(), summary.paid - summary.refunded);
+        let name = summary.name();
+        let received = summary.paid - summary.refunded;
         if sign < 0 && (invoices.len() > 1 || part > received || part <= 0) {
             return Err(conflict(format!(
                 "a refund must apply to a single invoice and not exceed its payments, which are {} for {name}",

@@ -71,10 +71,8 @@ impl ApplyContext<'_, '_> {
         let number = self.check(&document, request.series.as_deref())?;
 
         let id = request.id.clone().unwrap_or_else(|| self.new_id("cn"));
-        let (corrects, subscription) = (
-            Some(invoice.summary.id.clone()),
-            invoice.summary.subscription.clone(),
-        );
+        let corrects = Some(invoice.summary.id.clone());
+        let subscription = invoice.summary.subscription.clone();
         let mut note = self.insert(
             Summary {
                 corrects,
@@ -142,12 +140,10 @@ impl ApplyContext<'_, '_> {
         }: FullDocument,
         amounts: Computed,
     ) -> Applied<FullDocument> {
-        let (issued, issue_date) = (
-            original.issue_date,
-            request
-                .issue_date
-                .unwrap_or(self.today.max(original.issue_date)),
-        );
+        let issued = original.issue_date;
+        let issue_date = request
+            .issue_date
+            .unwrap_or(self.today.max(original.issue_date));
         if issue_date < issued {
             return Err(invalid(format!(
                 "`issue_date`: {issue_date} is before the invoice date, {issued}"
@@ -217,12 +213,10 @@ fn amounts(
             .or(original.number.clone())
             .unwrap_or_default();
         let item = |(rate, part): (&TaxTotal, i64)| {
-            let (name, unit, price, tax) = (
-                name.clone(),
-                COUNT_UNIT.to_owned(),
-                currency.major(part),
-                rate.tax.clone(),
-            );
+            let name = name.clone();
+            let unit = COUNT_UNIT.to_owned();
+            let price = currency.major(part);
+            let tax = rate.tax.clone();
             let line = Line {
                 name,
                 quantity: Number::ONE,

@@ -174,10 +174,8 @@ impl ApplyContext<'_, '_> {
                 )));
             }
         };
-        let (quantity, unit) = (
-            request.quantity.unwrap_or(Number::ONE),
-            COUNT_UNIT.to_owned(),
-        );
+        let quantity = request.quantity.unwrap_or(Number::ONE);
+        let unit = COUNT_UNIT.to_owned();
         Ok(Item {
             line: Line {
                 name,

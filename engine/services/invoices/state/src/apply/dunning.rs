@@ -59,7 +59,8 @@ impl ApplyContext<'_, '_> {
     }
 
     pub(super) fn sent(&mut self, invoice: &mut Placed, to: &[String]) -> Result<(), SqlError> {
-        let (today, detail) = (self.today, (!to.is_empty()).then(|| to.join(", ")));
+        let today = self.today;
+        let detail = (!to.is_empty()).then(|| to.join(", "));
         self.record(invoice, EventKind::Sent, detail, None, |summary| {
             summary.sent_on.get_or_insert(today);
             summary.sent_to = to.to_vec();
@@ -86,7 +87,8 @@ impl ApplyContext<'_, '_> {
     }
 
     fn mail_reminder(&mut self, invoice: &mut Placed, to: Vec<String>) -> Result<(), SqlError> {
-        let (today, number) = (self.today, invoice.summary.reminders + 1);
+        let today = self.today;
+        let number = invoice.summary.reminders + 1;
         self.record(
             invoice,
             EventKind::Reminded,
@@ -112,7 +114,8 @@ impl ApplyContext<'_, '_> {
         if summary.status != Status::Overdue {
             return Some(due.plus(1));
         }
-        let (days, done) = (self.seller.reminder_days(), summary.reminders as usize);
+        let days = self.seller.reminder_days();
+        let done = summary.reminders as usize;
         let gap = days.get(done)? - done.checked_sub(1).map_or(0, |last| days[last]);
         let sent = summary.sent_on.filter(|_| !summary.sent_to.is_empty())?;
         Some(

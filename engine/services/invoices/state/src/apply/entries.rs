@@ -80,7 +80,8 @@ pub(super) struct Cause {
 impl Cause {
     /// Returns the postings for a document's income and VAT. A `sign` of -1 reverses them.
     pub fn sale(document: &FullDocument, sign: i64, description: String) -> Cause {
-        let (currency, totals) = (document.currency, document.totals);
+        let currency = document.currency;
+        let totals = document.totals;
         let taxes = document.taxes.iter();
         let taxes = taxes.flat_map(|total| tax_postings(document, total));
         let others = [

@@ -132,10 +132,8 @@ impl ApplyContext<'_, '_> {
     pub(super) fn save(&self, Placed { row_id, summary }: &Placed) -> Result<(), SqlError> {
         let sql = "UPDATE invoices SET number = ?2, number_key = ?3, customer = ?4, status = ?5, open = ?6, next_day = ?7, summary = ?8
                    WHERE place = ?1";
-        let (number, next_day) = (
-            summary.number.as_deref(),
-            self.next_day(summary).map(Date::number),
-        );
+        let number = summary.number.as_deref();
+        let next_day = self.next_day(summary).map(Date::number);
         let values = params![
             row_id,
             number,

@@ -107,7 +107,8 @@ impl Service for Invoices {
         effect: Effect,
         reason: &str,
     ) -> Result<(), SqlError> {
-        let (now, report) = (change.time().as_nanos(), Report::Later(reason.to_owned()));
+        let now = change.time().as_nanos();
+        let report = Report::Later(reason.to_owned());
         ApplyContext::new(change, now, self.mutant)?.settle(store::task_of(&effect.payload), report)
     }
 }

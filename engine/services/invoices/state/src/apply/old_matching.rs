@@ -129,7 +129,8 @@ impl ApplyContext<'_, '_> {
         let sql = "SELECT place, summary FROM invoices WHERE open = ?1 AND open > 0 ORDER BY customer, place LIMIT ?2";
         let equal = self.tables().all(sql, [amount, MAX_EQUAL], store::placed)?;
         let is_all = (equal.len() as i64) < MAX_EQUAL;
-        let (mut own, mut others) = (Vec::new(), Vec::new());
+        let mut own = Vec::new();
+        let mut others = Vec::new();
         for invoice in equal.into_iter().filter(|candidate| {
             candidate.summary.currency == currency && candidate.summary.issue_date <= line.date
         }) {

@@ -69,7 +69,8 @@ impl ApplyContext<'_, '_> {
             return Ok(None);
         };
         only_standing(summary)?;
-        let (name, owed) = (summary.name(), summary.currency.show(unsettled(summary)));
+        let name = summary.name();
+        let owed = summary.currency.show(unsettled(summary));
         if payment.amount == 0 {
             return Err(conflict(format!("{name} has no outstanding amount")));
         }
@@ -96,10 +97,8 @@ impl ApplyContext<'_, '_> {
         let Some(refund) = self.requested_payment(invoice, request, summary.overpaid, -1)? else {
             return Ok(None);
         };
-        let (name, max_amount) = (
-            summary.name(),
-            summary.overpaid.max(summary.paid - summary.refunded),
-        );
+        let name = summary.name();
+        let max_amount = summary.overpaid.max(summary.paid - summary.refunded);
         if refund.amount == 0 {
             return Err(conflict(format!(
                 "{name} is not overpaid. Specify an `amount` to reverse a payment"

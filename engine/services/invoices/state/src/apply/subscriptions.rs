@@ -270,10 +270,8 @@ impl ApplyContext<'_, '_> {
     /// Bills the next period, or ends a cancelled subscription by billing its pending lines. Any rejection happens
     /// before anything is written.
     fn bill(&mut self, subscription: &mut Subscription) -> Applied {
-        let (is_last, period) = (
-            subscription.status == Status::Ending,
-            subscription.next_period(),
-        );
+        let is_last = subscription.status == Status::Ending;
+        let period = subscription.next_period();
         if is_last && subscription.pending.is_empty() {
             subscription.status = Status::Ended;
             return Ok(());
@@ -288,7 +286,8 @@ impl ApplyContext<'_, '_> {
             &self.prorated_rates(subscription)?,
         )?;
         let number = self.check(&document, subscription.terms.series.as_deref())?;
-        let (terms, payable) = (&subscription.terms, document.totals.payable);
+        let terms = &subscription.terms;
+        let payable = document.totals.payable;
         let to = terms
             .send
             .then(|| self.mail_address(&terms.customer))

@@ -52,7 +52,8 @@ fn abbreviates(runs: &[&str], own: &[&str]) -> bool {
 
 /// Returns the words of a text that look like invoice numbers, other than `own`, each with whether it is labelled as one.
 fn other_numbers(text: &str, own: &str) -> Vec<(String, bool)> {
-    let (own_label, own_runs) = (label(own), digit_runs(own));
+    let own_label = label(own);
+    let own_runs = digit_runs(own);
     let lengths = |runs: &[&str]| Vec::from_iter(runs.iter().map(|run| run.len()));
 
     let mut found = Vec::new();

@@ -41,16 +41,14 @@ impl Money {
     /// Returns the amount in minor units, which must not be negative. The error names the field.
     #[doc(hidden)]
     pub fn minor(self, currency: Currency, member: &str) -> Result<i64, String> {
-        let (amount, decimals) = (
-            match self {
-                Money::Minor(amount) => Some(amount),
-                // Reject extra decimals: 1.000 may mean one thousand.
-                Money::Major(number) => currency
-                    .exact(number)
-                    .filter(|_| number.0.scale() <= currency.exponent().max(2)),
-            },
-            currency.exponent(),
-        );
+        let amount = match self {
+            Money::Minor(amount) => Some(amount),
+            // Reject extra decimals: 1.000 may mean one thousand.
+            Money::Major(number) => currency
+                .exact(number)
+                .filter(|_| number.0.scale() <= currency.exponent().max(2)),
+        };
+        let decimals = currency.exponent();
         amount.filter(|amount| (0..=MAX_AMOUNT).contains(amount)).ok_or_else(|| {
             format!("`{member}` must not be negative, and has at most 15 digits and {decimals} decimals in {currency}")
         })

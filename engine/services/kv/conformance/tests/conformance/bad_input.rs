@@ -77,13 +77,11 @@ async fn a_lease_that_has_expired_takes_its_keys_and_is_of_no_use() {
     };
     let channel = &server.connect().await;
     let mut watch = watch(channel, "held").await;
-    let (id, leased_put) = (
-        9,
-        PutRequest {
-            lease: 9,
-            ..put("held", "1")
-        },
-    );
+    let id = 9;
+    let leased_put = PutRequest {
+        lease: 9,
+        ..put("held", "1")
+    };
     unary(
         channel,
         Call::LEASE_GRANT,
@@ -129,7 +127,8 @@ async fn wrong_tokens_read_nothing() {
         return;
     };
     let channel = &server.connect().await;
-    let (name, password) = (String::from("root"), String::from("secret"));
+    let name = String::from("root");
+    let password = String::from("secret");
     let login = Credentials {
         name: name.clone(),
         password: password.clone(),
@@ -255,10 +254,10 @@ async fn a_watcher_that_does_not_read_holds_nobody_up_and_misses_nothing() {
         return;
     };
     let channel = &server.connect().await;
-    let (mut stalled, mut lively) = (watch(channel, "a").await, watch(channel, "a").await);
-    let (request, version) = (put("a", vec![7; 16 << 10]), |event: &Event| {
-        event.kv.as_ref().map(|pair| pair.version)
-    });
+    let mut stalled = watch(channel, "a").await;
+    let mut lively = watch(channel, "a").await;
+    let request = put("a", vec![7; 16 << 10]);
+    let version = |event: &Event| event.kv.as_ref().map(|pair| pair.version);
     for expected in 1..=PUTS {
         unary(channel, Call::PUT, &request).await.expect("put");
         assert_eq!(version(&lively.next().await.events[0]), Some(expected));

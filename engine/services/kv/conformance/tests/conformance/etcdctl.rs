@@ -121,7 +121,8 @@ impl Etcdctl {
     }
 
     fn begin(&self, line: &str) -> Running {
-        let (mut child, (send, lines)) = (self.spawn(line), mpsc::channel());
+        let mut child = self.spawn(line);
+        let (send, lines) = mpsc::channel();
         let printed = BufReader::new(child.stdout.take().expect("piped")).lines();
         thread::spawn(move || {
             printed
@@ -195,10 +196,8 @@ impl Etcdctl {
 
         let first = self.begin("elect chair ann");
         assert!(first.line().starts_with("chair/"));
-        let (observer, second) = (
-            self.begin("elect chair --listen"),
-            self.begin("elect chair bob"),
-        );
+        let observer = self.begin("elect chair --listen");
+        let second = self.begin("elect chair bob");
         assert_eq!([observer.line(), observer.line()][1], "ann");
         first.interrupt();
         assert_eq!([second.line(), second.line()][1], "bob");
@@ -210,10 +209,8 @@ impl Etcdctl {
         wait_for("each member's name and URL", || {
             let list = self.out("member list");
             servers.iter().zip(1..).all(|(server, id)| {
-                let (name, url) = (
-                    format!("started, node-{id},"),
-                    format!("http://{}", server.address),
-                );
+                let name = format!("started, node-{id},");
+                let url = format!("http://{}", server.address);
                 list.lines()
                     .any(|line| line.contains(&name) && line.contains(&url))
             })

@@ -7,10 +7,8 @@ const PACKAGE: &str = env!("CARGO_MANIFEST_DIR");
 
 fn succeed(command: &mut Command) {
     let output = command.output().expect("it runs");
-    let (stdout, stderr) = (
-        String::from_utf8_lossy(&output.stdout),
-        String::from_utf8_lossy(&output.stderr),
-    );
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{command:?}:\n{stdout}{stderr}");
 }
 

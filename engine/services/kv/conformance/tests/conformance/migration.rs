@@ -51,13 +51,14 @@ async fn keys_keep_their_revisions_and_leases() {
     };
     let etcd = etcd.start(1).await.remove(0);
     let node = Program::Engine(engine.clone()).start(1).await.remove(0);
-    let (old, new) = (etcd.connect().await, node.connect().await);
+    let old = etcd.connect().await;
+    let new = node.connect().await;
     fill(&old).await;
 
     let output = migrate(&engine, &etcd, &node);
     assert!(output.status.success(), "{output:?}");
-    let ((keys, old_revision), (copied, revision)) =
-        (everything(&old).await, everything(&new).await);
+    let (keys, old_revision) = everything(&old).await;
+    let (copied, revision) = everything(&new).await;
     assert_eq!((keys.len(), &copied), (370, &keys));
     assert_eq!(revision, old_revision + 1_000_000_000);
     for (id, ttl) in [(LEASE, 600), (LEASE + 1, 700)] {

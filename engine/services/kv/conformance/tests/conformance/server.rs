@@ -59,7 +59,9 @@ impl Program {
     fn command(&self, at: usize, client: u16, peers: &[u16]) -> Command {
         let (Program::Engine(program) | Program::Etcd(program)) = self;
         let mut command = Command::new(program);
-        let (id, peer, peers) = (at + 1, peers[at], peers.iter().zip(1..));
+        let id = at + 1;
+        let peer = peers[at];
+        let peers = peers.iter().zip(1..);
         if let Program::Engine(_) = self {
             command.args(["serve", &format!("--id={id}")]);
             command.arg(format!("--listen=127.0.0.1:{client}"));

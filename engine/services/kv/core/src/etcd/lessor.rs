@@ -59,7 +59,8 @@ impl Lessor {
 
     /// Returns up to `limit` expired leases, with their stamps. A lease stays due until it is removed or renewed.
     pub fn due(&mut self, leases: &Leases, now: Duration, limit: usize) -> Vec<(i64, u64)> {
-        let (mut due, mut gone) = (Vec::new(), Vec::new());
+        let mut due = Vec::new();
+        let mut gone = Vec::new();
         for (_, id) in self.queue.range(..=(now, i64::MAX)) {
             let stamp = self.ends[id].0;
             match leases.get(*id) {

@@ -142,7 +142,8 @@ impl Kv {
     }
 
     fn act(&mut self, order: Order, out: &mut Vec<u8>) -> Result<(), Error> {
-        let (principal, request) = (&order.principal, &order.request);
+        let principal = &order.principal;
+        let request = &order.request;
         match order.action {
             Action::Put => {
                 let put = read(request)?;

@@ -15,7 +15,8 @@ use proptest::prelude::*;
 use std::time::Duration;
 
 fn apply(store: &mut Kv, payload: &Bytes) -> Bytes {
-    let (index, time) = (0, 0);
+    let index = 0;
+    let time = 0;
     store.apply(Command {
         index,
         time,
@@ -153,7 +154,9 @@ fn a_transaction_over_its_budget_leaves_nothing() {
 
 #[test]
 fn a_late_expiry_keeps_a_lease_that_was_renewed() {
-    let (mut store, mut lessor, at) = (Kv::new(), Lessor::default(), Duration::from_secs);
+    let mut store = Kv::new();
+    let mut lessor = Lessor::default();
+    let at = Duration::from_secs;
     store.metadata.leases.grant(1, 10).expect("granted");
     lessor.observe(&store.metadata.leases, at(100), 1_000);
     assert_eq!(
@@ -173,7 +176,9 @@ fn a_late_expiry_keeps_a_lease_that_was_renewed() {
 
 #[test]
 fn a_restart_goes_on_from_the_last_checkpoint() {
-    let (mut store, mut lessor, at) = (Kv::new(), Lessor::default(), Duration::from_secs);
+    let mut store = Kv::new();
+    let mut lessor = Lessor::default();
+    let at = Duration::from_secs;
     let leases = &mut store.metadata.leases;
     leases.grant(1, 3_600).expect("granted");
     lessor.observe(leases, at(0), 0);
@@ -198,7 +203,8 @@ fn ranges_of_several_roles_cover_what_they_leave_no_gap_in() {
         });
     }
     for (kind, key, end) in [(2, "c", "e"), (0, "a", "c"), (0, "f", ""), (0, "x", "\0")] {
-        let (key, end) = (key.into(), end.into());
+        let key = key.into();
+        let end = end.into();
         change(UserChange::Permit("r".into(), Grant { kind, key, end }));
     }
     change(UserChange::Enable);

@@ -46,7 +46,8 @@ impl Clone for Lent {
 
 impl Lent {
     fn keep(&self, revisions: Vec<Revision>) -> &[Revision] {
-        let (mut end, mut new) = (self, Box::new((revisions, Lent::default())));
+        let mut end = self;
+        let mut new = Box::new((revisions, Lent::default()));
         loop {
             let set = end.0.set(new);
             let (stored, next) = &**end.0.get().expect("it is set");
@@ -134,7 +135,8 @@ impl Kv {
                 compact_revision: self.compact_revision(),
             });
         }
-        let (mut visited, mut scanned) = (0, 0);
+        let mut visited = 0;
+        let mut scanned = 0;
         for (revision, changes) in changes {
             if visited >= limit || scanned >= SCANNED_BYTES {
                 return Ok(revision);

@@ -45,7 +45,9 @@ impl Kv {
     /// `min_revision`. Stops early after about `changes` changes, since the compaction must scan them.
     #[doc(hidden)]
     pub fn revision_freeing(&self, versions: u64, min_revision: u64, changes: usize) -> u64 {
-        let (mut freed, mut seen, mut found) = (0, 0, self.revision);
+        let mut freed = 0;
+        let mut seen = 0;
+        let mut found = self.revision;
         self.visit_marks(self.compact_revision, |at, marks| {
             if at > self.compact_revision {
                 freed += marks.iter().filter(|mark| mark.replaced.is_some()).count() as u64;
@@ -113,7 +115,9 @@ impl Kv {
             });
         }
         let before = self.compact_revision;
-        let (mut versions, mut bytes, mut older) = (0, 0, self.older.clone());
+        let mut versions = 0;
+        let mut bytes = 0;
+        let mut older = self.older.clone();
         let mut forget = |at: u64, weight: u64| {
             (versions, bytes) = (versions + 1, bytes + weight);
             older.iter_mut().for_each(|older| older.forget(at, weight));

@@ -160,8 +160,10 @@ impl Kv {
         };
         let limit = Some(request.limit).filter(|limit| *limit > 0);
         let limit = limit.map_or(usize::MAX, |limit| limit as usize);
-        let (needed, mut response) = (needed(request), RangeResponse::default());
-        let (keys, mut pairs) = ((&request.key, &request.range_end), Vec::new());
+        let needed = needed(request);
+        let mut response = RangeResponse::default();
+        let keys = (&request.key, &request.range_end);
+        let mut pairs = Vec::new();
         self.for_each_pair(keys, revision, budget, |pair, budget| {
             response.count += 1;
             if pairs.len() < needed && passes(request, &pair) {
@@ -199,7 +201,8 @@ impl Kv {
     /// Whether a comparison holds for all its keys. If no key exists, numeric targets compare as zero and value
     /// comparisons fail.
     pub(super) fn is_true(&self, compare: &Compare, budget: &mut Budget) -> Result<bool, Error> {
-        let (keys, mut holds) = ((&compare.key, &compare.range_end), None);
+        let keys = (&compare.key, &compare.range_end);
+        let mut holds = None;
         self.for_each_pair(keys, NOW, budget, |pair, _| {
             if holds != Some(false) {
                 let pair = match compare.target {
@@ -256,7 +259,8 @@ impl Kv {
         } else {
             u64::MAX
         };
-        let (floor, mut hash) = (self.compact_revision(), 0);
+        let floor = self.compact_revision();
+        let mut hash = 0;
         for (at, changes) in self.changes_from(0).take_while(|(at, _)| *at <= last) {
             for change in changes.iter() {
                 if self.is_sweeping() && at < floor && !self.is_shown(change, at, floor) {

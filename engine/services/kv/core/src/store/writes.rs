@@ -194,7 +194,8 @@ impl Kv {
         mut value: Bytes,
         batch: &mut Batch,
     ) -> Result<PutResponse, Error> {
-        let (mut lease, mut response) = (put.lease, PutResponse::default());
+        let mut lease = put.lease;
+        let mut response = PutResponse::default();
         let looks_back = put.prev_kv || put.ignore_value || put.ignore_lease;
         if looks_back && let Some(old) = self.before(&put.key, NOW) {
             if put.ignore_value {
@@ -218,7 +219,8 @@ impl Kv {
         delete: &DeleteRangeRequest,
         batch: &mut Batch,
     ) -> Result<DeleteRangeResponse, Error> {
-        let (mut doomed, mut response) = (Vec::new(), DeleteRangeResponse::default());
+        let mut doomed = Vec::new();
+        let mut response = DeleteRangeResponse::default();
         let keys = (&delete.key, &delete.range_end);
         self.for_each_pair(keys, NOW, &mut batch.budget, |pair, budget| {
             doomed.push((pair.key.clone().into_owned(), SearchScope::at(&pair)));

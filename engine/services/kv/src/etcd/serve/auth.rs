@@ -27,7 +27,8 @@ fn inquire(
     users: &Users,
     request: &Bytes,
 ) -> Result<Option<Vec<u8>>, Error> {
-    let (header, is_admin) = (None, caller.check_admin(users));
+    let header = None;
+    let is_admin = caller.check_admin(users);
     let own = match &caller.principal {
         Principal::User(name, _) if is_admin == Err(Error::PERMISSION_DENIED) => {
             users.users.get_key_value(name)
@@ -54,7 +55,8 @@ fn inquire(
         }
         _ if is_admin.is_err() => return is_admin.map(|()| None),
         Method::AuthStatus => {
-            let (enabled, auth_revision) = (users.is_on, users.revision());
+            let enabled = users.is_on;
+            let auth_revision = users.revision();
             AuthStatusResponse {
                 header,
                 enabled,
@@ -85,7 +87,8 @@ impl Etcd {
             return Err(Error::REQUEST_TOO_LARGE);
         }
         let store = self.current().await?;
-        let (revision, users) = (store.revision(), store.metadata.users.clone());
+        let revision = store.revision();
+        let users = store.metadata.users.clone();
         drop(store);
         if method == Method::Authenticate {
             let token = self.log_in(&users, read(request)?).await?;
@@ -183,7 +186,8 @@ impl Etcd {
         locked(&self.rng).fill_bytes(&mut password.salt);
         let _turn = self.hashing.acquire().await;
         let hashed = self.host.blocking(move |_| {
-            let (rounds, salt) = (rounds(&password), password.salt);
+            let rounds = rounds(&password);
+            let salt = password.salt;
             pbkdf2::derive(
                 PBKDF2_HMAC_SHA256,
                 rounds,

@@ -93,7 +93,8 @@ impl Etcd {
     /// Publishes this node's name and URLs. Returns whether they changed.
     pub(super) async fn publish(&self) -> Result<bool, Error> {
         let store = self.current().await?;
-        let (node, card) = (self.parts.node, self.own_card(&store));
+        let node = self.parts.node;
+        let card = self.own_card(&store);
         let has_changed = store.metadata.cards.get(&node) != Some(&card);
         drop(store);
         if has_changed {
@@ -142,7 +143,8 @@ struct LeaseExpiry<'a> {
 impl LeaseExpiry<'_> {
     /// Starts all leases again when an outage ends, because their holders could not renew them.
     fn restart_after_outage(&mut self, max_gap: Duration) {
-        let (etcd, now) = (self.etcd, self.etcd.host.now());
+        let etcd = self.etcd;
+        let now = self.etcd.host.now();
         if !etcd.has_leader() {
             return;
         }
@@ -167,12 +169,14 @@ impl LeaseExpiry<'_> {
 impl Task for LeaseExpiry<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
-            let (etcd, host) = (self.etcd, &self.etcd.host);
+            let etcd = self.etcd;
+            let host = &self.etcd.host;
             // Leases cannot be renewed without a leader, so clients get a grace period to find the new one.
             let grace = 2 * etcd.parts.election_timeout;
             let store = etcd.local().await?;
             self.restart_after_outage(grace.max(2 * QUIET_PAUSE));
-            let (now, leases) = (etcd.note_leases(&store), store.metadata.leases.clone());
+            let now = etcd.note_leases(&store);
+            let leases = store.metadata.leases.clone();
             drop(store);
 
             self.leading_since = match (etcd.leads(), self.leading_since) {

@@ -78,7 +78,8 @@ impl Pulse {
     }
 
     fn note(&self, replica: &Replica<Kv>) {
-        let (raft, state) = (replica.raft(), replica.state());
+        let raft = replica.raft();
+        let state = replica.state();
         for (known, now) in [
             (&self.term, raft.term()),
             (&self.leader, raft.leader().unwrap_or(0)),
@@ -92,7 +93,8 @@ impl Pulse {
             return;
         }
         self.applied.store(state.applied(), Ordering::Relaxed);
-        let (store, metadata) = (state.machine(), &state.machine().metadata);
+        let store = state.machine();
+        let metadata = &state.machine().metadata;
         if metadata.is_used {
             *locked(&self.users) = metadata.users.clone();
             self.is_locked

@@ -153,7 +153,8 @@ impl Etcd {
 
     /// Returns whether a token is unexpired, and records its use.
     fn is_alive(&self, token: &str, issued: u64) -> bool {
-        let (ttl, now) = (self.parts.config.token_ttl, self.host.now());
+        let ttl = self.parts.config.token_ttl;
+        let now = self.host.now();
         let mut tokens = locked(&self.tokens);
         if let Some(used) = tokens
             .get_mut(token)

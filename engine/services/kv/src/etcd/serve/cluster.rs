@@ -60,12 +60,14 @@ impl Etcd {
             Method::MemberPromote => self.promote(read(request)?).await?,
             _ => {}
         }
-        let (all, store) = (self.members().await?, self.local().await?);
+        let all = self.members().await?;
+        let store = self.local().await?;
         let members: Vec<Member> = all
             .iter()
             .map(|member| self.describe(&store, member))
             .collect();
-        let (header, revision) = (None, store.revision());
+        let header = None;
+        let revision = store.revision();
         Ok(match added {
             None => self.reply(revision, &MembersResponse { header, members }),
             Some(id) => {
@@ -105,7 +107,8 @@ impl Etcd {
             return Ok(());
         }
         for _ in 0..LOOKS {
-            let (members, cards) = (self.members().await?, self.local().await?.metadata.cards);
+            let members = self.members().await?;
+            let cards = self.local().await?.metadata.cards;
             if members.iter().all(|member| cards.contains_key(&member.id)) {
                 break;
             }
@@ -159,11 +162,9 @@ impl Etcd {
     /// Rejects a removal unless a majority of the other voters is reachable. Otherwise the removal would stall, while
     /// the client assumes that it is done and stops the member.
     async fn check_quorum_without(&self, node: u64) -> Result<(), Error> {
-        let (own, host, mut voters) = (
-            self.parts.node,
-            self.parts.replica.host(),
-            self.members().await?,
-        );
+        let own = self.parts.node;
+        let host = self.parts.replica.host();
+        let mut voters = self.members().await?;
         voters.retain(|member| member.role == MemberRole::Voter);
         if !voters.iter().any(|member| member.id == node) {
             return Ok(());
@@ -199,7 +200,8 @@ impl Etcd {
     }
 
     async fn move_member(&self, request: MemberUpdateRequest) -> Result<(), Error> {
-        let (node, address) = (request.id, address_in(&request.peer_urls)?);
+        let node = request.id;
+        let address = address_in(&request.peer_urls)?;
         let members = self.members().await?;
         if !members.iter().any(|member| member.id == node) {
             return Err(Error::MEMBER_NOT_FOUND);

@@ -216,7 +216,8 @@ impl Handler for Etcd {
         remote: SocketAddr,
     ) -> BoxFuture<'_, Response<ReplyBody>> {
         Box::pin(async move {
-            let (mut headers, mut response_body) = (HeaderMap::new(), tonic::body::Body::empty());
+            let mut headers = HeaderMap::new();
+            let mut response_body = tonic::body::Body::empty();
             headers.insert(header::CONTENT_TYPE, MEDIA_TYPE);
             match self.take(request, remote).await {
                 Ok(reply) => {

@@ -53,7 +53,9 @@ impl Etcd {
         }
         let execute = Arc::new(execute);
         let within = |bytes: u64| {
-            let (etcd, mut store, execute) = (self.clone(), store.clone(), execute.clone());
+            let etcd = self.clone();
+            let mut store = store.clone();
+            let execute = execute.clone();
             self.host.blocking(move |_| {
                 let long = execute(&mut store, Budget::within(u64::MAX, bytes))?;
                 Ok(etcd.reply(store.revision(), &long))
@@ -203,7 +205,8 @@ impl Etcd {
 
     /// Checks a change against the scopes of an API key, and against the quota.
     pub(crate) async fn admit(&self, caller: &Caller, op: Op<'_>) -> Result<(), Error> {
-        let (mut puts, mut has_lease) = (Vec::new(), false);
+        let mut puts = Vec::new();
+        let mut has_lease = false;
         op.all(&mut |step| {
             if let Op::Put(put) = step {
                 puts.push((&put.key, put.value.len()));

@@ -171,7 +171,8 @@ impl Etcd {
                 self.host.now().as_nanos()
             },
         );
-        let (mut lessor, leases) = (locked(&self.lessor), &store.metadata.leases);
+        let mut lessor = locked(&self.lessor);
+        let leases = &store.metadata.leases;
         let leads = self.parts.pulse.leader() == Some(self.parts.node);
         if planted!(self.parts.mutant, EtcdMutant::NewLeaderForgetsLeases) && !leads {
             lessor.overlook(leases)

@@ -43,7 +43,8 @@ impl Drop for Waiter {
             mod_revision: Some(revision),
             ..Compare::default()
         };
-        let (etcd, txn) = (self.etcd.clone(), when(unchanged, delete(&self.key)));
+        let etcd = self.etcd.clone();
+        let txn = when(unchanged, delete(&self.key));
         self.etcd.host.spawn("etcd-unlock", async move {
             // If this fails, the key is deleted when its lease ends.
             let _ = etcd.transact(&Caller::of(Principal::Node), txn).await;
@@ -124,7 +125,8 @@ fn after(revision: u64, filters: Vec<FilterType>) -> WatchCreateRequest {
 
 /// Waits until a stream has events, or has lost some to a compaction. Returns the events.
 async fn next_events(stream: &Stream) -> Result<Vec<Event>, Error> {
-    let (mut frames, mut events) = (Deframer::new(usize::MAX), Vec::new());
+    let mut frames = Deframer::new(usize::MAX);
+    let mut events = Vec::new();
     while events.is_empty() {
         stream
             .responses()
@@ -151,9 +153,8 @@ impl Etcd {
         caller: &Caller,
         request: &Bytes,
     ) -> Result<Bytes, Error> {
-        let (header, named) = (None, |leader: Option<_>| {
-            leader.ok_or(Error::LEADER_KEY_MISSING)
-        });
+        let header = None;
+        let named = |leader: Option<_>| leader.ok_or(Error::LEADER_KEY_MISSING);
         Ok(match method {
             Method::Lock => {
                 let LockRequest { name, lease } = read(request)?;
@@ -333,7 +334,8 @@ impl Etcd {
         caller: &Caller,
         request: &LeaderRequest,
     ) -> Result<(u64, Option<KeyValue>), Error> {
-        let (store, oldest) = (self.current().await?, queue(&request.name));
+        let store = self.current().await?;
+        let oldest = queue(&request.name);
         caller.check_all(&store, Op::Range(&oldest))?;
         Ok((store.revision(), first_of(&store, &oldest)?))
     }
@@ -371,7 +373,8 @@ impl Etcd {
                 for pair in values.drain(..) {
                     if pair.mod_revision != std::mem::replace(&mut sent_revision, pair.mod_revision)
                     {
-                        let (at, kv) = (revision.max(pair.mod_revision as u64), Some(pair));
+                        let at = revision.max(pair.mod_revision as u64);
+                        let kv = Some(pair);
                         send(out, [self.reply(at, &LeaderResponse { header: None, kv })]).await?;
                     }
                 }

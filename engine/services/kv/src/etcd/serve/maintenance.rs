@@ -144,7 +144,8 @@ impl Etcd {
         &self,
         MoveLeaderRequest { target_id }: MoveLeaderRequest,
     ) -> Result<(), Error> {
-        let (pulse, since) = (&self.parts.pulse, self.host.now());
+        let pulse = &self.parts.pulse;
+        let since = self.host.now();
         if pulse.leader() != Some(self.parts.node) {
             return Err(Error::NOT_LEADER);
         }
@@ -199,7 +200,8 @@ pub(super) fn weight(store: &Kv) -> u64 {
 
 /// Sends a backup, zero padding to a whole block, and the SHA-256 of both.
 async fn send_snapshot(mut chunks: Chunks, out: &ResponseSender) -> Result<(), Error> {
-    let (mut hash, mut sent) = (digest::Context::new(&digest::SHA256), 0_usize);
+    let mut hash = digest::Context::new(&digest::SHA256);
+    let mut sent = 0_usize;
     // The size is unknown until the end. Clients keep reading while `remaining_bytes` is nonzero.
     let message = |blob: &[u8], remaining_bytes| {
         let blob = Bytes::copy_from_slice(blob);

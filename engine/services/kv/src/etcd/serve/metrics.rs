@@ -155,7 +155,8 @@ impl Witness<'_> {
     /// Handles an administrative call, and adds it to the audit table.
     pub async fn administer(&self, caller: Caller, requests: Requests) -> Result<Reply, Error> {
         let parts = &self.etcd.parts;
-        let (log, subject) = (&parts.backend.audit_log, (self.method.path(), &*self.user));
+        let log = &parts.backend.audit_log;
+        let subject = (self.method.path(), &*self.user);
         let is_admin = caller.check_admin(&parts.pulse.users()).is_ok();
         let change = self.etcd.dispatch(self.method, caller, requests);
         if is_admin {

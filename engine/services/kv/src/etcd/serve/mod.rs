@@ -333,7 +333,8 @@ impl Etcd {
     }
 
     async fn propose(&self, order: Bytes) -> Result<Applied, Error> {
-        let (backend, replica) = (&self.parts.backend, &self.parts.replica);
+        let backend = &self.parts.backend;
+        let replica = &self.parts.replica;
         backend.begin_proposal().map_err(|_| Error::STOPPED)?;
         match self
             .patiently(|| replica.propose(None, order.clone()))

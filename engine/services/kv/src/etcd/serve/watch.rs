@@ -86,7 +86,8 @@ impl Stream {
                 key => Bytes::copy_from_slice(key),
             };
             let end = Bytes::copy_from_slice(&std::mem::take(&mut create.range_end));
-            let (keys, users) = (span(&key, &end), self.etcd.parts.pulse.users());
+            let keys = span(&key, &end);
+            let users = self.etcd.parts.pulse.users();
             watchers.check_rights(&users);
             let checked = checked_keys(&keys, self.etcd.parts.mutant);
             let is_allowed = users.rights(&caller.principal).map(|rights| {
@@ -119,8 +120,10 @@ impl Stream {
         mut requests: Requests,
         out: &ResponseSender,
     ) -> Result<(), Error> {
-        let (host, interval) = (&self.etcd.host, self.etcd.parts.config.progress_interval);
-        let (mut is_open, mut tick) = (true, host.sleep(interval));
+        let host = &self.etcd.host;
+        let interval = self.etcd.parts.config.progress_interval;
+        let mut is_open = true;
+        let mut tick = host.sleep(interval);
         loop {
             let next_request = async {
                 if is_open {
@@ -211,7 +214,8 @@ impl Etcd {
 
     /// Delivers each applied state to the watchers, with one read for all of them. Runs until the replica stops.
     async fn keep_feeding(self, wake: Arc<Notify>) {
-        let (pulse, mut applied) = (&self.parts.pulse, self.parts.replica.applied());
+        let pulse = &self.parts.pulse;
+        let mut applied = self.parts.replica.applied();
         while !matches!(
             first(applied.changed(), wake.notified()).await,
             First::One(Err(_))

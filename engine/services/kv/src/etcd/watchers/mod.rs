@@ -235,7 +235,8 @@ impl Watchers {
 
     /// Cancels the watcher with the response's ID, if it exists, and notifies its client.
     pub fn cancel(&mut self, number: u64, response: WatchResponse, revision: u64) {
-        let (stream, id) = (self.stream(number), response.watch_id);
+        let stream = self.stream(number);
+        let id = response.watch_id;
         let Some(watcher) = stream.watchers.remove(&id) else {
             return;
         };
@@ -438,8 +439,8 @@ impl Watchers {
             let is_match = |c: &&Change| watcher.keys.contains(&c.key) && watcher.wants(c);
             let matching = changes.iter().filter(is_match);
             let events = matching.map(|change| describe(store, watcher, change, revision, floor));
-            let (mut events, fragment) =
-                (events.collect::<Vec<_>>(), watcher.fragment(self.bounds));
+            let mut events = events.collect::<Vec<_>>();
+            let fragment = watcher.fragment(self.bounds);
             self.delivered += events.len() as u64;
             if events.len() > 1 && planted!(self.mutant, EtcdMutant::RevisionSplit) {
                 stream

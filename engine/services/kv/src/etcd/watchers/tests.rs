@@ -58,7 +58,8 @@ fn a_full_stream_holds_little_and_misses_nothing() {
         KeyRange::prefix("a"),
         KeyRange::between("ac", "c"),
     ];
-    let ((mut watchers, stream), mut store) = (watching(&ranges), Kv::new());
+    let (mut watchers, stream) = watching(&ranges);
+    let mut store = Kv::new();
     for key in ["ab", "ac", "b", "c"].repeat(25) {
         put(&mut store, key);
         watchers.advance(&store);
@@ -81,10 +82,8 @@ fn a_full_stream_holds_little_and_misses_nothing() {
 #[test]
 fn a_compaction_cancels_only_the_watchers_that_are_behind() {
     let (mut watchers, slow) = watching(&[KeyRange::key("a")]);
-    let (quick, mut store) = (
-        watchers.open(Principal::Anonymous, Arc::default()),
-        Kv::new(),
-    );
+    let quick = watchers.open(Principal::Anonymous, Arc::default());
+    let mut store = Kv::new();
     watchers.create(quick, KeyRange::key("b"), WatchCreateRequest::default(), 1);
     for key in ["a", "a", "a", "b", "a"] {
         put(&mut store, key);

@@ -20,10 +20,8 @@ fn lock(node: &TestNode, lease: &str) -> Response {
 fn a_key_goes_with_its_lease_in_both_interfaces() {
     let node = TestNode::start();
     let lease = grant(&node, r#""1m""#);
-    let (key, path) = (
-        format!("/v1/kv/keys/a?lease={lease}"),
-        format!("/v1/kv/leases/{lease}"),
-    );
+    let key = format!("/v1/kv/keys/a?lease={lease}");
+    let path = format!("/v1/kv/leases/{lease}");
     let put = || node.request("PUT", &key, &["If-None-Match: *"], b"1");
     assert_eq!(put().expect_json()["revision"], 2);
     put().expect_problem(412, "precondition-failed");
@@ -62,7 +60,8 @@ fn a_key_goes_with_its_lease_in_both_interfaces() {
 #[test]
 fn a_lock_has_one_holder_and_a_rising_fence() {
     let node = TestNode::start();
-    let (lease, other) = (grant(&node, "60"), grant(&node, "60"));
+    let lease = grant(&node, "60");
+    let other = grant(&node, "60");
     let acquired = lock(&node, &lease).expect_json();
     assert_eq!(
         lock(&node, &lease).expect_json(),

@@ -18,7 +18,8 @@ pub(super) const JOINED: usize = 8;
 /// Indexes wait while smaller, older ones are merged. The result belongs with them, and would otherwise start a second
 /// merge of the same inputs.
 pub(super) fn next_due(sizes: &[u32], is_started: impl Fn(usize) -> bool) -> Option<usize> {
-    let (mut first, mut smallest_started) = (0, u32::MAX);
+    let mut first = 0;
+    let mut smallest_started = u32::MAX;
     while let Some(inputs) = sizes.get(first..first + JOINED) {
         let size = inputs[0];
         if is_started(first) {
@@ -120,7 +121,8 @@ impl Merge {
         let mut heads: [u128; JOINED] = std::array::from_fn(|at| head(at, &self.inputs[at]));
         let smallest = |heads: &[u128; JOINED]| heads.iter().copied().fold(u128::MAX, u128::min);
         // The current input, and the smallest head of the others. Starting at 0 makes the first step select an input.
-        let (mut number, mut others) = (0, 0);
+        let mut number = 0;
+        let mut others = 0;
         for _ in 0..pairs {
             // Equal keys are adjacent in an input, so it often stays the smallest.
             let own = head(number, &self.inputs[number]);

@@ -127,8 +127,11 @@ impl Archive {
             .last()
             .map_or(0, |part| part.info.base + part.len());
         let part = Part::write(disk, &mut self.segments, base, history)?;
-        let (mut pairs, mut position) = (Unsorted::with_capacity(part.len() as usize), 0);
-        let (mut ids, mut smallest, mut largest) = (0, u128::MAX, 0);
+        let mut pairs = Unsorted::with_capacity(part.len() as usize);
+        let mut position = 0;
+        let mut ids = 0;
+        let mut smallest = u128::MAX;
+        let mut largest = 0;
         let mut note = |id: u128| {
             (smallest, largest) = (id.min(smallest), id.max(largest));
             ids += 1;

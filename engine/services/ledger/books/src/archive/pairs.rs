@@ -35,7 +35,8 @@ impl Packer {
             self.last = pair;
             return (!is_first).then(|| self.cut());
         }
-        let (key, position) = (pair.0 - self.last.0, pair.1);
+        let key = pair.0 - self.last.0;
+        let position = pair.1;
         if key == 0 {
             varint::write(&mut self.block, u64::from(position - self.last.1) << 1);
         } else {

@@ -72,7 +72,9 @@ impl Part {
         history: &Memory,
     ) -> Result<Part, SegmentsError> {
         let mut writer = segments.create(disk)?;
-        let (mut pages, mut bytes, mut at) = (Vec::new(), Vec::new(), 0);
+        let mut pages = Vec::new();
+        let mut bytes = Vec::new();
+        let mut at = 0;
         let mut last = [0; 2];
         let transfers = history.packed_transfers().enumerate();
         let expiries = history.packed_expiries().enumerate();

@@ -81,7 +81,8 @@ impl Archive {
         key: u64,
         show: impl Fn(Record<'_>) -> Option<T>,
     ) -> Result<Option<T>, SegmentsError> {
-        let (mut cursor, mut from) = (Cursor::new(key), 0);
+        let mut cursor = Cursor::new(key);
+        let mut from = 0;
         while let Some(position) =
             run.seek(disk, &self.segments, &mut cursor, from, Order::OldestFirst)?
         {
@@ -158,7 +159,8 @@ impl Archive {
         show: &mut dyn FnMut(&Event),
     ) -> Result<usize, SegmentsError> {
         let mut lists = lists(query);
-        let (from, to) = (query.times.start(), query.times.end().saturating_add(1));
+        let from = query.times.start();
+        let to = query.times.end().saturating_add(1);
         let positions = self.position_of(disk, *from)?..self.position_of(disk, to)?;
         let mut shown = 0;
         let mut take = |record: Record<'_>| {
@@ -294,7 +296,8 @@ impl Next {
         run: &Run,
         lists: &mut [List],
     ) -> Result<Option<u32>, SegmentsError> {
-        let (mut agreed, mut number) = (0, 0);
+        let mut agreed = 0;
+        let mut number = 0;
         while !self.positions.is_empty() {
             let target = match self.order {
                 Order::OldestFirst => self.positions.start,

@@ -53,7 +53,9 @@ fn check(
         .filter(|transfer| matches(transfer))
         .collect();
     for reversed in [0, 1] {
-        let (mut found, mut min, mut max) = (Vec::new(), 0, 0);
+        let mut found = Vec::new();
+        let mut min = 0;
+        let mut max = 0;
         loop {
             let page = query(min, max, reversed);
             let Some(last) = page.last() else {
@@ -87,7 +89,8 @@ fn pages_of_a_long_history_are_whole() {
                     && [0, transfer.code].contains(&code)
             };
             check(&all, matches, |timestamp_min, timestamp_max, reversed| {
-                let (limit, flags) = (700, sides | (reversed * AccountFilter::REVERSED));
+                let limit = 700;
+                let flags = sides | (reversed * AccountFilter::REVERSED);
                 let filter = AccountFilter {
                     account_id,
                     user_data_64,

@@ -16,8 +16,12 @@ fn accounts() -> Vec<Account> {
 }
 
 fn transfer(id: u128, flags: u16) -> Transfer {
-    let (debit_account_id, credit_account_id) = (1 + id % 4, 1 + (id + 1) % 4);
-    let (amount, ledger, code, user_data_64) = (id * 7, 1, 1, id as u64 % 3);
+    let debit_account_id = 1 + id % 4;
+    let credit_account_id = 1 + (id + 1) % 4;
+    let amount = id * 7;
+    let ledger = 1;
+    let code = 1;
+    let user_data_64 = id as u64 % 3;
     Transfer {
         id,
         debit_account_id,

@@ -76,13 +76,11 @@ fn newly_broken(world: &mut World<'_>, id: JobId) -> Vec<String> {
 fn each_change() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
-        let (still, fixed, blocked, gone, new) = (
-            "http://away.test/still",
-            "http://away.test/fixed",
-            "http://away.test/blocked",
-            "http://away.test/gone",
-            "http://away.test/new",
-        );
+        let still = "http://away.test/still";
+        let fixed = "http://away.test/fixed";
+        let blocked = "http://away.test/blocked";
+        let gone = "http://away.test/gone";
+        let new = "http://away.test/new";
         let before = web(&[
             (
                 START,
@@ -125,7 +123,8 @@ fn each_change() {
 fn a_link_is_the_same_by_page_target_and_fragment() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
-        let (a, b) = ("http://site.test/a", "http://site.test/b");
+        let a = "http://site.test/a";
+        let b = "http://site.test/b";
         let before = web(&[
             (START, page(&[a, b])),
             (a, page(&["http://away.test/x", "http://away.test/%7Ey"])),
@@ -171,7 +170,8 @@ fn of_a_page_that_cannot_be_read_nobody_knows() {
 fn of_what_a_run_that_was_stopped_did_not_come_to_nobody_knows() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
-        let (a, x) = ("http://site.test/a", "http://away.test/x");
+        let a = "http://site.test/a";
+        let x = "http://away.test/x";
         let site = web(&[(START, page(&[a, x])), (a, page(&["http://away.test/y"]))]);
         check(&mut world, &site);
         let id = begin(&mut world);
@@ -206,7 +206,8 @@ fn broken(results: &[LinkResult]) -> BTreeSet<Key> {
 
 /// What the results of both runs say, `web` being that of the later one.
 fn expected_counts(before: &[LinkResult], after: &[LinkResult], web: &Web) -> [u64; 4] {
-    let (was, is) = (broken(before), broken(after));
+    let was = broken(before);
+    let is = broken(after);
     let mut works: BTreeMap<Key, bool> = BTreeMap::new();
     for result in after {
         let is_ok = matches!(result.verdict, Some(Verdict::Alive | Verdict::Moved));
@@ -291,7 +292,8 @@ fn counts_are_what_both_runs_results_say() {
             let expected = expected_counts(&before, &after, &web);
             assert_eq!(counts(&mut world, id), expected, "{web:#?}");
             let newly = world.filtered(id, Filter::NewlyBroken);
-            let (was, is) = (broken(&before), broken(&after));
+            let was = broken(&before);
+            let is = broken(&after);
             let newly: BTreeSet<Key> = newly.iter().map(key).collect();
             assert_eq!(newly, is.difference(&was).cloned().collect());
             seen = std::array::from_fn(|i| seen[i] + expected[i]);

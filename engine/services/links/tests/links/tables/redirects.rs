@@ -24,7 +24,9 @@ fn new() -> NewJob {
 
 /// What following a URL's redirects one by one comes to: the verdict, and how many redirects there are.
 fn expected_verdict(web: &Web, url: &str) -> (Verdict, usize) {
-    let (mut url, mut first, mut hops) = (url, None, 0);
+    let mut url = url;
+    let mut first = None;
+    let mut hops = 0;
     let mut seen = BTreeSet::new();
     loop {
         match web.get(url) {

@@ -81,7 +81,8 @@ impl<'a> Cursor<'a> {
     /// Reads a number, or a word such as `true`. The result is empty if something else is next.
     pub fn word(&mut self) -> &'a str {
         self.peek();
-        let (start, rest) = (self.at, self.rest());
+        let start = self.at;
+        let rest = self.rest();
         self.at += rest.iter().take_while(|byte| is_in_word(**byte)).count();
         &self.text[start..self.at]
     }
@@ -89,8 +90,10 @@ impl<'a> Cursor<'a> {
     /// Reads the string at the cursor. Returns it with its quotes, and whether it contains escapes.
     #[inline]
     fn quoted(&mut self) -> Option<(&'a str, bool)> {
-        let (bytes, start) = (self.text.as_bytes(), self.at);
-        let (mut at, mut has_escapes) = (start + 1, false);
+        let bytes = self.text.as_bytes();
+        let start = self.at;
+        let mut at = start + 1;
+        let mut has_escapes = false;
         loop {
             match bytes.get(at)? {
                 b'"' => break,
@@ -105,7 +108,8 @@ impl<'a> Cursor<'a> {
     /// Reads a string. `expected` describes the expected value in the error message.
     #[inline]
     pub fn text(&mut self, expected: &str) -> Result<Cow<'a, str>, Malformed> {
-        let (is_text, start) = (self.peek() == Some(b'"'), *self);
+        let is_text = self.peek() == Some(b'"');
+        let start = *self;
         match is_text.then(|| self.quoted()).flatten() {
             Some((quoted, false)) => Ok(Cow::Borrowed(&quoted[1..quoted.len() - 1])),
             Some((quoted, true)) => serde_json::from_str(quoted)

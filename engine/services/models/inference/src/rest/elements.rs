@@ -94,7 +94,8 @@ impl Reader<'_> {
         element: &impl Fn(&mut Cursor<'_>) -> Option<T>,
         all: &mut Vec<T>,
     ) -> Result<(), Malformed> {
-        let (expected, first) = ("an array, as in the first row of `data`", all.len());
+        let expected = "an array, as in the first row of `data`";
+        let first = all.len();
         let count = if depth + 1 == self.nesting.rank {
             cursor.array(expected, |cursor, _| self.push(cursor, element, all))?
         } else {

@@ -79,7 +79,8 @@ fn tensor(cursor: &mut Cursor<'_>) -> Result<Tensor, Malformed> {
     let mut first = *cursor;
     while first.eat(b'[') {}
     let mut read = |datatype| {
-        let (mut own, mut nesting) = (*cursor, Nesting::default());
+        let mut own = *cursor;
+        let mut nesting = Nesting::default();
         let data = elements::read(&mut own, datatype, 0, &mut nesting)?;
         *cursor = own;
         let shape = nesting.sizes().iter().map(|size| *size as usize).collect();

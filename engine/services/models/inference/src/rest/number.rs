@@ -24,7 +24,9 @@ impl Plain {
     #[inline(always)]
     fn next(cursor: &mut Cursor<'_>) -> Option<Plain> {
         let is_negative = cursor.peek()? == b'-';
-        let (bytes, start, mut digits) = (cursor.rest(), usize::from(is_negative), 0u64);
+        let bytes = cursor.rest();
+        let start = usize::from(is_negative);
+        let mut digits = 0u64;
         let mut run = |mut at: usize| {
             while let Some(digit @ b'0'..=b'9') = bytes.get(at) {
                 digits = digits.wrapping_mul(10).wrapping_add((digit - b'0').into());
@@ -140,7 +142,8 @@ fn any_integer(word: &str) -> Option<i128> {
     let (mantissa, exponent) = size.split_once(['e', 'E']).unwrap_or((size, "0"));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
     let point = whole.len() as i64 + i64::from(exponent.parse::<i32>().ok()?);
-    let (mut value, mut count) = (0i128, 0i64);
+    let mut value = 0i128;
+    let mut count = 0i64;
     for digit in whole.chars().chain(fraction.chars()) {
         let digit = digit.to_digit(10)?;
         if count < point {

@@ -23,8 +23,10 @@ pub fn read_request(body: &[u8], header_length: Option<usize>) -> Result<Request
         ));
     }
     let (mut cursor, mut raw) = split(body, header_length)?;
-    let (mut request, mut inputs, mut requested, mut unknown) =
-        (Request::default(), None, Vec::new(), None);
+    let mut request = Request::default();
+    let mut inputs = None;
+    let mut requested = Vec::new();
+    let mut unknown = None;
     cursor.object(REQUEST, |cursor, member| {
         match member {
             "id" => request.id = text_or_number(cursor, "a string or a number for `id`")?,
@@ -75,7 +77,9 @@ pub fn read_request(body: &[u8], header_length: Option<usize>) -> Result<Request
 /// Reads a reply. `header_length` is the value of [`HEADER_LENGTH`](super::HEADER_LENGTH).
 pub fn read_reply(body: &[u8], header_length: Option<usize>) -> Result<Reply, Malformed> {
     let (mut cursor, mut raw) = split(body, header_length)?;
-    let (mut reply, mut outputs, mut error) = (Reply::default(), None, None);
+    let mut reply = Reply::default();
+    let mut outputs = None;
+    let mut error = None;
     cursor.object("an object with `outputs`", |cursor, member| {
         match member {
             "model_name" => {
@@ -119,7 +123,8 @@ pub fn read_reply(body: &[u8], header_length: Option<usize>) -> Result<Reply, Ma
 /// with classes in the first object's order.
 pub fn read_examples(json: &[u8]) -> Result<(Vec<Named>, Vec<Named>), Malformed> {
     let (mut cursor, mut raw) = split(json, None)?;
-    let (mut inputs, mut outputs) = (None, Vec::new());
+    let mut inputs = None;
+    let mut outputs = Vec::new();
     cursor.object(REQUEST, |cursor, member| {
         match member {
             "inputs" => inputs = Some(tensors(cursor, "input", &mut raw, Unknown::Skip, named)?),
@@ -183,7 +188,8 @@ pub(super) fn finish(mut cursor: Cursor<'_>, raw: Option<&[u8]>) -> Result<(), M
 fn text_or_number(cursor: &mut Cursor<'_>, expected: &str) -> Result<String, Malformed> {
     match cursor.peek() {
         Some(b'-' | b'0'..=b'9') => {
-            let (start, word) = (*cursor, cursor.word());
+            let start = *cursor;
+            let word = cursor.word();
             word.parse::<f64>()
                 .map(|_| word.to_owned())
                 .map_err(|_| start.expected(expected))
@@ -226,7 +232,9 @@ fn read_requested_output(
     cursor: &mut Cursor<'_>,
 ) -> Result<(RequestedOutput, Option<bool>), Malformed> {
     let expected = r#"an output such as {"name": "y"}"#;
-    let (mut name, mut is_binary, mut classification) = (None, None, 0);
+    let mut name = None;
+    let mut is_binary = None;
+    let mut classification = 0;
     if cursor.peek() == Some(b'"') {
         name = Some(cursor.text(expected)?.into_owned());
     } else {

@@ -245,7 +245,8 @@ fn take_raw<'a>(raw: &mut Option<&'a [u8]>, size: usize) -> Result<&'a [u8], Mal
 
 /// Reads rows of objects that map class to probability. The first row determines the class order.
 fn zipmap(cursor: &mut Cursor<'_>) -> Result<Tensor, Malformed> {
-    let (mut columns, mut all) = (BTreeMap::<String, usize>::new(), Vec::new());
+    let mut columns = BTreeMap::<String, usize>::new();
+    let mut all = Vec::new();
     let rows = cursor.array("an array for `zipmap`", |cursor, index| {
         let mut row = vec![None; columns.len()];
         let differs = |detail: String| {

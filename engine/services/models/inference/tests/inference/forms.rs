@@ -34,7 +34,8 @@ fn data_may_be_flat_or_nested_and_in_any_position() {
 
 #[test]
 fn elements_have_many_spellings() {
-    let (nan, infinity) = (f32::NAN, f32::INFINITY);
+    let nan = f32::NAN;
+    let infinity = f32::INFINITY;
     for (datatype, data, expected) in [
         (
             "int64",

@@ -214,7 +214,8 @@ fn check_inference(exchange: &Value) {
 #[test]
 fn grpc_messages_have_the_recorded_meaning() {
     for exchange in exchanges("grpc.json") {
-        let (request, response) = (&exchange["request_bytes"], &exchange["response_bytes"]);
+        let request = &exchange["request_bytes"];
+        let response = &exchange["response_bytes"];
         match text(&exchange["method"]) {
             "ServerLive" => assert!(decode::<ServerLiveResponse>(response).live),
             "ServerReady" => assert!(decode::<ServerReadyResponse>(response).ready),

@@ -158,7 +158,8 @@ fn floats_next_to_a_tie_round_as_in_the_standard_library() {
         Data::F32(texts.iter().map(|text| text.parse().unwrap()).collect()),
         Data::F64(texts.iter().map(|text| text.parse().unwrap()).collect()),
     ] {
-        let (datatype, data) = (expected.datatype(), texts.join(","));
+        let datatype = expected.datatype();
+        let data = texts.join(",");
         let body = format!(
             r#"{{"inputs": [{{"name": "x", "datatype": "{datatype}", "data": [{data}]}}]}}"#
         );

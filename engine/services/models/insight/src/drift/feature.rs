@@ -133,7 +133,9 @@ fn quantile_bins(counts: &[Both<usize>]) -> Vec<Both<usize>> {
         return vec![[reference, observed]];
     }
     let parts = (reference.min(observed) / 10).clamp(4, 10);
-    let (mut bins, mut open, mut below) = (Vec::new(), [0; 2], 0);
+    let mut bins = Vec::new();
+    let mut open = [0; 2];
+    let mut below = 0;
     for &count in counts {
         let is_heavy = count[0] * parts >= reference;
         if is_heavy {

@@ -116,7 +116,8 @@ impl fmt::Display for DriftVerdict {
 
 impl fmt::Display for DriftReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (observed, reference) = (self.observed_rows, self.reference_rows);
+        let observed = self.observed_rows;
+        let reference = self.reference_rows;
         write!(
             f,
             "{}: {observed} observed rows against {reference} in the reference",

@@ -30,7 +30,8 @@ pub(super) fn kolmogorov_smirnov(counts: &[Both<usize>]) -> Option<f64> {
     if rows.contains(&0) || counts.len() < 2 {
         return None;
     }
-    let (mut below, mut largest) = ([0; 2], 0);
+    let mut below = [0; 2];
+    let mut largest = 0;
     let mut is_step = vec![false; rows[0] + rows[1] + 1];
     for &count in counts {
         below = totals(&[below, count]);
@@ -142,7 +143,8 @@ pub(super) fn fisher(hits: Both<usize>, rows: Both<usize>) -> Option<f64> {
         return None;
     }
     let ([n, m], total) = (rows.map(|count| count as f64), all as f64);
-    let (min, max) = (all.saturating_sub(rows[1]), all.min(rows[0]));
+    let min = all.saturating_sub(rows[1]);
+    let max = all.min(rows[0]);
     let mode = (((total + 1.0) * (n + 1.0) / (n + m + 2.0)) as usize).clamp(min, max);
     // The probability of k + 1 hits in the reference, relative to that of k hits.
     let ratio = |k: usize| {

@@ -86,8 +86,10 @@ impl<'a> Game<'a> {
             .filter(|(player, _)| is_present(*player));
         let mut present = present.map(|(_, feature)| *feature).peekable();
         for (input, to) in self.batch.iter_mut().enumerate() {
-            let (instance, reference) = (self.row[input].data(), self.background[input].data());
-            let (start, mut done) = (background_row * instance.len(), 0);
+            let instance = self.row[input].data();
+            let reference = self.background[input].data();
+            let start = background_row * instance.len();
+            let mut done = 0;
             while let Some((_, at)) = present.next_if(|feature| feature.0 == input) {
                 to.extend_from(reference, start + done..start + at);
                 to.extend_from(instance, at..at + 1);

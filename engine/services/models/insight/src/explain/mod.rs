@@ -88,7 +88,8 @@ pub fn explain(
                     target.name
                 ));
             }
-            let (name, value) = (names.get(at), row[input].data().show(at));
+            let name = names.get(at);
+            let value = row[input].data().show(at);
             contributions.push(Contribution {
                 name,
                 value,
@@ -129,7 +130,9 @@ fn check(signature: &Signature, row: &[Tensor], background: &[Tensor]) -> Result
         }
     }
     for (spec, (instance, reference)) in signature.inputs.iter().zip(row.iter().zip(background)) {
-        let (name, datatype, shape) = (&spec.name, instance.datatype(), instance.shape());
+        let name = &spec.name;
+        let datatype = instance.datatype();
+        let shape = instance.shape();
         if shape.first() != Some(&1) || instance.data().is_empty() {
             return Err(format!(
                 "an explanation requires exactly one row, but input `{name}` has the shape {shape:?}"
@@ -156,7 +159,8 @@ const HEADER: [&str; 4] = ["feature", "value", "contribution", "error"];
 
 impl Contribution {
     fn line(&self) -> [String; 4] {
-        let (contribution, error) = (table::number(self.contribution), table::number(self.error));
+        let contribution = table::number(self.contribution);
+        let error = table::number(self.error);
         [self.name.clone(), self.value.clone(), contribution, error]
     }
 }
@@ -169,7 +173,8 @@ impl fmt::Display for Contribution {
 
 impl fmt::Display for PredictionExplanation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (value, base) = (table::number(self.value), table::number(self.base));
+        let value = table::number(self.value);
+        let base = table::number(self.base);
         let kind = if self.is_exact { "exact" } else { "estimated" };
         let target = &self.target;
         writeln!(

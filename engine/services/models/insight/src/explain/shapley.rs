@@ -147,12 +147,14 @@ fn sample(
         }
     }
     let values = game.finish()?;
-    let (mut base, mut sums) = (0.0, vec![(0.0, 0.0); players]);
+    let mut base = 0.0;
+    let mut sums = vec![(0.0, 0.0); players];
     for (values, orders) in values
         .chunks(values.len() / rows.len())
         .zip(orders.chunks(pairs))
     {
-        let (baseline, walks) = (values[0], values[1..].as_chunks::<2>().0);
+        let baseline = values[0];
+        let walks = values[1..].as_chunks::<2>().0;
         base += baseline;
         // The outputs for two coalitions: the players before `cut`, and the players from `cut` on.
         let outcomes = |pair: usize, cut: usize| match cut {
@@ -162,10 +164,8 @@ fn sample(
         };
         for (player, (sum, variance)) in sums.iter_mut().enumerate() {
             let gains = orders.iter().enumerate().map(|(pair, ranks)| {
-                let (before, after) = (
-                    outcomes(pair, ranks[player]),
-                    outcomes(pair, ranks[player] + 1),
-                );
+                let before = outcomes(pair, ranks[player]);
+                let after = outcomes(pair, ranks[player] + 1);
                 0.5 * ((after[0] - before[0]) + (before[1] - after[1]))
             });
             let mean = gains.clone().sum::<f64>() / pairs as f64;

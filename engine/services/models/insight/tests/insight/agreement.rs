@@ -4,7 +4,8 @@ use holdfast_tensor::Signature;
 
 #[test]
 fn rows_agree_within_the_tolerance_and_only_in_the_same_shape() {
-    let (nan, infinity) = (f64::NAN, f64::INFINITY);
+    let nan = f64::NAN;
+    let infinity = f64::INFINITY;
     let first = [
         floats(2, [0.5, nan, 1.0, 2.0, 3.0, infinity]),
         texts(["a", "b", "c"]),

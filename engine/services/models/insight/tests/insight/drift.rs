@@ -249,7 +249,8 @@ fn wide_rows_are_summarised() {
 
 #[test]
 fn features_are_named_by_tensor_column_label_or_position() {
-    let (one, two) = (floats(1, [0.0; 20]), floats(2, [0.0; 40]));
+    let one = floats(1, [0.0; 20]);
+    let two = floats(2, [0.0; 40]);
     let mut signature = Signature {
         inputs: vec![spec("age", &one), spec("x", &two)],
         outputs: vec![spec("p", &two)],

@@ -59,7 +59,8 @@ impl Model for Formula {
     }
 
     fn run(&self, inputs: &[Tensor]) -> Result<Vec<Tensor>, Failed> {
-        let (x, rows) = (&inputs[0], inputs[0].rows());
+        let x = &inputs[0];
+        let rows = inputs[0].rows();
         let Data::F64(values) = x.data() else {
             panic!("the input has another type")
         };
@@ -96,7 +97,8 @@ fn a_linear_model_gives_each_weight_times_the_distance_from_the_mean() {
             .sum()
     });
     for (width, rows, is_exact) in [(6, 50, true), (40, 50, false), (700, 2, false)] {
-        let (row, background) = (normals(width, 1), normals(width * rows, 2));
+        let row = normals(width, 1);
+        let background = normals(width * rows, 2);
         let found = model.explain(&row, &background, 10_000);
         assert_eq!(found.is_exact, is_exact);
         for (at, x) in row.iter().enumerate() {
@@ -129,7 +131,8 @@ fn estimates_repeat_and_lie_within_their_errors() {
     for budget in [1000, 6000] {
         let mut scores = Vec::new();
         for seed in 0..40 {
-            let (row, background) = (normals(9, seed), normals(9 * 30, 100 + seed));
+            let row = normals(9, seed);
+            let background = normals(9 * 30, 100 + seed);
             let exact = model.explain(&row, &background, 1 << 20);
             let sampled = model.explain(&row, &background, budget);
             assert!(exact.is_exact && !sampled.is_exact);
@@ -178,7 +181,8 @@ fn targets_are_found_and_errors_name_the_cause() {
     let run = |row: Tensor, background: Tensor, target, budget| {
         explain(&model, &[], &[row], &[background], target, budget)
     };
-    let (row, background) = (|| floats(1, [-2.0]), || floats(1, [1.0]));
+    let row = || floats(1, [-2.0]);
+    let background = || floats(1, [1.0]);
     for (target, expected) in [
         (None, "y[down]"),
         (Some("y"), "y[down]"),
@@ -238,7 +242,8 @@ impl Model for Letters {
     }
 
     fn run(&self, inputs: &[Tensor]) -> Result<Vec<Tensor>, Failed> {
-        let (words, prices) = (inputs[0].data(), inputs[1].data());
+        let words = inputs[0].data();
+        let prices = inputs[1].data();
         let costs =
             (0..words.len()).map(|at| words.show(at).len() as f64 * prices.number(at).unwrap());
         Ok(vec![floats(1, costs)])

@@ -13,7 +13,8 @@ pub(super) fn of(step: &Step) -> Option<Vec<Size>> {
     match node.operator {
         _ if !node.domain.is_empty() => None,
         "Shape" => {
-            let (start, end) = (node.int("start"), node.int("end"));
+            let start = node.int("start");
+            let end = node.int("end");
             Some(range(
                 step.shape(0)?,
                 start.unwrap_or(0),
@@ -37,7 +38,8 @@ pub(super) fn of(step: &Step) -> Option<Vec<Size>> {
             step.elements(1)?.iter().map(pick).collect()
         }
         "Slice" => {
-            let (starts, ends) = (step.list("starts", 1)?, step.list("ends", 2)?);
+            let starts = step.list("starts", 1)?;
+            let ends = step.list("ends", 2)?;
             match (&starts[..], &ends[..], &step.list("steps", 4)?[..]) {
                 ([start], [end], [] | [1]) => Some(range(vector()?, *start, *end)),
                 _ => None,

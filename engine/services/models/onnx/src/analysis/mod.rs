@@ -179,7 +179,8 @@ impl<'a> Analysis<'a> {
             }
         };
         let elements = (data.len() <= MAX_TRACKED).then(|| {
-            let (wholes, floats) = (values::ints(data), values::floats(data));
+            let wholes = values::ints(data);
+            let floats = values::floats(data);
             wholes.iter().zip(&*floats).map(element).collect()
         });
         let magnitude = match data {
@@ -260,10 +261,8 @@ impl<'a> Analysis<'a> {
             || matches!(node.operator, "Bernoulli" | "Multinomial");
         let is_shared = present_inputs().all(Value::is_shared) && !is_random;
         let has_rows = present_inputs().any(Value::has_rows) && !reads_shape;
-        let (is_data, mixed_by) = (
-            present_inputs().any(|item| item.is_data) && !reads_shape,
-            present_inputs().find_map(|item| item.mixed_by.clone()),
-        );
+        let is_data = present_inputs().any(|item| item.is_data) && !reads_shape;
+        let mixed_by = present_inputs().find_map(|item| item.mixed_by.clone());
         let mut shapes = rules::shapes(&step).unwrap_or_default().into_iter();
 
         let output = |datatype| {

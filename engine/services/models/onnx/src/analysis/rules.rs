@@ -21,7 +21,8 @@ pub(super) fn takes_shape(node: &Node, input: usize) -> bool {
 
 /// Returns the shapes of a node's first outputs.
 pub(super) fn shapes(step: &Step) -> Option<Vec<Shape>> {
-    let (node, outputs) = (step.node, step.node.outputs.len());
+    let node = step.node;
+    let outputs = step.node.outputs.len();
     match (node.domain, node.operator) {
         ("", "Split") => Some(vec![resized(step, node.int("axis").unwrap_or(0))?; outputs]),
         ("", "TopK") => Some(vec![resized(step, node.int("axis").unwrap_or(-1))?; 2]),
@@ -38,7 +39,8 @@ pub(super) fn shapes(step: &Step) -> Option<Vec<Shape>> {
 }
 
 fn standard(step: &Step) -> Option<Shape> {
-    let (node, symbols) = (step.node, step.symbols);
+    let node = step.node;
+    let symbols = step.symbols;
     let axis_or = |default| node.int("axis").unwrap_or(default);
     match node.operator {
         "Identity" | "Cast" | "CastLike" | "Clip" | "Not" | "IsNaN" | "IsInf" | "Acos"
@@ -110,13 +112,15 @@ fn standard(step: &Step) -> Option<Shape> {
         "Expand" => symbols.broadcast(step.shape(0)?, &target(step, 1)?),
         "Reshape" => reshape(step),
         "Flatten" => {
-            let (shape, at) = (step.shape(0)?, axis_or(1));
+            let shape = step.shape(0)?;
+            let at = axis_or(1);
             let at = usize::try_from(at).ok().or(axis(at, shape.len()))?;
             let (before, after) = shape.split_at_checked(at)?;
             Some(vec![symbols.merge(before)?, symbols.merge(after)?])
         }
         "Squeeze" => {
-            let (shape, axes) = (step.shape(0)?, step.list("axes", 1)?);
+            let shape = step.shape(0)?;
+            let axes = step.list("axes", 1)?;
             let removed = marked(&axes, shape.len()).filter(|_| !axes.is_empty())?;
             Some(
                 (shape.iter().zip(removed))
@@ -125,7 +129,8 @@ fn standard(step: &Step) -> Option<Shape> {
             )
         }
         "Unsqueeze" => {
-            let (shape, axes) = (step.shape(0)?, step.list("axes", 1)?);
+            let shape = step.shape(0)?;
+            let axes = step.list("axes", 1)?;
             let mut sizes = shape.iter().copied();
             let added = marked(&axes, shape.len() + axes.len())?.into_iter();
             added
@@ -146,7 +151,8 @@ fn standard(step: &Step) -> Option<Shape> {
             Some([&shape[..at], step.shape(1)?, &shape[at + 1..]].concat())
         }
         "GatherElements" => {
-            let (shape, indices) = (step.shape(0)?, step.shape(1)?);
+            let shape = step.shape(0)?;
+            let indices = step.shape(1)?;
             let at = axis(axis_or(0), shape.len()).filter(|at| !shape[*at].is_rows())?;
             let is_aligned = |(other, (a, b)): (usize, (&Size, &Size))| {
                 other == at || a == b || !a.is_rows() && !b.is_rows()
@@ -253,7 +259,8 @@ fn marked(axes: &[i64], rank: usize) -> Option<Vec<bool>> {
 }
 
 fn reduce(step: &Step, axes: &[i64]) -> Option<Shape> {
-    let (shape, keeps) = (same(step)?, step.node.int("keepdims") != Some(0));
+    let shape = same(step)?;
+    let keeps = step.node.int("keepdims") != Some(0);
     let size = |(size, is_reduced): (&Size, bool)| {
         if is_reduced {
             keeps.then_some(ONE)
@@ -296,7 +303,8 @@ fn multiply(step: &Step, a: &[Size], b: &[Size]) -> Option<Shape> {
 }
 
 fn reshape(step: &Step) -> Option<Shape> {
-    let (old, mut new) = (step.shape(0), target(step, 1)?);
+    let old = step.shape(0);
+    let mut new = target(step, 1)?;
     for (at, size) in new.iter_mut().enumerate() {
         if *size == Size::Fixed(0) && !step.node.flag("allowzero") {
             *size = *old?.get(at)?;
@@ -311,7 +319,8 @@ fn reshape(step: &Step) -> Option<Shape> {
     };
     let to = rows_axis(&new).or(inferred)?;
     if inferred == Some(to) {
-        let (had, has) = (Product::of(&old[from + 1..])?, Product::of(&new[to + 1..])?);
+        let had = Product::of(&old[from + 1..])?;
+        let has = Product::of(&new[to + 1..])?;
         new[to] = if had == has {
             old[from]
         } else {
@@ -329,7 +338,8 @@ fn reshape(step: &Step) -> Option<Shape> {
 
 fn concat(step: &Step, at: i64) -> Option<Shape> {
     let mut shape = step.shape(0)?.to_vec();
-    let (at, rows) = (axis(at, shape.len())?, rows_axis(&shape));
+    let at = axis(at, shape.len())?;
+    let rows = rows_axis(&shape);
     let mut total = Some(0i64);
     for input in 0..step.inputs.len() {
         let part = step.shape(input).filter(|part| rows_axis(part) == rows)?;
@@ -342,12 +352,11 @@ fn concat(step: &Step, at: i64) -> Option<Shape> {
 }
 
 fn slice(step: &Step) -> Option<Shape> {
-    let (mut shape, mut axes) = (same(step)?, step.list("axes", 3)?);
-    let (starts, ends, steps) = (
-        step.list("starts", 1),
-        step.list("ends", 2),
-        step.list("steps", 4),
-    );
+    let mut shape = same(step)?;
+    let mut axes = step.list("axes", 3)?;
+    let starts = step.list("starts", 1);
+    let ends = step.list("ends", 2);
+    let steps = step.list("steps", 4);
     if axes.is_empty() {
         let count = starts
             .as_ref()
@@ -369,7 +378,8 @@ fn slice(step: &Step) -> Option<Shape> {
 }
 
 fn pad(step: &Step) -> Option<Shape> {
-    let (mut shape, mut axes) = (same(step)?, step.list("", 3)?);
+    let mut shape = same(step)?;
+    let mut axes = step.list("", 3)?;
     if axes.is_empty() {
         axes.extend(0..shape.len() as i64);
     }
@@ -384,7 +394,8 @@ fn pad(step: &Step) -> Option<Shape> {
 }
 
 fn resize(step: &Step) -> Option<Shape> {
-    let (node, shape) = (step.node, step.shape(0)?);
+    let node = step.node;
+    let shape = step.shape(0)?;
     let mode = node.text("coordinate_transformation_mode");
     if node.has("axes")
         || node.has("keep_aspect_ratio_policy")
@@ -424,7 +435,8 @@ fn recurrent(step: &Step) -> Option<Vec<Shape>> {
         let found = step.shape(at).and_then(rows_axis);
         (input.is_none() || found == expected.filter(|_| rows.is_rows())).then_some(())?;
     }
-    let (directions, hidden) = (step.symbols.open(), step.symbols.open());
+    let directions = step.symbols.open();
+    let hidden = step.symbols.open();
     let state = vec![directions, rows, hidden];
     Some(vec![
         vec![time, directions, rows, hidden],

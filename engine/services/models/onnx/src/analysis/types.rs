@@ -7,7 +7,8 @@ use holdfast_tensor::DataType;
 /// Returns the type of an output, if it is known.
 pub(super) fn output(step: &Step, at: usize) -> Option<DataType> {
     use DataType as T;
-    let (node, input) = (step.node, |at| step.input(at)?.datatype);
+    let node = step.node;
+    let input = |at| step.input(at)?.datatype;
     let named = |attribute| file::datatype(node.int(attribute)?).ok();
     match (node.operator, at) {
         _ if !node.domain.is_empty() => None,

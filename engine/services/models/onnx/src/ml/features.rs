@@ -24,7 +24,8 @@ fn check_columns(x: &Tensor, values: usize) -> Result<(), Fault> {
 
 pub fn scaler(site: &Site) -> Built {
     let is_double = site.input(0, Types::Numbers)? == DataType::F64;
-    let (mut offsets, mut scales) = (site.node.floats("offset")?, site.node.floats("scale")?);
+    let mut offsets = site.node.floats("offset")?;
+    let mut scales = site.node.floats("scale")?;
     let width = offsets.len().max(scales.len()).max(1);
     for (list, default) in [(&mut offsets, 0.0), (&mut scales, 1.0)] {
         match list[..] {
@@ -76,7 +77,8 @@ pub fn normalizer(site: &Site) -> Built {
 }
 
 pub fn imputer(site: &Site) -> Built {
-    let (node, datatype) = (site.node, site.input(0, Types::Numbers)?);
+    let node = site.node;
+    let datatype = site.input(0, Types::Numbers)?;
     let (name, missing) = if datatype.is_float() {
         (
             "imputed_value_floats",
@@ -91,7 +93,8 @@ pub fn imputer(site: &Site) -> Built {
     let fills = node.first_list(&[name])?;
     let fills = values::cast(&fills, datatype).or_else(|fault| malformed(fault.text()))?;
     Ok(Kernel::single(datatype, move |call| {
-        let (x, width) = (call.input(0)?, fills.len());
+        let x = call.input(0)?;
+        let width = fills.len();
         check_columns(x, width)?;
         let mut both = fills.clone();
         both.extend_from(x.data(), 0..x.data().len());
@@ -111,10 +114,8 @@ pub fn imputer(site: &Site) -> Built {
 }
 
 pub fn binarizer(site: &Site) -> Built {
-    let (datatype, threshold) = (
-        site.input(0, Types::Numbers)?,
-        site.node.float("threshold", 0.0),
-    );
+    let datatype = site.input(0, Types::Numbers)?;
+    let threshold = site.node.float("threshold", 0.0);
     Ok(Kernel::single(datatype, move |call| {
         let x = call.input(0)?;
         let all = floats(x.data())
@@ -134,7 +135,8 @@ struct KeyIndex {
 
 impl KeyIndex {
     fn new(keys: &Data) -> KeyIndex {
-        let (mut texts, mut numbers) = (BTreeMap::new(), BTreeMap::new());
+        let mut texts = BTreeMap::new();
+        let mut numbers = BTreeMap::new();
         let count = keys.len() as u32;
         match keys {
             Data::Bytes(all) => texts.extend(all.iter().cloned().zip(0..count).rev()),
@@ -169,7 +171,8 @@ pub fn one_hot(site: &Site) -> Built {
         DataType::Bytes => site.node.first_list(&["cats_strings"])?,
         _ => site.node.first_list(&["cats_int64s"])?,
     });
-    let (width, allows_unknown) = (key_index.count as usize, site.node.int("zeros") != Some(0));
+    let width = key_index.count as usize;
+    let allows_unknown = site.node.int("zeros") != Some(0);
     let kernel = Kernel::single(DataType::F32, move |call| {
         let x = call.input(0)?;
         let shape = [x.shape(), &[width]].concat();
@@ -221,7 +224,8 @@ fn mapping(node: &Node, from: DataType) -> Result<(Data, Data), ModelError> {
 }
 
 pub fn mapper(site: &Site) -> Built {
-    let (node, from) = (site.node, site.input(0, Types::Any)?);
+    let node = site.node;
+    let from = site.input(0, Types::Any)?;
     let (keys, mut results) = mapping(node, from)?;
     let kind = |datatype: DataType| (datatype.is_float(), datatype == DataType::Bytes);
     if kind(from) != kind(keys.datatype()) {
@@ -263,7 +267,8 @@ pub fn mapper(site: &Site) -> Built {
 pub fn extractor(site: &Site) -> Built {
     site.input(1, Types::Indexes)?;
     let kernel = Kernel::single(site.input(0, Types::Any)?, |call| {
-        let (x, indexes) = (call.input(0)?, ints(call.input(1)?.data()));
+        let x = call.input(0)?;
+        let indexes = ints(call.input(1)?.data());
         let (shape, width) = match x.shape() {
             [] => return Err(Fault::Shape("a scalar has no columns".into())),
             [width] => (vec![1, indexes.len()], *width),
@@ -298,10 +303,8 @@ pub fn vectorizer(site: &Site) -> Built {
                 _ => (vec![x.rows(), *width as usize], x.row_len()),
             };
             // Narrower inputs are padded with zeros, and wider ones are truncated.
-            let (mut all, copied) = (
-                vec![0.0; call.budget.reserve(&shape)?],
-                columns.min(shape[1]),
-            );
+            let mut all = vec![0.0; call.budget.reserve(&shape)?];
+            let copied = columns.min(shape[1]);
             let rows = all.chunks_mut(shape[1].max(1));
             for (row, x) in rows.zip(singles(x.data()).chunks(columns.max(1))) {
                 row[..copied].copy_from_slice(&x[..copied]);

@@ -170,7 +170,8 @@ impl Keys {
 
     /// Returns the first and last key of the arc that passes a test; for `Unequal`, of the arc that fails it.
     fn arc(&self, branch: &Branch) -> (u32, u32) {
-        let (key, has_missing) = (self.of(branch.value), branch.takes_missing);
+        let key = self.of(branch.value);
+        let has_missing = branch.takes_missing;
         let (min, max) = if has_missing {
             (MISSING, MISSING)
         } else {
@@ -254,7 +255,8 @@ impl Forest {
         let mut features: Vec<u32> = draft.branches.iter().map(|item| item.feature).collect();
         features.sort_unstable();
         features.dedup();
-        let (groups, is_double) = (groups(&draft)?, input == DataType::F64);
+        let groups = groups(&draft)?;
+        let is_double = input == DataType::F64;
         let max_votes = counts.clone().max().unwrap_or(0);
         let steps = groups
             .iter()
@@ -322,7 +324,8 @@ impl Forest {
 
     /// Returns the scores of each row.
     pub fn scores(&self, x: &Tensor, budget: &Budget) -> Result<Vec<f64>, Fault> {
-        let ((rows, columns), targets) = (super::table(x)?, self.base.len());
+        let (rows, columns) = super::table(x)?;
+        let targets = self.base.len();
         if let Some(last) = self
             .features
             .last()
@@ -335,7 +338,8 @@ impl Forest {
         let is_sum = matches!(self.aggregate, Aggregate::Sum | Aggregate::Average);
         let start = if is_sum { 0.0 } else { f64::NAN };
         let mut scores = vec![start; budget.reserve(&[rows, targets])?];
-        let (keys, width) = (self.keys(x, rows, columns), self.features.len().max(1));
+        let keys = self.keys(x, rows, columns);
+        let width = self.features.len().max(1);
         let is_backwards = rows > 1 && planted!(self.mutant, SumDependsOnBatch);
         for first in (0..rows).step_by(BLOCK_ROWS) {
             for at in 0..self.groups.len() {
@@ -399,8 +403,10 @@ impl Forest {
     /// Traverses a group for one row, and returns the contents of the leaves reached.
     #[inline(always)]
     fn walk(&self, group: &Group, keys: &[u32]) -> [u32; GROUP] {
-        let (nodes, mut positions) = (&self.nodes[..], group.roots);
-        let (mut left, mut levels) = (group.depth, FIRST_LEVELS);
+        let nodes = &self.nodes[..];
+        let mut positions = group.roots;
+        let mut left = group.depth;
+        let mut levels = FIRST_LEVELS;
         loop {
             for _ in 0..levels.min(left) {
                 for position in &mut positions {

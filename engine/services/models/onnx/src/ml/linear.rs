@@ -11,11 +11,10 @@ use holdfast_tensor::{DataType, ModelError};
 
 fn weights(site: &Site, outputs: usize) -> Result<Dense, ModelError> {
     site.input(0, Types::Numbers)?;
-    let (all, bias) = (
-        site.node.list("coefficients")?,
-        site.node.list("intercepts")?,
-    );
-    let (all, bias) = (singles(&all), singles(&bias));
+    let all = site.node.list("coefficients")?;
+    let bias = site.node.list("intercepts")?;
+    let all = singles(&all);
+    let bias = singles(&bias);
     if all.is_empty() || !all.len().is_multiple_of(outputs) || ![0, outputs].contains(&bias.len()) {
         return malformed(format!(
             "the coefficients and intercepts do not match {outputs} scores"
@@ -38,7 +37,8 @@ fn scores(dense: &Dense, call: &Call) -> Result<Vec<f64>, Fault> {
 
 pub fn regressor(site: &Site) -> Built {
     let targets = site.node.int("targets").unwrap_or(1) as usize;
-    let (dense, transform) = (weights(site, targets)?, Transform::of(site.node)?);
+    let dense = weights(site, targets)?;
+    let transform = Transform::of(site.node)?;
     let cost = dense.cost();
     let run = move |call: &Call| transform.apply(scores(&dense, call)?, targets, DataType::F32);
     Ok(Kernel::single(DataType::F32, run).costing(cost))

@@ -113,7 +113,8 @@ fn first_rho(node: &Node) -> Result<f64, ModelError> {
 pub fn regressor(site: &Site) -> Built {
     let node = site.node;
     let count = node.int("n_supports").unwrap_or(0) as usize;
-    let (vectors, rho) = (Vectors::of(site, count, 1)?, first_rho(node)?);
+    let vectors = Vectors::of(site, count, 1)?;
+    let rho = first_rho(node)?;
     let weights = if count > 0 {
         node.floats("coefficients")?
     } else {
@@ -122,7 +123,8 @@ pub fn regressor(site: &Site) -> Built {
     if weights.len() != count.max(1) {
         return malformed("a coefficient is required for each support vector");
     }
-    let (transform, is_one_class) = (Transform::of(node)?, node.flag("one_class"));
+    let transform = Transform::of(node)?;
+    let is_one_class = node.flag("one_class");
     let cost = vectors.cost();
     let kernel = Kernel::single(DataType::F32, move |call| {
         let mut scores = Vec::new();
@@ -202,10 +204,13 @@ impl Pairwise {
     }
 
     fn run(&self, call: &Call, width: usize) -> Result<Vec<Tensor>, Fault> {
-        let (count, mut winners, mut scores) = (self.classes.labels.len(), Vec::new(), Vec::new());
+        let count = self.classes.labels.len();
+        let mut winners = Vec::new();
+        let mut scores = Vec::new();
         let steps = self.weights.len() + 10 * self.rho.len() + MAX_ROUNDS * self.scaling.len();
         self.vectors.each_row(call, (steps, width), &mut |values| {
-            let (mut votes, mut decisions) = (vec![0.0; count], Vec::new());
+            let mut votes = vec![0.0; count];
+            let mut decisions = Vec::new();
             for (pair, rho) in self.pairs().zip(&self.rho) {
                 let decision = self.decide(values, pair, *rho);
                 votes[if decision > 0.0 { pair.0 } else { pair.1 }] += 1.0;
@@ -223,9 +228,12 @@ impl Pairwise {
 }
 
 pub fn classifier(site: &Site) -> Built {
-    let (node, classes) = (site.node, Classes::of(site.node)?);
-    let (types, count) = (classes.types(), classes.labels.len());
-    let (mut starts, mut total) = (vec![0], 0usize);
+    let node = site.node;
+    let classes = Classes::of(site.node)?;
+    let types = classes.types();
+    let count = classes.labels.len();
+    let mut starts = vec![0];
+    let mut total = 0usize;
     for size in node.ints("vectors_per_class")? {
         total = total.saturating_add(size as usize);
         starts.push(total);
@@ -242,8 +250,10 @@ pub fn classifier(site: &Site) -> Built {
         });
         return Ok(kernel.costing(cost));
     }
-    let (slopes, offsets) = (node.floats("prob_a")?, node.floats("prob_b")?);
-    let (weights, rho) = (node.floats("coefficients")?, node.floats("rho")?);
+    let slopes = node.floats("prob_a")?;
+    let offsets = node.floats("prob_b")?;
+    let weights = node.floats("coefficients")?;
+    let rho = node.floats("rho")?;
     let pairs = count * (count - 1) / 2;
     if pairs == 0
         || (starts.len(), weights.len(), rho.len()) != (count + 1, (count - 1) * total, pairs)

@@ -85,7 +85,9 @@ fn read_nodes(node: &Node, prefix: &str, targets: usize) -> Result<Draft, ModelE
     let count = trees.len();
     let ids = Ids::new(&trees, ints(node, "nodes_nodeids", count)?)?;
     let modes = sized("nodes_modes", node.texts("nodes_modes").collect(), count)?;
-    let (mut draft, mut children, mut branches) = (Draft::default(), Vec::new(), 0);
+    let mut draft = Draft::default();
+    let mut children = Vec::new();
+    let mut branches = 0;
     for mode in &modes {
         children.push(match *mode {
             b"LEAF" => Child::Leaf(children.len() as u32 - branches),
@@ -94,20 +96,18 @@ fn read_nodes(node: &Node, prefix: &str, targets: usize) -> Result<Draft, ModelE
         branches += u32::from(*mode != b"LEAF");
     }
     draft.leaves = count - branches as usize;
-    let (features, values) = (
-        ints(node, "nodes_featureids", count)?,
-        floats(node, "nodes_values", count)?,
-    );
-    let (yes, no) = (
-        ints(node, "nodes_truenodeids", count)?,
-        ints(node, "nodes_falsenodeids", count)?,
-    );
-    let (missing, mut has_parent) = (takes_missing(node, count)?, vec![false; count]);
+    let features = ints(node, "nodes_featureids", count)?;
+    let values = floats(node, "nodes_values", count)?;
+    let yes = ints(node, "nodes_truenodeids", count)?;
+    let no = ints(node, "nodes_falsenodeids", count)?;
+    let missing = takes_missing(node, count)?;
+    let mut has_parent = vec![false; count];
     for at in (0..count).filter(|at| modes[*at] != b"LEAF") {
         let Some((_, test)) = TESTS.iter().find(|(name, _)| *name == modes[at]) else {
             return malformed("a node has an unknown mode");
         };
-        let (yes, no) = (ids.find(trees[at], yes[at])?, ids.find(trees[at], no[at])?);
+        let yes = ids.find(trees[at], yes[at])?;
+        let no = ids.find(trees[at], no[at])?;
         (has_parent[yes], has_parent[no]) = (true, true);
         draft.branches.push(Branch {
             feature: below(features[at], usize::MAX, "feature")?,
@@ -125,10 +125,8 @@ fn read_nodes(node: &Node, prefix: &str, targets: usize) -> Result<Draft, ModelE
     let name = |rest| format!("{prefix}_{rest}");
     let trees = node.ints(&name("treeids"))?;
     let count = trees.len();
-    let (leaves, aims) = (
-        ints(node, &name("nodeids"), count)?,
-        ints(node, &name("ids"), count)?,
-    );
+    let leaves = ints(node, &name("nodeids"), count)?;
+    let aims = ints(node, &name("ids"), count)?;
     for (at, weight) in floats(node, &name("weights"), count)?
         .into_iter()
         .enumerate()
@@ -144,7 +142,8 @@ fn read_nodes(node: &Node, prefix: &str, targets: usize) -> Result<Draft, ModelE
 
 /// Reads the trees of `TreeEnsemble`, which lists branches and leaves separately.
 fn read_branches(node: &Node, targets: usize) -> Result<Draft, ModelError> {
-    let (mut draft, weights) = (Draft::default(), node.floats("leaf_weights")?);
+    let mut draft = Draft::default();
+    let weights = node.floats("leaf_weights")?;
     draft.leaves = weights.len();
     let aims = ints(node, "leaf_targetids", draft.leaves)?;
     for (leaf, (aim, weight)) in (0..).zip(aims.into_iter().zip(weights)) {
@@ -162,13 +161,14 @@ fn read_branches(node: &Node, targets: usize) -> Result<Draft, ModelError> {
         let are_leaves = ints(node, &format!("nodes_{side}leafs"), count)?;
         ids.into_iter().zip(are_leaves).map(child).collect()
     };
-    let (yes, no, missing) = (side("true")?, side("false")?, takes_missing(node, count)?);
-    let (features, values) = (
-        ints(node, "nodes_featureids", count)?,
-        floats(node, "nodes_splits", count)?,
-    );
+    let yes = side("true")?;
+    let no = side("false")?;
+    let missing = takes_missing(node, count)?;
+    let features = ints(node, "nodes_featureids", count)?;
+    let values = floats(node, "nodes_splits", count)?;
     let members = node.floats("membership_values")?;
-    let (mut sets, mut chains) = (members.split(|value| value.is_nan()), Vec::new());
+    let mut sets = members.split(|value| value.is_nan());
+    let mut chains = Vec::new();
     for at in 0..count {
         let mut branch = Branch {
             feature: below(features[at], usize::MAX, "feature")?,
@@ -224,7 +224,8 @@ fn targets(node: &Node) -> Result<usize, ModelError> {
 }
 
 fn scoring(site: &Site, draft: Draft, to: DataType) -> Built {
-    let (targets, transform) = (targets(site.node)?, Transform::of(site.node)?);
+    let targets = targets(site.node)?;
+    let transform = Transform::of(site.node)?;
     let forest = Forest::new(draft, targets, aggregate(site.node)?, site)?;
     let cost = forest.cost();
     let kernel = Kernel::single(to, move |call| {
@@ -245,7 +246,8 @@ pub fn ensemble(site: &Site) -> Built {
 
 pub fn classifier(site: &Site) -> Built {
     let classes = Classes::of(site.node)?;
-    let (types, count) = (classes.types(), classes.labels.len());
+    let types = classes.types();
+    let count = classes.labels.len();
     let mut draft = read_nodes(site.node, "class", count)?;
     let mut aims = draft.votes.iter().map(|(_, vote)| vote.target);
     let first = aims.next();

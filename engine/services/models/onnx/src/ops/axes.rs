@@ -60,14 +60,17 @@ pub fn reduction(operator: &str) -> Option<Reduction> {
 }
 
 pub fn reduce(site: &Site) -> Built {
-    let (node, datatype) = (site.node, site.input(0, Types::Numbers)?);
+    let node = site.node;
+    let datatype = site.input(0, Types::Numbers)?;
     let Some((of_floats, of_ints)) = reduction(node.operator) else {
         return unsupported(node.operator);
     };
-    let (axes, keeps) = (site.list("axes", 1)?, node.int("keepdims") != Some(0));
+    let axes = site.list("axes", 1)?;
+    let keeps = node.int("keepdims") != Some(0);
     let none_means_all = !node.flag("noop_with_empty_axes");
     Ok(Kernel::single(datatype, move |call| {
-        let (x, axes) = (call.input(0)?, axes.get(call)?);
+        let x = call.input(0)?;
+        let axes = axes.get(call)?;
         let mut goes = layout::marked(&axes, x.shape().len())?;
         if axes.is_empty() {
             goes.fill(none_means_all);
@@ -99,24 +102,24 @@ pub fn reduce(site: &Site) -> Built {
 pub fn arg(site: &Site) -> Built {
     site.input(0, Types::Numbers)?;
     let node = site.node;
-    let (axis, keeps) = (
-        node.int("axis").unwrap_or(0),
-        node.int("keepdims") != Some(0),
-    );
+    let axis = node.int("axis").unwrap_or(0);
+    let keeps = node.int("keepdims") != Some(0);
     // Inverting the bits of integers reverses their order.
     let flip = if node.operator == "ArgMin" { -1 } else { 0 };
     let takes_last = node.flag("select_last_index");
     Ok(Kernel::single(DataType::I64, move |call| {
         let x = call.input(0)?;
         let axis = layout::axis(axis, x.shape().len())?;
-        let ((outer, size, inner), keys) = (around(x.shape(), axis), orders(x.data()));
+        let (outer, size, inner) = around(x.shape(), axis);
+        let keys = orders(x.data());
         if size == 0 {
             return Err(Fault::Value(format!("axis {axis} is empty")));
         }
         let mut found = Vec::with_capacity(outer * inner);
         for block in keys.chunks((size * inner).max(1)) {
             for lane in 0..inner {
-                let (mut best, mut top) = (0, i64::MIN);
+                let mut best = 0;
+                let mut top = i64::MIN;
                 for (at, key) in block[lane..].iter().step_by(inner).enumerate() {
                     let key = key ^ flip;
                     let wins = (key > top) | (takes_last & (key == top));
@@ -132,8 +135,10 @@ pub fn arg(site: &Site) -> Built {
 }
 
 pub fn top_k(site: &Site) -> Built {
-    let (node, datatype) = (site.node, site.input(0, Types::Numbers)?);
-    let (axis, fixed) = (node.int("axis").unwrap_or(-1), node.int("k"));
+    let node = site.node;
+    let datatype = site.input(0, Types::Numbers)?;
+    let axis = node.int("axis").unwrap_or(-1);
+    let fixed = node.int("k");
     if fixed.is_none() {
         site.input(1, Types::Indexes)?;
     }
@@ -143,14 +148,18 @@ pub fn top_k(site: &Site) -> Built {
         -1
     };
     Ok(Kernel::multi(vec![datatype, DataType::I64], move |call| {
-        let (x, budget) = (call.input(0)?, call.budget);
+        let x = call.input(0)?;
+        let budget = call.budget;
         let axis = layout::axis(axis, x.shape().len())?;
-        let (size, k) = (x.shape()[axis], fixed.map_or_else(|| call.int(1), Ok)?);
+        let size = x.shape()[axis];
+        let k = fixed.map_or_else(|| call.int(1), Ok)?;
         let k = (usize::try_from(k).ok().filter(|k| *k <= size))
             .ok_or_else(|| Fault::Value(format!("cannot select the top {k} of {size} elements")))?;
         budget.spend(x.data().len(), 16)?;
         let x = swap_last(Cow::Borrowed(x), axis, budget)?;
-        let (mut offsets, mut indexes, mut sorted) = (Vec::new(), Vec::new(), Vec::new());
+        let mut offsets = Vec::new();
+        let mut indexes = Vec::new();
+        let mut sorted = Vec::new();
         for (lane, keys) in orders(x.data()).chunks(size.max(1)).enumerate() {
             sorted.clear();
             sorted.extend(keys.iter().map(|key| key ^ flip).zip(0u32..));

@@ -125,7 +125,8 @@ pub fn unary(site: &Site) -> Built {
         run = gelu_by_tanh;
     }
     let name = if node.has("gamma") { "gamma" } else { "beta" };
-    let (alpha, second) = (node.float("alpha", alpha), node.float(name, second));
+    let alpha = node.float("alpha", alpha);
+    let second = node.float(name, second);
     Ok(Kernel::single(datatype, move |call| {
         let x = call.input(0)?;
         call.budget.reserve(x.shape())?;
@@ -141,7 +142,8 @@ pub fn unary(site: &Site) -> Built {
 }
 
 pub fn test(site: &Site) -> Built {
-    let (node, inf) = (site.node, f64::INFINITY);
+    let node = site.node;
+    let inf = f64::INFINITY;
     let wants = |name| node.int(name) != Some(0);
     let (types, finds_nan, found) = match node.operator {
         "Not" => (BOOL, false, [Some(0.0), None]),
@@ -173,9 +175,11 @@ const MAX: Binary = Binary(greater, |a, b| Some(a.max(b)));
 impl Binary {
     /// Broadcasts and combines two tensors. The result has the type of the first.
     pub fn apply(self, a: &Tensor, b: &Tensor, budget: &Budget) -> Result<Tensor, Fault> {
-        let (shape, datatype) = (broadcast(a.shape(), b.shape())?, a.datatype());
+        let shape = broadcast(a.shape(), b.shape())?;
+        let datatype = a.datatype();
         budget.reserve(&shape)?;
-        let (a, b) = (expand(a, &shape, budget)?, expand(b, &shape, budget)?);
+        let a = expand(a, &shape, budget)?;
+        let b = expand(b, &shape, budget)?;
         let data = if datatype.is_float() || b.datatype().is_float() {
             let mut all = floats(&a).into_owned();
             (all.iter_mut().zip(&*floats(&b))).for_each(|(a, b)| *a = self.0(*a, *b));
@@ -297,7 +301,9 @@ pub fn compare(site: &Site) -> Built {
     };
     let is_float = site.alike(2, types)?.is_float();
     Ok(Kernel::single(DataType::Bool, move |call| {
-        let (a, b, budget) = (call.input(0)?, call.input(1)?, call.budget);
+        let a = call.input(0)?;
+        let b = call.input(1)?;
+        let budget = call.budget;
         let shape = broadcast(a.shape(), b.shape())?;
         let results = match (&*expand(a, &shape, budget)?, &*expand(b, &shape, budget)?) {
             (Data::Bytes(a), Data::Bytes(b)) => compare_elements(a, b, test),
@@ -312,11 +318,15 @@ pub fn choose(site: &Site) -> Built {
     site.input(0, BOOL)?;
     let datatype = site.input(2, Types::Only(site.input(1, Types::Any)?))?;
     Ok(Kernel::single(datatype, |call| {
-        let (test, yes, no, budget) = (call.input(0)?, call.input(1)?, call.input(2)?, call.budget);
+        let test = call.input(0)?;
+        let yes = call.input(1)?;
+        let no = call.input(2)?;
+        let budget = call.budget;
         let shape = broadcast(test.shape(), &broadcast(yes.shape(), no.shape())?)?;
         let mut offsets = layout::spread(yes.shape(), &shape, budget)?;
         let others = layout::spread(no.shape(), &shape, budget)?;
-        let (test, offset) = (expand(test, &shape, budget)?, yes.data().len() as u32);
+        let test = expand(test, &shape, budget)?;
+        let offset = yes.data().len() as u32;
         for ((position, other), holds) in offsets.iter_mut().zip(others).zip(&*ints(&test)) {
             *position = if *holds != 0 {
                 *position

@@ -12,10 +12,12 @@ pub fn gather(site: &Site) -> Built {
     site.input(1, Types::Indexes)?;
     let axis = site.node.int("axis").unwrap_or(0);
     let kernel = Kernel::single(site.input(0, Types::Any)?, move |call| {
-        let (x, indexes) = (call.input(0)?, call.ints(1)?);
+        let x = call.input(0)?;
+        let indexes = call.ints(1)?;
         let axis = layout::axis(axis, x.shape().len())?;
         let (outer, size, inner) = around(x.shape(), axis);
-        let (before, after) = (&x.shape()[..axis], &x.shape()[axis + 1..]);
+        let before = &x.shape()[..axis];
+        let after = &x.shape()[axis + 1..];
         let shape = [before, call.input(1)?.shape(), after].concat();
         let count = call.budget.reserve(&shape)?;
         let mut offsets = Vec::with_capacity(count);
@@ -34,7 +36,8 @@ pub fn gather_elements(site: &Site) -> Built {
     site.input(1, Types::Indexes)?;
     let axis = site.node.int("axis").unwrap_or(0);
     Ok(Kernel::single(site.input(0, Types::Any)?, move |call| {
-        let (x, shape) = (call.input(0)?, call.input(1)?.shape());
+        let x = call.input(0)?;
+        let shape = call.input(1)?.shape();
         let axis = layout::axis(axis, x.shape().len())?;
         let fits = |at| at == axis || shape[at] <= x.shape()[at];
         if shape.len() != x.shape().len() || !(0..shape.len()).all(fits) {
@@ -95,11 +98,16 @@ impl View {
 }
 
 pub fn slice(site: &Site) -> Built {
-    let (starts, ends) = (site.list("starts", 1)?, site.list("ends", 2)?);
-    let (axes, steps) = (site.list("axes", 3)?, site.list("steps", 4)?);
+    let starts = site.list("starts", 1)?;
+    let ends = site.list("ends", 2)?;
+    let axes = site.list("axes", 3)?;
+    let steps = site.list("steps", 4)?;
     Ok(Kernel::single(site.input(0, Types::Any)?, move |call| {
-        let (x, axes, steps) = (call.input(0)?, axes.get(call)?, steps.get(call)?);
-        let (mut view, mut is_cut) = (View::of(x), vec![false; x.shape().len()]);
+        let x = call.input(0)?;
+        let axes = axes.get(call)?;
+        let steps = steps.get(call)?;
+        let mut view = View::of(x);
+        let mut is_cut = vec![false; x.shape().len()];
         for (at, (start, end)) in starts.get(call)?.iter().zip(&*ends.get(call)?).enumerate() {
             let axis = layout::axis(*axes.get(at).unwrap_or(&(at as i64)), is_cut.len())?;
             let step = *steps.get(at).unwrap_or(&1);
@@ -114,20 +122,23 @@ pub fn slice(site: &Site) -> Built {
 }
 
 pub fn split(site: &Site) -> Built {
-    let (sizes, parts) = (site.list("split", 1)?, site.node.outputs.len());
+    let sizes = site.list("split", 1)?;
+    let parts = site.node.outputs.len();
     let axis = site.node.int("axis").unwrap_or(0);
     if parts == 0 {
         return malformed("the node has no outputs");
     }
     let types = vec![site.input(0, Types::Any)?; parts];
     Ok(Kernel::multi(types, move |call| {
-        let (x, sizes) = (call.input(0)?, sizes.get(call)?);
+        let x = call.input(0)?;
+        let sizes = sizes.get(call)?;
         let axis = layout::axis(axis, x.shape().len())?;
         let total = x.shape()[axis] as i64;
         let even = x.shape()[axis].div_ceil(parts) as i64;
         let error = || Fault::Value(format!("the split sizes do not add up to {total}"));
         call.budget.spend(parts, 100)?;
-        let (mut start, mut outputs) = (0, Vec::new());
+        let mut start = 0;
+        let mut outputs = Vec::new();
         for part in 0..parts {
             let size = sizes.get(part).copied().unwrap_or(even.min(total - start));
             if !(0..=total - start).contains(&size) {

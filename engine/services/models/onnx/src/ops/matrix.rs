@@ -60,7 +60,8 @@ fn multiply(
 
 /// Multiplies as NumPy does: vectors count as matrices, and the dimensions before the last two broadcast.
 fn product(a: &Tensor, b: &Tensor, setting: Setting, budget: &Budget) -> Result<Tensor, Fault> {
-    let (left, right) = (a.shape(), b.shape());
+    let left = a.shape();
+    let right = b.shape();
     let error = || {
         Fault::Shape(format!(
             "shapes {left:?} and {right:?} cannot be multiplied"
@@ -77,7 +78,8 @@ fn product(a: &Tensor, b: &Tensor, setting: Setting, budget: &Budget) -> Result<
     };
     let stack = layout::broadcast(a_stack, b_stack)?;
     let shape = [&stack, rows.as_slice(), columns.as_slice()].concat();
-    let (rows, columns) = (rows.unwrap_or(1), columns.unwrap_or(1));
+    let rows = rows.unwrap_or(1);
+    let columns = columns.unwrap_or(1);
     budget.reserve(&shape)?;
     if b_stack.is_empty() {
         let sizes = [rows * stack.iter().product::<usize>(), shared, columns];
@@ -95,7 +97,8 @@ fn product(a: &Tensor, b: &Tensor, setting: Setting, budget: &Budget) -> Result<
     let mut data = Data::zeros(a.datatype(), 0);
     for (i, j) in pairs.zip(layout::spread(b_stack, &stack, budget)?) {
         budget.spend(1, 200 + (rows + columns) * shared)?;
-        let (a, b) = (matrix(a, i, rows * shared), matrix(b, j, shared * columns));
+        let a = matrix(a, i, rows * shared);
+        let b = matrix(b, j, shared * columns);
         let part = multiply((&a, &b), [rows, shared, columns], setting, budget)?;
         data.extend_from(&part, 0..part.len());
     }
@@ -126,7 +129,8 @@ fn dense_kernel(dense: Dense) -> Kernel {
 }
 
 pub fn mat_mul(site: &Site) -> Built {
-    let (datatype, setting) = (site.alike(2, Types::Numbers)?, site.setting);
+    let datatype = site.alike(2, Types::Numbers)?;
+    let setting = site.setting;
     Ok(match packed(site)? {
         Some(dense) => dense_kernel(dense),
         None => Kernel::single(datatype, move |call| {
@@ -136,10 +140,12 @@ pub fn mat_mul(site: &Site) -> Built {
 }
 
 pub fn gemm(site: &Site) -> Built {
-    let (node, setting) = (site.node, site.setting);
+    let node = site.node;
+    let setting = site.setting;
     let datatype = site.input(1, Types::Only(site.input(0, Types::Floats)?))?;
     let has_bias = site.optional(2, Types::Only(datatype))?.is_some();
-    let (alpha, beta) = (node.float("alpha", 1.0), node.float("beta", 1.0));
+    let alpha = node.float("alpha", 1.0);
+    let beta = node.float("beta", 1.0);
     let is_transposed = ["transA", "transB"].map(|name| node.flag(name));
     if (alpha, is_transposed[0]) == (1.0, false)
         && let Some(mut dense) = packed(site)?

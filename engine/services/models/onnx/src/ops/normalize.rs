@@ -41,7 +41,8 @@ fn divide(lane: &mut [f64], norm: f64) {
 }
 
 pub fn along_axis(site: &Site) -> Built {
-    let (node, datatype) = (site.node, site.input(0, Types::Floats)?);
+    let node = site.node;
+    let datatype = site.input(0, Types::Floats)?;
     let run: Option<fn(&mut [f64])> = match (node.operator, node.int("p").unwrap_or(2)) {
         ("Softmax", _) => None,
         ("LogSoftmax", _) => Some(log_softmax),
@@ -78,10 +79,8 @@ pub fn batch(site: &Site) -> Built {
     if site.node.flag("training_mode") || site.node.int("spatial") == Some(0) {
         return unsupported("training mode or per-element statistics");
     }
-    let (datatype, epsilon) = (
-        site.input(0, Types::Floats)?,
-        site.node.float("epsilon", 1e-5),
-    );
+    let datatype = site.input(0, Types::Floats)?;
+    let epsilon = site.node.float("epsilon", 1e-5);
     Ok(Kernel::single(datatype, move |call| {
         let x = call.input(0)?;
         let (_, channels, inner) = around(x.shape(), layout::axis(1, x.shape().len())?);
@@ -91,7 +90,10 @@ pub fn batch(site: &Site) -> Built {
                 "input {at} must have {channels} values"
             ))),
         };
-        let (scale, bias, mean, variance) = (read(1)?, read(2)?, read(3)?, read(4)?);
+        let scale = read(1)?;
+        let bias = read(2)?;
+        let mean = read(3)?;
+        let variance = read(4)?;
         let factor = |at: usize| scale[at] / (variance[at] + epsilon).sqrt();
         let factors: Vec<f64> = (0..channels).map(factor).collect();
         let mut all = floats(x.data()).into_owned();
@@ -103,10 +105,12 @@ pub fn batch(site: &Site) -> Built {
 }
 
 pub fn layer(site: &Site) -> Built {
-    let (node, datatype) = (site.node, site.input(0, Types::Floats)?);
+    let node = site.node;
+    let datatype = site.input(0, Types::Floats)?;
     site.input(1, Types::Floats)?;
     site.optional(2, Types::Floats)?;
-    let (axis, epsilon) = (node.int("axis").unwrap_or(-1), node.float("epsilon", 1e-5));
+    let axis = node.int("axis").unwrap_or(-1);
+    let epsilon = node.float("epsilon", 1e-5);
     // The optional outputs are each lane's mean and inverse standard deviation.
     let statistics = node.outputs.len().clamp(1, 3) - 1;
     let types = [vec![datatype], vec![DataType::F32; statistics]].concat();
@@ -114,8 +118,9 @@ pub fn layer(site: &Site) -> Built {
         let x = call.input(0)?;
         let axis = layout::axis(axis, x.shape().len())?;
         let (_, size, inner) = around(x.shape(), axis);
-        let (mut all, mut means, mut factors) =
-            (floats(x.data()).into_owned(), Vec::new(), Vec::new());
+        let mut all = floats(x.data()).into_owned();
+        let mut means = Vec::new();
+        let mut factors = Vec::new();
         for lane in all.chunks_mut((size * inner).max(1)) {
             let mean = lane.iter().sum::<f64>() / lane.len() as f64;
             lane.iter_mut().for_each(|x| *x -= mean);

@@ -18,9 +18,11 @@ fn reflect(at: i64, size: i64) -> Option<i64> {
 }
 
 pub fn pad(site: &Site) -> Built {
-    let (node, datatype) = (site.node, site.input(0, Types::Any)?);
+    let node = site.node;
+    let datatype = site.input(0, Types::Any)?;
     site.optional(2, Types::Only(datatype))?;
-    let (pads, axes) = (site.list("pads", 1)?, site.list("axes", 3)?);
+    let pads = site.list("pads", 1)?;
+    let axes = site.list("axes", 3)?;
     let mode = node.text("mode").unwrap_or(b"constant");
     let source: Source = match mode {
         b"constant" => |_, _| None,
@@ -36,7 +38,9 @@ pub fn pad(site: &Site) -> Built {
         Data::zeros(datatype, 1)
     };
     Ok(Kernel::single(datatype, move |call| {
-        let (x, pads, axes) = (call.input(0)?, pads.get(call)?, axes.get(call)?);
+        let x = call.input(0)?;
+        let pads = pads.get(call)?;
+        let axes = axes.get(call)?;
         let rank = x.shape().len();
         let count = if axes.is_empty() { rank } else { axes.len() };
         if pads.len() != 2 * count
@@ -73,7 +77,8 @@ pub fn pad(site: &Site) -> Built {
         let mut offsets = vec![Some(0)];
         for (&size, &(before, after)) in x.shape().iter().zip(&margins) {
             // Negative pads crop the axis before it is extended.
-            let (size, first) = (size as i64, (-before).max(0));
+            let size = size as i64;
+            let first = (-before).max(0);
             let retained = size - first + after.min(0);
             let position = |at: i64| {
                 let at = at - before.max(0);

@@ -44,7 +44,8 @@ pub fn scan(site: &Site) -> Built {
 }
 
 fn run(body: &Plan, states: usize, call: &Call) -> Result<Vec<Tensor>, Fault> {
-    let (inputs, budget) = (call.all()?, call.budget);
+    let inputs = call.all()?;
+    let budget = call.budget;
     let (first, scanned) = inputs.split_at(states);
     let turns = scanned[0].rows();
     if turns == 0 || scanned.iter().any(|x| x.shape().first() != Some(&turns)) {

@@ -92,11 +92,14 @@ pub fn size(site: &Site) -> Built {
 }
 
 pub fn reshape(site: &Site) -> Built {
-    let (requested, keeps_zero) = (site.list("shape", 1)?, site.node.flag("allowzero"));
+    let requested = site.list("shape", 1)?;
+    let keeps_zero = site.node.flag("allowzero");
     Ok(Kernel::single(site.input(0, Types::Any)?, move |call| {
-        let (x, requested) = (call.input(0)?, requested.get(call)?);
+        let x = call.input(0)?;
+        let requested = requested.get(call)?;
         let error = || Fault::Shape(format!("cannot reshape {:?} to {requested:?}", x.shape()));
-        let (mut shape, mut open) = (Vec::with_capacity(short(&requested)?.len()), None);
+        let mut shape = Vec::with_capacity(short(&requested)?.len());
+        let mut open = None;
         for (at, &size) in requested.iter().enumerate() {
             shape.push(match size {
                 -1 if open.replace(at).is_none() => 1,
@@ -127,7 +130,8 @@ pub fn flatten(site: &Site) -> Built {
 pub fn squeeze(site: &Site) -> Built {
     let axes = site.list("axes", 1)?;
     Ok(Kernel::single(site.input(0, Types::Any)?, move |call| {
-        let (x, axes) = (call.input(0)?, axes.get(call)?);
+        let x = call.input(0)?;
+        let axes = axes.get(call)?;
         let sizes = x
             .shape()
             .iter()
@@ -140,7 +144,8 @@ pub fn squeeze(site: &Site) -> Built {
 pub fn unsqueeze(site: &Site) -> Built {
     let axes = site.list("axes", 1)?;
     Ok(Kernel::single(site.input(0, Types::Any)?, move |call| {
-        let (x, axes) = (call.input(0)?, axes.get(call)?);
+        let x = call.input(0)?;
+        let axes = axes.get(call)?;
         let marks = layout::marked(&axes, x.shape().len() + short(&axes)?.len())?;
         let mut old = x.shape().iter().copied();
         let size = |is_new| if is_new { Some(1) } else { old.next() };

@@ -86,7 +86,8 @@ fn planted_bugs_show() {
     );
 
     for case in ["network", "xgb_multi", "xgb_binary"].map(cases::named) {
-        let (planted, right) = (Some(Mutant::SumDependsOnBatch), run(&case, None, 1));
+        let planted = Some(Mutant::SumDependsOnBatch);
+        let right = run(&case, None, 1);
         assert_eq!(run(&case, planted, 1), right);
         let batched = run(&case, planted, 8);
         assert!(batched != right, "{}", case.name);

@@ -39,7 +39,8 @@ fn odd(like: &Tensor, rng: &mut ChaCha8Rng) -> Tensor {
 
 /// Returns how many damaged copies of each model ran to the end.
 fn torment(cases: &[Case], rounds: usize) -> usize {
-    let (mut rng, mut ran) = (ChaCha8Rng::seed_from_u64(1), 0);
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
+    let mut ran = 0;
     for case in cases {
         for _ in 0..rounds {
             let file = corrupt(&case.file, &mut rng);

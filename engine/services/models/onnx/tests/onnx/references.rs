@@ -7,7 +7,8 @@ use holdfast_tensor::Runtime;
 /// Says how a model departs from its reference, or its signature from its results.
 fn check(case: &Case) -> Result<(), Box<dyn std::error::Error>> {
     let model = Exact::default().load(&case.file)?;
-    let (signature, described) = (model.signature(), describe(&case.file)?.signature);
+    let signature = model.signature();
+    let described = describe(&case.file)?.signature;
     let outputs = model.run(&signature.arrange(case.inputs.clone())?)?;
     assert_eq!(outputs.len(), case.outputs.len());
     for ((spec, ours), json) in signature.outputs.iter().zip(&outputs).zip(&case.outputs) {
@@ -16,7 +17,8 @@ fn check(case: &Case) -> Result<(), Box<dyn std::error::Error>> {
             Err(format!("{spec} is {ours:?}, not {theirs:?}"))?;
         }
         if let Some(at) = ours.difference(&theirs, 1e-5) {
-            let (ours, theirs) = (ours.data().show(at), theirs.data().show(at));
+            let ours = ours.data().show(at);
+            let theirs = theirs.data().show(at);
             Err(format!("{spec} has {ours} at {at}, not {theirs}"))?;
         }
         if spec.datatype != ours.datatype() || !spec.fits(ours.shape()) {

@@ -50,8 +50,10 @@ fn the_node_that_mixes_rows_is_named() {
 
 /// Returns a node that reads some of the `known` values and computes `output`, after its constants.
 fn random_node(known: &[String], output: &str, rng: &mut ChaCha8Rng) -> Vec<u8> {
-    let (a, b) = (known.last().unwrap(), known.choose(rng).unwrap());
-    let (axis, c) = (rng.random_range(-2..3), format!("{output}c"));
+    let a = known.last().unwrap();
+    let b = known.choose(rng).unwrap();
+    let axis = rng.random_range(-2..3);
+    let c = format!("{output}c");
     let shapes: [&[i64]; 7] = [
         &[-1],
         &[-1, 1],
@@ -112,9 +114,11 @@ fn random_node(known: &[String], output: &str, rng: &mut ChaCha8Rng) -> Vec<u8> 
 
 #[test]
 fn a_proven_graph_gives_each_row_its_own_result() {
-    let (mut rng, mut proven) = (ChaCha8Rng::seed_from_u64(1), 0);
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
+    let mut proven = 0;
     for seed in 0..20_000 {
-        let (mut known, mut parts) = (vec!["x".to_owned()], Vec::new());
+        let mut known = vec!["x".to_owned()];
+        let mut parts = Vec::new();
         for left in (0..rng.random_range(1..6)).rev() {
             let output = if left == 0 {
                 "y".to_owned()

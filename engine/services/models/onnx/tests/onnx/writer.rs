@@ -35,7 +35,9 @@ pub fn floats(name: &str, all: &[f32]) -> Vec<u8> {
 
 /// A node of a graph, from a line such as `Add a b > c`. `ml.` before the operator stands for its domain.
 pub fn node(line: &str, attributes: &[Vec<u8>]) -> Vec<u8> {
-    let (mut words, mut all, mut field) = (line.split(' '), attributes.concat(), 1);
+    let mut words = line.split(' ');
+    let mut all = attributes.concat();
+    let mut field = 1;
     let operator = words.next().unwrap();
     all.extend(match operator.strip_prefix("ml.") {
         Some(operator) => [bytes(4, operator), bytes(7, "ai.onnx.ml")].concat(),

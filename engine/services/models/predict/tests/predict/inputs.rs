@@ -103,7 +103,8 @@ fn a_first_line_of_text_is_not_dropped_silently() {
 
 #[test]
 fn columns_are_chosen_by_option_or_by_the_models_names() {
-    let (rows, mut model) = ("id,B,a\n7,2,1\n", pair());
+    let rows = "id,B,a\n7,2,1\n";
+    let mut model = pair();
     let mut case = Case::bare(rows);
     case.assert_rejected(
         &model,

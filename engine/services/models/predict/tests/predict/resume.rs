@@ -34,7 +34,8 @@ fn uninterrupted(output: &str) -> Vec<u8> {
 fn a_run_goes_on_after_any_call() {
     for output in ["out.csv", "out.jsonl", "out.parquet"] {
         for (calls, resumed_rows) in [0, 2, 5, 7].into_iter().enumerate() {
-            let (case, mut requested) = (nine_rows(output), Vec::new());
+            let case = nine_rows(output);
+            let mut requested = Vec::new();
             assert!(
                 run_for(&case, calls, &mut requested)
                     .unwrap_err()
@@ -65,7 +66,8 @@ fn a_run_goes_on_after_any_call() {
 
 #[test]
 fn torn_work_files_change_nothing() {
-    let (case, expected) = (nine_rows("out.parquet"), uninterrupted("out.parquet"));
+    let case = nine_rows("out.parquet");
+    let expected = uninterrupted("out.parquet");
     run_for(&case, 3, &mut Vec::new()).unwrap_err();
     let complete = fs::read(checkpoint(&case)).unwrap();
     for at in 0..complete.len() {
@@ -124,7 +126,8 @@ fn another_job_does_not_take_over_a_checkpoint() {
         ),
     ];
     for (change, expected) in changes {
-        let (mut case, mut model) = (nine_rows("out.csv"), pair());
+        let mut case = nine_rows("out.csv");
+        let mut model = pair();
         run_for(&case, 2, &mut Vec::new()).unwrap_err();
         change(&mut case.job, &mut model);
         case.assert_rejected(&model, &[expected, "--overwrite"]);

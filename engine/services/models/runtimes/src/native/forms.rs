@@ -14,7 +14,8 @@ pub(super) fn check(file: &File) -> Result<(), ModelError> {
             .chain(nested.map(|node| (node, true)));
         for (node, is_nested) in nodes {
             if let Some(form) = form(node, &facts).or_else(|| precision(node, &facts, is_nested)) {
-                let (title, operator) = (node.title(), node.operator);
+                let title = node.title();
+                let operator = node.operator;
                 let reason = format!("node {title} ({operator:.100}): {form} is not supported");
                 return Err(ModelError::Unsupported(reason));
             }

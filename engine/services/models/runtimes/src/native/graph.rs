@@ -11,7 +11,8 @@ pub(super) struct Facts<'a> {
 
 impl<'a> Facts<'a> {
     pub fn of(file: &'a File<'a>) -> Result<Facts<'a>, ModelError> {
-        let (values, opset) = (file.facts()?, file.opset);
+        let values = file.facts()?;
+        let opset = file.opset;
         Ok(Facts { values, opset })
     }
 
@@ -81,12 +82,11 @@ impl<'a> Facts<'a> {
         if node.text("auto_pad") != Some(b"SAME_LOWER") || node.operator == "ConvTranspose" {
             return None;
         }
-        let (strides, dilations) = (node.ints("strides").ok()?, node.ints("dilations").ok()?);
+        let strides = node.ints("strides").ok()?;
+        let dilations = node.ints("dilations").ok()?;
         let total = |(at, size): (usize, Option<i64>)| {
-            let (stride, dilation) = (
-                *strides.get(at).unwrap_or(&1),
-                *dilations.get(at).unwrap_or(&1),
-            );
+            let stride = *strides.get(at).unwrap_or(&1);
+            let dilation = *dilations.get(at).unwrap_or(&1);
             let reach = size?.checked_sub(1)?.checked_mul(dilation)?;
             let unused = match stride {
                 1 => 0,
@@ -100,10 +100,8 @@ impl<'a> Facts<'a> {
             .enumerate()
             .map(total)
             .collect::<Option<_>>()?;
-        let (before, after) = (
-            totals.iter().map(|all| all - all / 2),
-            totals.iter().map(|all| all / 2),
-        );
+        let before = totals.iter().map(|all| all - all / 2);
+        let after = totals.iter().map(|all| all / 2);
         Some(before.chain(after).collect())
     }
 }

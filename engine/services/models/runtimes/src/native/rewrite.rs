@@ -15,7 +15,8 @@ const BOOL: i64 = 9;
 
 /// Writes a replacement for a node, or returns `None` without writing if it needs none.
 pub(super) fn replace(node: &Node, facts: &Facts, out: &mut Writer) -> Option<()> {
-    let (x, y) = (*node.inputs.first()?, *node.outputs.first()?);
+    let x = *node.inputs.first()?;
+    let y = *node.outputs.first()?;
     let is_float = |at| facts.datatype(node, at).is_none_or(DataType::is_float);
     match node.operator {
         _ if !node.domain.is_empty() => return None,
@@ -29,7 +30,8 @@ pub(super) fn replace(node: &Node, facts: &Facts, out: &mut Writer) -> Option<()
         "QuantizeLinear"
             if facts.rank(node, 1) == Some(0) && facts.datatype(node, 0) == Some(DataType::F32) =>
         {
-            let (scaled, one) = (divide(x, node.inputs[1], out), scalar(1.0, out));
+            let scaled = divide(x, node.inputs[1], out);
+            let one = scalar(1.0, out);
             let inputs = [&[&*scaled, &one], &node.inputs[2..]].concat();
             out.copy(node, &inputs, &node.outputs, &[]);
         }
@@ -41,16 +43,15 @@ pub(super) fn replace(node: &Node, facts: &Facts, out: &mut Writer) -> Option<()
             if facts.output_type(node) == Some(DataType::Bool)
                 && facts.datatype(node, 0) != Some(DataType::Bool) =>
         {
-            let (float, zero) = (
-                out.apply("Cast", &[x], &[Int("to", FLOAT)]),
-                scalar(0.0, out),
-            );
+            let float = out.apply("Cast", &[x], &[Int("to", FLOAT)]);
+            let zero = scalar(0.0, out);
             let is_zero = out.apply("Equal", &[&float, &zero], &[]);
             out.node("Not", &[&is_zero], &[y], &[]);
         }
         // An empty reduction gives the extreme integer.
         "ReduceMax" | "ReduceMin" if facts.datatype(node, 0) == Some(DataType::Bool) => {
-            let (reduced, zero) = (out.name(), out.constant(&[], Data::I32(vec![0])));
+            let reduced = out.name();
+            let zero = out.constant(&[], Data::I32(vec![0]));
             out.copy(node, &node.inputs, &[&reduced], &[]);
             let is_true = out.apply("Greater", &[&reduced, &zero], &[]);
             out.node("Cast", &[&is_true], &[y], &[Int("to", BOOL)]);
@@ -105,7 +106,8 @@ fn window(node: &Node, facts: &Facts, out: &mut Writer) -> Option<()> {
             Some(vec![default; length])
         }
     };
-    let (strides, dilations) = (list("strides", 1, rank)?, list("dilations", 1, rank)?);
+    let strides = list("strides", 1, rank)?;
+    let dilations = list("dilations", 1, rank)?;
     let lower = facts.lower_pads(node);
     let pads = lower.clone().or(list("pads", 0, 2 * rank))?;
     let mut attributes = vec![
@@ -125,10 +127,8 @@ fn pad_axes(node: &Node, out: &mut Writer) -> Option<()> {
     };
     (!axes.is_empty()).then_some(())?;
     let shape = out.apply("Shape", &[x], &[]);
-    let (zeros, sides) = (
-        out.apply("Sub", &[&shape, &shape], &[]),
-        reshape(pads, &[2, -1], out),
-    );
+    let zeros = out.apply("Sub", &[&shape, &shape], &[]);
+    let sides = reshape(pads, &[2, -1], out);
     let [before, after] = [0, 1].map(|side| {
         let side = out.constant(&[], Data::I64(vec![side]));
         let side = out.apply("Gather", &[&sides, &side], &[]);
@@ -141,7 +141,8 @@ fn pad_axes(node: &Node, out: &mut Writer) -> Option<()> {
 
 /// Before operator set 13, a softmax spans its axis, by default 1, and all axes after it.
 fn flat_softmax(node: &Node, facts: &Facts, out: &mut Writer) -> Option<()> {
-    let (x, axis) = (node.inputs[0], node.int("axis").unwrap_or(1));
+    let x = node.inputs[0];
+    let axis = node.int("axis").unwrap_or(1);
     if axis == -1
         || facts
             .rank(node, 0)
@@ -172,16 +173,15 @@ fn quantize_dynamically(node: &Node, out: &mut Writer) -> Option<()> {
         out.apply(bound, &[&extreme, &zero], &[])
     });
     let quotient = |a: &str, b: &str, out: &mut Writer| {
-        let (two, first) = (out.ints(&[2]), out.constant(&[], Data::I64(vec![0])));
+        let two = out.ints(&[2]);
+        let first = out.constant(&[], Data::I64(vec![0]));
         let pair = out.apply("Expand", &[b, &two], &[]);
         let pair = out.apply("Div", &[a, &pair], &[]);
         out.apply("Gather", &[&pair, &first], &[])
     };
     let range = out.apply("Sub", &[&high, &low], &[]);
-    let (is_empty, step) = (
-        out.apply("Equal", &[&range, &zero], &[]),
-        quotient(&range, &levels, out),
-    );
+    let is_empty = out.apply("Equal", &[&range, &zero], &[]);
+    let step = quotient(&range, &levels, out);
     out.node("Where", &[&is_empty, &one, &step], &[scale], &[]);
     let offset = quotient(&low, scale, out);
     let offset = out.apply("Neg", &[&offset], &[]);

@@ -98,7 +98,8 @@ fn is_shared_library(file: &Path) -> bool {
 
 /// Whether an ELF file ends before its section table, as after an incomplete download. The loader would crash on it.
 fn is_cut_short(file: &Path) -> Option<bool> {
-    let (mut file, mut header) = (File::open(file).ok()?, [0; 48]);
+    let mut file = File::open(file).ok()?;
+    let mut header = [0; 48];
     file.read_exact(&mut header).ok()?;
     // 64-bit little-endian ELF.
     let is_elf = header.starts_with(b"\x7fELF\x02\x01");

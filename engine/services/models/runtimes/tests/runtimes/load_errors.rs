@@ -6,7 +6,8 @@ use holdfast_runtimes::Rten;
 use holdfast_tensor::{Data, DataType, ModelError, Runtime};
 
 fn lacks(operator: &str, node: &str) -> Option<ModelError> {
-    let (operator, node) = (operator.to_owned(), node.to_owned());
+    let operator = operator.to_owned();
+    let node = node.to_owned();
     Some(ModelError::Operator { operator, node })
 }
 

@@ -67,7 +67,8 @@ fn compare(label: &str, found: &Tensor, expected: &Tensor) {
 }
 
 fn check(label: &str, model: &dyn Model, inputs: &[Tensor], json: &Value) {
-    let (specs, found) = (&model.signature().outputs, model.run(inputs).unwrap());
+    let specs = &model.signature().outputs;
+    let found = model.run(inputs).unwrap();
     assert_eq!(found.len(), json["outputs"].as_array().unwrap().len());
     for (spec, found) in specs.iter().zip(&found) {
         compare(label, found, &expected(spec, &json["outputs"]));
@@ -110,10 +111,8 @@ fn several_callers_run_a_plain_network_at_once() {
     runtimes.push(Box::new(Rten::new(2)));
     for runtime in runtimes {
         let model = runtime.load(&file).unwrap();
-        let (label, inputs) = (
-            format!("mlp_plain, {}", runtime.name()),
-            inputs(&*model, &json),
-        );
+        let label = format!("mlp_plain, {}", runtime.name());
+        let inputs = inputs(&*model, &json);
         thread::scope(|scope| {
             for _ in 0..4 {
                 scope.spawn(|| (0..5).for_each(|_| check(&label, &*model, &inputs, &json)));

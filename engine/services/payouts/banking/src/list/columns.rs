@@ -265,7 +265,8 @@ impl<'a> Columns<'a> {
                 .any(|column| self.names_payee(*column))
         };
         let is_us = self.has(Routing) || self.has(BankCode);
-        let (iban_is_named, account_is_named) = (is_named(&[Iban]), is_named(&[Account]));
+        let iban_is_named = is_named(&[Iban]);
+        let account_is_named = is_named(&[Account]);
         let named = [
             (Iban, iban_is_named),
             (Account, account_is_named || iban_is_named && !is_us),

@@ -76,7 +76,8 @@ fn other_currency(reader: &Reader, records: &[&Record], rows: &[Row]) -> Option<
 /// Rejects an unrecognized date column whose header suggests a payment date, unless it matches the selected date
 /// column.
 fn other_date(reader: &Reader, records: &[&Record]) -> Option<SheetError> {
-    let (table, columns) = (reader.table, &reader.columns);
+    let table = reader.table;
+    let columns = &reader.columns;
     columns.unknown(names_pay_date).find_map(|column| {
         let mut cells = records
             .iter()

@@ -228,7 +228,8 @@ impl<'a> Reader<'a> {
             .exact(number)
             .filter(|amount| *amount > 0)
             .ok_or_else(|| {
-                let (currency, decimals) = (payment.currency, payment.currency.exponent());
+                let currency = payment.currency;
+                let decimals = payment.currency.exponent();
                 let cause = if number <= Number::ZERO {
                     "is not greater than 0: remove the row if nothing is to be paid".to_owned()
                 } else if currency.round(number).is_none() {

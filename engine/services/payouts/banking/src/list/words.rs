@@ -328,7 +328,8 @@ impl Header {
         let text = ["optional", "required"]
             .iter()
             .fold(text.to_lowercase(), |text, hint| text.replace(hint, ""));
-        let (full, short) = (key(&text), key(split_brackets(&text).0));
+        let full = key(&text);
+        let short = key(split_brackets(&text).0);
         if full == "pay" && text.ends_with('?') {
             return Some(header((Role::Go, 0), false));
         }
@@ -398,7 +399,8 @@ fn of_payee(key: &str) -> Option<(Role, usize)> {
 /// Returns every remainder of `key` after stripping one of `words` as a prefix or suffix.
 fn without<'a>(key: &'a str, words: &'static str) -> impl Iterator<Item = &'a str> {
     let cut = move |word| {
-        let (after, before) = (key.strip_prefix(word), key.strip_suffix(word));
+        let after = key.strip_prefix(word);
+        let before = key.strip_suffix(word);
         let rests = LINKS.map(|link| {
             [
                 after.and_then(|rest| rest.strip_prefix(link)),

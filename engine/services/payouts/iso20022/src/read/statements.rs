@@ -158,7 +158,8 @@ fn signed(parent: Element, rules: Rules) -> Result<Money, Fault> {
 fn detail(detail: Element, rules: Rules) -> Result<Detail, Fault> {
     let entry = detail.parent().parent();
     let direction = detail.leaf(&["CdtDbtInd"]).map_or(entry, |_| detail);
-    let (sign, currency) = (sign(direction)?, rules.currency(entry.need(&["Amt"])?)?);
+    let sign = sign(direction)?;
+    let currency = rules.currency(entry.need(&["Amt"])?)?;
     let mut amounts = ["Amt", "AmtDtls/TxAmt/Amt", "AmtDtls/InstdAmt/Amt"]
         .into_iter()
         .filter_map(|path| detail.leaf(&[path]));
@@ -338,7 +339,8 @@ impl<'a> Balances<'a> {
             return Err(first.element.fault(rule));
         }
         let moved: i128 = booked.map(|entry| i128::from(entry.money.amount)).sum();
-        let (start, end) = (first.balance.amount, last.balance.amount);
+        let start = first.balance.amount;
+        let end = last.balance.amount;
         if moved == i128::from(end - start) {
             return Ok(());
         }

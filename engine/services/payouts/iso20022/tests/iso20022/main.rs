@@ -27,7 +27,8 @@ use items;
 
 /// Expands a short notation into XML: `A{B{x}}` is `<A><B>x</B></A>`. Attributes follow a name after `@`.
 fn xml(short: &str) -> String {
-    let (mut out, mut open) = (String::new(), Vec::new());
+    let mut out = String::new();
+    let mut open = Vec::new();
     for fragment in short.split_inclusive(['{', '}']) {
         if let Some(tag) = fragment.strip_suffix('{') {
             let name = tag.trim_start();

@@ -88,7 +88,8 @@ fn one_payment_is_followed_from_its_order_to_its_return() {
     let mut files = xml_files(&data.join("days/recalled"));
     files.sort();
     let file = |number: usize| std::fs::read(&files[number - 1]).expect("a sample");
-    let (ordered, status) = (&items!(Payments, file(1))[0], &items!(Statuses, file(2))[0]);
+    let ordered = &items!(Payments, file(1))[0];
+    let status = &items!(Statuses, file(2))[0];
     assert_eq!(ordered.refs.end_to_end, some("PO-0013-1-A1"));
     assert_eq!(
         (&status.refs, status.code.as_str()),
@@ -103,7 +104,8 @@ fn one_payment_is_followed_from_its_order_to_its_return() {
         uetr: None,
         ..sent.refs
     };
-    let (recall, back) = (&items!(Recalls, file(6))[0], &items!(Returns, file(7))[0]);
+    let recall = &items!(Recalls, file(6))[0];
+    let back = &items!(Returns, file(7))[0];
     assert_eq!((&recall.refs, &recall.reason.code), (&refs, &some("DUPL")));
     assert_eq!((&back.refs, &back.reason.code), (&refs, &some("FOCR")));
     assert_eq!((back.returned, back.date), (euros(50_000), ordered.date));

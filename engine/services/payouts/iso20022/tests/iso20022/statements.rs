@@ -35,7 +35,8 @@ fn entries_and_details_are_signed_and_classed() {
         (euros(-3050), Some(day("2027-01-04")))
     );
     assert_eq!((&batch.refs.batch, batch.count), (&some("B"), Some(2)));
-    let (first, second) = (&batch.details[0], &batch.details[1]);
+    let first = &batch.details[0];
+    let second = &batch.details[1];
     assert_eq!(
         (first.amount, &first.name),
         (Some(-2000), &some("Müller & Söhne"))

@@ -196,7 +196,8 @@ fn texts_fit_the_scheme_and_only_true_references_are_structured() {
         order.transfers.push(untidy());
         String::from_utf8(write_order(&order)).expect("UTF-8")
     };
-    let (sepa, wire) = (written(Service::Sepa), written(Service::Wire));
+    let sepa = written(Service::Sepa);
+    let wire = written(Service::Wire);
     assert!(sepa.contains("<CreDtTm>2027-01-15T08:01:01+00:00<"));
     assert!(sepa.contains("<Ref>RF18539007547034<") && sepa.contains("<Ustrd>RF19539007547034<"));
     assert!(sepa.contains("<Nm>Juergen (Los) + 'Soehne' J"));

@@ -92,10 +92,8 @@ fn line_ends_filler_and_encodings_change_nothing() {
 
 #[test]
 fn letters_outside_ascii_shift_no_field() {
-    let (characters, bytes) = (
-        returns().replace("Ada", "Adé"),
-        returns().replace("Ada Lovelace ", "Adé Lovelace"),
-    );
+    let characters = returns().replace("Ada", "Adé");
+    let bytes = returns().replace("Ada Lovelace ", "Adé Lovelace");
     let latin1: Vec<u8> = characters
         .chars()
         .map(|character| character as u8)
@@ -152,7 +150,8 @@ fn check(text: &str, expected_ids: &str, location: &str) {
 
 #[test]
 fn a_fault_in_an_entry_rejects_only_the_entry() {
-    let (payments, returns) = (payments(), returns());
+    let payments = payments();
+    let returns = returns();
     check(
         &edit(&returns, 3, 12, "5"),
         "P2P3",
@@ -207,7 +206,8 @@ fn a_fault_in_an_entry_rejects_only_the_entry() {
 
 #[test]
 fn a_fault_in_a_batch_rejects_only_the_batch() {
-    let (payments, returns) = (payments(), returns());
+    let payments = payments();
+    let returns = returns();
     check(&edit(&returns, 3, 39, "x"), "P3", "3, entry detail, amount");
     check(
         &edit(&returns, 3, 39, "9"),

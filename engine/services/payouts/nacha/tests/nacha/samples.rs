@@ -37,7 +37,8 @@ fn records(file: &File) -> Vec<&Record> {
 #[test]
 fn every_field_of_every_sample_equals_the_checkers() {
     let Some(data) = public("nacha") else { return };
-    let (mut arguments, mut ours) = (vec!["--show".into()], Vec::new());
+    let mut arguments = vec!["--show".into()];
+    let mut ours = Vec::new();
     for directory in ["entries", "returns", "changes"] {
         for entry in fs::read_dir(data.join(directory)).expect("a folder") {
             let path = entry.expect("an entry").path();
@@ -108,8 +109,10 @@ fn notices_name_the_original_entry() {
     let check = |name: &str, index: usize, expected: &str, kind| {
         let notice = &sample(&data.join(format!("{name}.ach"))).notices()[index];
         let side = if notice.is_credit { "credit" } else { "debit" };
-        let (trace, amount, id, account) =
-            (notice.trace, notice.amount, &notice.id, &notice.account);
+        let trace = notice.trace;
+        let amount = notice.amount;
+        let id = &notice.id;
+        let account = &notice.account;
         assert_eq!(
             format!("{trace:015} {side} {amount} {id} {account} {}", notice.name),
             expected
@@ -208,10 +211,8 @@ fn broken_samples_are_tolerated_or_rejected_at_their_level() {
 #[test]
 fn the_known_codes_are_those_of_the_tables() {
     let Some(data) = public("nacha") else { return };
-    let (returns, changes) = (
-        json(&data.join("return-codes.json")),
-        json(&data.join("change-codes.json")),
-    );
+    let returns = json(&data.join("return-codes.json"));
+    let changes = json(&data.join("change-codes.json"));
     let row = |table: &Value, code: &str| {
         table
             .as_array()
@@ -221,13 +222,15 @@ fn the_known_codes_are_those_of_the_tables() {
             .cloned()
     };
     for number in 0..100 {
-        let (code, change) = (format!("R{number:02}"), format!("C{number:02}"));
+        let code = format!("R{number:02}");
+        let change = format!("C{number:02}");
         assert_eq!(
             change_meaning(&change).is_some(),
             row(&changes, &change).is_some(),
             "{change}"
         );
-        let (reason, row) = (return_reason(&code), row(&returns, &code));
+        let reason = return_reason(&code);
+        let row = row(&returns, &code);
         assert_eq!(reason.is_some(), row.is_some(), "{code}");
         if let Some((reason, row)) = reason.zip(row) {
             assert!(

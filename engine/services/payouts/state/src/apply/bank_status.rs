@@ -29,7 +29,8 @@ impl ApplyContext<'_, '_> {
 
     /// Writes an attempt. A finished attempt keeps a due time while a statement line for it is outstanding.
     pub(super) fn save(&self, attempt: &mut Attempt) -> Result<(), SqlError> {
-        let (is_debited, is_credited) = (attempt.is(Mark::Debited), attempt.is(Mark::Credited));
+        let is_debited = attempt.is(Mark::Debited);
+        let is_credited = attempt.is(Mark::Credited);
         let is_owed = match attempt.status {
             Status::Settled => !is_debited,
             Status::Returned => !(is_debited && is_credited),
@@ -170,7 +171,8 @@ impl ApplyContext<'_, '_> {
         if !attempt.is_in_doubt() || !attempt.status.is_unpaid() {
             return Ok(());
         }
-        let (name, status) = (attempt.end_to_end(), attempt.status);
+        let name = attempt.end_to_end();
+        let status = attempt.status;
         let mut text = format!(
             "{name} is {status}, and the bank also reports it as paid. Unless the money comes back, ask the bank, and `resolve` {name}"
         );

@@ -19,10 +19,10 @@ impl ApplyContext<'_, '_> {
         }
 
         let terms = self.terms(&attempt.rail)?;
-        let (source, currency) = (attempt.source.as_str(), terms.currency.code());
-        let (transit, fees) = (Book::Transit.of(&terms.account.id), || {
-            Book::Fees.of(currency)
-        });
+        let source = attempt.source.as_str();
+        let currency = terms.currency.code();
+        let transit = Book::Transit.of(&terms.account.id);
+        let fees = || Book::Fees.of(currency);
         let (debit, credit, amount) = match step {
             Step::Fee => (transit.as_str(), &*fees(), attempt.fee),
             Step::FeeBack => (&*fees(), source, attempt.fee),

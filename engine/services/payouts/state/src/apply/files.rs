@@ -56,9 +56,10 @@ impl ApplyContext<'_, '_> {
     ) -> Applied<Done> {
         self.check_not_paused()?;
         let terms = self.enabled_terms(rail)?;
-        let (mut done, sent_before) =
-            (Done::default(), self.of_day(kind::SENT, rail, leaving.day)?);
-        let (mut sent, mut after) = (sent_before, (i64::MIN, 0));
+        let mut done = Done::default();
+        let sent_before = self.of_day(kind::SENT, rail, leaving.day)?;
+        let mut sent = sent_before;
+        let mut after = (i64::MIN, 0);
         let which = Waiting {
             rail,
             until,
@@ -81,7 +82,8 @@ impl ApplyContext<'_, '_> {
             } else {
                 MAX_ACH_TOTAL
             };
-            let (mut chosen, mut total) = (Vec::new(), 0);
+            let mut chosen = Vec::new();
+            let mut total = 0;
             for attempt in waiting {
                 let Attempt { id, amount, .. } = attempt;
                 if is_ach && total + amount > max_total {
@@ -166,10 +168,8 @@ impl ApplyContext<'_, '_> {
         attempts: &[i64],
         total: i64,
     ) -> Result<(), SqlError> {
-        let (mut file, is_ach) = (
-            self.new_file(terms, leaving, attempts.len(), total),
-            terms.scheme.is_ach(),
-        );
+        let mut file = self.new_file(terms, leaving, attempts.len(), total);
+        let is_ach = terms.scheme.is_ach();
         if is_ach {
             let earlier = self.of_day(kind::ACH_FILES, &terms.account.id, leaving.local.0)?;
             store::write_note(
@@ -494,7 +494,8 @@ impl ApplyContext<'_, '_> {
 
     /// Creates a recall file for an attempt.
     pub(super) fn recall(&mut self, mut attempt: Attempt, reason: String) -> Applied<bool> {
-        let (terms, name) = (self.terms(&attempt.rail)?.clone(), &attempt.code);
+        let terms = self.terms(&attempt.rail)?.clone();
+        let name = &attempt.code;
         let file = attempt
             .file
             .filter(|_| (Status::Sent..=Status::Settled).contains(&attempt.status));

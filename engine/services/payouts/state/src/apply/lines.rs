@@ -201,11 +201,9 @@ impl ApplyContext<'_, '_> {
         found: Match,
         (step, from): (Step, Book),
     ) -> Result<bool, SqlError> {
-        let (from, transit, fees) = (
-            from.of(account),
-            Book::Transit.of(account),
-            Book::BankFees.of(line.currency.code()),
-        );
+        let from = from.of(account);
+        let transit = Book::Transit.of(account);
+        let fees = Book::BankFees.of(line.currency.code());
         let Match::Attempts(attempts, charges) = found else {
             return self.book_line(line, step, [&from, &fees]).map(|()| false);
         };

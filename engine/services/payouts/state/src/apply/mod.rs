@@ -170,7 +170,8 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
     fn check_clock(&self) -> Applied {
         let logged = (self.change.time().as_nanos() / 1_000_000_000).cast_signed();
         if self.clock > logged + MAX_LEAD {
-            let (own, leaders) = (time(self.clock), time(logged));
+            let own = time(self.clock);
+            let leaders = time(logged);
             return Err(conflict(format!(
                 "clock skew: this node's clock reads {own}, but the leader's reads {leaders}. Correct the clock that is wrong"
             )));

@@ -157,7 +157,8 @@ impl ApplyContext<'_, '_> {
             return Err(not_found(format!("list `{list}` not found")));
         }
         self.change.concerns(list);
-        let (mut done, mut rejection) = (Done::default(), None);
+        let mut done = Done::default();
+        let mut rejection = None;
         for row_id in row_ids {
             let counts =
                 select_attempts!("WHERE a.id BETWEEN ?1 * 16 AND ?1 * 16 + 15 AND a.marks & 1");
@@ -190,7 +191,8 @@ impl ApplyContext<'_, '_> {
 
     pub(super) fn approve(&mut self, mut attempt: Attempt) -> Applied<bool> {
         self.check_clock()?;
-        let (actor, name) = (&self.actor, &attempt.code);
+        let actor = &self.actor;
+        let name = &attempt.code;
         if attempt.more.approvals.contains(actor) && (actor != ANONYMOUS || attempt.needs == 0) {
             return Ok(false);
         }
@@ -274,10 +276,8 @@ impl ApplyContext<'_, '_> {
 
     pub(super) fn retry(&mut self, mut last: Attempt, rail: Option<String>) -> Applied<bool> {
         self.check_clock()?;
-        let (name, attempts) = (
-            &last.code,
-            store::attempts_of(self.tables(), last.payout_row_id())?,
-        );
+        let name = &last.code;
+        let attempts = store::attempts_of(self.tables(), last.payout_row_id())?;
         if let Some(open) = attempts.iter().find(|attempt| !attempt.status.is_unpaid()) {
             return Err(conflict(format!(
                 "{name} is {}, so another attempt could pay it twice",
@@ -337,7 +337,8 @@ impl ApplyContext<'_, '_> {
         if attempt.more.rejection.is_some() {
             return Ok(self.end_dispute(attempt, outcome, reason)?);
         }
-        let (name, status) = (&attempt.code, attempt.status);
+        let name = &attempt.code;
+        let status = attempt.status;
         let is_at_bank = matches!(status, Status::Sent | Status::Accepted);
         match (outcome, status) {
             (Outcome::Settled, Status::Settled)

@@ -208,10 +208,8 @@ fn check_rule(rule: &Rule) -> Applied {
             .minor(currency)
             .map_err(|reason| invalid(format!("`above`: {reason}")))?;
     }
-    let (approvals, approvers) = (
-        usize::from(rule.approvals.unwrap_or(1)),
-        rule.approvers.as_ref().map_or(0, Vec::len),
-    );
+    let approvals = usize::from(rule.approvals.unwrap_or(1));
+    let approvers = rule.approvers.as_ref().map_or(0, Vec::len);
     lacking(
         (approvals == 0).then_some("`approvals` must be at least 1: to disable a rule, delete it"),
     )?;

@@ -30,7 +30,9 @@ pub(super) fn write(Draft { file, items, .. }: Draft) -> Result<Vec<u8>, String>
         sequence: attempt.trace.unwrap_or_default() as u32,
         text: reference,
     };
-    let (effective, (day, time), account) = (file.date(), file.leaving.local, file.account);
+    let effective = file.date();
+    let (day, time) = file.leaving.local;
+    let account = file.account;
     let offset = file.offset_trace.map(|trace| {
         let mut offset = nacha::Offset::new(account.account_number.unwrap_or_default(), trace);
         offset.savings = account.savings == Some(true);

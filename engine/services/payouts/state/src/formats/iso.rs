@@ -283,7 +283,8 @@ fn status(report: iso::Status) -> Option<Fact> {
 }
 
 fn returned(payment: iso::Return) -> Fact {
-    let (back, original) = (payment.returned, payment.original);
+    let back = payment.returned;
+    let original = payment.original;
     let about = About {
         returned: Some((back.amount, back.currency)),
         returned_on: payment.date,

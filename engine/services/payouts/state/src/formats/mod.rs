@@ -80,7 +80,9 @@ impl Draft {
 
     /// Writes the file. Returns its name and its compressed bytes.
     pub fn write(self) -> Result<(String, Vec<u8>), String> {
-        let (date, scheme, format) = (self.file.date(), word(&self.file.scheme), self.file.format);
+        let date = self.file.date();
+        let scheme = word(&self.file.scheme);
+        let format = self.file.format;
         let (bytes, kind, end) = match format {
             Format::Nacha => (ach::write(self)?, scheme.as_str(), "ach"),
             Format::Camt056 => (iso::write(self), "recall", "xml"),

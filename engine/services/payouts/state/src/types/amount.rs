@@ -21,7 +21,8 @@ impl Amount {
     /// # Errors
     /// Returns a message that quotes the amount.
     pub fn minor(&self, currency: Currency) -> Result<i64, String> {
-        let (number, decimals) = (self.0.parse::<Number>()?, currency.exponent());
+        let number = self.0.parse::<Number>()?;
+        let decimals = currency.exponent();
         // In `1.250`, the point may be meant as a thousands separator.
         if number.0.scale() > decimals {
             return Err(format!(

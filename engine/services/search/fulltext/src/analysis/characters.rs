@@ -145,7 +145,9 @@ fn cut_within(
         return tokenizer.cut(text);
     };
     // For each byte of the filtered text, its byte range in the original.
-    let (mut changed, mut origins, mut at) = (String::new(), Vec::new(), 0);
+    let mut changed = String::new();
+    let mut origins = Vec::new();
+    let mut at = 0;
     let mut matches = match filter {
         CharacterFilter::Pattern(pattern, replacement) => {
             Some((pattern.captures_iter(text).peekable(), replacement))

@@ -163,7 +163,8 @@ impl Delimiter {
         let is_number = |part: &Range<usize>| {
             word[part.clone()].starts_with(|letter| self.class(letter) == Class::Digit)
         };
-        let (mut split, mut catenated) = (Vec::new(), Vec::new());
+        let mut split = Vec::new();
+        let mut catenated = Vec::new();
         let mut position = 0;
         for run in parts.chunk_by(|previous, next| is_number(previous) == is_number(next)) {
             let handling = if is_number(&run[0]) {

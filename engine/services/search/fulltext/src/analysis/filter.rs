@@ -187,7 +187,8 @@ impl Filter {
             Some(_) => options.texts("stopwords")?,
             None => vec!["_english_".to_owned()],
         };
-        let (mut languages, mut words) = (Vec::new(), BTreeSet::new());
+        let mut languages = Vec::new();
+        let mut words = BTreeSet::new();
         for word in configured {
             match word
                 .strip_prefix('_')

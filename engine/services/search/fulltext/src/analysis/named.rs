@@ -85,10 +85,8 @@ impl Analyzers {
                 .finish()
                 .and_then(|()| Analyzers::unchecked(&Value::Null, self.edition).build(&steps));
         }
-        let (mut tokenizer, mut filters) = (
-            options.value("tokenizer").clone(),
-            options.list("filter").to_vec(),
-        );
+        let mut tokenizer = options.value("tokenizer").clone();
+        let mut filters = options.list("filter").to_vec();
         if self.edition.has_all_options() {
             options.choice("position_increment_gap", &[("100", ())])?;
             if tokenizer == json!({"type": "lowercase"}) {

@@ -369,7 +369,8 @@ fn standard_width(term: &str) -> String {
 /// Maps `ä` and `ae` to `a`, and so on. The `e` of `que`, `aue` and `eue` stays.
 fn german(term: &str) -> String {
     let mut normal = String::with_capacity(term.len());
-    let (mut absorbs_e, mut follows_vowel) = (false, false);
+    let mut absorbs_e = false;
+    let mut follows_vowel = false;
     for letter in term.chars() {
         match letter {
             'e' if absorbs_e => {}

@@ -246,7 +246,8 @@ fn bigrams(scripts: &[&str], keeps_single: bool, tokens: &mut Tokens) {
 
         let mut letters = Vec::new();
         for token in run {
-            let (term, start) = (old.term(token), token.written.0);
+            let term = old.term(token);
+            let start = token.written.0;
             let written = |at: usize, letter: char| {
                 if term.len() == token.bytes().len() {
                     (start + at as u32, start + (at + letter.len_utf8()) as u32)

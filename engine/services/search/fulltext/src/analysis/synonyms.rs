@@ -23,7 +23,8 @@ impl Synonyms {
     pub fn read(options: &Options<'_>, before: &Analyzer) -> Result<Synonyms, String> {
         options.ignore(&["updateable", "lenient"]);
         let expands = options.flag("expand")?.unwrap_or(true);
-        let (mut synonyms, rules) = (Synonyms(BTreeMap::new()), options.texts("synonyms")?);
+        let mut synonyms = Synonyms(BTreeMap::new());
+        let rules = options.texts("synonyms")?;
         for rule in rules
             .iter()
             .flat_map(|rule| rule.lines())
@@ -54,7 +55,8 @@ impl Synonyms {
 
     pub fn apply(&self, tokens: &mut Tokens) {
         let old = tokens.take();
-        let (mut rest, mut shift) = (&old.list[..], 0_i32);
+        let mut rest = &old.list[..];
+        let mut shift = 0_i32;
         while let Some(first) = rest.first() {
             let position = first.position.saturating_add_signed(shift).max(first.step);
             let is_here = |words: &Words| {

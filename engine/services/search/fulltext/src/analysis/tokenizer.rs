@@ -83,10 +83,8 @@ pub(super) struct Grams {
 
 impl Grams {
     pub fn read(kind: &str, options: &Options<'_>) -> Result<Grams, String> {
-        let (min, max) = (
-            options.count("min_gram")?.unwrap_or(1),
-            options.count("max_gram")?.unwrap_or(2),
-        );
+        let min = options.count("min_gram")?.unwrap_or(1);
+        let max = options.count("max_gram")?.unwrap_or(2);
         if min == 0 || min > max || max > MAX_WORD {
             return Err(format!(
                 "[{kind}] requires 1 <= min_gram <= max_gram <= {MAX_WORD}"
@@ -324,7 +322,8 @@ fn runs(text: &str, belongs: impl Fn(char) -> bool) -> impl Iterator<Item = Rang
 
 /// Applies Unicode's rules only where a run of ASCII letters and digits could be part of a longer word.
 fn words(text: &str, within: Range<usize>, emoji: Emoji, tokens: &mut Tokens) {
-    let (bytes, mut at) = (&text.as_bytes()[..within.end], within.start);
+    let bytes = &text.as_bytes()[..within.end];
+    let mut at = within.start;
     let is_wordy = |at: usize| {
         bytes
             .get(at)
@@ -368,10 +367,8 @@ fn words(text: &str, within: Range<usize>, emoji: Emoji, tokens: &mut Tokens) {
 impl Tokens {
     #[inline]
     fn mark(&mut self, bytes: Range<usize>) {
-        let (written, position) = (
-            (bytes.start as u32, bytes.end as u32),
-            self.list.len() as u32,
-        );
+        let written = (bytes.start as u32, bytes.end as u32);
+        let position = self.list.len() as u32;
         match self.list.len() {
             super::MAX_TOKENS => self.has_overflown = true,
             _ => self.list.push(Token {

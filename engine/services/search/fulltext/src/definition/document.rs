@@ -256,10 +256,12 @@ fn add_text(
     gap: u32,
     document: &mut Prepared,
 ) -> Result<(), String> {
-    let (mut terms, mut begin) = (Terms::with_room(values[0].text.len()), 0_u32);
+    let mut terms = Terms::with_room(values[0].text.len());
+    let mut begin = 0_u32;
     let mut seen = BTreeSet::new();
     for Entry { text, .. } in values {
-        let (tokens, mut last) = (field.analyzer.tokens(text), begin);
+        let tokens = field.analyzer.tokens(text);
+        let mut last = begin;
         tokens.check()?;
         for (term, token) in tokens.iter() {
             check_term(term, document.bytes + terms.packed.len())?;

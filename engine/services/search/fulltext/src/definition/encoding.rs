@@ -235,7 +235,8 @@ impl Field {
                         text: beyond.or(options.text(inclusive)?),
                     })
                 };
-                let (lower, upper) = (end("gt", "gte")?, end("lt", "lte")?);
+                let lower = end("gt", "gte")?;
+                let upper = end("lt", "lte")?;
                 options.finish()?;
                 between(&lower, &upper, |text| match element.encoding {
                     Encoding::Ip => address(text),

@@ -328,7 +328,8 @@ impl Definition {
             }
         }
 
-        let (level, included_in) = (self.level_around(path), self.including_levels(path));
+        let level = self.level_around(path);
+        let included_in = self.including_levels(path);
         for field in &mut fields {
             (field.level, field.included_in) = (level, included_in.clone());
         }
@@ -372,7 +373,8 @@ impl Definition {
                     .is_some_and(|count| new.vector.dimensions != Some(count))
                 || old.bm25 != new.bm25
             {
-                let (name, kind) = (&old.name, old.type_name());
+                let name = &old.name;
+                let kind = old.type_name();
                 return Err(format!(
                     "field [{name}] is of type [{kind}], and its type and analyzer cannot be changed; reindex into a new index"
                 ));

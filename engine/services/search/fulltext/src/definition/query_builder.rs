@@ -166,8 +166,10 @@ impl<'a> Asking<'a> {
         adjust: &dyn Fn(Query) -> Query,
     ) -> Result<Option<Query>, String> {
         let mut targets = self.targets(names)?;
-        let (mut queries, mut clauses, mut is_dropped, mut has_text) =
-            (Vec::new(), 0, false, false);
+        let mut queries = Vec::new();
+        let mut clauses = 0;
+        let mut is_dropped = false;
+        let mut has_text = false;
         while let Some(first) = targets.first().copied() {
             let is_text = first.field.kind == Kind::Text;
             let is_alike = |other: &mut Target<'_>| {
@@ -401,10 +403,8 @@ impl Field {
                     })
                     .map_err(named),
             };
-            let (from, to) = (
-                end(lower, f64::NEG_INFINITY, f64::next_up)?,
-                end(upper, f64::INFINITY, f64::next_down)?,
-            );
+            let from = end(lower, f64::NEG_INFINITY, f64::next_up)?;
+            let to = end(upper, f64::INFINITY, f64::next_down)?;
             return Ok((from <= to).then_some((Number::Real(from), Number::Real(to))));
         }
         let bound = |text, rounding| self.integer_bound(text, rounding, context).map_err(named);
@@ -418,7 +418,8 @@ impl Field {
             Some(text) if upper.is_included => bound(text, Rounding::Up)?,
             Some(text) => bound(text, Rounding::Down)?.saturating_sub(1),
         };
-        let (from, to) = (from.max(i64::MIN.into()), to.min(i64::MAX.into()));
+        let from = from.max(i64::MIN.into());
+        let to = to.min(i64::MAX.into());
         Ok((from <= to).then_some((Number::Whole(from as i64), Number::Whole(to as i64))))
     }
 

@@ -58,7 +58,8 @@ impl Merge {
 /// Finds runs of `fan` adjacent parts of similar size, or fewer if they reach the maximum part size. Small parts
 /// between larger ones are included.
 fn runs(sizes: &[usize], options: &StoreOptions) -> Vec<Range<usize>> {
-    let (mut runs, mut begin) = (Vec::new(), 0);
+    let mut runs = Vec::new();
+    let mut begin = 0;
     while let Some(largest) = sizes[begin..].iter().max() {
         let level_end = sizes
             .iter()
@@ -192,7 +193,8 @@ mod tests {
             &[1_000, 1_000, 400_000],
             &[90_000, 1_000, 7_000],
         ] {
-            let (mut sizes, mut rewritten) = (Vec::new(), 0);
+            let mut sizes = Vec::new();
+            let mut rewritten = 0;
             for size in added.iter().cycle().take(5_000) {
                 sizes.push(*size);
                 while let Some(run) = runs(&sizes, &options).pop() {

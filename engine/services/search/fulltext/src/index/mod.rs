@@ -170,7 +170,8 @@ impl PartEntry {
     }
 
     fn as_of(&self, version: u64) -> Arc<Live> {
-        let (part, mut live) = (&self.part, self.live.clone());
+        let part = &self.part;
+        let mut live = self.live.clone();
         for (_, doc) in self.deletions_around(version).1 {
             Arc::make_mut(&mut live).restore(part, *doc);
         }
@@ -295,7 +296,8 @@ impl Index {
 
     /// Begins the next version.
     fn advance(&mut self, now: i64) -> u64 {
-        let (head, step) = (&mut self.head, self.definition.history / MARKS + 1);
+        let head = &mut self.head;
+        let step = self.definition.history / MARKS + 1;
         head.version += 1;
         head.marks
             .pop_back_if(|(time, _)| *time / step == now / step);

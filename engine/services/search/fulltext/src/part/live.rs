@@ -96,9 +96,8 @@ impl Live {
         if self.count == part.documents() {
             return Ok(term.doc_freq);
         }
-        let (key, counted) = ((slot, term.postings_range.start), || {
-            self.counted.lock().expect("no panic under this lock")
-        });
+        let key = (slot, term.postings_range.start);
+        let counted = || self.counted.lock().expect("no panic under this lock");
         if let Some(count) = counted().get(&key) {
             return Ok(*count);
         }

@@ -152,7 +152,8 @@ impl Part {
 
     /// Returns the number of documents written up to a version. They come first in the part.
     pub fn written_until(&self, version: u64) -> u32 {
-        let (mut low, mut high) = (0, self.documents());
+        let mut low = 0;
+        let mut high = self.documents();
         while low < high {
             let middle = low.midpoint(high);
             (low, high) = if self.version(middle) <= version {
@@ -193,7 +194,8 @@ impl Part {
 
 impl PartField {
     fn open(reader: &SegmentReader, slot: usize, kind: Kind) -> Result<PartField, Error> {
-        let (field, columns) = (layout::terms(slot), reader.fast_fields());
+        let field = layout::terms(slot);
+        let columns = reader.fast_fields();
         let terms = (!kind.is_numeric())
             .then(|| reader.inverted_index(field))
             .transpose()?;

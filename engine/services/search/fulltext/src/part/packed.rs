@@ -84,14 +84,14 @@ impl Packed {
         definition: &Definition,
         parts: impl Iterator<Item = (&'a Part, &'a Bits)>,
     ) -> Result<Packed, Error> {
-        let (mut segments, mut alive, mut documents) = (Vec::new(), Vec::new(), 0);
+        let mut segments = Vec::new();
+        let mut alive = Vec::new();
+        let mut documents = 0;
         let mut vectors = VectorsWriter::default();
         for (part, dropped) in parts.filter(|(part, dropped)| dropped.count() < part.documents()) {
             segments.push(with_all_norms(part, definition)?);
-            let (mut live_docs, mut bytes) = (
-                BitSet::with_max_value_and_full(part.documents()),
-                Vec::new(),
-            );
+            let mut live_docs = BitSet::with_max_value_and_full(part.documents());
+            let mut bytes = Vec::new();
             dropped.iter().for_each(|doc| live_docs.remove(doc));
             write_alive_bitset(&live_docs, &mut bytes)?;
             alive.push((dropped.count() > 0).then(|| AliveBitSet::open(OwnedBytes::new(bytes))));

@@ -81,7 +81,9 @@ impl Vectors {
             let header: Vec<usize> = words(&take(HEADER_BYTES)?.read_bytes()?)
                 .map(|word| word as usize)
                 .collect();
-            let (slot, dimensions, count) = (header[0], header[1], header[2]);
+            let slot = header[0];
+            let dimensions = header[1];
+            let count = header[2];
             let numbers: Vec<u32> = words(&take(count * ENTRY_BYTES)?.read_bytes()?).collect();
             let entries = numbers
                 .as_chunks()

@@ -55,10 +55,8 @@ impl PartField {
         };
         let mut docs = Vec::new();
         let mut scan = |among: Range<u32>, found: &mut Bits| {
-            let (from, to) = (
-                column.min_value().max(*codes.start()),
-                column.max_value().min(*codes.end()),
-            );
+            let from = column.min_value().max(*codes.start());
+            let to = column.max_value().min(*codes.end());
             if from <= to {
                 docs.clear();
                 column.get_docids_for_value_range(from..=to, among, &mut docs);

@@ -186,7 +186,9 @@ impl<'a> Any<'a> {
 
     /// Scores the current document. Returns false if it does not match or cannot exceed the threshold.
     fn rate(&mut self) -> bool {
-        let (mut sum, mut best, mut count) = (0.0, 0.0, 0);
+        let mut sum = 0.0;
+        let mut best = 0.0;
+        let mut count = 0;
         for (index, (doc, cursor)) in self
             .docs
             .iter_mut()

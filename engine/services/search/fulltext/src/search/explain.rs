@@ -119,7 +119,8 @@ impl View {
 
 impl Weight<'_> {
     fn explain(&self, part: &Part, doc: u32, frequency: f32) -> Explanation {
-        let (bm25, average) = (self.within(part), self.statistics.average);
+        let bm25 = self.within(part);
+        let average = self.statistics.average;
         let (k1, b) = self.field.bm25;
         let length = FieldNormReader::id_to_fieldnorm(bm25.norm(doc)) as f32;
         let fact = |value, description: &str| explanation(value, description, Vec::new());

@@ -48,13 +48,11 @@ pub struct Highlighter<'a> {
 impl<'a> Highlighter<'a> {
     /// Creates a highlighter for a query.
     pub fn new(query: &'a Query) -> Result<Highlighter<'a>, Error> {
-        let (mut tests, mut highlighter) = (
-            Vec::new(),
-            Highlighter {
-                terms: Vec::new(),
-                phrases: Vec::new(),
-            },
-        );
+        let mut tests = Vec::new();
+        let mut highlighter = Highlighter {
+            terms: Vec::new(),
+            phrases: Vec::new(),
+        };
         query.for_each_positive_test(&mut |field, test| tests.push((field, test)));
         for (field, test) in tests {
             match test {
@@ -87,10 +85,12 @@ impl<'a> Highlighter<'a> {
         {
             return Vec::new();
         }
-        let (texts, mut found) = (definition.texts(field, source), Vec::new());
+        let texts = definition.texts(field, source);
+        let mut found = Vec::new();
         for text in texts.iter().filter(|text| !field.ignores(text)) {
             let marks = self.marks(&field.analyzer.tokens(text), &applies);
-            let (mut rest, mut from) = (&marks[..], 0);
+            let mut rest = &marks[..];
+            let mut from = 0;
             while let Some(first) = rest.first() {
                 let mut bytes = if shape.count == 0 {
                     0..text.len()
@@ -217,7 +217,8 @@ impl Fragments {
                 text[bytes].to_owned()
             }
         };
-        let (mut written, mut at) = (String::new(), bytes.start);
+        let mut written = String::new();
+        let mut at = bytes.start;
         for mark in marks {
             written.extend(
                 [

@@ -88,7 +88,8 @@ struct Target<'a> {
 impl Target<'_> {
     /// Returns the lower and upper bound of the nearness of a rounded vector, by the Cauchy-Schwarz inequality.
     fn bounds(&self, entry: &Entry, codes: &[u8]) -> (f64, f64) {
-        let (error, length) = (f64::from(entry.error), f64::from(entry.length));
+        let error = f64::from(entry.error);
+        let length = f64::from(entry.length);
         let estimate = f64::from(self.codes.product(codes)) * self.scale * f64::from(entry.scale);
         let margin = self.length * (error + ROUNDING * length) + self.error * (length + error);
         let (estimate, margin) = match self.similarity {

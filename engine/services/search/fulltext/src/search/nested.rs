@@ -53,7 +53,8 @@ impl Search<'_> {
 
     /// Returns the position of a nested object, given the source of its document. Returns `None` for a document.
     pub fn position(self, address: Address, source: &str) -> Result<Option<Position>, Error> {
-        let (part, definition) = (self.part(address), &self.0[address.view()].definition);
+        let part = self.part(address);
+        let definition = &self.0[address.view()].definition;
         let levels = std::iter::successors(part.level_of(address.doc), |level| {
             definition.fields()[*level].level
         });

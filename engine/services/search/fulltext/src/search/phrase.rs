@@ -85,7 +85,8 @@ impl Matcher {
                 .enumerate()
                 .filter(|(word, _)| *word != last)
                 .map(|(_, word)| word.begin());
-            let (second, first) = (others.clone().min()?, others.max()?);
+            let second = others.clone().min()?;
+            let first = others.max()?;
             let occupied = self.words[last]
                 .twin
                 .map(|twin| self.words[twin].position());
@@ -110,7 +111,8 @@ impl Matcher {
     /// Advances the later repeats of a word past its position.
     fn push_twins(&mut self, mut word: usize) -> Option<()> {
         while let Some(twin) = self.words[word].twin {
-            let (occupied, next) = (self.words[word].position(), &mut self.words[twin]);
+            let occupied = self.words[word].position();
+            let next = &mut self.words[twin];
             next.at += next.positions[next.at..]
                 .iter()
                 .position(|position| *position > occupied)?;
@@ -164,7 +166,8 @@ impl Source {
         terms: &[TermInfo],
         candidates: &Bits,
     ) -> Result<Source, Error> {
-        let (mut all, mut positions) = (Vec::new(), Vec::new());
+        let mut all = Vec::new();
+        let mut positions = Vec::new();
         for term in terms {
             let mut postings = with_positions(field, term)?;
             while let Some(doc) = candidates.from(postings.doc()) {

@@ -185,7 +185,9 @@ impl<'a> Planner<'a> {
         test: &'a Test,
         boost: Option<f32>,
     ) -> Result<Plan<'a>, Error> {
-        let (view, slot, score) = (self.view, field.slot, boost.unwrap_or(0.0));
+        let view = self.view;
+        let slot = field.slot;
+        let score = boost.unwrap_or(0.0);
         let find = |texts: &[String]| {
             texts
                 .iter()
@@ -391,7 +393,9 @@ fn combined<'a>(
     part_index: usize,
     part: &'a Part,
 ) -> Result<Option<Boxed<'a>>, Error> {
-    let (mut required, mut optional, mut excluded) = (Vec::new(), Vec::new(), Vec::new());
+    let mut required = Vec::new();
+    let mut optional = Vec::new();
+    let mut excluded = Vec::new();
     for (occur, plan) in clauses {
         match (occur, plan.cursor(part_index, part)?) {
             (Occur::Must | Occur::Filter, None) => return Ok(None),
@@ -412,7 +416,8 @@ fn combined<'a>(
 
 impl Condition {
     fn documents(&self, part: &Part, slot: usize) -> Result<Bits, Error> {
-        let (field, mut found) = (part.field(slot), Bits::below(part.documents()));
+        let field = part.field(slot);
+        let mut found = Bits::below(part.documents());
         match (self, &field.column) {
             (Condition::Terms(selector), _) => selector.for_each_term(field, &mut |_, term| {
                 field.each_with(term, |doc| found.insert(doc))

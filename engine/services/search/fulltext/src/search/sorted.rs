@@ -214,8 +214,9 @@ impl Matching<'_> {
         }
         blocks.sort_by_key(|(best, ..)| *best);
 
-        let (mut best_ranks, mut worst, mut contenders) =
-            (BinaryHeap::new(), i128::MAX, Vec::new());
+        let mut best_ranks = BinaryHeap::new();
+        let mut worst = i128::MAX;
+        let mut contenders = Vec::new();
         for (best, docs, (first, found, level)) in blocks {
             if best > worst {
                 break;
@@ -281,7 +282,9 @@ impl<'a> Sorted<'a> {
     }
 
     pub fn collect(&mut self, mut matches: Matches<'_>) -> Result<(), Error> {
-        let (page, view, part) = (self.page, matches.view, matches.part);
+        let page = self.page;
+        let view = matches.view;
+        let part = matches.part;
         let level = |sort| Level::new(sort, view, part);
         let levels: Vec<Level<'_>> = self.sorts.iter().map(level).collect();
         let after = ranks_of(&levels, &page.after)?;
@@ -297,7 +300,9 @@ impl<'a> Sorted<'a> {
             Some(Key::Whole(key)) if is_as_written => matches.written_after(*key),
             _ => 0,
         };
-        let (mut heap, mut ranks, mut doc) = (BinaryHeap::new(), Vec::new(), matches.cursor.doc());
+        let mut heap = BinaryHeap::new();
+        let mut ranks = Vec::new();
+        let mut doc = matches.cursor.doc();
         while doc != END && !(is_as_written && last.is_some() && self.total > page.counted) {
             if !matches.live.hidden.has(doc)
                 && page
@@ -327,13 +332,11 @@ impl<'a> Sorted<'a> {
             });
         }
         for (_, doc, score) in heap {
-            let (address, score) = (
-                Address {
-                    doc,
-                    ..matches.first
-                },
-                f32::from_bits(score),
-            );
+            let address = Address {
+                doc,
+                ..matches.first
+            };
+            let score = f32::from_bits(score);
             let keys = levels
                 .iter()
                 .map(|level| level.key(&matches, address, score))

@@ -58,7 +58,8 @@ impl View {
 
     /// Returns the lowercased surface forms of a term in its oldest documents. For a stem, these are whole words.
     fn spellings(&self, field: &Field, term: &str) -> Result<Vec<String>, Error> {
-        let (mut spellings, mut left) = (Vec::new(), SAMPLES);
+        let mut spellings = Vec::new();
+        let mut left = SAMPLES;
         for (part, live) in &self.parts {
             let Some(found) = part.field(field.slot).term(term)?.filter(|_| left > 0) else {
                 continue;
@@ -229,10 +230,8 @@ impl View {
             text: completion_key(&field.search_analyzer, &typed.text),
             ..typed.clone()
         };
-        let (selector, mut found) = (
-            Selector::near(&typed, LevenshteinAutomatonBuilder::build_prefix_dfa)?,
-            Vec::new(),
-        );
+        let selector = Selector::near(&typed, LevenshteinAutomatonBuilder::build_prefix_dfa)?;
+        let mut found = Vec::new();
         for (part_index, (part, live)) in self
             .parts
             .iter()

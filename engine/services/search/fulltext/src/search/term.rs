@@ -98,17 +98,16 @@ impl Bm25<'_> {
     /// Returns the peaks of a term. They are computed on first use, and again when the average length has changed
     /// significantly.
     fn peaks(&self, norms: &Norms, term: &TermInfo, postings: &BlockSegmentPostings) -> Arc<Peaks> {
-        let (known, average) = (
-            || norms.peaks.lock().expect("no panic under this lock"),
-            self.statistics.average,
-        );
+        let known = || norms.peaks.lock().expect("no panic under this lock");
+        let average = self.statistics.average;
         if let Some(peaks) = known()
             .get(&term.postings_range.start)
             .filter(|peaks| (0.9..1.1).contains(&(average / peaks.average)))
         {
             return peaks.clone();
         }
-        let (mut postings, mut blocks) = (postings.clone(), Vec::new());
+        let mut postings = postings.clone();
+        let mut blocks = Vec::new();
         while let Some(last) = postings.docs().last() {
             let densities = postings
                 .docs()
@@ -191,10 +190,8 @@ impl<'a> TermCursor<'a> {
             if self.step_to(target) == END {
                 return END;
             }
-            let (docs, frequencies) = (
-                &self.blocks.docs()[self.at..],
-                &self.blocks.freqs()[self.at..],
-            );
+            let docs = &self.blocks.docs()[self.at..];
+            let frequencies = &self.blocks.freqs()[self.at..];
             match docs.iter().zip(frequencies).position(|(doc, frequency)| {
                 self.bm25.density(*doc, *frequency as f32) > self.floor
             }) {

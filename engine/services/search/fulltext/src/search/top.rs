@@ -187,8 +187,9 @@ impl<'a> Best<'a> {
             first,
             ..
         } = matches;
-        let (mut doc, mut raised, min_score) =
-            (cursor.doc(), -1.0, self.page.least_score.unwrap_or(0.0));
+        let mut doc = cursor.doc();
+        let mut raised = -1.0;
+        let min_score = self.page.least_score.unwrap_or(0.0);
         while doc != END {
             let score = cursor.score();
             if !live.hidden.has(doc) && score >= min_score {

@@ -358,7 +358,8 @@ impl<'a> Search<'a> {
         }
 
         // The keywords share one buffer, because most of them are dropped.
-        let (mut texts, mut counts) = (Vec::new(), Vec::new());
+        let mut texts = Vec::new();
+        let mut counts = Vec::new();
         for (field, run) in self.by_part(name, documents) {
             super::stop::check()?;
             let Some((part_field, keywords)) =
@@ -615,7 +616,8 @@ fn each_code(
     let column = field.and_then(|field| field.column.as_ref());
     if let Some(column) = column.filter(|column| column.get_cardinality().is_full()) {
         // Reading in batches avoids a dynamic call for each value.
-        let (mut docs, mut codes) = ([0; BATCH], [0; BATCH]);
+        let mut docs = [0; BATCH];
+        let mut codes = [0; BATCH];
         for batch in documents.chunks(BATCH) {
             docs.iter_mut()
                 .zip(batch)

@@ -285,7 +285,8 @@ impl Store {
     }
 
     fn execute(&mut self, disk: &mut dyn Disk, command: &Command) -> Result<Done, Error> {
-        let (mut done, now) = (Done::default(), self.common.now);
+        let mut done = Done::default();
+        let now = self.common.now;
         match command {
             Command::Create(name, definition) => {
                 self.create(name, &parse(definition)?, Format::Original)?

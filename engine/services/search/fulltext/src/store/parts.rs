@@ -69,7 +69,8 @@ impl Store {
             large.extend(parts.map(|(position, _)| (name.clone(), position)));
         }
         for (name, position) in large {
-            let (index, mut writer) = (&self.indexes[&name], self.segments.create(disk)?);
+            let index = &self.indexes[&name];
+            let mut writer = self.segments.create(disk)?;
             if let Err(error) =
                 index.parts[position]
                     .part

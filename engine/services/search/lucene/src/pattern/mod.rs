@@ -95,8 +95,9 @@ impl Pattern {
 
     /// Parses a pattern in which `*` matches any text, `?` matches any character, and a backslash escapes.
     pub fn wildcard(text: &str, case: Case) -> Result<Pattern, String> {
-        let (mut pattern, mut letters, mut parts) =
-            (Pattern::new(text, case)?, text.chars(), Vec::new());
+        let mut pattern = Pattern::new(text, case)?;
+        let mut letters = text.chars();
+        let mut parts = Vec::new();
         while let Some(letter) = letters.next() {
             parts.push(match letter {
                 '*' => ANYTHING,

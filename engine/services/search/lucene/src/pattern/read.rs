@@ -193,7 +193,8 @@ impl<'a> Reader<'a> {
     }
 
     fn class(&mut self) -> Read {
-        let (is_negated, mut ways) = (self.take('^'), Vec::new());
+        let is_negated = self.take('^');
+        let mut ways = Vec::new();
         while ways.is_empty() || !self.rest.is_empty() && !self.rest.starts_with(']') {
             if let Some(class) = self.named_class()? {
                 ways.push(class);
@@ -227,7 +228,8 @@ impl<'a> Reader<'a> {
         };
         self.expect('>')?;
         let (from, to) = (u64::from(from.min(to)), u64::from(from.max(to)));
-        let (digits, zero) = (to.max(1).ilog10() + 1, self.pattern.letter('0'));
+        let digits = to.max(1).ilog10() + 1;
+        let zero = self.pattern.letter('0');
         let (min_digits, zeros) = if first.len() == other.len() {
             (digits, Some(first.len() as u32 - digits))
         } else {

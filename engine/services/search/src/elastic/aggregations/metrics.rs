@@ -65,7 +65,8 @@ impl Aggregation<'_> {
             }
             _ => {}
         }
-        let (all, count) = (|| numbers.iter().copied(), numbers.len());
+        let all = || numbers.iter().copied();
+        let count = numbers.len();
         let total = sum(all());
         let average = (count > 0).then(|| total / count as f64);
         let basics = [
@@ -91,10 +92,8 @@ impl Aggregation<'_> {
         }
         if self.kind == "extended_stats" {
             // Without values these are NaN, which is serialized as JSON null.
-            let (average, sigma) = (
-                average.unwrap_or(f64::NAN),
-                self.options.number("sigma")?.unwrap_or(2.0),
-            );
+            let average = average.unwrap_or(f64::NAN);
+            let sigma = self.options.number("sigma")?.unwrap_or(2.0);
             if sigma < 0.0 {
                 return Err(self.options.wrong("sigma", "0 or more").into());
             }
@@ -136,7 +135,8 @@ impl Aggregation<'_> {
             points => points.iter().map(read).collect(),
         };
 
-        let (mut keyed, mut listed) = (json!({}), Vec::new());
+        let mut keyed = json!({});
+        let mut listed = Vec::new();
         for point in points.ok_or_else(|| self.options.wrong(name, expected))? {
             let value = if is_ranks {
                 let below = numbers.iter().filter(|number| **number <= point).count();
@@ -177,7 +177,8 @@ impl Aggregation<'_> {
                 })
                 .map(|()| numbers)
         };
-        let (values, weights) = (column("value")?, column("weight")?);
+        let values = column("value")?;
+        let weights = column("weight")?;
         if weights.windows(2).any(|pair| pair[0].0 == pair[1].0) {
             return Err(
                 "[weighted_avg] requires at most one weight for each document"
@@ -201,10 +202,8 @@ impl Aggregation<'_> {
             .scope
             .search
             .points(&self.options.required("field")?, self.documents)?;
-        let (latitudes, longitudes) = (
-            points.iter().map(|(_, point)| point.lat),
-            points.iter().map(|(_, point)| point.lon),
-        );
+        let latitudes = points.iter().map(|(_, point)| point.lat);
+        let longitudes = points.iter().map(|(_, point)| point.lon);
         if self.kind == "geo_centroid" {
             let count = points.len();
             let location = json!({"lat": sum(latitudes) / count as f64, "lon": sum(longitudes) / count as f64});
@@ -220,10 +219,8 @@ impl Aggregation<'_> {
         else {
             return Ok(json!({}));
         };
-        let (east, west) = (
-            extent(longitudes.clone().filter(|lon| *lon >= 0.0)),
-            extent(longitudes.filter(|lon| *lon < 0.0)),
-        );
+        let east = extent(longitudes.clone().filter(|lon| *lon >= 0.0));
+        let west = extent(longitudes.filter(|lon| *lon < 0.0));
         let across_date_line = east.zip(west).map(|((left, _), (_, right))| (left, right));
         let (left, right) = across_date_line
             .filter(|(left, right)| wraps && 360.0 + right - left < direct.1 - direct.0)

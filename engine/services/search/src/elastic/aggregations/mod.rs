@@ -68,7 +68,8 @@ struct Named<'a> {
 fn read_named(all: &Value) -> Result<Vec<Named<'_>>, String> {
     let read = |(name, entry)| {
         let entry = Options::of(name, entry)?;
-        let (inner, meta) = (entry.either("aggs", "aggregations")?, entry.get("meta"));
+        let inner = entry.either("aggs", "aggregations")?;
+        let meta = entry.get("meta");
         let (kind, body) = entry.other("one aggregation type")?;
         let known = [
             &MULTI_BUCKET[..],

@@ -437,12 +437,10 @@ impl Pipeline<'_> {
         let numbers = self.numbers(&buckets, if rest.is_empty() { "_count" } else { rest })?;
 
         let present = || numbers.iter().flatten().copied();
-        let (min, max, sum, count) = (
-            present().reduce(f64::min),
-            present().reduce(f64::max),
-            present().sum::<f64>() + 0.0,
-            present().count(),
-        );
+        let min = present().reduce(f64::min);
+        let max = present().reduce(f64::max);
+        let sum = present().sum::<f64>() + 0.0;
+        let count = present().count();
         let extreme = |value: Option<f64>| {
             let keys = keys
                 .iter()

@@ -132,7 +132,8 @@ impl Aggregation<'_> {
             let [from, to] = ends.map(|end| end.map(|address| address.to_canonical().to_string()));
             let [low, high] =
                 [&from, &to].map(|end| end.clone().map(|text| source.key(text)).transpose());
-            let (low, high) = (low?, high?);
+            let low = low?;
+            let high = high?;
             let is_within = |key: &Key| {
                 *key != Key::Missing
                     && low.as_ref().is_none_or(|low| key >= low)

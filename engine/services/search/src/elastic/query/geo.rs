@@ -16,8 +16,10 @@ const DEGREE: f64 = 111_000.0;
 fn read_corners(corners: &Value) -> Result<(Point, Point), String> {
     let options = Options::of("geo_bounding_box", corners)?;
     let corner = |name| options.get(name).map(Point::read).transpose();
-    let (north_west, south_east) = (corner("top_left")?, corner("bottom_right")?);
-    let (north_east, south_west) = (corner("top_right")?, corner("bottom_left")?);
+    let north_west = corner("top_left")?;
+    let south_east = corner("bottom_right")?;
+    let north_east = corner("top_right")?;
+    let south_west = corner("bottom_left")?;
     let side = |name, corners: [Option<Point>; 2], of: fn(Point) -> f64| {
         let value = options
             .number(name)?
@@ -61,7 +63,8 @@ impl Reader<'_> {
             None => {
                 let (first, last) = read_corners(shape)?;
                 Box::new(move |point| {
-                    let (is_east, is_west) = (point.lon >= first.lon, point.lon <= last.lon);
+                    let is_east = point.lon >= first.lon;
+                    let is_west = point.lon <= last.lon;
                     let crosses_date_line = first.lon > last.lon;
                     (last.lat..=first.lat).contains(&point.lat)
                         && if crosses_date_line {

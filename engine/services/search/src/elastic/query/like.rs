@@ -31,8 +31,8 @@ impl Reader<'_> {
         let lengths = count("min_word_length", 0)?..=unlimited("max_word_length")?;
         let frequencies =
             count("min_doc_freq", 5)?.max(1) as u64..=unlimited("max_doc_freq")? as u64;
-        let (min_frequency, stop_words) =
-            (count("min_term_freq", 2)?, options.texts("stop_words")?);
+        let min_frequency = count("min_term_freq", 2)?;
+        let stop_words = options.texts("stop_words")?;
 
         let mut rated = Vec::new();
         for ((number, term), frequency) in like.terms {

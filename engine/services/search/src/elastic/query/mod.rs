@@ -238,7 +238,8 @@ impl Reader<'_> {
             long = json!({main: body});
             body = if body.is_object() { body } else { &long };
         }
-        let (options, before) = (Options::of(kind, body)?, self.clauses.get());
+        let options = Options::of(kind, body)?;
+        let before = self.clauses.get();
         // Read by `named`.
         options.ignore(&["_name"]);
         let boost = options.number("boost")?.unwrap_or(1.0) as f32;
@@ -371,10 +372,8 @@ impl Reader<'_> {
             for (first, other) in [(beyond, from), (beyond, old), (from, old)] {
                 options.either(first, other)?;
             }
-            let (beyond, includes) = (
-                options.text(beyond)?,
-                options.flag(includes)?.unwrap_or(true),
-            );
+            let beyond = options.text(beyond)?;
+            let includes = options.flag(includes)?.unwrap_or(true);
             Ok::<_, String>(End {
                 is_included: beyond.is_none() && includes,
                 text: beyond.or(options.text(from)?).or(options.text(old)?),

@@ -226,10 +226,8 @@ impl Reader<'_> {
         documents: &[Address],
     ) -> Result<Vec<f64>, Error> {
         let name = options.required("field")?;
-        let (factor, missing) = (
-            options.number("factor")?.unwrap_or(1.0) as f32,
-            options.number("missing")?,
-        );
+        let factor = options.number("factor")?.unwrap_or(1.0) as f32;
+        let missing = options.number("missing")?;
         let modifier = options
             .choice("modifier", &MODIFIERS)?
             .unwrap_or(MODIFIERS[0].1);
@@ -333,7 +331,8 @@ impl Reader<'_> {
             .choice("multi_value_mode", &MULTI_VALUE_MODES)?
             .unwrap_or(MULTI_VALUE_MODES[0].1);
         let (name, shape) = options.other("one field")?;
-        let (field, shape) = (self.definition.known(name)?, Options::of(kind, shape)?);
+        let field = self.definition.known(name)?;
+        let shape = Options::of(kind, shape)?;
         let scale = read_length(field, &shape.required("scale")?)?;
         let offset = shape
             .text("offset")?
@@ -366,11 +365,9 @@ impl Reader<'_> {
     }
 
     pub(super) fn distance_feature(&self, options: &Options<'_>) -> Result<Clause, Error> {
-        let (name, pivot, origin) = (
-            options.required("field")?,
-            options.required("pivot")?,
-            options.value("origin"),
-        );
+        let name = options.required("field")?;
+        let pivot = options.required("pivot")?;
+        let origin = options.value("origin");
         let Some(field) = self.definition.field(&name) else {
             return Ok(Clause::NOTHING);
         };

@@ -368,24 +368,20 @@ impl Reader<'_> {
                     .map(|(_, match_type)| *match_type),
             ),
         };
-        let (match_type, text, slop) = (
-            match_type.unwrap_or(MatchType::BestFields),
-            options.required("query")?,
-            options.count("slop")?.unwrap_or(0),
-        );
+        let match_type = match_type.unwrap_or(MatchType::BestFields);
+        let text = options.required("query")?;
+        let slop = options.count("slop")?.unwrap_or(0);
         let is_phrase = matches!(match_type, MatchType::Phrase | MatchType::PhrasePrefix);
-        let (minimum, slips) = (
-            Minimum::read(options)?,
-            Slips::read(
-                options,
-                [
-                    "prefix_length",
-                    "max_expansions",
-                    "fuzzy_transpositions",
-                    "fuzzy_rewrite",
-                ],
-            )?,
-        );
+        let minimum = Minimum::read(options)?;
+        let slips = Slips::read(
+            options,
+            [
+                "prefix_length",
+                "max_expansions",
+                "fuzzy_transpositions",
+                "fuzzy_rewrite",
+            ],
+        )?;
         if match_type == MatchType::BoolPrefix && slop > 0 {
             return Err("[slop] not allowed for type [bool_prefix]".to_owned());
         }
@@ -439,10 +435,8 @@ impl Reader<'_> {
             _ => (Syntax::Simple, MatchType::MostFields),
         };
         let fields = [options.texts("fields")?, options.texts("default_field")?].concat();
-        let (resolver, text) = (
-            self.resolver(options, fields, match_type, "default_operator")?,
-            options.required("query")?,
-        );
+        let resolver = self.resolver(options, fields, match_type, "default_operator")?;
+        let text = options.required("query")?;
         let slips = Slips::read(
             options,
             [
@@ -452,10 +446,8 @@ impl Reader<'_> {
                 "fuzzy_rewrite",
             ],
         )?;
-        let (minimum, slop) = (
-            Minimum::read(options)?,
-            options.count("phrase_slop")?.unwrap_or(0) as u32,
-        );
+        let minimum = Minimum::read(options)?;
+        let slop = options.count("phrase_slop")?.unwrap_or(0) as u32;
         let text = match options.text("flags")?.filter(|_| syntax == Syntax::Simple) {
             Some(flags) => with_operators(&text, &flags)
                 .ok_or_else(|| options.wrong("flags", "names such as OR|AND|PREFIX"))?,

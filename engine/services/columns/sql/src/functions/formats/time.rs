@@ -22,7 +22,8 @@ struct Fields<'z> {
 }
 
 pub(super) fn to_char(call: &mut Call) -> Result<Value> {
-    let (ty, template) = (call.types[1], call.text(2));
+    let ty = call.types[1];
+    let template = call.text(2);
     if call.values[1].is_null() || ty.is_infinite(call.values[1].int()) || template.is_empty() {
         return Ok(Value::Null);
     }

@@ -30,7 +30,8 @@ fn credentials(name: &str, password: &str) -> Credentials {
 
 impl Pair {
     pub(super) async fn use_auth(&mut self, until: usize) {
-        let (anonymous, before) = (self.channels.clone(), self.operations + BEFORE);
+        let anonymous = self.channels.clone();
+        let before = self.operations + BEFORE;
         while self.goes_on(before) {
             self.manage().await;
         }
@@ -168,7 +169,8 @@ impl Pair {
     async fn manage_role(&mut self) {
         let role = self.generator.pick(&ROLES).into();
         let (key, range_end) = self.generator.pick(&RANGES);
-        let (key, range_end) = (key.into(), range_end.into());
+        let key = key.into();
+        let range_end = range_end.into();
         match self.generator.below(22) {
             0..4 => self.both(Call::ROLE_ADD, &Name { name: role }).await,
             4..7 => self.both(Call::ROLE_GET, &RoleName { role }).await,

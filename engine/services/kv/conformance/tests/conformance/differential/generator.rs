@@ -102,7 +102,8 @@ impl Generator {
 
     /// A key and the end of its range: none, open, that of a prefix, or any key, also a lower one.
     fn any_span(&mut self) -> (Bytes, Bytes) {
-        let (key, other) = (self.key(), self.key());
+        let key = self.key();
+        let other = self.key();
         match self.below(12) {
             0..4 => (key, Bytes::new()),
             4 => (key, OPEN.into()),
@@ -166,7 +167,9 @@ impl Generator {
     }
 
     pub fn put(&mut self) -> PutRequest {
-        let (key, ignore_value, ignore_lease) = (self.key(), self.one_in(12), self.one_in(12));
+        let key = self.key();
+        let ignore_value = self.one_in(12);
+        let ignore_lease = self.one_in(12);
         PutRequest {
             value: self.seldom(if ignore_value { 8 } else { 1 }, |generator| {
                 generator.value(&key)
@@ -190,7 +193,8 @@ impl Generator {
 
     /// Now and then the operand is of another target, or missing, or the result or the target does not exist.
     fn compare(&mut self) -> Compare {
-        let ((key, end), target) = (self.span(), self.below(5));
+        let (key, end) = self.span();
+        let target = self.below(5);
         let mut compare = Compare {
             result: CompareResult(self.below(4) as i32 + self.seldom(100, |_| 4)),
             target: CompareTarget(target as i32 + self.seldom(100, |_| 5)),

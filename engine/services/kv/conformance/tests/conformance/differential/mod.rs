@@ -36,7 +36,8 @@ struct Pair {
 impl Pair {
     fn compare<T: Debug + PartialEq>(&mut self, request: &dyn Debug, etcd: &T, ours: &T) {
         if etcd != ours {
-            let (at, compacted) = (self.operations, self.generator.compacted);
+            let at = self.operations;
+            let compacted = self.generator.compacted;
             self.differences.push(format!(
                 "operation {at}, compacted at {compacted}: {request:?}\n  etcd: {etcd:?}\n  ours: {ours:?}"
             ));
@@ -166,7 +167,9 @@ async fn run_pair(programs: &[Program; 2], seed: u64) -> BTreeSet<String> {
     pair.run(OPERATIONS / PAIRS).await;
     let differences = pair.differences.join("\n");
     assert!(differences.is_empty(), "seed {seed}:\n{differences}");
-    let (operations, revision, events) = (pair.operations, pair.generator.revision, pair.events);
+    let operations = pair.operations;
+    let revision = pair.generator.revision;
+    let events = pair.events;
     println!("seed {seed}: {operations} operations, {revision} revisions, {events} events");
     assert!(operations >= OPERATIONS / PAIRS && revision > 5_000 && events > 5_000);
     pair.errors

@@ -126,10 +126,8 @@ impl Pair {
         let requests: Vec<_> = (0..WATCHERS)
             .map(|_| request(&mut self.generator))
             .collect();
-        let (mut etcd, mut ours) = (
-            self.create(0, &requests).await,
-            self.create(1, &requests).await,
-        );
+        let mut etcd = self.create(0, &requests).await;
+        let mut ours = self.create(1, &requests).await;
         for _ in 0..LIVE_OPERATIONS {
             self.use_keys_or_leases().await;
         }
@@ -142,9 +140,11 @@ impl Pair {
         for (at, request) in requests.iter().enumerate() {
             self.operations += 1;
             self.compare(request, &etcd.created[at], &ours.created[at]);
-            let (id, compacted) = (etcd.created[at].watch_id, self.generator.compacted);
+            let id = etcd.created[at].watch_id;
+            let compacted = self.generator.compacted;
             self.compare(request, &etcd.ends.get(&id), &ours.ends.get(&id));
-            let (etcd, ours) = (etcd.events_of(id, compacted), ours.events_of(id, compacted));
+            let etcd = etcd.events_of(id, compacted);
+            let ours = ours.events_of(id, compacted);
             let same = etcd
                 .iter()
                 .zip(&ours)
@@ -200,10 +200,8 @@ impl Pair {
         if requests[0].range_end == OPEN {
             return;
         }
-        let (etcd, ours) = (
-            self.create(0, &requests).await,
-            self.create(1, &requests).await,
-        );
+        let etcd = self.create(0, &requests).await;
+        let ours = self.create(1, &requests).await;
         self.operations += 1;
         self.compare(&requests, &etcd.created, &ours.created);
     }

@@ -80,8 +80,8 @@ impl Large {
     }
 
     fn open(&self, disk: &mut dyn Disk) -> Result<Kv, ReadError> {
-        let (template, (index, _, bytes)) =
-            (Kv::new().with_memory(self.memory_bytes), &self.durable);
+        let template = Kv::new().with_memory(self.memory_bytes);
+        let (index, _, bytes) = &self.durable;
         template.read_with_files(&mut Source(bytes, disk), &self.directory, *index)
     }
 
@@ -130,7 +130,8 @@ fn assert_alike(plain: &Kv, large: &Kv, rng: &mut ChaCha8Rng) {
     let revision = plain.swept_revision() - 1 + rng.next_u64() % readable;
     let key = bytes::Bytes::from(vec![b'a' + (rng.next_u32() % 14) as u8]);
     let [plain, large] = [plain, large].map(|store| {
-        let (keys, mut visited) = (KeyRange::from(key.clone()), Vec::new());
+        let keys = KeyRange::from(key.clone());
+        let mut visited = Vec::new();
         let next = store.visit_events(&keys, revision, 5, |at, key, value| {
             visited.push((at, key.clone(), value.cloned()));
         });
@@ -155,7 +156,9 @@ fn a_store_with_files_responds_like_one_in_memory() {
         for seed in 0..24 {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let mut large = Large::new(disk, &seed.to_string(), 1_000 << (seed % 5));
-            let (mut plain, mut saved, mut pinned) = (Kv::new(), Kv::new(), Vec::new());
+            let mut plain = Kv::new();
+            let mut saved = Kv::new();
+            let mut pinned = Vec::new();
             for _ in 0..400 {
                 let mut below = |bound: u32| (rng.next_u32() % bound) as u8;
                 // Half of the seeds compact seldom, and so keep many versions of a key.

@@ -146,7 +146,8 @@ fn choose_history(older: &Older) -> Option<Range<usize>> {
         .collect();
     let is_sparse = |at: &usize| 2 * retained[*at] < runs[*at].file.note();
     let fitting = |first: usize| {
-        let (retained, mut available) = (&retained, older.layers.latest.memory_budget.file_bytes());
+        let retained = &retained;
+        let mut available = older.layers.latest.memory_budget.file_bytes();
         (first..runs.len()).take_while(move |at| {
             let fits = retained[*at] <= available || *at == first;
             available = available.saturating_sub(retained[*at]);
@@ -158,7 +159,8 @@ fn choose_history(older: &Older) -> Option<Range<usize>> {
         return Some(first..first + chosen.count());
     }
     (0..runs.len()).find_map(|first| {
-        let (mut largest, mut all) = (0, 0);
+        let mut largest = 0;
+        let mut all = 0;
         // Do not rewrite a large file just to absorb tiny ones.
         let ends = fitting(first).filter(|at| {
             (largest, all) = (retained[*at].max(largest), all + retained[*at]);
@@ -177,9 +179,11 @@ fn merge_keys(
     directory: &Path,
     stop: &AtomicBool,
 ) -> io::Result<Arc<Run>> {
-    let (latest, span) = (&older.layers.latest, span_of(inputs));
+    let latest = &older.layers.latest;
+    let span = span_of(inputs);
     let cursors: io::Result<_> = inputs.iter().map(|run| run.file.seek(&[], 0)).collect();
-    let (mut merged, mut sieve) = (Merged::new(cursors?), Sieve::new(store, span));
+    let mut merged = Merged::new(cursors?);
+    let mut sieve = Sieve::new(store, span);
     let entries: u64 = inputs.iter().map(|run| run.file.entries()).sum();
     let sizing = (
         entries.min(store.counts.versions).max(1),
@@ -218,9 +222,8 @@ fn merge_history(
     let span = span_of(inputs);
     let marks = older.marks_from(store.compact_revision.max(span.after + 1));
     let marks = marks.take_while(|(at, _)| *at <= span.last);
-    let (mut courtesy, is_needed) = (Courtesy::default(), |run: &&Arc<Run>| {
-        older.retained(run.name.span) > 0
-    });
+    let mut courtesy = Courtesy::default();
+    let is_needed = |run: &&Arc<Run>| older.retained(run.name.span) > 0;
     let changes = inputs.iter().filter(is_needed);
     let changes = changes.flat_map(|run| read_all(entries::changes_in(&run.file, 0)));
     let is_whole = |run: &Arc<Run>| older.retained(run.name.span) == run.file.note();

@@ -46,7 +46,8 @@ pub(super) fn describe(entry: &Entry<'_>) -> (u64, bool) {
 
 impl Draft<'_> {
     pub fn add_version(&mut self, revision: u64, change: &Change) -> io::Result<()> {
-        let (facts, mut buffer) = (change.stored.as_ref().map(Stored::facts), [0; FACTS_BYTES]);
+        let facts = change.stored.as_ref().map(Stored::facts);
+        let mut buffer = [0; FACTS_BYTES];
         self.add(&change.key, !revision, &[encode(facts, &mut buffer)])
     }
 
@@ -175,7 +176,8 @@ pub(super) fn changes_in(
 ) -> io::Result<impl FnMut() -> io::Result<Option<Revision>>> {
     let mut cursor = history.seek(&first.to_be_bytes(), 0)?;
     Ok(move || {
-        let (mut revision, mut changes) = (None, Vec::new());
+        let mut revision = None;
+        let mut changes = Vec::new();
         while let Some(entry) = cursor.entry() {
             let parts = entry.key.split_first_chunk::<8>();
             let (at, key) =

@@ -142,10 +142,8 @@ pub(super) fn write_history(
     disk: &mut dyn Disk,
     directory: &Path,
 ) -> io::Result<Arc<Run>> {
-    let (name, sizing) = (
-        latest.name(Kind::History, span),
-        (0, &latest.memory_budget.cache),
-    );
+    let name = latest.name(Kind::History, span);
+    let sizing = (0, &latest.memory_budget.cache);
     Draft::write(
         disk,
         (directory, name),

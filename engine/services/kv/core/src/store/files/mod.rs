@@ -172,7 +172,8 @@ impl Older {
         let mut sealed = self.sealed().rev();
         let found = sealed.find_map(|sealed| sealed.memory.find(key, revision));
         found.or_else(|| {
-            let (hash, runs) = (KeyHash::of(key), self.layers.runs.keys.iter().rev());
+            let hash = KeyHash::of(key);
+            let runs = self.layers.runs.keys.iter().rev();
             runs.filter(|run| run.name.span.after < revision && run.file.may_have(hash))
                 .find_map(|run| sound(sound(run.keys_from(key, revision)).version_of(key)))
         })
@@ -260,7 +261,8 @@ impl Older {
     }
 
     fn refresh(&mut self) {
-        let (end, layers) = (self.end(), &self.layers);
+        let end = self.end();
+        let layers = &self.layers;
         let mut runs = layers.latest.runs().clone();
         // A later clone may have written more.
         for kind in [Kind::Keys, Kind::History] {

@@ -62,7 +62,8 @@ pub(super) struct Name {
 impl fmt::Display for Name {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (Family { born, number }, Span { after, last }) = (self.family, self.span);
-        let (serial, extension) = (self.serial, self.kind.extension());
+        let serial = self.serial;
+        let extension = self.kind.extension();
         write!(f, "{born}-{number}-{after}-{last}-{serial}.{extension}")
     }
 }
@@ -151,7 +152,8 @@ impl Runs {
                 }
             }
             if reached != end {
-                let (directory, extension) = (directory.display(), kind.extension());
+                let directory = directory.display();
+                let extension = kind.extension();
                 let reason = format!(
                     "{directory} is missing the .{extension} file after revision {reached}"
                 );

@@ -93,7 +93,8 @@ impl Model {
             let before = self.clone();
             let mut failure = None;
             for index in start..end {
-                let (record, now) = (&records[index], first_time + index as u64);
+                let record = &records[index];
+                let now = first_time + index as u64;
                 let result = match () {
                     () if is_open && index + 1 == end => ("linked_event_chain_open", now),
                     () if failure.is_some() => ("linked_event_failed", now),

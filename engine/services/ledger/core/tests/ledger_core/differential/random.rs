@@ -24,7 +24,9 @@ pub struct Random {
 impl Random {
     pub fn new(seed: u64) -> Self {
         let rng = ChaCha8Rng::seed_from_u64(seed);
-        let (newest, pending, sent) = (0, Vec::new(), Vec::new());
+        let newest = 0;
+        let pending = Vec::new();
+        let sent = Vec::new();
         Random {
             rng,
             newest,
@@ -103,7 +105,8 @@ impl Random {
                 i128::from(self.below(2_000)) - 1_000
             }
         };
-        let (floor, ceiling) = (limit(i128::MIN), limit(i128::MAX));
+        let floor = limit(i128::MIN);
+        let ceiling = limit(i128::MAX);
         BalanceLimits {
             floor,
             ceiling,
@@ -183,7 +186,8 @@ impl Random {
         } else {
             self.newest
         };
-        let (debit_account_id, mut credit_account_id) = (self.account_id(), self.account_id());
+        let debit_account_id = self.account_id();
+        let mut credit_account_id = self.account_id();
         if debit_account_id == credit_account_id && !self.once_in(10) {
             credit_account_id = debit_account_id % MAX_ACCOUNT + 1;
         }

@@ -58,7 +58,8 @@ impl Player {
 
 /// Plays a session. Returns the number of requests, and what was not as recorded.
 fn play(session: &str) -> (usize, Vec<String>) {
-    let (mut requests, mut differences) = (0, Vec::new());
+    let mut requests = 0;
+    let mut differences = Vec::new();
     let mut player = Player {
         ledger: Ledger::new(Memory::default()),
         clock: 1_700_000_000_000_000_000,
@@ -76,7 +77,8 @@ fn play(session: &str) -> (usize, Vec<String>) {
                 player.rename(got, want);
             }
             if got != *want {
-                let (got, want) = (Value::from(got), Value::from(want.clone()));
+                let got = Value::from(got);
+                let want = Value::from(want.clone());
                 differences.push(format!(
                     "line {}:\nexpected {want}\ngot      {got}",
                     number + 1
@@ -107,7 +109,8 @@ fn responses_are_as_recorded() {
     let mut files: Vec<_> = files.map(|file| file.expect("a file").path()).collect();
     files.retain(|file| file.extension().is_some_and(|kind| kind == "jsonl"));
     files.sort();
-    let (mut requests, mut failures) = (0, String::new());
+    let mut requests = 0;
+    let mut failures = String::new();
     for file in &files {
         let session = std::fs::read_to_string(file).expect("a text");
         let (played, differences) = play(&session);
