@@ -63,7 +63,7 @@ const EXEMPTIONS: &[(&str, &str)] = &[
     // The production host, which holds all operating system access so that no other code needs it.
     ("engine/host/src/tokio_host", "*"),
     // Builds the runtime, the host and the signals around a node; no simulation runs it.
-    ("engine/cli/src/os.rs", "*"),
+    ("engine/cli/src/os/mod.rs", "*"),
     ("engine/cli/src/os/", "*"),
     ("engine/node/demo/cli/src/cluster.rs", "*"),
     ("engine/node/src/cli/process.rs", "*"),
@@ -79,7 +79,7 @@ const EXEMPTIONS: &[(&str, &str)] = &[
     ),
     // Identifies rten's threads by name; no simulation runs it.
     (
-        "engine/services/models/runtimes/src/native.rs",
+        "engine/services/models/runtimes/src/native/mod.rs",
         "std::thread",
     ),
     // Reads and writes the pipes of a real browser; no simulation configures one.

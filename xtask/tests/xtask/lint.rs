@@ -219,7 +219,7 @@ mod tests { fn f() { std::fs::read("x"); if true {} std::thread::yield_now(); } 
     );
     fixture.write("sim/tests/disk.rs", "use std::fs;\n");
     fixture.write("engine/host/src/tokio_host/disk.rs", "use std::fs;\n");
-    fixture.write("engine/cli/src/os.rs", "use std::net::SocketAddr;\n");
+    fixture.write("engine/cli/src/os/mod.rs", "use std::net::SocketAddr;\n");
     assert_eq!(fixture.findings(), []);
 }
 

@@ -11,7 +11,7 @@ pub(super) const STYLES: [&str; 4] = [
     super::STYLE,
     super::overview::OVERVIEW_STYLE,
     chart::STYLE,
-    include_str!("comparison.css"),
+    include_str!("../comparison.css"),
 ];
 
 #[derive(Template)]

@@ -43,7 +43,7 @@ holdfast_api::export_service!(DEFINITION);
 pub const MANIFEST: Manifest = Manifest {
     aliases: &["flag", "flagd"],
     request_tasks: &["flagd-stream"],
-    grpc_descriptors: include_bytes!("../proto/flagd.binpb"),
+    grpc_descriptors: include_bytes!("../../proto/flagd.binpb"),
     ..Manifest::new(&SERVICE)
 };
 
@@ -86,7 +86,7 @@ const DEFINITION: Service = Service {
         *node.grpc = with_flagd(std::mem::take(node.grpc), &flags, node.backend);
         node.parts.insert(flags);
     }),
-    page: Some(include_str!("console.js")),
+    page: Some(include_str!("../console.js")),
 };
 
 /// The scope of evaluations that reveal no rules. [`READS`] includes it.

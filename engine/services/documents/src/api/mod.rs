@@ -88,7 +88,7 @@ const DEFINITION: Service = Service {
         rooms.plant_in_lifecycle(node.planted.get());
         node.parts.insert(rooms);
     }),
-    page: Some(include_str!("console.js")),
+    page: Some(include_str!("../console.js")),
     ..Service::BARE
 };
 
