@@ -1,14 +1,11 @@
 //! Deprecated aliases for released names.
 
-use crate::check::register::Broken;
-use crate::check::register::Registers;
-use crate::overlay::Adversary;
-use crate::overlay::Watch;
-use crate::overlay::world::Ended;
-use crate::overlay::world::Overlay;
-use crate::plan::FaultPlan;
-use holdfast_kademlia::krpc::Message;
-use holdfast_kademlia::krpc::Query;
+use crate::{
+    check::register::{Broken, Registers},
+    overlay::{Adversary, Ended, Overlay, Watch},
+    plan::FaultPlan,
+};
+use holdfast_kademlia::krpc::{Message, Query};
 use std::net::SocketAddrV4;
 
 pub(crate) mod plan_aliases {

@@ -1,14 +1,9 @@
 //! Deprecated aliases for released names, and traits that released types must keep.
 
-use crate::Backend;
-use crate::Problem;
-use crate::Upload;
-use crate::conditional::Conditions;
-use crate::conditional::EntityTag;
-use crate::conditional::Verdict;
-use crate::metrics::Metrics;
-use crate::page::Page;
-use crate::{ProblemKind, client::ClientError, table::Operation};
+use crate::{
+    Backend, Problem, ProblemKind, Upload, client::ClientError, conditional::Conditions,
+    conditional::EntityTag, conditional::Verdict, metrics::Metrics, page::Page, table::Operation,
+};
 use bytes::Bytes;
 use holdfast_host::Host;
 use holdfast_tables::CallError;

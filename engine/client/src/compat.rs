@@ -1,8 +1,6 @@
 //! Deprecated aliases for released names.
 
-use crate::Client;
-use crate::ClientError;
-use crate::wire::dht::DhtKeptReply;
+use crate::{Client, ClientError, wire::dht::DhtKeptReply};
 
 impl Client {
     #[doc(hidden)]

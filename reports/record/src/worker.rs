@@ -65,7 +65,7 @@ pub struct LaneInfo {
 pub struct MutantInfo {
     /// Its name on the command line, e.g. `commit-by-counting`.
     pub name: String,
-    /// Its number in the bug zoo, e.g. `R1`.
+    /// Its number among the planted bugs, e.g. `R1`.
     pub id: String,
     /// The origin of the bug: a section of a paper, an issue, or a post-mortem.
     pub source: String,

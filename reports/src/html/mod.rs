@@ -77,7 +77,7 @@ struct TimelinePage<'a> {
 }
 
 #[derive(Template)]
-#[template(path = "portrait.html")]
+#[template(path = "overlay_summary.html")]
 struct OverlayPage<'a> {
     page: &'a Page<'a>,
     pictures: String,

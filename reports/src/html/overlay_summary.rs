@@ -9,7 +9,7 @@ use holdfast_record::{Moment, Portrait, Walk};
 use std::f64::consts::TAU;
 use std::fmt::Write;
 
-pub const STYLE: &str = include_str!("portrait.css");
+pub const STYLE: &str = include_str!("overlay_summary.css");
 
 /// The side length of the ring's picture, and the ring's radius.
 const SIDE: f64 = 720.0;
@@ -81,12 +81,13 @@ fn ring(overlay: &Portrait) -> String {
         draw(format_args!(
             "<circle class=\"{class}\" cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"2.2\"><title>{:08x}: {}</title></circle>",
             node.position,
-            match node.lies {
-                true => "Byzantine or probing".to_owned(),
-                false => format!(
+            if node.lies {
+                "Byzantine or probing".to_owned()
+            } else {
+                format!(
                     "{} good contacts, {} questionable, {} bad",
                     node.good, node.questionable, node.bad
-                ),
+                )
             }
         ));
     }

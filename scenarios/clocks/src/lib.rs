@@ -33,7 +33,7 @@ const NAME: &str = "clocks";
 /// The number of a planted bug in the service. Bugs of the fast lane have lower numbers.
 const NUMBERS_BEGIN_ANEW: u8 = 100;
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "clocks" Fast {
         "V1" "name-kept" "holdfast-clocks-scenario" OfScenario(Mutant::NameKept as u8),
             "basho/riak_kv#679",

@@ -27,7 +27,7 @@ pub struct ColumnStore;
 
 const NAME: &str = "columns";
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "columns" Fast {
         "Q1" "zone-without-nan" "holdfast-columnar" OfScenario(Mutant::ZoneWithoutNan as u8),
             "PARQUET-1222: statistics of columns with NaN",

@@ -54,7 +54,7 @@ const MARKS: &[&str] = &[
     "site-recrawled",
 ];
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "crawler" Full {
         "CR1" "crawl-delay-ignored" "holdfast-crawl" OfScenario(Mutant::CrawlDelayIgnored as u8),
             "headless-chrome-crawler#194: obeys robots.txt, but not its Crawl-delay",

@@ -158,7 +158,7 @@ impl DiskUsage {
             };
             usage.bytes += length;
             if name.starts_with("/draft-") {
-                drop(usage.drafts.insert(name.to_owned()))
+                usage.drafts.insert(name.to_owned());
             } else {
                 usage.blobs += 1;
             }

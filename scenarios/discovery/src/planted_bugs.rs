@@ -9,7 +9,7 @@ use holdfast_harness::{
 use holdfast_node::Mutant as N;
 
 #[doc(hidden)]
-pub const BUGS: &[Planted] = zoo! {
+pub const BUGS: &[Planted] = planted_bugs! {
     "discovery" Full {
         "B1" "blob-acknowledged-unsynced" "holdfast-blobs" Blobs(B::AcknowledgedUnsynced),
             "Pillai et al., OSDI 2014: a rename becomes durable before the file's data",

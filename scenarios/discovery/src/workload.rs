@@ -98,7 +98,7 @@ impl TestClient {
                 if is_cut && self.stage.world.now() < self.stage.world.horizon() {
                     self.put_and_cut(member, blob).await
                 } else {
-                    drop(self.put(member, blob).await)
+                    self.put(member, blob).await;
                 }
             }
             9..13 => self.get(member, blob).await,

@@ -32,7 +32,7 @@ pub static CATALOG: Catalog = catalog![holdfast_documents::api::MANIFEST];
 /// The scenario.
 pub struct Documents;
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "documents" Fast {
         "Y1" "order-of-arrival" "holdfast-crdt" OfScenario(Mutant::OrderOfArrival as u8),
             "common YATA bug: client ids are not compared for inserts at the same position",

@@ -50,7 +50,7 @@ const MUTANTS: [E; 5] = [
     E::LeaseKeysNotSaved,
 ];
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "etcd-files" Full {
         "E17" "deletion-merged-away" "holdfast-kv-core" OfScenario(E::DeletionMergedAway as u8),
             "common LSM tree bug: a tombstone is dropped above the lowest level",

@@ -87,7 +87,7 @@ const MUTANTS: [E; 16] = [
     E::RevisionSplit,
 ];
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "etcd" Full {
         "E1" "stale-range" "holdfast-kv" OfScenario(E::StaleRead as u8),
             "etcd-io/etcd#741",

@@ -56,7 +56,7 @@ const MUTANTS: [Mutant; 12] = [
     Mutant::FlagLeftOn,
 ];
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "experiments" Fast {
         "X1" "peeking" "holdfast-experiment" OfScenario(Mutant::Peeking as u8),
             "Johari et al., Peeking at A/B Tests (2017)",

@@ -68,7 +68,7 @@ const MARKS: &[&str] = &[
     "own-draft-rejected",
 ];
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "flags" Full {
         "F1" "never-confirmed" "holdfast-flags-service" OfScenario(Mutant::NeverConfirmed as u8),
             "any flag client that keeps its last known values indefinitely",

@@ -69,7 +69,7 @@ const MARKS: &[&str] = &[
     "went-on-alone",
 ];
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "groups" Full {
         "G8" "group-unnamed" "holdfast-replica" Replica(Mutant::GroupUnnamed),
             "common shared port bug: a connection is assigned to the wrong group",

@@ -1,4 +1,4 @@
-//! The bug zoo: documented bugs of other systems, planted one at a time behind a run-time switch that exists only with
+//! Documented bugs of other systems, planted one at a time behind a run-time switch that exists only with
 //! debug assertions. The simulator is measured by how many it finds, and in how many seeds.
 
 use holdfast_record::{Lane, worker::MutantInfo};
@@ -32,7 +32,7 @@ pub enum Switch {
 pub struct Planted {
     /// Its name on the command line.
     pub name: &'static str,
-    /// Its id in the zoo.
+    /// Its id, such as `R1`.
     pub id: &'static str,
     /// The system or publication where it was observed.
     pub source: &'static str,
@@ -130,7 +130,7 @@ impl Planted {
 /// Lists planted bugs by scenario and lane.
 #[doc(hidden)]
 #[macro_export]
-macro_rules! zoo {
+macro_rules! planted_bugs {
     ($($scenario:literal $lane:ident {
         $($id:literal $name:literal $package:literal $switch:expr, $source:literal, $description:literal;)*
     })*) => {

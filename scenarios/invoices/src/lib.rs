@@ -60,7 +60,7 @@ const MARKS: &[&str] = &[
 /// The number of [`CheckMutant::Disabled`], which follows those of [`Mutant`].
 const UNCHECKED: u8 = Mutant::ALL.len() as u8;
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "invoices" Full {
         "I1" "number-at-draft" "holdfast-invoices-state" OfScenario(Mutant::NumberAtDraft as u8),
             "common numbering bug: the number is taken from a sequence when the row is created",

@@ -9,7 +9,7 @@ use holdfast_kademlia::{CodecMutant as D, Mutant as K, StoreMutant as S};
 use holdfast_peers::Mutant as P;
 
 #[doc(hidden)]
-pub const BUGS: &[Planted] = zoo! {
+pub const BUGS: &[Planted] = planted_bugs! {
     "kademlia" Fast {
         "K1" "shortlist-drops-asked" "holdfast-kademlia" Kademlia(K::ShortlistDropsAsked),
             "common iterative lookup bug: the shortlist is truncated while responses are in flight",

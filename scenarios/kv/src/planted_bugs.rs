@@ -11,7 +11,7 @@ use holdfast_raft::Mutant as R;
 use holdfast_replica::Mutant;
 
 #[doc(hidden)]
-pub const BUGS: &[Planted] = zoo! {
+pub const BUGS: &[Planted] = planted_bugs! {
     "raft-kv" Fast {
         "R1" "commit-old-term-by-counting" "holdfast-raft" Replica(Mutant::Raft(R::CommitOldTermByCounting)),
             "Raft, section 5.4.2, figure 8",

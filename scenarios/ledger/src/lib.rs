@@ -27,7 +27,7 @@ pub static CATALOG: Catalog = catalog![holdfast_ledger_service::MANIFEST];
 /// The scenario.
 pub struct Ledger;
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "ledger" Full {
         "A1" "request-run-again" "holdfast-ledger-books" OfScenario(Mutant::RunAgain as u8),
             "common payment bug: a retry after a lost response",

@@ -1,10 +1,6 @@
 //! Deprecated aliases for released names.
 
-use crate::web::Web;
-use crate::web::response::Body;
-use crate::web::response::Reply;
-use response::Reaction;
-use response::Request;
+use crate::web::{Body, Reaction, Reply, Request, Web};
 
 pub(crate) mod web_aliases {
     #[doc(hidden)]

@@ -9,7 +9,7 @@ use holdfast_links::Mutant as C;
 use holdfast_tables::Mutant as T;
 
 #[doc(hidden)]
-pub const BUGS: &[Planted] = zoo! {
+pub const BUGS: &[Planted] = planted_bugs! {
     "links" Full {
         "T2" "outbox-row-forgotten" "holdfast-tables" Tables(T::RowForgottenAtStart),
             "common message queue bug: acknowledging on receipt instead of on completion",

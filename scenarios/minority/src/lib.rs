@@ -75,7 +75,7 @@ const MUTANTS: [Mutant; 7] = [
     Mutant::RecoveryRepeatsRevisions,
 ];
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "minority" Full {
         "MI1" "version-not-recorded" "holdfast-cluster" OfScenario(Mutant::VersionNotRecorded as u8),
             "this project: the first lease was rejected while a member was down",

@@ -62,7 +62,7 @@ const fn in_evaluator(bug: Evaluator) -> u8 {
     MUTANTS.len() as u8 + bug as u8
 }
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "models" Full {
         "N1" "scattered-by-arrival" "holdfast-models" OfScenario(Mutant::ScatteredByArrival as u8),
             "Triton, issue 4133: wrong results with dynamic batching",

@@ -68,7 +68,7 @@ const MUTANTS: [Mutant; 6] = [
 
 const FOREIGN_BACKUPS_DELETED: u8 = 200;
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "operations" Full {
         "O1" "backup-stale" "holdfast-node" OfScenario(Mutant::BackupStale as u8),
             "common bug: a backup taken from a lagging follower",

@@ -63,7 +63,7 @@ const MARKS: &[&str] = &[
 /// The switch number of [`CheckMutant::Disabled`], following those of [`Mutant`].
 const UNCHECKED: u8 = Mutant::ALL.len() as u8;
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "payouts" Full {
         "P1" "silence-is-failure" "holdfast-payouts" OfScenario(Mutant::SilenceIsFailure as u8),
             "hyperswitch#2380: a payment with no response is marked as failed without querying the provider",

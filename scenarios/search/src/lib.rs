@@ -27,7 +27,7 @@ pub struct FullText;
 const NAME: &str = "search";
 const INDEX: &str = "notes";
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "search" Fast {
         "S1" "delete-lost-in-merge" "holdfast-fulltext" OfScenario(Mutant::DeleteLostInMerge as u8),
             "tantivy#969: updates that race with a merge",

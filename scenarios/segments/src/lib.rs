@@ -47,7 +47,7 @@ const MARKS: &[&str] = &[
     "version-kept",
 ];
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "segments" Fast {
         "G1" "names-unsynced" "holdfast-segments" OfScenario(Mutant::NamesUnsynced as u8),
             "LevelDB issue 189 and others: a new file without an fsync of its directory",

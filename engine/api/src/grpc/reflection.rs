@@ -138,7 +138,7 @@ macro_rules! reflection {
                         }
                         None => return Err(Status::invalid_argument("the request is empty")),
                     };
-                    let response = match all.answer(&query) {
+                    let response = match all.resolve(&query) {
                         Ok(Resolved::File(file)) => A::FileDescriptorResponse(FileDescriptorResponse {
                             file_descriptor_proto: vec![file],
                         }),

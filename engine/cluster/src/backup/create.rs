@@ -73,9 +73,10 @@ impl Backup {
         }
         // A state machine that is restored ahead of its log would skip new entries up to its own index.
         for position in groups.values_mut().chain([&mut main.position]) {
-            position.index = match planted!(node.mutant, RestoredLogBehind) {
-                true if position.on_disk > 1 => position.on_disk - 1,
-                _ => position.index.max(position.on_disk),
+            position.index = if planted!(node.mutant, RestoredLogBehind) && position.on_disk > 1 {
+                position.on_disk - 1
+            } else {
+                position.index.max(position.on_disk)
             };
         }
         if main.position.index == 0 || groups.values().any(|position| position.index == 0) {

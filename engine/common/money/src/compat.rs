@@ -1,7 +1,6 @@
 //! Deprecated aliases for released names.
 
-use crate::table::SheetError;
-use crate::table::Table;
+use crate::{table::SheetError, table::Table};
 
 impl Table {
     #[doc(hidden)]

@@ -1,7 +1,6 @@
 //! Deprecated aliases for released names.
 
-use crate::Edit;
-use crate::EditError;
+use crate::{Edit, EditError};
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `Content`")]

@@ -1,7 +1,6 @@
 //! Deprecated aliases for released names.
 
-use crate::Config;
-use crate::wire::query::Query;
+use crate::{Config, wire::Query};
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `SearchError`")]

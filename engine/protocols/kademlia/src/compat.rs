@@ -1,15 +1,9 @@
 //! Deprecated aliases for released names.
 
-use crate::Config;
-use crate::ContactOutcome;
-use crate::Message;
-use crate::Table;
-use crate::krpc::Contact;
-use crate::krpc::Endpoint;
-use crate::krpc::error::Malformed;
-use crate::limiter::Limiter;
-use crate::limiter::RateLimits;
-use crate::{Nanos, RoundTrips};
+use crate::{
+    Config, ContactOutcome, Message, Nanos, RoundTrips, Table, krpc::Contact, krpc::Endpoint,
+    krpc::Malformed, limiter::Limiter, limiter::RateLimits,
+};
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `MAX_REPLACEMENTS`")]

@@ -164,9 +164,10 @@ impl Limiter {
                 return false;
             };
             let is_admitted = bucket.take(now, 1, rate, burst);
-            *seen = match is_admitted {
-                false if limits.block > 0 => Seen::blocked(now.saturating_add(limits.block)),
-                _ => Seen::admitted(bucket),
+            *seen = if !is_admitted && limits.block > 0 {
+                Seen::blocked(now.saturating_add(limits.block))
+            } else {
+                Seen::admitted(bucket)
             };
             return is_admitted;
         }

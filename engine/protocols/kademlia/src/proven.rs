@@ -56,12 +56,12 @@ impl<A: Endpoint> Proven<A> {
         if self.current.len() + self.before.len() > limit {
             // Entries within a period have no age order, so pick a pseudo-random victim based on the new address.
             if self.before.is_empty() {
-                drop(self.current.remove(match index {
+                self.current.remove(match index {
                     0 => self.current.len() - 1,
                     _ => index - 1,
-                }))
+                });
             } else {
-                drop(self.before.remove(index % self.before.len()))
+                self.before.remove(index % self.before.len());
             }
         }
     }

@@ -86,7 +86,7 @@ impl Config {
     }
 }
 
-/// Planted bugs, modeled on known bugs in consensus implementations, that the simulator must find (the bug zoo).
+/// Planted bugs, modeled on known bugs in consensus implementations, that the simulator must find.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Mutant {
     /// R1: an entry of an older term is committed by counting replicas (Raft §5.4.2, figure 8).

@@ -1,13 +1,6 @@
 //! Deprecated aliases for released names, and traits that released types must keep.
 
-use crate::Gossip;
-use crate::Members;
-use crate::PinnedFile;
-use crate::Replica;
-use crate::Session;
-use crate::Sessions;
-use crate::StateMachine;
-use crate::Verdict;
+use crate::{Gossip, Members, PinnedFile, Replica, Session, Sessions, StateMachine, Verdict};
 use bytes::Bytes;
 use holdfast_raft::NodeId;
 use std::collections::BTreeMap;

@@ -1,8 +1,7 @@
 //! Deprecated aliases for released names.
 
 use crate::Tables;
-use holdfast_host::Disk;
-use holdfast_host::UnixTime;
+use holdfast_host::{Disk, UnixTime};
 use holdfast_sqlite::Error;
 
 #[doc(hidden)]

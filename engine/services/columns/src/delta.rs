@@ -109,7 +109,7 @@ impl Published {
 
     /// Returns a query that counts the published rows still in the table. If none were deleted, only new rows need to
     /// be written.
-    pub fn retained_query(table: &TableReply, mark: &Mark) -> String {
+    pub fn kept_query(table: &TableReply, mark: &Mark) -> String {
         format!(
             "SELECT count(*) {} WHERE _row < {}",
             from(table),

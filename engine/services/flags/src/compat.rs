@@ -1,7 +1,6 @@
 //! Deprecated aliases for released names.
 
-use crate::LiveFlags;
-use crate::Witness;
+use crate::{LiveFlags, Witness};
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `FlagsError`")]

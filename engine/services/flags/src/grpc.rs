@@ -45,16 +45,16 @@ macro_rules! resolved {
         impl Resolved for $name {
             const KIND: Kind = $of;
 
-            fn new(answer: &Answer<'_>, metadata: Struct) -> Option<Self> {
+            fn new(evaluation: &FlagEvaluation<'_>, metadata: Struct) -> Option<Self> {
                 let read: fn(&Value) -> Option<_> = $read;
-                let value = match answer.value {
+                let value = match evaluation.value {
                     Some(value) => Some(read(value)?),
                     None => None,
                 };
                 Some($name {
                     value,
-                    reason: answer.reason.as_str().to_owned(),
-                    variant: answer.variant.map(str::to_owned),
+                    reason: evaluation.reason.as_str().to_owned(),
+                    variant: evaluation.variant.map(str::to_owned),
                     metadata: Some(metadata),
                 })
             }

@@ -1,7 +1,6 @@
 //! Deprecated aliases for released names.
 
-use crate::api::KvApi;
-use quota::Keeper;
+use crate::api::{Keeper, KvApi};
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `MAX_TXN_RESPONSE_BYTES`")]

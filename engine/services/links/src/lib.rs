@@ -10,6 +10,7 @@
 
 pub mod api;
 mod choice;
+mod classify;
 mod collect;
 mod compat;
 mod config;
@@ -20,7 +21,6 @@ mod probe;
 pub mod report;
 mod robots;
 mod stream;
-mod verdict;
 mod worker;
 
 pub use choice::{Choice, InvalidChoice};

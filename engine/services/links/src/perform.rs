@@ -2,6 +2,7 @@
 
 use crate::{
     Choice, Mutant, Redirect, Timings, Verdict,
+    classify::{self, Judgement},
     collect::Harvest,
     command::{Checked, Onward, Task, authority},
     probe::{Probes, Soft404},
@@ -9,7 +10,6 @@ use crate::{
     robots::{RobotsCache, RobotsGate, Rules, UNREACHABLE},
     service::retry_delay,
     userinfo,
-    verdict::{self, Judgement},
 };
 use bytes::Bytes;
 use holdfast_host::{BoxFuture, Host};
@@ -189,14 +189,16 @@ impl Checker {
                     "accepted",
                     format!("status {status} is configured as accepted"),
                 ),
-                _ if is_own_link(task, &response.head.url) => verdict::own_response(&response.head),
-                status => verdict::status(status),
+                _ if is_own_link(task, &response.head.url) => {
+                    classify::own_response(&response.head)
+                }
+                status => classify::status(status),
             },
             Err(FetchError::NotAdmitted(rejection)) if rejection.name == UNREACHABLE => {
                 // If the request for robots.txt cannot reach the host, neither can one for the page.
-                verdict::failure(&failure.expect("the gate kept it"))
+                classify::failure(&failure.expect("the gate kept it"))
             }
-            Err(error) => verdict::failure(error),
+            Err(error) => classify::failure(error),
         };
         (fetched, judgement, onward)
     }

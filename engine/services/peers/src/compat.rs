@@ -1,9 +1,6 @@
 //! Deprecated aliases for released names.
 
-use crate::DhtError;
-use crate::DhtHandle;
-use crate::Outcome;
-use crate::RepublishStatus;
+use crate::{DhtError, DhtHandle, Outcome, RepublishStatus};
 
 pub(crate) mod types_aliases {
     #[doc(hidden)]

@@ -1,9 +1,6 @@
 //! Deprecated aliases for released names.
 
-use crate::Segment;
-use crate::Segments;
-use crate::SegmentsError;
-use crate::Version;
+use crate::{Segment, Segments, SegmentsError, Version};
 use holdfast_host::Disk;
 
 #[doc(hidden)]

@@ -1,8 +1,7 @@
 //! Deprecated aliases for released names.
 
 use crate::SortedFile;
-use std::fmt;
-use std::io;
+use std::{fmt, io};
 
 impl SortedFile {
     #[doc(hidden)]

@@ -1,9 +1,7 @@
 //! Deprecated aliases for released names.
 
-use crate::Database;
-use crate::Error;
-use holdfast_host::Disk;
-use holdfast_host::UnixTime;
+use crate::{Database, Error};
+use holdfast_host::{Disk, UnixTime};
 
 impl Database {
     #[doc(hidden)]

@@ -17,7 +17,7 @@ mod trace;
 
 use holdfast_record::worker::BenchRow;
 use library::{Ours, Taken, replay};
-use measure::{Result, alone, beside, median};
+use measure::{Result, baseline_row, median, plain_row};
 use std::process::ExitCode;
 use trace::Trace;
 
@@ -152,7 +152,7 @@ fn compare(
 ) -> Vec<BenchRow> {
     let name = format!("{trace}: {}", column.name);
     if baselines.is_empty() {
-        return vec![alone(&name, ours, column.unit, column.note)];
+        return vec![plain_row(&name, ours, column.unit, column.note)];
     }
     baselines.sort_by(|left, other| left.1.total_cmp(&other.1));
     let rows = baselines
@@ -163,7 +163,7 @@ fn compare(
                 0 => (format!("{baseline} (best baseline)"), column.note),
                 _ => ((*baseline).to_owned(), ""),
             };
-            beside(&name, ours, column.unit, (&baseline, *value), note)
+            baseline_row(&name, ours, column.unit, (&baseline, *value), note)
         });
     rows.collect()
 }

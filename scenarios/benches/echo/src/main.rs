@@ -13,7 +13,7 @@ use holdfast_sim::{
     full::{Settings, World, run},
     plan::FaultPlan,
 };
-use measure::{beside, median, on_cpu};
+use measure::{baseline_row, median, on_cpu};
 use std::{
     io,
     net::{IpAddr, Ipv4Addr, SocketAddr},
@@ -44,7 +44,7 @@ fn main() {
         "{CLIENTS} clients and one server, {BYTES} bytes each way over streams, 1 ms latency, medians of {ROUNDS} rounds"
     );
     let row = |baseline, note| {
-        beside(
+        baseline_row(
             "full lane, echo",
             ours,
             "round trips per CPU second",

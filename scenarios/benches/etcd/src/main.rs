@@ -20,7 +20,7 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, ValueEnum, parser
 use cluster::{Cluster, History, Server};
 use holdfast_host::{Host, tokio_host};
 use holdfast_record::worker::BenchRow;
-use measure::{Result, alone, beside, median};
+use measure::{Result, baseline_row, median, plain_row};
 use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 #[global_allocator]
@@ -210,8 +210,8 @@ async fn rows(host: &Host, options: &Options) -> Result<Vec<BenchRow>> {
             let value = middle(&sides[0]);
             let note = std::mem::take(&mut note);
             rows.push(match sides.get(1) {
-                Some(etcd) => beside(&name, value, unit, ("etcd 3.5.1", middle(etcd)), &note),
-                None => alone(&name, value, unit, &note),
+                Some(etcd) => baseline_row(&name, value, unit, ("etcd 3.5.1", middle(etcd)), &note),
+                None => plain_row(&name, value, unit, &note),
             });
         }
     }

@@ -14,7 +14,7 @@ mod sides;
 use holdfast_fulltext::reading;
 use holdfast_host::{Disk, tokio_host};
 use holdfast_record::worker::BenchRow;
-use measure::{Result, beside, median, on_cpu};
+use measure::{Result, baseline_row, median, on_cpu};
 use sides::{Bare, Ours, SearchMode};
 
 /// The number of rounds per system. The systems alternate.
@@ -109,7 +109,7 @@ fn race(
         rates.0.push(amount.0 / our_time);
         rates.1.push(amount.0 / bare_time);
     }
-    Ok(beside(
+    Ok(baseline_row(
         name,
         median(rates.0),
         amount.1,

@@ -2,7 +2,7 @@
 
 use crate::{
     KINDS, gloss,
-    measure::{Result, alone},
+    measure::{Result, plain_row},
     queries,
 };
 use holdfast_fixtures::Engine;
@@ -68,7 +68,7 @@ pub fn rows(entries: &[String]) -> Result<Vec<BenchRow>> {
         indexed["created"],
         fs::metadata(&file)?.len() / 1_000_000,
     );
-    Ok(vec![alone(
+    Ok(vec![plain_row(
         "a node with a million documents",
         kilobytes * 1024.0 / 1e6,
         "MB resident",

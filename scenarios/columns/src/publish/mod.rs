@@ -31,7 +31,7 @@ const MUTANTS: [Mutant; 2] = [Mutant::CommitErrorIgnored, Mutant::RetentionNotRe
 /// The number of rows in each batch.
 type Batches = BTreeMap<u32, u64>;
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "publish" Full {
         "PB1" "commit-error-ignored" "holdfast-columns" OfScenario(Mutant::CommitErrorIgnored as u8),
             "common sink bug: an error from the commit is only logged",

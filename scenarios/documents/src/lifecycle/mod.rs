@@ -47,7 +47,7 @@ const MUTANTS: [LifecycleMutant; 4] = [
     LifecycleMutant::IssuerNotChecked,
 ];
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "document-lifecycle" Full {
         "Y13" "edits-merged-singly" "holdfast-documents" OfScenario(LifecycleMutant::EditsMergedSingly as u8),
             "this project: \"pay 100 euros\" became \"pay 1000 euros\" after a partition",

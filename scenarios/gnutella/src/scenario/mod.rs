@@ -54,7 +54,7 @@ const fn in_service(bug: Service) -> u8 {
     MUTANTS.len() as u8 + bug as u8
 }
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "gnutella" Fast {
         "U1" "ttl-kept" "holdfast-gnutella" OfScenario(Mutant::TtlKept as u8),
             "common flooding bug",

@@ -38,7 +38,7 @@ const DAY: i64 = 86_400;
 /// The data version of the last release.
 const RELEASED: u32 = 16;
 
-const BUGS: &[Planted] = zoo! {
+const BUGS: &[Planted] = planted_bugs! {
     "business" Full {
         "BU1" "bank-line-again" "holdfast-bank" OfScenario(Mutant::StatementLineAgain as u8),
             "common bank import bug: each format has its own ids for the same line",

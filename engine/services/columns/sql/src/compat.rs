@@ -1,8 +1,6 @@
 //! Deprecated aliases for released names.
 
-use crate::Budget;
-use crate::Result;
-use crate::TableRules;
+use crate::{Budget, Result, TableRules};
 
 impl TableRules {
     #[doc(hidden)]

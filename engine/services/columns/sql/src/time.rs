@@ -360,23 +360,22 @@ impl Interval {
                     .find(|letter: char| !letter.is_ascii_alphabetic())
                     .unwrap_or(after.len()),
             );
-            let part = match amount.contains(':') {
-                true if unit.is_empty() && amount.matches(':').count() <= 2 => {
-                    let units = amount
-                        .trim_start_matches('-')
-                        .split(':')
-                        .zip([HOUR, MINUTE, SECOND]);
-                    let micros = units
-                        .map(|(count, unit)| Some(count.parse::<f64>().ok()? * unit as f64))
-                        .sum::<Option<f64>>()?;
-                    Interval::of_unit("us")?.times(if amount.starts_with('-') {
-                        -micros
-                    } else {
-                        micros
-                    })?
-                }
-                _ => Interval::of_unit(if unit.is_empty() { "s" } else { unit })?
-                    .times(amount.parse().ok()?)?,
+            let part = if unit.is_empty() && (1..=2).contains(&amount.matches(':').count()) {
+                let units = amount
+                    .trim_start_matches('-')
+                    .split(':')
+                    .zip([HOUR, MINUTE, SECOND]);
+                let micros = units
+                    .map(|(count, unit)| Some(count.parse::<f64>().ok()? * unit as f64))
+                    .sum::<Option<f64>>()?;
+                Interval::of_unit("us")?.times(if amount.starts_with('-') {
+                    -micros
+                } else {
+                    micros
+                })?
+            } else {
+                Interval::of_unit(if unit.is_empty() { "s" } else { unit })?
+                    .times(amount.parse().ok()?)?
             };
             sum = Some(sum.unwrap_or(0) + sign * part.pack());
             rest = after.trim_start_matches([' ', ',']);

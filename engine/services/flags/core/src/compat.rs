@@ -1,7 +1,6 @@
 //! Deprecated aliases for released names.
 
-use crate::FlagEvaluation;
-use crate::FlagSet;
+use crate::{FlagEvaluation, FlagSet};
 use serde_json::Value;
 use std::sync::atomic::AtomicU64;
 

@@ -1,7 +1,6 @@
 //! Deprecated aliases for released names.
 
-use crate::Kv;
-use crate::SnapshotChunks;
+use crate::{Kv, SnapshotChunks};
 
 impl Kv {
     #[doc(hidden)]

@@ -1,8 +1,7 @@
 //! Deprecated aliases for released names.
 
 use crate::credentials::Credentials;
-use holdfast_links::LinksSection;
-use holdfast_links::SiteSection;
+use holdfast_links::{LinksSection, SiteSection};
 
 impl Credentials {
     #[doc(hidden)]

@@ -1,9 +1,6 @@
 //! Deprecated aliases for released names.
 
-use crate::Address;
-use crate::Error;
-use crate::Key;
-use crate::Search;
+use crate::{Address, Error, Key, Search};
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `with_cancellation`")]

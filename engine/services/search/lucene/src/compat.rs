@@ -1,7 +1,6 @@
 //! Deprecated aliases for released names.
 
-use crate::Query;
-use crate::Test;
+use crate::{Query, Test};
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `TermSlot`")]

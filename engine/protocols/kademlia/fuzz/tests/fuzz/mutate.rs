@@ -30,7 +30,7 @@ fn setting(name: &str, otherwise: u64) -> u64 {
 
 /// All datagrams that there are, right and wrong.
 fn datagrams() -> Vec<Vec<u8>> {
-    let files = [fixtures::MESSAGES, fixtures::REFUSED];
+    let files = [fixtures::MESSAGES, fixtures::REJECTED];
     let cases = files.iter().flat_map(|file| fixtures::cases(file));
     cases.map(|case| fixtures::datagram(&case)).collect()
 }

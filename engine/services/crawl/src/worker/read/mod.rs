@@ -345,7 +345,7 @@ impl<'a> Reading<'a> {
         if self.trail.redirects > REDIRECTS {
             self.note(Note::TrapRedirects, &target);
         } else {
-            drop(self.follow(url, self.kind()));
+            self.follow(url, self.kind());
         }
         Visit::Redirected(target)
     }
