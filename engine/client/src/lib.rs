@@ -24,6 +24,7 @@ mod backup;
 #[cfg(feature = "dht")]
 mod blobs;
 mod cluster;
+#[cfg(feature = "dht")]
 mod compat;
 #[cfg(feature = "dht")]
 mod dht;

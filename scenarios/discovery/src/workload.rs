@@ -96,7 +96,7 @@ impl TestClient {
             0..9 => {
                 let is_cut = self.stage.chosen.cuts_puts && self.rng.chance(0.25);
                 if is_cut && self.stage.world.now() < self.stage.world.horizon() {
-                    self.put_and_cut(member, blob).await
+                    self.put_and_cut(member, blob).await;
                 } else {
                     self.put(member, blob).await;
                 }
