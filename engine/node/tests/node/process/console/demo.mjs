@@ -102,7 +102,9 @@ test("ledger: from the balance sheet to an entry and its invoice or payout", asy
   await sees("Reconciled with the ledger.");
   await inspect("invoice");
 
+  // All payouts are paid, so the balance sheet omits their account.
   await open("ledger");
+  await follow("Accounts");
   await follow("liabilities:payouts:EUR");
   await main.getByRole("link", { name: /^Payout order-/ }).first().click();
   await sees("Postings");
