@@ -1,7 +1,7 @@
 //! What comes out for given records: tables, Parquet, the page.
 #![allow(
     clippy::disallowed_methods,
-    reason = "a Parquet file goes through the operating system's temporary folder"
+    reason = "a Parquet file goes through the operating system's temporary directory"
 )]
 
 use holdfast_record::{Failure, Lane, SeedRecord, Timeline, TimelineEvent};

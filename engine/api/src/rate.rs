@@ -240,7 +240,7 @@ mod tests {
             assert_eq!(
                 take().retry_in,
                 Some(Duration::from_nanos(1)),
-                "a refusal costs nothing"
+                "a rejection costs nothing"
             );
             clock.0.fetch_add(1, Ordering::Relaxed);
             assert_eq!(take().retry_in, None);

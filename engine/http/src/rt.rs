@@ -297,7 +297,7 @@ mod tests {
                 assert_eq!(
                     far.read(&mut [0]).await.expect("open"),
                     0,
-                    "it was told the end"
+                    "the end was reported"
                 );
                 drop(far);
             };

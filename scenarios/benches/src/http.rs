@@ -125,7 +125,7 @@ impl Case {
 
     #[track_caller]
     fn check(self, body: Result<Bytes>) {
-        assert_eq!(body.expect("an answer").len(), self.bytes);
+        assert_eq!(body.expect("a response").len(), self.bytes);
     }
 
     /// Starts a server that returns the same response to every request.

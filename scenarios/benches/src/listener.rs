@@ -115,7 +115,7 @@ async fn rates(host: &Host, data: std::path::PathBuf) -> Result<[f64; 5]> {
                 host.spawn("asker", async move {
                     for _ in 0..REQUESTS / REQUESTERS {
                         let response = connection.send(request.clone()).await;
-                        assert_eq!(response.expect("an answer").len(), length);
+                        assert_eq!(response.expect("a response").len(), length);
                     }
                 })
             });

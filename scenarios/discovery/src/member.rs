@@ -102,7 +102,7 @@ pub(super) async fn live(
 /// Durably writes the secret key, as if the operator had installed it before the first start.
 fn write_key(disk: &mut dyn Disk) -> io::Result<()> {
     let path = Path::new(KEY_FILE);
-    let directory = path.parent().expect("it lies in a folder");
+    let directory = path.parent().expect("the file is in a directory");
     disk.create_dir(directory)?;
     let file = disk.open(path, OpenMode::Create)?;
     let text = seed_digits(&CLUSTER_SEED);

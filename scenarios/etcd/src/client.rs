@@ -68,7 +68,7 @@ pub async fn exchange<Q: Message, A: Message + Default>(
 ) -> Result<A, Error> {
     let request = request.encode_to_vec();
     let response = channel.call(call.method.path(), &request).await;
-    Ok(A::decode(response.map_err(error_of)?).expect("a node's answer decodes"))
+    Ok(A::decode(response.map_err(error_of)?).expect("a node's response decodes"))
 }
 
 impl Client {

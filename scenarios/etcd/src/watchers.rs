@@ -94,7 +94,7 @@ impl Stream {
         let Ok(reply) = client.host.timeout(time, self.replies.message()).await else {
             return Some(None);
         };
-        let mut response = WatchResponse::decode(reply.ok()??).expect("a node's answer decodes");
+        let mut response = WatchResponse::decode(reply.ok()??).expect("a node's response decodes");
         let fragments = self.fragments.entry(response.watch_id).or_default();
         fragments.append(&mut response.events);
         if response.fragment {

@@ -136,7 +136,7 @@ fn conditional(result: Result<u64, ClientError>) -> Result<Response, ClientError
         Ok(revision) => Ok(response(revision, Body::CompareAndSet(true))),
         Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::PreconditionFailed => {
             let revision = problem.extra.get("revision").and_then(|r| r.as_u64());
-            let revision = revision.expect("a failed precondition tells the revision");
+            let revision = revision.expect("a failed precondition reports the revision");
             Ok(response(revision, Body::CompareAndSet(false)))
         }
         Err(error) => Err(error),
@@ -194,7 +194,7 @@ fn replaced(reply: &TxnReply) -> u64 {
 
 /// Converts a key-value pair to the checkers' representation.
 pub fn found(pair: &KeyValue) -> Found {
-    let value = pair.value.as_ref().expect("values were asked for");
+    let value = pair.value.as_ref().expect("values were requested");
     Found {
         key: key_number(&pair.key.0).expect("a key of this load"),
         value: value_number(&value.0).expect("a value of this load"),
@@ -206,7 +206,7 @@ pub fn found(pair: &KeyValue) -> Found {
 pub fn change(revision: u64, event: &WatchEvent) -> Change {
     let (key, value) = match event {
         WatchEvent::Put { kv } => {
-            let value = kv.value.as_ref().expect("a watch tells values");
+            let value = kv.value.as_ref().expect("a watch reports values");
             let value = value_number(&value.0).expect("a value of this load");
             (&kv.key, Some(value))
         }

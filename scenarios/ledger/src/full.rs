@@ -22,7 +22,7 @@ use holdfast_sim::{
 };
 use std::{net::SocketAddr, time::Duration};
 
-const MAX_BANKERS: u8 = 2;
+const MAX_CLIENTS: u8 = 2;
 /// The time within which a request must succeed once there are no faults.
 const RECOVERY: Duration = Duration::from_secs(60);
 /// The first [`Domain::Workload`] entity of the settings: the scenario's, then each client's.
@@ -47,7 +47,7 @@ pub(super) static FULL: FullLane = FullLane {
     default_seeds: 40,
     marks: MARKS,
     // Two more: the HTTP client and the auditor.
-    clients: MAX_BANKERS as u32 + 2,
+    clients: MAX_CLIENTS as u32 + 2,
     faults,
     events: EventMenu::cluster(&["ledger"]),
     max_clock_error_ns: None,
@@ -95,22 +95,23 @@ pub fn adapt(node: u32, config: &mut LedgerConfig) {
 /// Runs the clients and their checks. Returns the number of operations.
 pub async fn work(world: World) -> u64 {
     let mut rng = settings(world.plan().seed, u8::MAX);
-    let bankers = *rng.pick(&[0, 1, 1, 1, 1, MAX_BANKERS]);
+    let ledger_clients = *rng.pick(&[0, 1, 1, 1, 1, MAX_CLIENTS]);
     let own = world.clone();
     let rest = world.client("rest", move |host| async move {
-        let is_sole_client = bankers == 0 && !own.is_shared_by_workloads();
+        let is_sole_client = ledger_clients == 0 && !own.is_shared_by_workloads();
         report(&own, RestClient::work(&own, &host, is_sole_client).await)
     });
-    let bankers = (1..=bankers).map(|number| {
+    let ledger_clients = (1..=ledger_clients).map(|number| {
         let own = world.clone();
         world.client(&format!("banker-{number}"), move |host| async move {
             report(&own, LedgerClient::work(&own, &host, number).await)
         })
     });
 
-    let bankers = futures_util::future::join_all(bankers).await;
-    let bankers: Option<Vec<LedgerClient>> = bankers.into_iter().map(Option::flatten).collect();
-    let Some((mut rest, bankers)) = rest.await.flatten().zip(bankers) else {
+    let ledger_clients = futures_util::future::join_all(ledger_clients).await;
+    let ledger_clients: Option<Vec<LedgerClient>> =
+        ledger_clients.into_iter().map(Option::flatten).collect();
+    let Some((mut rest, ledger_clients)) = rest.await.flatten().zip(ledger_clients) else {
         return 0;
     };
     cluster::settle(&world).await;
@@ -118,7 +119,7 @@ pub async fn work(world: World) -> u64 {
     let own = world.clone();
     let auditor = world.client("auditor", move |host| async move {
         let mut operations = 0;
-        for client in bankers {
+        for client in ledger_clients {
             operations += report(&own, client.audit(&host).await)?;
         }
         operations += report(&own, rest.audit(&host).await)?;

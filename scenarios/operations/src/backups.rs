@@ -243,7 +243,7 @@ async fn restore_through_cuts(
     };
     let names = world.disk(machine, |disk| {
         write_durably(disk, Path::new("/"), "backup", &backup.bytes)
-            .expect("the judge's disk works");
+            .expect("the checker's disk works");
         disk.cut_after(cut);
         attempt(disk).err()?;
         Some(disk.list(&target.folder).unwrap_or_default())

@@ -60,7 +60,7 @@ fn a_seed_of_the_link_checker_is_the_same_in_two_processes() {
     again.cpu_ns = first.cpu_ns;
     assert_eq!(again, first);
     assert_eq!(first.failure, None);
-    assert!(first.operations > 50, "links were judged: {first:?}");
+    assert!(first.operations > 50, "links were checked: {first:?}");
 }
 
 #[test]

@@ -92,8 +92,8 @@ fn lychee_agrees_with_the_truth_on_what_it_knows() {
 fn run(lychee: &Path, directory: &Path, site: &Loopback) -> Vec<String> {
     let file = |name: &str| directory.join(name);
     let pages = site.web.origins()[0].pages().join("\n") + "\n";
-    std::fs::write(file("pages.txt"), pages).expect("the folder takes files");
-    std::fs::write(file("authority.pem"), &site.authority_pem).expect("the folder takes files");
+    std::fs::write(file("pages.txt"), pages).expect("the directory is writable");
+    std::fs::write(file("authority.pem"), &site.authority_pem).expect("the directory is writable");
     let output = Command::new(lychee)
         .args([
             "--no-progress",

@@ -176,7 +176,7 @@ fn after_a_failed_sync_a_clean_one_promises_nothing() {
         disk.inject(DiskFault::Sync);
         assert!(disk.sync(file).is_err());
         assert_eq!(disk.counts().errors, 1);
-        disk.sync(file).expect("the error is told once");
+        disk.sync(file).expect("the error is reported once");
         let seen = read(&mut disk, "f").unwrap()[0];
         disk.power_cut();
         let left = read(&mut disk, "f").unwrap()[0];

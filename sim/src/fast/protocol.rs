@@ -346,7 +346,7 @@ impl ProtocolMonitor {
                 fulfil(Response::Vote);
                 if *granted {
                     fulfil(Response::GrantedVote);
-                    problem = (peer.grantable == 0).then_some("grants a vote that it must refuse");
+                    problem = (peer.grantable == 0).then_some("grants a vote that it must reject");
                     peer.grantable = peer.grantable.saturating_sub(1);
                 }
             }

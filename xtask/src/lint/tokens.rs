@@ -12,14 +12,24 @@ pub struct Token<'a> {
 
 /// Tokenizes a source file. Invalid code may produce wrong tokens, but never a panic.
 pub fn tokens(source: &str) -> Vec<Token<'_>> {
+    scan(source).found
+}
+
+/// Returns the string and character literals of a source file, with their quotes.
+pub(super) fn literals(source: &str) -> Vec<Token<'_>> {
+    scan(source).literals
+}
+
+fn scan(source: &str) -> Scanner<'_> {
     let mut scanner = Scanner {
         source,
         at: 0,
         line: 1,
         found: Vec::new(),
+        literals: Vec::new(),
     };
     while scanner.step() {}
-    scanner.found
+    scanner
 }
 
 struct Scanner<'a> {
@@ -27,6 +37,7 @@ struct Scanner<'a> {
     at: usize,
     line: usize,
     found: Vec<Token<'a>>,
+    literals: Vec<Token<'a>>,
 }
 
 impl<'a> Scanner<'a> {
@@ -58,7 +69,9 @@ impl<'a> Scanner<'a> {
         } else if rest.starts_with("/*") {
             self.take(block_comment(rest));
         } else if let Some(length) = literal(rest) {
-            self.take(length);
+            let line = self.line;
+            let text = self.take(length);
+            self.literals.push(Token { text, line });
         } else if is_word(first) {
             self.push(rest.find(|c| !is_word(c)).unwrap_or(rest.len()));
         } else if rest.starts_with("::") {

@@ -2,7 +2,7 @@
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
-    reason = "the house stands in a temporary folder of the operating system"
+    reason = "the fixture is in a temporary directory of the operating system"
 )]
 
 use std::fs;

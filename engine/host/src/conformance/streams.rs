@@ -12,8 +12,8 @@ table! { "streams":
     both_ends_know_their_addresses,
     a_listeners_address_is_in_use_until_it_is_dropped,
     a_dropped_listen_is_undone,
-    nobody_listening_refuses,
-    a_dropped_listener_refuses_but_its_streams_live_on,
+    a_port_without_a_listener_gives_connection_refused,
+    a_dropped_listener_closes_but_its_streams_live_on,
     a_dropped_accept_loses_no_connection,
     a_dropped_connect_is_undone,
     shutdown_ends_one_direction_only,
@@ -132,7 +132,7 @@ async fn nobody(site: &Site) -> SocketAddr {
     site.within_timeout(address).await
 }
 
-async fn nobody_listening_refuses(site: Site) {
+async fn a_port_without_a_listener_gives_connection_refused(site: Site) {
     // On a real machine another process may take the port in between, but hardly three times.
     for _ in 0..3 {
         let address = nobody(&site).await;
@@ -151,7 +151,7 @@ async fn nobody_listening_refuses(site: Site) {
     panic!("connect: ConnectionRefused if there is no listener");
 }
 
-async fn a_dropped_listener_refuses_but_its_streams_live_on(site: Site) {
+async fn a_dropped_listener_closes_but_its_streams_live_on(site: Site) {
     let (mut listener, address) = listen(&site).await;
     let (host, _) = site.far();
     let (dropped, go) = oneshot::channel();

@@ -123,7 +123,7 @@ impl Spool {
         self.hold(bytes)?;
         if self.memory.len() > MEMORY_BYTES {
             if !std::mem::replace(&mut self.has_file, true) {
-                disk.create_dir(self.path.parent().expect("it lies in the folder"))?;
+                disk.create_dir(self.path.parent().expect("the file is in the directory"))?;
             }
             let file = disk.open(&self.path, OpenMode::Create)?;
             let written = write_all_at(disk, file, self.stored, &self.memory);

@@ -137,7 +137,7 @@ const V2: usize = 2;
 const SYNC: usize = 3;
 
 macro_rules! services {
-    ($($service:ident $name:literal $answer:ident;)*) => { $(
+    ($($service:ident $name:literal $handler:ident;)*) => { $(
         impl NamedService for Face<$service> {
             const NAME: &'static str = $name;
         }
@@ -153,7 +153,7 @@ macro_rules! services {
 
             fn call(&mut self, request: http::Request<Body>) -> Self::Future {
                 let own = self.clone();
-                Box::pin(async move { Ok(own.$answer(request).await) })
+                Box::pin(async move { Ok(own.$handler(request).await) })
             }
         }
     )* };

@@ -237,7 +237,7 @@ impl TigerBeetleServer {
         loop {
             match self.books.propose(entry.clone()).await {
                 Ok((_, response)) => {
-                    return Ok(postcard::from_bytes(&response).expect("answers decode"));
+                    return Ok(postcard::from_bytes(&response).expect("responses decode"));
                 }
                 Err(RequestError::Stopped) => return Err(RequestError::Stopped),
                 Err(error) if self.host.now() >= until => return Err(error),

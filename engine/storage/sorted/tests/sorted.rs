@@ -114,7 +114,7 @@ fn any_changed_bit_and_any_cut_is_noticed() {
             _ => bytes[at] ^= 1 << (rng.next_u32() % 8),
         }
         let read = open(bytes, &Cache::new(0)).and_then(|file| read_all(&[file]));
-        let error = read.map(drop).expect_err("it is damaged");
+        let error = read.map(drop).expect_err("it is corrupt");
         assert!(error.to_string().starts_with("a file is corrupt: "));
     }
 }

@@ -104,7 +104,7 @@ fn in_full_lane() {
             })
         };
         for client in Vec::from_iter((0..CLIENTS).map(client)) {
-            client.await.expect("it ends").expect("it is answered");
+            client.await.expect("it ends").expect("the server responds");
         }
     });
     assert!(ended.output.is_some(), "{:?}", ended.failures);
@@ -131,7 +131,7 @@ fn in_madsim() {
     let clients = Vec::from_iter((1..=CLIENTS).map(client));
     runtime.block_on(async {
         for client in clients {
-            client.await.expect("it ends").expect("it is answered");
+            client.await.expect("it ends").expect("the server responds");
         }
     });
 }
@@ -154,5 +154,5 @@ fn in_turmoil() {
             Ok(send_requests(TcpStream::connect(("server", ANY.port())).await?).await?)
         });
     }
-    sim.run().expect("all clients are answered");
+    sim.run().expect("all clients get responses");
 }

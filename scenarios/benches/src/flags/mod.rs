@@ -190,7 +190,7 @@ async fn rates(host: &Host, data: PathBuf) -> Result<[f64; 3]> {
                 let request = request.clone();
                 host.spawn("asker", async move {
                     for _ in 0..REQUESTS / REQUESTERS {
-                        let response = connection.send(request.clone()).await.expect("an answer");
+                        let response = connection.send(request.clone()).await.expect("a response");
                         assert!(!response.starts_with(b"{\"type\""), "{response:?}");
                     }
                 })

@@ -197,7 +197,7 @@ pub(crate) fn check(document: &mut Document, updates: &[&[u8]], rng: &mut Seeded
         let is_rejected =
             !is_valid && matches!(document.apply(&update), Err(ApplyError::Malformed(_)));
         let verdicts = [document.contains(&update).is_ok(), !is_rejected];
-        let subject = "the authors of a damaged update, and whether it is read and applied";
+        let subject = "the authors of a corrupt update, and whether it is read and applied";
         expect(
             PROPERTY,
             subject,
@@ -212,7 +212,7 @@ pub(crate) fn check(document: &mut Document, updates: &[&[u8]], rng: &mut Seeded
         let got = StateVector::decode(&bytes).is_ok();
         expect(
             PROPERTY,
-            "whether a damaged state vector is read",
+            "whether a corrupt state vector is read",
             &(expected, &bytes),
             &(got, &bytes),
         )?;

@@ -496,7 +496,7 @@ pub(super) async fn meet_former_member(host: &Host, rng: &mut SeededRng) -> Chec
         let started = restarted.start(config(1, 1), ()).await;
         ensure!(
             started.is_err(),
-            "a replica has forgotten that it was refused"
+            "a replica has forgotten that it was rejected"
         );
     }
     Ok(())

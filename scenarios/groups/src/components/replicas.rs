@@ -275,7 +275,7 @@ pub(super) async fn fail_machines(drills: &Drills<'_>, rng: &mut SeededRng) -> C
                     is_closed,
                 );
                 expect(
-                    "whether damage stops, restarts and closes a replica",
+                    "whether corruption stops, restarts and closes a replica",
                     (true, true, true),
                     found,
                 )?;

@@ -359,7 +359,7 @@ fn check_recovery_tools(mut disk: SimDisk, members: &[u64], last: u64) -> Checke
         let is_rejected = matches!(&result, Err(StoreError::Refused(found)) if found == reason);
         ensure!(
             is_rejected,
-            "expected a refusal with {reason}, got {result:?}"
+            "expected a rejection with {reason}, got {result:?}"
         );
     }
     let find = |disk: &mut dyn Disk| Ok(Mark::find(disk, directory())?);

@@ -392,7 +392,7 @@ mod tests {
         watched.watch.seen.insert(1, log[1]);
         assert!(
             watched.check(&log).is_err(),
-            "it told of a key it is not for"
+            "it reported a key outside its range"
         );
         watched.keys = None;
         assert_eq!(watched.check(&log), Ok(()));

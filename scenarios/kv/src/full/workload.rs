@@ -290,7 +290,7 @@ async fn watch_once(
                 world.mark("watch-lost-to-compaction");
                 let oldest = problem.extra.get("compact_revision");
                 let oldest = oldest.and_then(|revision| revision.as_u64());
-                let oldest = oldest.expect("who refuses says what is left");
+                let oldest = oldest.expect("a rejection reports the remainder");
                 return (watched, Next::From(oldest));
             }
             Err(error) if error.is_definite() && !http::is_passing_moment(&error) => {

@@ -153,7 +153,7 @@ impl Machines {
             .args(["--listen", &format!("{}:7480", address(node))])
             .args(["--peer-listen", &format!("{}:7481", address(node))])
             .stdout(Stdio::null())
-            .stderr(log.expect("the folder takes files"));
+            .stderr(log.expect("the directory is writable"));
         for peer in 1..=self.count() {
             command.args(["--peer", &format!("{peer}={}:7481", address(peer))]);
         }

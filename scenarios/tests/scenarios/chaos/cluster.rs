@@ -48,7 +48,7 @@ impl Cluster {
             ELECTION_TIMEOUT.as_millis(),
             ELECTION_TIMEOUT.as_millis() / 10,
         );
-        std::fs::write(directory.join("engine.toml"), config).expect("the folder takes files");
+        std::fs::write(directory.join("engine.toml"), config).expect("the directory is writable");
         let mut addresses = free_addresses(2 * NODES as usize);
         let peers = addresses.split_off(NODES as usize);
         let mut cluster = Cluster {
@@ -88,7 +88,7 @@ impl Cluster {
             .args(["--listen", &self.nodes.endpoints[at]])
             .args(["--peer-listen", &self.peers[at]])
             .stdout(Stdio::null())
-            .stderr(log.expect("the folder takes files"));
+            .stderr(log.expect("the directory is writable"));
         for (peer, address) in (1..).zip(&self.peers) {
             command.args(["--peer", &format!("{peer}={address}")]);
         }

@@ -181,6 +181,9 @@ fn engine_binary() -> PathBuf {
         return named.into();
     }
     let this = std::env::current_exe().expect("a test has a path");
-    let target = this.ancestors().nth(2).expect("tests are two folders down");
+    let target = this
+        .ancestors()
+        .nth(2)
+        .expect("tests are two directories down");
     target.join("engine")
 }

@@ -2,7 +2,7 @@
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
-    reason = "tests run on the operating system, in temporary folders"
+    reason = "tests run on the operating system, in temporary directories"
 )]
 
 use holdfast_host::{Host, tokio_host};

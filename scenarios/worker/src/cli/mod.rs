@@ -1,7 +1,7 @@
 //! Runs scenarios seed by seed, for `cargo xtask`; the command line is described in `holdfast_record::worker`.
 #![allow(
     clippy::disallowed_methods,
-    reason = "a tool on a developer's machine writes the files that it is told to"
+    reason = "a tool on a developer's machine writes the files that its arguments name"
 )]
 
 mod explore;

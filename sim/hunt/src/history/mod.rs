@@ -2,7 +2,7 @@
 //!
 //! A history is text in the format of Jepsen and Maelstrom, with one event per line: `{"process": 0, "type": "invoke",
 //! "f": "write", "value": 3}`, and later a line with `"type": "ok"`, `"fail"` (did not take effect) or `"info"`
-//! (indeterminate). EDN is also accepted. Lines are in time order, unless they have a `time` field. See [`judge`] for
+//! (indeterminate). EDN is also accepted. Lines are in time order, unless they have a `time` field. See [`check`] for
 //! the supported operations.
 
 mod edn;

@@ -19,23 +19,23 @@ const SHORT: (usize, usize) = (5, 10);
 /// packet order. Removing large parts and retrying with other seed offsets then works better than removing small parts.
 const EFFORTS: [Effort; 5] = [
     Effort {
-        courses: 1,
+        schedules: 1,
         parts: 16,
     },
     Effort {
-        courses: 6,
+        schedules: 6,
         parts: 4,
     },
     Effort {
-        courses: 4,
+        schedules: 4,
         parts: 24,
     },
     Effort {
-        courses: 24,
+        schedules: 24,
         parts: 12,
     },
     Effort {
-        courses: 2,
+        schedules: 2,
         parts: usize::MAX,
     },
 ];
@@ -43,7 +43,7 @@ const EFFORTS: [Effort; 5] = [
 const RESTARTS: usize = 4;
 /// The effort of one restart.
 const RESTART_EFFORT: Effort = Effort {
-    courses: 1,
+    schedules: 1,
     parts: 32,
 };
 /// Restarts begin with the last plan that had more calls than this: it runs quickly, but still leaves many choices.
@@ -111,7 +111,7 @@ pub fn shrink_plan(
         calls.sort_by_key(|call| (call.at_ns, call.client));
         calls.retain(|call| call.at_ns <= plan.horizon_ns + plan.liveness_ns);
         let pinned = plan.with(|plan| plan.calls = Some(calls));
-        shrinker.attempt_with(EFFORTS[1].courses, vec![pinned]);
+        shrinker.attempt_with(EFFORTS[1].schedules, vec![pinned]);
     }
     if failed_at < plan.horizon_ns {
         shrinker.end_early(SLACK_NS);
@@ -122,7 +122,7 @@ pub fn shrink_plan(
     for effort in EFFORTS {
         // Try the lowest limits, so that few calls are needed if the failure depends on a limit.
         let tight = shrinker.plan.with(|plan| plan.tight = true);
-        shrinker.attempt_with(effort.courses, vec![tight]);
+        shrinker.attempt_with(effort.schedules, vec![tight]);
         if shrinker.checkpoint.is_none() {
             shrinker.checkpoint = Some((shrinker.plan.clone(), shrinker.failed_at));
         }
@@ -143,7 +143,7 @@ pub fn shrink_plan(
 #[derive(Clone, Copy)]
 struct Effort {
     /// The number of seed offsets tried for each candidate plan.
-    courses: u32,
+    schedules: u32,
     /// Maximum number of parts into which a list is split.
     parts: usize,
 }
@@ -164,12 +164,12 @@ impl Shrinker<'_, '_> {
     fn settle(&mut self, effort: Effort) {
         for _ in 0..ROUNDS {
             let before = self.plan.clone();
-            self.leave_out_clients(effort.courses);
+            self.leave_out_clients(effort.schedules);
             self.leave_out_calls(effort);
             self.leave_out_faults(effort);
-            self.leave_out_nodes(effort.courses);
+            self.leave_out_nodes(effort.schedules);
             self.simplify_environment();
-            self.simplify_swarm_options(effort.courses);
+            self.simplify_swarm_options(effort.schedules);
             self.end_early(SLACK_NS);
             // Tight timing rarely reproduces under other seed offsets, so shorten times last.
             if !self.is_long() {
@@ -234,16 +234,16 @@ impl Shrinker<'_, '_> {
         Some(indexes[first])
     }
 
-    /// Like [`attempt`](Shrinker::attempt), but runs each plan with `courses` different seed offsets.
-    fn attempt_with(&mut self, courses: u32, plans: Vec<Plan>) -> Option<usize> {
+    /// Like [`attempt`](Shrinker::attempt), but runs each plan with `schedules` different seed offsets.
+    fn attempt_with(&mut self, schedules: u32, plans: Vec<Plan>) -> Option<usize> {
         let mut all = Vec::new();
         for plan in plans {
             // Changing only the seed offset does not shrink the plan.
             let step = u32::from(plan != self.plan);
             let offset = |variant| plan.luck.wrapping_add(variant * step);
-            all.extend((0..courses).map(|variant| plan.with(|plan| plan.luck = offset(variant))));
+            all.extend((0..schedules).map(|variant| plan.with(|plan| plan.luck = offset(variant))));
         }
-        self.attempt(all).map(|index| index / courses as usize)
+        self.attempt(all).map(|index| index / schedules as usize)
     }
 
     /// Ends the run `slack` nanoseconds after the violation. A violation detected at the end may also occur in a
@@ -304,19 +304,19 @@ impl Shrinker<'_, '_> {
         self.leave_out(effort, |plan| plan.faults.clone(), with);
         let with = |plan: &Plan, events| plan.with(|plan| plan.events = events);
         self.leave_out(effort, |plan| plan.events.clone(), with);
-        self.merge_faults(effort.courses);
+        self.merge_faults(effort.schedules);
     }
 
     /// Replaces simultaneous faults of one kind with one fault that has all their targets.
-    fn merge_faults(&mut self, courses: u32) {
+    fn merge_faults(&mut self, schedules: u32) {
         for second in (1..self.plan.faults.len()).rev() {
             let plans = (0..second).flat_map(|first| merged(&self.plan, first, second));
-            self.attempt_with(courses, plans.take(WIDTH).collect());
+            self.attempt_with(schedules, plans.take(WIDTH).collect());
         }
     }
 
     /// Removes all calls of as many clients as possible.
-    fn leave_out_clients(&mut self, courses: u32) {
+    fn leave_out_clients(&mut self, schedules: u32) {
         let clients = |plan: &Plan| {
             let clients = plan.calls.iter().flatten().map(|call| call.client);
             Vec::from_iter(BTreeSet::from_iter(clients))
@@ -330,7 +330,14 @@ impl Shrinker<'_, '_> {
             })
         };
         if clients(&self.plan).len() > 1 {
-            self.leave_out(Effort { courses, parts: 4 }, clients, with);
+            self.leave_out(
+                Effort {
+                    schedules,
+                    parts: 4,
+                },
+                clients,
+                with,
+            );
         }
     }
 
@@ -369,18 +376,18 @@ impl Shrinker<'_, '_> {
                     break;
                 }
                 // The elements after the removed part have shifted into its position.
-                at += self.attempt_with(effort.courses, plans).unwrap_or(WIDTH) * length;
+                at += self.attempt_with(effort.schedules, plans).unwrap_or(WIDTH) * length;
             }
             length /= 2;
         }
     }
 
-    fn simplify_swarm_options(&mut self, courses: u32) {
+    fn simplify_swarm_options(&mut self, schedules: u32) {
         for option in [SwarmOption::ShortValues, SwarmOption::NoHandovers] {
             if self.plan.calls.is_some() && !self.plan.has(option) {
                 let mut plan = self.plan.clone();
                 plan.twists.push(option);
-                self.attempt_with(courses.max(2), vec![plan]);
+                self.attempt_with(schedules.max(2), vec![plan]);
             }
         }
         for option in [
@@ -394,13 +401,13 @@ impl Shrinker<'_, '_> {
         }
     }
 
-    fn leave_out_nodes(&mut self, courses: u32) {
+    fn leave_out_nodes(&mut self, schedules: u32) {
         let min_nodes = self.plan.spares + 1;
         let sizes = min_nodes..self.plan.nodes;
         let step = sizes.len().div_ceil(WIDTH).max(1);
         let plans = sizes.step_by(step);
         let plans = plans.map(|nodes| among(&self.plan, nodes)).collect();
-        self.attempt_with(courses.max(EFFORTS[1].courses), plans);
+        self.attempt_with(schedules.max(EFFORTS[1].schedules), plans);
         if self.plan.spares > 0 {
             let members = self.plan.nodes - self.plan.spares;
             let plan = among(&self.plan, members).with(|plan| plan.spares = 0);

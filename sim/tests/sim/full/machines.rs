@@ -81,8 +81,8 @@ fn connections_to_the_dead_fail_and_to_the_powerless_get_no_response() {
         idle(&world, 1);
         let host = world.host(1);
         world.kill(0);
-        let refused = host.network.connect(address(0)).await.unwrap_err();
-        assert_eq!(refused.kind(), ErrorKind::ConnectionRefused);
+        let error = host.network.connect(address(0)).await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::ConnectionRefused);
         world.power_cut(0);
         let begun = world.now();
         let silent = host.network.connect(address(0)).await.unwrap_err();
@@ -176,8 +176,8 @@ fn a_process_whose_main_returns_is_gone_with_its_tasks() {
         let _early = connect(&world.host(1), 0).await;
         world.sleep(2 * SECOND).await;
         assert!(!world.is_running(0));
-        let refused = world.host(1).network.connect(address(0)).await;
-        assert_eq!(refused.unwrap_err().kind(), ErrorKind::ConnectionRefused);
+        let error = world.host(1).network.connect(address(0)).await;
+        assert_eq!(error.unwrap_err().kind(), ErrorKind::ConnectionRefused);
     });
 }
 

@@ -34,8 +34,8 @@ fn nobody_listens() {
     simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
-        let refused = world.host(1).network.connect(address(0)).await;
-        assert_eq!(refused.unwrap_err().kind(), ErrorKind::ConnectionRefused);
+        let error = world.host(1).network.connect(address(0)).await;
+        assert_eq!(error.unwrap_err().kind(), ErrorKind::ConnectionRefused);
         assert!(world.now() < SECOND);
     });
 }

@@ -139,7 +139,7 @@ impl Ranked {
         };
         Ok(Listing {
             url,
-            news: self.news(&facts),
+            news: self.article(&facts),
             lastmod: facts.modified,
             changefreq: None,
             priority: Some(self.priority(rank)),
@@ -160,7 +160,7 @@ impl Ranked {
         }
     }
 
-    fn news(&self, facts: &Facts) -> Option<News> {
+    fn article(&self, facts: &Facts) -> Option<News> {
         let published = facts.published.clone()?;
         (day_number(&published) + NEWS_DAYS >= self.survey.newest_article).then_some(News {
             publication: self.publication.clone()?,

@@ -355,7 +355,11 @@ impl Writer {
             .map(|link| (0, Some(alternate(link)))))
         .chain(images.map(|url| (1, self.image(url))))
         .chain(videos.map(|video| (2, self.video(video))))
-        .chain(page.news.iter().map(|article| (3, news(article))));
+        .chain(
+            page.news
+                .iter()
+                .map(|article| (3, article_element(article))),
+        );
         let mut uses = [false; 4];
         for (kind, text) in extensions.collect::<Vec<_>>() {
             match text {
@@ -443,7 +447,7 @@ fn alternate(link: &Alternate) -> String {
     xml.take()
 }
 
-fn news(article: &News) -> Option<String> {
+fn article_element(article: &News) -> Option<String> {
     let tag = article.language.to_ascii_lowercase().replace('_', "-");
     let language = match tag.as_str() {
         "zh-tw" | "zh-hant" | "zh-hk" => "zh-tw",

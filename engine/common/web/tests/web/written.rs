@@ -80,14 +80,14 @@ fn files_are_split_by_their_bytes_after_escaping() {
 
 #[test]
 fn a_file_has_at_most_a_thousand_articles() {
-    let news = News {
+    let article = News {
         publication: "A".into(),
         language: "de-AT".into(),
         published: "2026-03-01".into(),
         title: "B".into(),
     };
     let (files, _) = write((0..1001).map(|n| Listing {
-        news: Some(news.clone()),
+        news: Some(article.clone()),
         ..page(format!("/{n}"))
     }));
     let entries: Vec<usize> = files

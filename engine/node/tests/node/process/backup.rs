@@ -209,7 +209,7 @@ fn a_backup_that_cannot_be_used_changes_nothing() {
         "--endpoint",
         &restored.address,
     ];
-    wait_for("both clusters to be told apart", || {
+    wait_for("both clusters to be distinguished", || {
         run(&both).1.contains("different clusters")
     });
     let watched = restored.kv(&["watch", "--from", "7"]);
@@ -239,7 +239,7 @@ fn a_restore_names_the_cluster_id_and_keeps_the_directory_s_owner() {
         "{words}"
     );
     if !is_root {
-        return skip("the owner of restored files: only root can give a folder away");
+        return skip("the owner of restored files: only root can give a directory away");
     }
     for name in ["identity", "replica", "replica/log"] {
         let found = Path::new(&data).join(name).metadata().expect("there");

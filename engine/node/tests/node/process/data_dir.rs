@@ -243,7 +243,7 @@ fn a_recovery_by_root_leaves_the_files_to_their_owner() {
     let data = directory.path().to_str().expect("text");
     Engine::start(directory.path()).stop();
     if chown(directory.path(), Some(OWNER), None).is_err() {
-        return skip("the owner of recovered files: only root can give a folder away");
+        return skip("the owner of recovered files: only root can give a directory away");
     }
     succeed(Command::new("chown").args(["-R", &OWNER.to_string(), data]));
     // A volume may belong to root, and hold the files of a service.

@@ -98,7 +98,7 @@ fn a_node_finds_its_cluster_by_a_key_and_is_found_where_it_moves_to() {
     let is_client_of = |shown: &Value, at: usize, engine: &Engine| {
         shown["members"][at]["client"].as_str() == Some(&engine.address)
     };
-    wait_for("both to have told where they are", || {
+    wait_for("both to have published their addresses", || {
         let shown = show(&two.address, &[]);
         is_client_of(&shown, 0, &first) && is_client_of(&shown, 1, &two)
     });

@@ -54,7 +54,7 @@ pub enum WireError {
     #[error("a message of {0} bytes; the limit is {MAX_PAYLOAD_BYTES}")]
     TooLong(u32),
     /// The compressed stream is corrupt or has trailing data.
-    #[error("the compressed stream is damaged")]
+    #[error("the compressed stream is corrupt")]
     Deflate,
     /// A payload of the named type is truncated or malformed.
     #[error("a malformed {0}")]

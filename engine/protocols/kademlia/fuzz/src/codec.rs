@@ -27,7 +27,7 @@ pub fn check(datagram: &[u8]) -> bool {
                 assert!(is_bencode, "responded to invalid bencode");
                 let mut out = Vec::new();
                 response.encode(&mut out);
-                let response = Message::decode(&out).expect("an answer is well-formed");
+                let response = Message::decode(&out).expect("a response is well-formed");
                 assert!(matches!(response.body, Body::Error(_)));
                 assert!(is_within(response.transaction, &out));
             }

@@ -51,10 +51,7 @@ fn a_leader_that_was_replaced_serves_no_read() {
     assert!(world.node(1).reads.is_empty());
     world.heal();
     live(&mut world, 2);
-    assert!(
-        world.node(1).reads.is_empty(),
-        "it is for the asker to ask again"
-    );
+    assert!(world.node(1).reads.is_empty(), "the client must retry");
 }
 
 #[test]

@@ -84,7 +84,7 @@ pub struct ChangeReply {
 #[serde(untagged)]
 #[expect(
     dead_code,
-    reason = "it only describes the answer, which is written as its rows come"
+    reason = "it only describes the response, which is streamed"
 )]
 enum SqlAnswer {
     Rows {

@@ -159,8 +159,8 @@ async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
             .filter(|listed| is_page(listed))
             .for_each(|listed| survey.see(&listed.url, &listed.facts));
     }
-    let news = job.told.options.news.clone();
-    let ranked = host.blocking(move |_| survey.rank(news)).await;
+    let publication = job.told.options.news.clone();
+    let ranked = host.blocking(move |_| survey.rank(publication)).await;
     let mut writer = Writer::new(&base, gzip);
     let mut files = Vec::new();
     let mut cursor = start;

@@ -275,7 +275,7 @@ pub enum KvError {
     /// The revision has been compacted away.
     #[error(
         "revision {asked} {}",
-        if asked < compact_revision {
+        if .asked < .compact_revision {
             format!("has been compacted; the oldest available revision is {compact_revision}")
         } else {
             "is already the oldest available revision".to_owned()

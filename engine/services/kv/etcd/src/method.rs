@@ -40,7 +40,7 @@ fn to_json<A: Message + Json + Default>(response: Bytes) -> Option<Value> {
 }
 
 macro_rules! methods {
-    ($($service:literal { $($name:ident $call:ident $path:literal $flow:ident: $request:ty => $answer:ty;)+ })+) => {
+    ($($service:literal { $($name:ident $call:ident $path:literal $flow:ident: $request:ty => $response:ty;)+ })+) => {
         /// An API method.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[allow(missing_docs, reason = "they have etcd's names")]
@@ -50,7 +50,7 @@ macro_rules! methods {
 
         #[allow(missing_docs, reason = "they have etcd's names")]
         impl Call<(), ()> {
-            $($(pub const $call: Call<$request, $answer> =
+            $($(pub const $call: Call<$request, $response> =
                 Call { method: Method::$name, types: std::marker::PhantomData };)+)+
         }
 
@@ -101,9 +101,9 @@ macro_rules! methods {
             }
 
             /// Converts a protobuf response to JSON. Returns `None` if it does not decode.
-            pub fn answer_to_json(self, answer: Bytes) -> Option<Value> {
+            pub fn answer_to_json(self, response: Bytes) -> Option<Value> {
                 match self {
-                    $($(Method::$name => to_json::<$answer>(answer),)+)+
+                    $($(Method::$name => to_json::<$response>(response),)+)+
                 }
             }
         }

@@ -202,8 +202,7 @@ async fn create<T>(
 ) -> Result<Vec<T>, Problem> {
     let response = propose(context, change).await?;
     let results = crate::results(&response, result);
-    results
-        .ok_or_else(|| Problem::new(P::Internal, "the ledger gives another answer than expected"))
+    results.ok_or_else(|| Problem::new(P::Internal, "unexpected response from the ledger"))
 }
 
 /// Returns the problem for a record that was not created. `label` names the record.

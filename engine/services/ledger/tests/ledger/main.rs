@@ -345,7 +345,7 @@ fn a_single_node_continues_without_a_ledger_that_cannot_be_repaired() {
             let found = node.run(&["ledger", "get", &id.to_string(), "--timeout", "1s"]);
             !found.status.success()
         });
-        assert!(failed.is_some(), "start {start}: the damage is read");
+        assert!(failed.is_some(), "start {start}: the corrupt block is read");
     }
     let (_, message) = node.run_failing(&["ledger", "get", "1"]);
     assert!(message.contains("corrupt"), "{message}");

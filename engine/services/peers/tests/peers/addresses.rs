@@ -43,7 +43,7 @@ fn other_nodes(world: &World, home: &DhtHandle) -> DhtHandle {
     other_nodes
         .join(vec![addresses(home)[0]])
         .expect("they run");
-    world.wait_for("the host knows strangers", || async {
+    world.wait_for("the host knows other peers", || async {
         let status = home.status().await.expect("it runs");
         status.nodes[0].families[0].table.good >= 8
     });

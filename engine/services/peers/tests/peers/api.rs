@@ -88,5 +88,5 @@ fn a_host_with_several_addresses_is_a_peer_at_each() {
     let known = known["nodes"].as_array().expect("a list").iter();
     let known: Vec<_> = known.map(|node| node.to_string()).collect();
     let once: BTreeSet<_> = known.iter().collect();
-    assert_eq!(known.len(), once.len(), "each is told once");
+    assert_eq!(known.len(), once.len(), "each is listed once");
 }

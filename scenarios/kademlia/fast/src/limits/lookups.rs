@@ -259,7 +259,7 @@ impl Store {
         );
         let stores = Vec::from_iter(traffic.sent.iter().filter(|sent| sent.is_store()));
         expect(
-            "the peers that are asked to store",
+            "the peers that get a store request",
             &holders,
             &stores.iter().map(|sent| sent.peer).collect(),
         )?;

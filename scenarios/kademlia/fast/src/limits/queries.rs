@@ -25,7 +25,7 @@ struct Network {
     ids: Vec<Id>,
     peer_version: Option<[u8; 4]>,
     /// The address that each peer reports as the node's.
-    sightings: Vec<SocketAddr>,
+    observed_addresses: Vec<SocketAddr>,
     /// The times of the queries to each peer.
     queried: BTreeMap<usize, Vec<u64>>,
     targets: Vec<Id>,
@@ -77,8 +77,8 @@ impl Network {
 
         let mut reply = Reply::new(self.ids[peer]);
         reply.nodes = Some(Contacts::compact(&[]));
-        let mut response =
-            Message::reply(message.transaction, reply).with_requester(self.sightings[peer]);
+        let mut response = Message::reply(message.transaction, reply)
+            .with_requester(self.observed_addresses[peer]);
         response.version = self.peer_version.as_ref().map(|version| &version[..]);
         let mut bytes = Vec::new();
         response.encode(&mut bytes);
@@ -87,7 +87,7 @@ impl Network {
     }
 
     fn vote(&mut self, peer: usize) {
-        let seen = self.sightings[peer];
+        let seen = self.observed_addresses[peer];
         self.votes.retain(|(voter, _)| *voter != peer);
         self.votes.push((peer, seen));
         self.votes.drain(..self.votes.len().saturating_sub(10));
@@ -231,7 +231,7 @@ pub fn check(rng: &mut SeededRng) -> Checked {
         ids: peers.iter().map(|_| Id::random(&mut subject.rng)).collect(),
         subject,
         peer_version,
-        sightings: Vec::new(),
+        observed_addresses: Vec::new(),
         queried: BTreeMap::new(),
         targets: Vec::new(),
         votes: Vec::new(),
@@ -241,7 +241,7 @@ pub fn check(rng: &mut SeededRng) -> Checked {
 
     for _ in 0..2 {
         let share = rng.unit();
-        network.sightings = peers
+        network.observed_addresses = peers
             .iter()
             .map(|_| address(100 + u8::from(rng.chance(share)), 1).into())
             .collect();

@@ -48,7 +48,7 @@ impl Loopback {
         let partner = listen(host, 0).await?;
         let soft = listen(host, 0).await?;
         // Bind and immediately release a port, to get an address where nothing listens.
-        let refusing = listen(host, 0).await?.local_addr();
+        let closed_port = listen(host, 0).await?.local_addr();
         let mut tls = Vec::new();
         for certificate in Certificate::ALL {
             tls.push((certificate, listen(host, 0).await?));
@@ -57,7 +57,7 @@ impl Loopback {
             site: site.local_addr(),
             partner: partner.local_addr(),
             soft: soft.local_addr(),
-            refusing,
+            refusing: closed_port,
             tls: tls
                 .iter()
                 .map(|(c, listener)| (*c, listener.local_addr()))

@@ -255,7 +255,7 @@ impl Workload {
             ),
             ("a rejected recall", of_recall("RJCT"), [1, 1, 0], "refused"),
             (
-                "a repeated refusal",
+                "a repeated rejection",
                 xml::camt_029("RECALLED-A1", "RJCR"),
                 [1, 0, 0],
                 "refused",
@@ -267,7 +267,7 @@ impl Workload {
                 "accepted",
             ),
             (
-                "a late refusal",
+                "a late rejection",
                 xml::camt_029("RECALLED-A1", "RJCR"),
                 [1, 0, 0],
                 "accepted",
@@ -294,7 +294,7 @@ impl Workload {
             "CxlDtls/OrgnlPmtInfAndSts",
             &(element("PmtInfCxlSts", "RJCR") + &listed),
         );
-        self.read_response("the refusal of a batch", &resolution(&batch), [1, 1, 0])
+        self.read_response("the rejection of a batch", &resolution(&batch), [1, 1, 0])
             .await?;
         let expected = json!({
             "UNNAMED": {"status": "settled", "recall": "accepted"},

@@ -591,7 +591,7 @@ fn see_keys(node: &TestNode, checker: &mut Checker<'_>) {
     for response in [node.get("/v1/keys"), node.get(&path)] {
         assert!(
             !String::from_utf8_lossy(&response.body).contains(&secret),
-            "it is told once"
+            "it is listed once"
         );
     }
     checker.see("keysList", &node.get("/v1/keys"));
@@ -647,7 +647,7 @@ fn the_parameters_that_are_described_are_those_that_are_taken() {
         }
         checked += 1;
         let detail = response.json()["detail"].as_str().expect("text").to_owned();
-        let (_, supported) = detail.split_once(" (supported: ").expect("it is told");
+        let (_, supported) = detail.split_once(" (supported: ").expect("it is listed");
         let supported = supported.strip_suffix(')').expect("the list is closed");
         let supported: BTreeSet<&str> = supported
             .split(", ")

@@ -440,7 +440,7 @@ impl<A: Family> Side<A> {
         }
         match event {
             Event::Peers { lookup, peers } => {
-                let requested = self.lookups.get_mut(&lookup).expect("it was asked for");
+                let requested = self.lookups.get_mut(&lookup).expect("it was requested");
                 assert!(matches!(
                     requested.request,
                     Request::GetPeers { .. } | Request::Announce { .. }
@@ -456,7 +456,7 @@ impl<A: Family> Side<A> {
                 value,
                 version,
             } => {
-                let requested = self.lookups.get_mut(&lookup).expect("it was asked for");
+                let requested = self.lookups.get_mut(&lookup).expect("it was requested");
                 let Request::Get { target, salt, .. } = &requested.request else {
                     panic!("item reported for a lookup that is not a get");
                 };
@@ -485,7 +485,7 @@ impl<A: Family> Side<A> {
                 requested.reported = Some(sequence);
             }
             Event::Samples { lookup, ids, .. } => {
-                let requested = self.lookups.get(&lookup).expect("it was asked for");
+                let requested = self.lookups.get(&lookup).expect("it was requested");
                 assert!(matches!(requested.request, Request::Sample { .. }));
                 assert!(ids.len() <= MAX_PEERS);
             }

@@ -21,7 +21,9 @@ pub(crate) fn read(
     source: Source<'_>,
     members: &Members<'_>,
 ) -> Result<(FlagSet, Vec<Fault>), Fault> {
-    let raw = members.get("features").expect("the format was told by it");
+    let raw = members
+        .get("features")
+        .expect("the format was detected by this key");
     let Some(features) = Members::of(raw) else {
         return Err(source.fault(raw, "features", "must be a list or an object"));
     };

@@ -48,7 +48,9 @@ pub(crate) fn read(
     source: Source<'_>,
     members: &Members<'_>,
 ) -> Result<(FlagSet, Vec<Fault>), Fault> {
-    let location = members.get("features").expect("the format was told by it");
+    let location = members
+        .get("features")
+        .expect("the format was detected by this key");
     let features = items(location).unwrap_or_default();
     if features.len() > MAX_FLAGS {
         let reason = format!("has more than {MAX_FLAGS} features");

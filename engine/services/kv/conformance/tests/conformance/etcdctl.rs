@@ -184,11 +184,11 @@ impl Etcdctl {
     }
 
     fn locks_and_elections(&self) {
-        let holder = self.begin("lock door");
-        assert!(holder.line().starts_with("door/"));
-        let waiter = self.begin("lock door echo inside");
+        let holder = self.begin("lock gate");
+        assert!(holder.line().starts_with("gate/"));
+        let waiter = self.begin("lock gate echo inside");
         wait_for("a second in line", || {
-            self.json("get door/ --prefix")["count"] == 2
+            self.json("get gate/ --prefix")["count"] == 2
         });
         assert_eq!(waiter.lines.try_recv(), Err(mpsc::TryRecvError::Empty));
         holder.interrupt();

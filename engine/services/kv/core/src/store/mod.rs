@@ -326,7 +326,7 @@ impl Kv {
         let outcomes: Result<_, KvError> =
             steps.iter().map(|step| self.step(step, batch)).collect();
         if outcomes.is_err() {
-            *self = before.expect("what cannot exceed is not refused");
+            *self = before.expect("a request without a limit is not rejected");
         }
         Ok((succeeded, outcomes?))
     }

@@ -259,7 +259,7 @@ impl Etcd {
                 .and_then(|step| step.response_range)
         };
         let candidates = last().map_or(0, |range| range.count);
-        let rev = last().expect("it was asked for").kvs[0].create_revision;
+        let rev = last().expect("it was requested").kvs[0].create_revision;
         let won = LeaderKey {
             name,
             key,

@@ -71,7 +71,7 @@ fn a_watch_may_begin_in_the_future() {
     assert_eq!(
         watch.line(),
         json!({"type": "progress", "revision": 1}),
-        "what has not happened has not been told"
+        "what has not happened has not been reported"
     );
     for _ in 0..4 {
         node.put("a", "1").expect_json();

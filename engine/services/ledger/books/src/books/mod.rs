@@ -353,7 +353,7 @@ impl SegmentMachine for Books {
         for command in commands {
             let response = self.execute(disk, now, command);
             let response = response.map_err(|error| self.files.fail(disk, &error))?;
-            let response = postcard::to_stdvec(&response).expect("answers encode");
+            let response = postcard::to_stdvec(&response).expect("responses encode");
             responses.push(response.into());
             self.applied = command.index;
         }

@@ -72,7 +72,7 @@ fn corrupt_models_cause_no_panic() {
 }
 
 #[test]
-#[ignore = "needs the folder that `make_models.py --all` writes, named by HOLDFAST_MODELS"]
+#[ignore = "needs the directory that `make_models.py --all` writes, named by HOLDFAST_MODELS"]
 fn further_corrupt_models_cause_no_panic() {
     let directory = std::env::var("HOLDFAST_MODELS").unwrap();
     assert!(torment(&cases::read(directory.as_ref()), 200) > 0);

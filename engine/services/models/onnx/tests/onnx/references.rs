@@ -51,7 +51,7 @@ fn converted_models_give_their_references() {
 }
 
 #[test]
-#[ignore = "needs the folder that `make_models.py --all` writes, named by HOLDFAST_MODELS"]
+#[ignore = "needs the directory that `make_models.py --all` writes, named by HOLDFAST_MODELS"]
 fn further_models_give_their_references() {
     let directory = std::env::var("HOLDFAST_MODELS").unwrap();
     let known = [

@@ -14,7 +14,7 @@ fn report(group: &str, batch: &str) -> String {
 #[test]
 fn a_transaction_without_a_status_is_rejected_only_if_the_bank_says_so() {
     let transactions = "TxInfAndSts{OrgnlEndToEndId{bare}}
-        TxInfAndSts{OrgnlEndToEndId{told} StsRsnInf{Rsn{Cd{AC04}}}}";
+        TxInfAndSts{OrgnlEndToEndId{coded} StsRsnInf{Rsn{Cd{AC04}}}}";
     let outcome = |group: &str| {
         let statuses = items!(Statuses, report(group, transactions));
         let show = |status: &holdfast_iso20022::Status| {
@@ -34,10 +34,10 @@ fn a_transaction_without_a_status_is_rejected_only_if_the_bank_says_so() {
         shown
     };
     assert_eq!(outcome("GrpSts{ACWC}"), [""; 0]);
-    assert_eq!(outcome("GrpSts{PART}"), ["told RJCT AC04"]);
+    assert_eq!(outcome("GrpSts{PART}"), ["coded RJCT AC04"]);
     assert_eq!(
         outcome("GrpSts{RJCT} StsRsnInf{Rsn{Cd{DU01}}}"),
-        ["bare RJCT DU01", "told RJCT AC04"]
+        ["bare RJCT DU01", "coded RJCT AC04"]
     );
 }
 

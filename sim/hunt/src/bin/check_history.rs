@@ -9,7 +9,7 @@ use holdfast_hunt::history::{Level, Outcome, check, read};
 use holdfast_record::text::decode;
 use std::{io::Read, process::ExitCode};
 
-const USAGE: &str = "judge FILE [LEVEL]\n\nFILE contains one event per line, in JSON or EDN; `-` is standard input. Levels: linearizable, \
+const USAGE: &str = "Arguments: FILE [LEVEL]\n\nFILE contains one event per line, in JSON or EDN; `-` is standard input. Levels: linearizable, \
  sessions, serializable, snapshot-isolation, read-committed.";
 
 fn main() -> ExitCode {
