@@ -131,7 +131,7 @@ impl<'a> Workspace<'a> {
                 findings.push(Finding {
                     file: self.manifest(member),
                     line: 1,
-                    rule: "floors",
+                    rule: "layers",
                     problem: format!("{} declares no known layer", member.name),
                     instead: "set `package.metadata.layer`; ARCHITECTURE.md lists the layers"
                         .into(),
@@ -266,7 +266,7 @@ impl<'a> Workspace<'a> {
         Finding {
             file: self.manifest(member),
             line: line.map_or(1, |i| i + 1),
-            rule: "floors",
+            rule: "layers",
             problem,
             instead: instead.to_string(),
         }

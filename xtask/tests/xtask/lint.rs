@@ -31,7 +31,7 @@ const ROOMS: [(&str, &str, &[&str]); 9] = [
     ("xtask", "xtask", &["holdfast-reports"]),
 ];
 
-/// A workspace with a room on every floor. The crates of others are empty ones beside it, so that nothing is fetched.
+/// A workspace with a crate in every layer. Third-party crates are empty ones beside it, so that nothing is fetched.
 struct Fixture {
     dir: TempDir,
 }
@@ -265,7 +265,7 @@ fn an_arrow_that_points_up_is_found() {
     fixture.depend("engine/protocols/raft", "holdfast-host");
     assert_eq!(
         fixture.finding(),
-        "engine/protocols/raft/Cargo.toml:10: [floors] holdfast-raft depends on holdfast-host, which is not in a lower \
+        "engine/protocols/raft/Cargo.toml:10: [layers] holdfast-raft depends on holdfast-host, which is not in a lower \
          layer; it may depend on the layers [common]"
     );
     let fixture = Fixture::build();
@@ -328,7 +328,7 @@ fn a_simulator_that_comes_along_with_another_crate_is_found() {
         "{finding}"
     );
     assert!(
-        finding.starts_with("engine/host/Cargo.toml:10: [floors]"),
+        finding.starts_with("engine/host/Cargo.toml:10: [layers]"),
         "{finding}"
     );
 }
