@@ -33,6 +33,7 @@ async fn activate<M: Merge>(journal: &Journal) {
             backend.host.sleep(RETRY_DELAY).await;
             continue;
         }
+        // The empty batch is a probe: it fails with `NotUpgraded` unless all members support journals.
         match backend
             .tables
             .propose::<Merger<M>>(None, &Batch::default())
@@ -74,10 +75,12 @@ async fn commit<M: Merge>(journal: &Journal) {
             return;
         }
 
+        // Cleared before the batch is taken, so that a request that arrives later still cuts the next wait short.
         journal.0.is_urgent.send_replace(false);
         let entries = next_batch(journal);
         let is_all = journal.queue().len() == entries.len();
         match propose::<M>(journal, support, &entries).await {
+            // Waiting helps only to fill the next batch. A backlog is proposed at once.
             Ok(()) if is_all => journal.batch_for(COMMAND_INTERVAL).await,
             Ok(()) => {}
             Err(problem) => {
@@ -138,6 +141,7 @@ async fn propose<M: Merge>(
         .map(|entry| entry.payload.len())
         .max()
         .unwrap_or(0);
+    // Only an entry that is alone in its batch needs more than one round. Empty payloads still need one.
     for start in (0..longest.max(1)).step_by(COMMAND_BYTES) {
         let batch = Batch(
             entries
@@ -150,6 +154,8 @@ async fn propose<M: Merge>(
             .map_err(|error| backend.not_applied(error))?
             .outcome;
         let merged = merged.expect("a merge is never rejected");
+        // Entries leave the queue by what the tables report, not by what was proposed: a fragment completes no write,
+        // and a peer may have committed further ones.
         journal.change(|queue| {
             merged
                 .into_iter()

@@ -92,6 +92,7 @@ impl Journal {
             reply_to: 0,
             merged: 0,
             held: actors
+                // Only stored writes are reported, because the peer counts this status towards a write quorum.
                 .map(|actor| (actor, queue.last_sequence_up_to(actor, stored)))
                 .collect(),
         }
@@ -128,6 +129,7 @@ impl Journal {
                         self.handle(from, message, &mut partials).await;
                     }
                 }
+                // Messages lost to lag need no recovery, since announcements and queries are repeated.
                 Ok(_) | Err(RecvError::Lagged(_)) => {}
                 Err(RecvError::Closed) => return,
             }
@@ -152,6 +154,7 @@ impl Journal {
         };
 
         let actors = Vec::from_iter(status.held.keys().copied());
+        // Refresh before comparing, so that writes that this node's tables already have are not pulled.
         let Ok(merged) = self.refresh(actors.clone()).await else {
             return;
         };
@@ -196,6 +199,7 @@ impl Journal {
         let mut fragments = Vec::new();
         let mut bytes = 0;
         for pending in self.queue().of_actor(actor, after) {
+            // The peer's offset applies only to the write that it names, which may have been committed since.
             let start = if pending.entry.sequence == partial {
                 length
             } else {
@@ -204,6 +208,7 @@ impl Journal {
             let fragment = pending.entry.fragment(start, MESSAGE_BYTES);
             bytes += fragment.part.bytes();
             fragments.push(fragment);
+            // A fragment that leaves its write incomplete fills the message, so no later write can overtake it.
             if bytes > MESSAGE_BYTES {
                 break;
             }
@@ -223,6 +228,8 @@ impl Journal {
         let actor = fragments.first()?.part.actor;
         let last_sequence = self.queue().last_sequence(actor);
         let total = fragments.iter().map(|fragment| fragment.total).sum();
+        // Skipped writes are known to be committed only relative to `after`. If this node's number has moved, the
+        // response is to an older pull.
         if last_sequence != after || self.admit(total).is_err() {
             return None;
         }
@@ -233,6 +240,7 @@ impl Journal {
             if *sequence != fragment.part.sequence {
                 (*sequence, *bytes) = (fragment.part.sequence, Vec::new());
             }
+            // The fragment is a duplicate, or follows a lost one. The next status makes this node pull again.
             if bytes.len() != fragment.start {
                 return None;
             }
@@ -264,6 +272,7 @@ impl Journal {
             while let First::One(_) = first(peers.changed(), &mut interval).await {
                 let last_query = self.0.last_query.load(Ordering::Relaxed);
                 let mut responses = peers.borrow_and_update().clone();
+                // A response to an earlier query may predate writes that the caller must see.
                 responses.retain(|_, status| (first_query..=last_query).contains(&status.reply_to));
                 if is_done(responses).await {
                     return;
@@ -300,6 +309,8 @@ impl Journal {
             }
             let merged = journal.refresh(Vec::new()).await.unwrap_or(0);
             let queue = journal.queue();
+            // A peer's status omits most actors whose writes are all committed, so the count of merged writes stands in
+            // for them.
             let is_covered = |status: &&Status| {
                 status.merged <= merged
                     && status

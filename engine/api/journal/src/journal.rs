@@ -127,6 +127,7 @@ impl Journal {
         let directory = context.setup.node.data.join(JOURNALS).join(M::SERVICE);
         *lock(&self.0.store) = Some(Store::new(directory));
         let loaded = self.load().await;
+        // The loaded entries came from the disk, so the writer need not store them again.
         self.0
             .progress
             .send_modify(|progress| progress.stored = progress.last);
@@ -160,6 +161,8 @@ impl Journal {
         let actor = self.0.actor;
         self.activate();
         self.change(|queue| {
+            // The number is chosen and used under one lock, and a rejected write consumes none. Peers take a gap in an
+            // actor's sequence to mean that the missing writes are committed.
             let sequence = queue.last_sequence(actor) + 1;
             let entry = Entry::new(actor, sequence, key.to_owned(), payload);
             self.check_room(queue, entry.payload.len())?;
@@ -291,7 +294,9 @@ impl Journal {
         let result = change(&mut queue);
         let last = queue.last_position();
         let committed = queue.committed_position();
+        // The queue is still locked, so concurrent changes publish their positions in order.
         self.0.progress.send_if_modified(|progress| {
+            // A committed entry leaves the queue and may never be written here, but `stored` must not wait for it.
             let stored = progress.stored.max(committed);
             let new = Progress {
                 last,
@@ -321,6 +326,7 @@ impl Journal {
                 .settings
                 .get()
                 .map_or(MAX_BYTES, |settings| settings.max_bytes);
+            // An empty journal takes a write of any size, or one above the limit could never be accepted.
             queue.len() == 0 || queue.bytes() + bytes <= max_bytes
         };
         if fits {
@@ -341,6 +347,7 @@ impl Journal {
         let read = self
             .0
             .backend
+            // A stale read needs no leader, and is safe: it can only understate what is committed.
             .read_tables(Consistency::Stale, move |reader| {
                 let merged = actors
                     .into_iter()

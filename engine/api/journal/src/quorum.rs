@@ -102,6 +102,7 @@ impl Journal {
             } else {
                 self.stored(ticket.position).await;
             }
+            // A commit proves a majority, and the local disk proves one node. Any other number needs the peers' word.
             if nodes > 1 && nodes != majority {
                 self.replicated(ticket, nodes - 1).await;
             }

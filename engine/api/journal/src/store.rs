@@ -63,6 +63,7 @@ impl Store {
                 tracing::error!(%error, path = %path.display(), "the journal is corrupt");
                 self.corruption = Some(format!("{}: {error}", path.display()));
                 self.quarantine(disk)?;
+                // The entries read before the corruption are now only in quarantine and in memory.
                 unwritten = 0;
                 Log::open(disk, &path, OPTIONS, 1, 0, &mut |_| {})
             }
@@ -88,6 +89,7 @@ impl Store {
                 return Err(error);
             }
         };
+        // The restored file is removed only after this sync, so its entries are always in at least one of the two.
         self.guarded(disk, |log, disk| write(log, disk, &entries[unwritten..]))?;
         if is_restored {
             // Entries that are loaded twice are ignored.
@@ -110,6 +112,7 @@ impl Store {
         self.batches
             .extend(batch.last().map(|last| (last.position, next)));
 
+        // The position in the log is known only for the end of each batch, so a partly committed batch stays.
         let obsolete = self
             .batches
             .partition_point(|(position, _)| *position <= committed);

@@ -55,11 +55,14 @@ impl Journal {
             if let Err(error) = result {
                 tracing::warn!(service = self.0.service, %error, "cannot write the journal");
                 host.sleep(RETRY_DELAY).await;
+                // It is unknown what the failed operation left on the disk. Entries that are stored twice are ignored
+                // when loaded.
                 written = 0;
                 result = self.load().await;
                 continue;
             }
 
+            // Entries that are already committed need no write, so they do not wake the writer.
             let has_new_entries =
                 self.wait_for(|progress| progress.last > written.max(progress.committed));
             if !has_records {
@@ -84,6 +87,8 @@ impl Journal {
 
     /// Makes the entries after `position` durable. Returns the last position.
     async fn sync(&self, position: u64) -> io::Result<u64> {
+        // One lock for all three: `last` is reported as stored below, so it must not include an entry that the batch
+        // lacks.
         let (batch, last, committed) = {
             let queue = self.queue();
             (
@@ -111,6 +116,7 @@ impl Journal {
         synced.await?;
         self.0
             .progress
+            // A commit during the write may have advanced `stored` beyond `last`.
             .send_modify(|progress| progress.stored = progress.stored.max(last));
         Ok(last)
     }

@@ -121,6 +121,7 @@ impl Configuration {
         let new = self.with(changes)?;
         let removed = self.voters.iter().filter(|id| !new.voters.contains(id));
         let added = new.voters.iter().filter(|id| !self.voters.contains(id));
+        // With at most one voter's difference, every old majority overlaps every new one (dissertation, 4.1).
         match removed.count() + added.count() {
             0 | 1 => Ok(new),
             _ => Err(ChangeError::TooManyVoters),

@@ -26,6 +26,7 @@ impl SeenProposals {
     /// duplicate.
     pub fn take(&mut self, from: NodeId, incarnation: u64, number: u64) -> bool {
         let key = (from, incarnation);
+        // No window is evicted to make room: its duplicates would then look new, and be appended twice.
         if !self.windows.contains_key(&key) && self.windows.len() == MAX_INCARNATIONS {
             return false;
         }

@@ -68,6 +68,8 @@ impl Evicted {
             let term = entry.term;
             let mut bytes = entry.payload.len() as u64;
             total += bytes;
+            // Runs from earlier calls are not extended. `release` frees only whole runs, so one that kept growing would
+            // never be freed.
             if self.runs.len() > old_runs
                 && let Some(run) = self.runs.pop_back_if(|run| run.term == term)
             {

@@ -11,6 +11,8 @@ impl Raft {
     pub(crate) fn tick_leader(&mut self, now: Nanos) {
         if now >= self.contact.saturating_add(self.config.election_timeout) {
             self.contact = now;
+            // A leader that is cut off would otherwise keep accepting requests that it cannot commit (dissertation,
+            // 6.2).
             if self.config.check_quorum && !self.is_quorum_active() {
                 self.push(Output::Event(Event::LostQuorum));
                 self.become_follower(now, self.term, None);
@@ -65,6 +67,7 @@ impl Raft {
                 number,
                 mut payloads,
             } => {
+                // Only `take_change` may append a membership change, whatever the sender has checked.
                 payloads.retain(|payload| !GroupChange::is_marked(payload));
                 let is_new = self.seen_proposals.take(from, incarnation, number)
                     || planted!(self.config.mutant, ProposalTakenTwice);
@@ -150,6 +153,7 @@ impl Raft {
             return self.send_snapshot(at);
         };
         let full = progress.mode == Mode::Replicate && progress.is_window_full();
+        // The entries are evicted. Only one read per follower is outstanding, and `send_evicted` resumes from it.
         if !full && progress.next < self.log.first_index() {
             if !std::mem::replace(&mut progress.is_reading, true) {
                 self.log_reads.push_back(LogRead {
@@ -161,6 +165,8 @@ impl Raft {
             }
             return false;
         }
+        // With a full window, an empty append still goes out. If all appends in flight were lost, its rejection is what
+        // restarts replication.
         let entries = if full {
             Vec::new()
         } else {
@@ -222,11 +228,13 @@ impl Raft {
 
     fn send_snapshot(&mut self, at: usize) -> bool {
         let progress = &mut self.progress[at];
+        // A snapshot is expensive, and would be outdated by the time an unresponsive follower returns.
         if !progress.active {
             return false;
         }
         let first = self.log.evicted.first_index();
         let meta = match &self.log.to_send {
+            // The log no longer continues from this snapshot, so the follower would need another one right away.
             Some(meta) if meta.index + 1 < first => SnapshotMeta::default(),
             Some(meta) => meta.clone(),
             None => self.log.snapshot.clone(),
@@ -257,12 +265,15 @@ impl Raft {
         let progress = &mut self.progress[at];
         progress.active = true;
         let advanced = progress.acknowledge(matched);
+        // Other acknowledgements that add nothing are duplicated or reordered. This one answers a probe that had no new
+        // entries, and without it the follower would stay in `Probe`.
         let ends_probe = progress.mode == Mode::Probe && progress.matched == matched;
         if !advanced && !ends_probe {
             return;
         }
         match progress.mode {
             Mode::Probe => progress.become_replicate(),
+            // The follower can continue from the log, whether it got there by this snapshot or another.
             Mode::Snapshot(_) if progress.matched + 1 >= first => progress.become_replicate(),
             // The follower has the snapshot, but the entries after it have since been compacted. The next probe detects
             // this.
@@ -271,12 +282,14 @@ impl Raft {
             Mode::Replicate => progress.free_to(matched),
         }
         if self.advance_commit() {
+            // The first commit of a term unblocks the reads that a quorum has already confirmed.
             self.release_reads(now);
             self.broadcast_append(now);
         } else if self.can_send_commit(at) {
             self.send_append(at, Empty::Send);
         }
         while self.send_append(at, Empty::Skip) {}
+        // The target has caught up, so no voter can reject it for its log (dissertation, 3.10).
         if self.transferee() == Some(from) && self.progress[at].matched == self.log.last_index() {
             self.send_timeout_now(from);
         }
@@ -284,6 +297,7 @@ impl Raft {
 
     fn can_send_commit(&self, at: usize) -> bool {
         let progress = &self.progress[at];
+        // The second condition skips a follower that already knows the commit of everything that it has been sent.
         self.log.commit > progress.sent_commit && progress.sent_commit < progress.next - 1
     }
 
@@ -296,6 +310,8 @@ impl Raft {
         hint_term: u64,
     ) {
         let Some(at) = self.at(from) else { return };
+        // The follower's terms up to `hint_index` are at most `hint_term`, so entries here with a higher term cannot
+        // match. Skipping them saves a probe for each.
         let hint = if hint_term > 0 {
             find_hint(&self.log, hint_index, hint_term)
         } else {
@@ -352,6 +368,7 @@ impl Raft {
             return false;
         }
         let by_counting = planted!(self.config.mutant, CommitOldTermByCounting);
+        // An entry of an earlier term can be on a majority and still be overwritten by a later leader (figure 8).
         if !by_counting && self.log.term_at(index) != Some(self.term) {
             return false;
         }
@@ -372,12 +389,15 @@ impl Raft {
                 progress.round = round;
                 continue;
             }
+            // The follower's log is known to match only up to `matched`. A higher commit index could make it commit
+            // entries from a deposed leader.
             let commit = progress.matched.min(self.log.commit);
             progress.sent_commit = progress.sent_commit.max(commit);
             let to = progress.id;
             let body = self.heartbeat(to, commit, round, is_quiesce);
             self.send(to, body);
         }
+        // A sole voter is its own quorum, and gets no reply that would confirm the round.
         self.confirm_rounds(now);
         self.quiesce_if_acknowledged();
     }
@@ -388,7 +408,10 @@ impl Raft {
         let progress = &mut self.progress[at];
         progress.active = true;
         progress.handle_heartbeat_reply(round);
+        // Replies can be reordered. A round that has not been sent yet must not count, or it would confirm future
+        // reads.
         progress.round = progress.round.max(round.min(self.reads.round()));
+        // Appends have no retransmission timer. This one either repeats a lost probe or exposes a gap.
         if progress.matched < last || progress.mode == Mode::Probe {
             self.send_append(at, Empty::Send);
         }
@@ -462,6 +485,7 @@ impl Raft {
         if !self.may_read() {
             return;
         }
+        // The commit index is at least what it was when each read arrived, and a later index is still linearizable.
         let index = self.log.commit;
         let ready = self.reads.take_confirmed();
         if !ready.is_empty() {
@@ -471,6 +495,7 @@ impl Raft {
         for read in ready {
             self.respond_to_read(read, index);
         }
+        // Reads that arrived during the confirmed round would otherwise wait for the next periodic heartbeat.
         if self.reads.wants_round() {
             self.broadcast_heartbeat(now);
         }
@@ -514,6 +539,7 @@ impl Raft {
     }
 
     fn send_timeout_now(&mut self, to: NodeId) {
+        // The target's vote requests bypass the voters' promises, on which the lease rests.
         if !planted!(self.config.mutant, LeaseOutlivesOrder) {
             self.reads.void_lease();
         }

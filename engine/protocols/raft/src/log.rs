@@ -45,6 +45,7 @@ impl RaftLog {
         };
         let entries: VecDeque<Entry> = entries.into_iter().filter(|e| e.index > base.0).collect();
         let last = entries.back().map_or(base.0, |e| e.index);
+        // The stored commit index is only a lower bound. Whatever is in the snapshot or applied was committed too.
         let commit = commit.clamp(base.0, last);
         assert!(applied >= base.0 && applied <= last);
         RaftLog {
@@ -114,6 +115,7 @@ impl RaftLog {
     }
 
     pub fn is_up_to_date(&self, index: Index, term: Term) -> bool {
+        // The term decides before the length (section 5.4.1): a longer log may end in a deposed leader's entries.
         (term, index) >= (self.last_term(), self.last_index())
     }
 
@@ -160,6 +162,7 @@ impl RaftLog {
         self.bytes -= bytes_of(self.entries.range(keep..));
         self.bytes += bytes_of(&entries);
         self.entries.truncate(keep);
+        // The disk still has the old entries at these indexes, so the new ones are neither durable nor submitted.
         self.stable = self.stable.min(first.index - 1);
         self.handed = self.handed.min(first.index - 1);
         self.entries.extend(entries);
@@ -184,6 +187,7 @@ impl RaftLog {
     }
 
     pub fn evict(&mut self, to: Index) {
+        // A follower that needs a removed entry gets the snapshot instead, so the snapshot must cover it.
         let to = to.min(self.snapshot.index).min(self.applied);
         if to <= self.base.0 {
             return;

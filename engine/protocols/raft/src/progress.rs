@@ -200,6 +200,7 @@ impl Progress {
 
     pub(crate) fn become_probe(&mut self) {
         self.next = match self.mode {
+            // The follower may not have acknowledged the snapshot yet. Probing from `matched` would send it again.
             Mode::Snapshot(index) => (self.matched + 1).max(index + 1),
             _ => self.matched + 1,
         };
@@ -228,6 +229,7 @@ impl Progress {
     pub(crate) fn sent(&mut self, entries: usize, bytes: u64, round: u64) {
         match self.mode {
             Mode::Replicate => {
+                // `next` advances before the acknowledgement, which is what pipelines appends (dissertation, 10.2.2).
                 if entries > 0 {
                     self.next += entries as Index;
                     self.inflights.sent.push_back((self.next - 1, bytes));
@@ -257,6 +259,7 @@ impl Progress {
 
     /// Records that the replica has all entries up to `index`. Returns whether the match index advanced.
     pub(crate) fn acknowledge(&mut self, index: Index) -> bool {
+        // Acknowledgements can be reordered, and an older one must not lower the match index.
         if index <= self.matched {
             return false;
         }
@@ -272,6 +275,7 @@ impl Progress {
     /// entries.
     pub(crate) fn handle_rejection(&mut self, rejected: Index, hint: Index) -> bool {
         if self.mode == Mode::Replicate {
+            // The follower has acknowledged this index, so the rejection was overtaken by that acknowledgement.
             if rejected <= self.matched {
                 return false;
             }
@@ -281,6 +285,7 @@ impl Progress {
             self.become_probe();
             return true;
         }
+        // Only the rejection of the current probe counts. Those of earlier appends may still be arriving.
         if self.next - 1 != rejected {
             return false;
         }
@@ -293,6 +298,7 @@ impl Progress {
             self.matched = hint;
         }
         self.stale_rejections = 0;
+        // The probe moves back by at least one entry, so that the search ends, but not into the acknowledged prefix.
         self.next = rejected.min(hint + 1).max(self.matched + 1);
         self.sent_commit = self.sent_commit.min(self.next - 1);
         self.paused = false;

@@ -16,6 +16,7 @@ pub enum VoteResult {
 /// Returns the highest index acknowledged by a majority of `voters`, or `Index::MAX` if `voters` is empty.
 pub fn committed(voters: &[NodeId], mut acked: impl FnMut(NodeId) -> Option<Index>) -> Index {
     let n = voters.len();
+    // This makes the empty half of a non-joint configuration neutral in `joint_committed`.
     if n == 0 {
         return Index::MAX;
     }
@@ -31,6 +32,7 @@ pub fn committed(voters: &[NodeId], mut acked: impl FnMut(NodeId) -> Option<Inde
         *slot = acked(*id).unwrap_or(0);
     }
     indexes.sort_unstable();
+    // In ascending order, this index and those after it are exactly a majority.
     indexes[n - (n / 2 + 1)]
 }
 

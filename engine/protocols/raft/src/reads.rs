@@ -77,6 +77,8 @@ impl Reads {
         }
         self.confirmed = round;
         while let Some((sent, at)) = self.sent.pop_front_if(|(sent, _)| *sent <= round) {
+            // The lease starts when the round was sent, because no voter's promise can have begun earlier. Only this
+            // round is known to have reached a quorum.
             if sent == round {
                 self.lease_start = Some(at);
             }

@@ -203,6 +203,8 @@ impl Layout {
             written: 0,
             buffer: header.encode().to_vec(),
         };
+        // `finish` syncs before the rename. The new file may replace a segment with acknowledged records, so it must be
+        // complete before it has that name.
         let result = body(disk, &mut writer).and_then(|()| writer.finish(disk));
         disk.close(file);
         let end = result?;

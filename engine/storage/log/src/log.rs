@@ -151,6 +151,8 @@ impl Log {
             });
         }
         let full = self.tail.offset + size > self.layout.options.segment_bytes;
+        // An empty segment takes a record of any size. Its successor would have the same first position, and so the
+        // same file name.
         if full && self.last_segment().first < position {
             self.start_segment();
         }
@@ -161,6 +163,7 @@ impl Log {
             length,
             position,
             kind,
+            // Recovery uses this as proof: a hole below it is corruption, not a torn tail.
             durable_next: self.durable_next,
         };
         let (bytes, checksum) = header.encode(self.layout.seed);
@@ -197,6 +200,7 @@ impl Log {
     fn start_segment(&mut self) {
         let first = self.tail.position;
         let unit = SECTOR_BYTES as usize;
+        // Each segment's part of the buffer is a write of its own, and must end on a sector boundary.
         self.buffer
             .resize(self.buffer.len().next_multiple_of(unit), 0);
         self.splits.push(Split {
@@ -241,11 +245,13 @@ impl Log {
                 .map_err(io_error("create", &path))?;
             self.names_dirty = true;
             let active = Active::new(file, split.first, 0);
+            // The full segment stays open, because the next sync must still cover its last write.
             self.retired
                 .push(std::mem::replace(&mut self.active, active).file);
             let end = splits.get(index + 1).map_or(padded, |next| next.at);
             self.write_portion(disk, split.at..end)?;
         }
+        // The next record starts after the padding, so that this sector is never written again.
         self.tail.offset = round_up(self.tail.offset, SECTOR_BYTES);
         assert_eq!(self.tail.offset, self.active.written);
         self.buffer.clear();
@@ -261,6 +267,7 @@ impl Log {
     ) -> Result<(), LogError> {
         let end = self.active.written + portion.len() as u64;
         let is_last = portion.end == self.buffer.len();
+        // The zeros are appended to the buffer itself, which is possible only after its last portion.
         if is_last && portion.len() <= SMALL_WRITE_BYTES && end > self.active.preallocated {
             let available = self.layout.options.segment_bytes.saturating_sub(end);
             let zeros = preallocated_bytes(end).min(available / SECTOR_BYTES * SECTOR_BYTES);
@@ -298,10 +305,12 @@ impl Log {
         }
         disk.sync(self.active.file)
             .map_err(|error| self.active_error("sync", error))?;
+        // Syncing a file does not make its name durable. A new segment could vanish with its acknowledged records.
         if self.names_dirty {
             self.layout.sync_names(disk)?;
             self.names_dirty = false;
         }
+        // Only now, because later records store this value as proof of what was durable.
         self.durable_next = self.flushed_next;
         Ok(())
     }
@@ -312,6 +321,7 @@ impl Log {
     pub fn close(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
         self.sync(disk)?;
         self.guarded(|log| {
+            // This needs no sync: if the zeros survive a crash, recovery recognizes them as preallocated.
             if log.active.preallocated > log.active.written {
                 disk.set_len(log.active.file, log.active.written)
                     .map_err(|error| log.active_error("truncate", error))?;
@@ -351,6 +361,7 @@ impl Log {
         visitor: &mut dyn FnMut(Record<'_>),
     ) -> Result<u64, LogError> {
         self.usable()?;
+        // The bound is `flushed_next`, not `next`: later records are only in the buffer, and this reads the files.
         if position < self.first() || position > self.flushed_next {
             return Err(self.out_of_range(position, self.flushed_next));
         }

@@ -149,6 +149,7 @@ impl SegmentReader {
         if self.padding_read_last {
             self.all_zero(disk, cursor.offset, sector.min(self.len))?;
         }
+        // Without zero padding, no write is known to have ended here, so the hole is at the cursor itself.
         match far {
             Step::Hole { .. } | Step::End if !padded => Ok(near),
             far => self.or_zero_record(disk, cursor, far),
@@ -175,6 +176,8 @@ impl SegmentReader {
         if header.position != cursor.position {
             return hole(CorruptionReason::Misplaced);
         }
+        // A stale record can have a valid checksum and the right position. Only the chain shows that it followed a
+        // different predecessor.
         if header.chain != cursor.chain {
             return hole(CorruptionReason::Chain);
         }
@@ -255,6 +258,7 @@ impl SegmentReader {
     /// Returns whether only preallocated zeros follow the write that ends at `offset`.
     pub fn is_preallocated_from(&mut self, disk: &mut dyn Disk, offset: u64) -> io::Result<bool> {
         let end = round_up(offset, SECTOR_BYTES);
+        // More zeros than a write could have preallocated are not a clean end.
         let possible = end + 1..=end + preallocated_bytes(end);
         Ok(possible.contains(&self.len) && self.all_zero(disk, offset, self.len)?)
     }
@@ -276,6 +280,7 @@ impl SegmentReader {
             self.window.resize(length as usize, 0);
             self.window_offset = offset;
             if let Err(error) = read_exact_at(disk, self.file, offset, &mut self.window) {
+                // The buffer is partly overwritten, and must not be served to a later call.
                 self.window.clear();
                 return Err(error);
             }

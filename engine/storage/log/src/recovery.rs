@@ -106,6 +106,7 @@ fn prepare(
         if !list_segments(disk, layout)?.is_empty() {
             return Err(LogError::Inconsistent("missing, although segments exist"));
         }
+        // Creation is a truncation to an empty log, so the next open completes it after a crash.
         let cut = Cut {
             from: first_if_new,
             chain: 0,
@@ -118,11 +119,13 @@ fn prepare(
             cut: None,
         });
     };
+    // This precedes the scan, which would otherwise return records that the truncation has removed.
     if let Some(cut) = state.cut.take() {
         finish_cut(disk, layout, state.floor, cut)?;
         state.required = cut.from;
         manifest.write(disk, &state)?;
     }
+    // A crash in `truncate_prefix` can leave segments below the floor, with gaps between them.
     remove_segments(disk, layout, |first| first < state.floor)?;
     Ok(state)
 }
@@ -162,6 +165,7 @@ fn recover(
     let firsts = list_segments(disk, &scan.layout)?;
     scan.check_names(&firsts)?;
     let hole = scan.read_all(disk, &firsts, visitor)?;
+    // Classify before repairing, so that the segments of a corrupt log are left as they were found.
     let torn = scan.classify_hole(disk, &firsts, hole)?;
     let keep_torn = torn.is_some() && planted!(scan.layout.options.mutant, KeepTornTail);
     let end = if keep_torn {
@@ -180,6 +184,8 @@ fn recover(
         durable_next: scan.cursor.position,
         cut: None,
     };
+    // The manifest follows the rewrite, which is what makes these records durable. From here on, their loss is reported
+    // as corruption.
     if state != scan.state {
         manifest.write(disk, &state)?;
     }
@@ -295,6 +301,7 @@ impl Scan {
         self.cursor = segment.marks[0];
         self.layout.segments.push(segment.clone());
         let stop = loop {
+            // The file may have more valid records, but a truncation or an earlier recovery has superseded them.
             if self.cursor.position == limit {
                 break None;
             }
@@ -312,6 +319,7 @@ impl Scan {
                         payload: reader.payload(offset, &header),
                     });
                 }
+                // Its header is valid, so this is a lowered limit and not a torn write. Truncating would lose data.
                 Step::TooLarge { length } => {
                     return Err(self.layout.too_large(self.cursor.position, length));
                 }
@@ -374,6 +382,8 @@ impl Scan {
             next_readable: None,
         };
         let mut bytes_cut = 0;
+        // A readable record after the hole proves nothing by itself, because unsynced sectors reach the disk in any
+        // order. What counts is whether it was written after the missing record had been synced.
         for (index, first) in firsts.iter().enumerate().skip(hole.file) {
             let offset = if index == hole.file { hole.offset } else { 0 };
             let mut reader = self.layout.reader(disk, *first)?;
@@ -396,6 +406,7 @@ impl Scan {
             && [self.state.floor, self.state.required].contains(&firsts[hole.file]);
         let was_durable = evidence.durable_next > position || durable_header;
         if was_durable && !planted!(self.layout.options.mutant, MiddleDamageIsTail) {
+            // Truncating here would drop acknowledged records, and Raft's majorities rely on each copy.
             return Err(match hole.reason {
                 None => LogError::MissingSegment {
                     first: position,
@@ -410,6 +421,7 @@ impl Scan {
                 },
             });
         }
+        // A clean end counts only in the last file. A later segment must be removed, since records before it are lost.
         if is_last && (hole.reason.is_none() || self.is_preallocated(disk, firsts, &hole)?) {
             return Ok(None);
         }
@@ -468,6 +480,8 @@ impl Scan {
     fn rewrite_tail(&mut self, disk: &mut dyn Disk, torn: bool) -> Result<u64, LogError> {
         let next = self.cursor.position;
         let from = self.durable_next.clamp(self.state.floor, next);
+        // A torn tail needs a new segment even if there is nothing to copy. Appending in place could leave remains of
+        // the torn write after the new records.
         if from == next && !torn {
             return Ok(round_up(self.cursor.offset, SECTOR_BYTES));
         }

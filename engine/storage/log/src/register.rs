@@ -210,6 +210,7 @@ impl Register {
                 length: value.len(),
             });
         }
+        // Poisoned until the write has succeeded, so that every early return leaves it that way.
         self.state = State::Poisoned;
         if planted!(self.options.mutant, SplitRegisterWrite) {
             split_register::stage(disk, self.file, self.options.identity, value)
@@ -217,6 +218,7 @@ impl Register {
         } else {
             self.generation += 1;
             let bytes = encode_slot(self.options.identity, self.generation, Some(value));
+            // Never the durable slot: if this write is torn, that slot still has the previous value.
             let offset = (1 - self.durable_slot) * SLOT_BYTES;
             write_all_at(disk, self.file, offset, &bytes).map_err(self.io("write"))?;
         }
@@ -232,9 +234,13 @@ impl Register {
             State::Poisoned => return Err(RegisterError::Poisoned),
             State::Staged => {}
         }
+        // A failed sync is not retried. The kernel may have marked the pages clean, so a retry could succeed without
+        // writing them.
         self.state = State::Poisoned;
         disk.sync(self.file).map_err(self.io("sync"))?;
         self.state = State::Clean;
+        // The slots swap only now, so a second `stage` before the sync overwrites the staged value, not the durable
+        // one.
         self.durable_slot = 1 - self.durable_slot;
         Ok(())
     }
@@ -269,6 +275,8 @@ impl Register {
         let file = disk
             .open(&temporary, OpenMode::Create)
             .map_err(self.io("create"))?;
+        // A crash may have left a temporary file. The sync precedes the rename, or a power failure could leave the name
+        // on a file without contents.
         let written = disk
             .set_len(file, 0)
             .and_then(|()| write_all_at(disk, file, 0, &bytes))
@@ -328,6 +336,8 @@ impl Register {
     }
 
     fn decode(&self, block: &[u8]) -> Result<Option<Stored>, RegisterError> {
+        // The length is not verified yet, so it is bounded before it selects the bytes to checksum. The version and
+        // identity are read only afterwards, so that a torn copy is skipped instead of being reported as foreign.
         let length = u32_at(block, 32) as usize;
         if block[..8] != MAGIC
             || length > REGISTER_MAX_BYTES

@@ -30,6 +30,7 @@ impl Log {
         if from == self.next() {
             return Ok(());
         }
+        // The manifest is about to declare all records before `from` durable.
         self.sync(disk)?;
         self.guarded(|log| {
             let chain = log.chain_before(disk, from)?;
@@ -49,12 +50,14 @@ impl Log {
         if first_retained == 0 {
             return Ok(());
         }
+        // The new first segment must be durable before the manifest requires it.
         self.sync(disk)?;
         self.guarded(|log| {
             let state = ManifestState {
                 floor: log.layout.segments[first_retained].first,
                 ..log.manifest_state()
             };
+            // The manifest goes first. After a crash, a missing segment at the old floor would look like data loss.
             log.manifest.write(disk, &state)?;
             remove_segments(disk, &log.layout, |first| first < state.floor)?;
             log.layout.segments.drain(..first_retained);
@@ -109,6 +112,7 @@ impl Log {
             .open(&path, OpenMode::Write)
             .map_err(io_error("open", &path))?;
         self.active = Active::new(file, cut.from, end);
+        // `install_segment` has synced the directory.
         self.names_dirty = false;
         self.tail = Cursor {
             offset: end,
@@ -132,14 +136,17 @@ pub(crate) fn restart(
 ) -> Result<u64, LogError> {
     let mut state = ManifestState {
         floor,
+        // The segment at `cut.from` may not exist yet, so it is required only after the truncation.
         required: floor,
         durable_next: cut.from,
         cut: Some(cut),
     };
+    // This is the commit point: after a crash, the next open redoes the rest.
     manifest.write(disk, &state)?;
     let end = finish_cut(disk, layout, floor, cut)?;
     state.required = cut.from;
     state.cut = None;
+    // This must be durable before any append, or the next open would redo the truncation and drop the new records.
     manifest.write(disk, &state)?;
     Ok(end)
 }

@@ -85,6 +85,8 @@ impl Raft {
             Body::Appended { matched } if matched < self.log.commit => {
                 self.send_committed(peer, matched);
             }
+            // Entries up to the commit index are the same on every member, so a response that starts there can be taken
+            // from a non-leader. A delayed or duplicated one starts earlier, and is dropped.
             Body::Append {
                 prev_index,
                 prev_term,
@@ -139,6 +141,7 @@ impl Raft {
     fn send_committed(&mut self, peer: NodeId, prev_index: Index) {
         let commit = self.log.commit;
         if let Some(prev_term) = self.log.term_at(prev_index) {
+            // Nothing beyond the commit index is sent, because the receiver commits all that it gets.
             let entries = (self.log).slice(prev_index + 1, commit, self.config.max_append_bytes);
             let append = Body::Append {
                 prev_index,
@@ -163,6 +166,7 @@ impl Raft {
         let Some(limit) = self.source_limit(peer) else {
             return;
         };
+        // The source may have committed more since its announcement, in a term that this replica has not entered.
         entries.retain(|entry| entry.index <= limit && entry.term <= self.term);
         let Some(last) = entries.last().map(|entry| entry.index) else {
             return;

@@ -9,10 +9,13 @@ use holdfast_planted::planted;
 
 impl Raft {
     pub(super) fn start_campaign(&mut self, now: Nanos, kind: Campaign) {
+        // A won pre-vote is exempt: it passed this check when it began.
         if kind != Campaign::Election && self.has_change_to_apply() {
             return self.reset_election_clock(now);
         }
         let pre = self.config.pre_vote && kind == Campaign::Timeout;
+        // A pre-vote changes neither term nor vote, so a partitioned node does not return with a higher term and depose
+        // the leader.
         let (term, role) = if pre {
             (self.term + 1, Role::PreCandidate)
         } else {
@@ -33,6 +36,8 @@ impl Raft {
         let configuration = self.configuration.clone();
         for to in configuration.members() {
             if to != self.config.id && configuration.is_voter(to) {
+                // The requests need not wait for the disk: the node cannot win before its own vote is counted, unless a
+                // majority of the others elects it.
                 self.outputs.push_back(Output::Send(Message {
                     from: self.config.id,
                     to,
@@ -56,6 +61,7 @@ impl Raft {
     }
 
     pub(super) fn count_vote(&mut self, now: Nanos, from: NodeId, granted: bool) {
+        // The network may duplicate a reply, and each voter counts once.
         if !self.votes.iter().any(|(id, _)| *id == from) {
             self.votes.push((from, granted));
         }
@@ -69,6 +75,7 @@ impl Raft {
                 self.start_campaign(now, Campaign::Election);
             }
             VoteResult::Won => self.become_leader(now),
+            // The term stays the same, so the node keeps any vote that it has cast in it.
             VoteResult::Lost => self.become_follower(now, self.term, None),
         }
     }
@@ -96,11 +103,15 @@ impl Raft {
         else {
             unreachable!("the message must be a vote request");
         };
+        // One vote per term (section 5.2). The same candidate may get it again, since a request can be duplicated. A
+        // pre-vote for a later term is not recorded, so it can be granted to several candidates.
         let can_vote = self.vote == Some(message.from)
             || (self.vote.is_none() && self.leader.is_none())
             || (pre && message.term > self.term);
         let can_vote =
             can_vote && !(pre && self.wins_tie(now, message.from, last_index, last_term));
+        // Election restriction (section 5.4.1): every majority includes a node with all committed entries, and that
+        // node rejects a candidate that lacks one.
         if can_vote && self.log.is_up_to_date(last_index, last_term) {
             if !pre {
                 assert_eq!(message.term, self.term);
@@ -110,9 +121,12 @@ impl Raft {
             let reply = Message {
                 from: self.config.id,
                 to: message.from,
+                // The request's term, not this node's: a pre-candidate whose term is higher would drop the reply as
+                // stale.
                 term: message.term,
                 body: Body::VoteReply { pre, granted: true },
             };
+            // The reply waits until the vote is durable. Otherwise the node could restart and vote again in this term.
             if !pre && planted!(self.config.mutant, VoteBeforeSync) {
                 self.outputs.push_back(Output::Send(reply));
             } else {
@@ -123,6 +137,7 @@ impl Raft {
                 pre,
                 granted: false,
             };
+            // This node's term, so that a pre-candidate that is behind learns of it.
             let term = self.term;
             self.promise_at(message.from, term, body);
         }

@@ -29,7 +29,10 @@ impl Raft {
             Body::Heartbeat { commit, round } => {
                 self.unquiesce();
                 self.record_leader_contact(now, from);
+                // A heartbeat has no consistency check. Its commit index is safe because the leader caps it at this
+                // follower's match index.
                 self.commit_to(commit.min(self.log.last_index()));
+                // This reply says nothing about the log, so it does not wait for the disk.
                 self.send(from, Body::HeartbeatReply { round });
             }
             Body::Snapshot { meta } => {
@@ -67,6 +70,7 @@ impl Raft {
             // This node is no longer the leader of this term, so the proposal is dropped.
             Body::Propose { .. } => {}
             Body::TransferLeader { to } => {
+                // The request is not returned to its sender, where it would only be forwarded again.
                 if let Some(leader) = self.leader.filter(|leader| *leader != from) {
                     self.send(leader, Body::TransferLeader { to });
                 }
@@ -82,12 +86,14 @@ impl Raft {
             self.leader,
             self.term
         );
+        // A candidate that hears from the leader of its own term has lost the election (section 5.2).
         if self.role != Role::Follower {
             self.become_follower(now, self.term, Some(leader));
         }
         self.leader = Some(leader);
         self.is_dismissed = false;
         self.restart_election_timer(now);
+        // The leader's lease counts on this node not voting. Unlike `leader`, this deadline survives a change of term.
         if self.config.lease_reads {
             self.promised_until = now.saturating_add(self.config.election_timeout);
         }
@@ -104,11 +110,15 @@ impl Raft {
         if let Some(index) = self.contradiction((prev_index, prev_term), &entries) {
             return self.push(Output::Event(Event::Contradiction { index }));
         }
+        // The entry at `prev_index` may be compacted, so the consistency check could fail wrongly. Committed entries
+        // are in every later leader's log (section 5.4), so the logs match up to the commit index.
         if prev_index < self.log.commit {
             let matched = self.log.commit;
             return self.promise(from, Body::Appended { matched });
         }
         if !self.log.matches(prev_index, prev_term) {
+            // Entries with a term above `prev_term` cannot match the leader's at or before `prev_index`. The hint skips
+            // them all, which saves a round trip for each.
             let hint = prev_index.min(self.log.last_index());
             let (hint_index, hint_term) = self.log.find_conflict_by_term(hint, prev_term);
             return self.promise(
@@ -122,12 +132,15 @@ impl Raft {
         }
         let last_new = prev_index + entries.len() as Index;
         self.append_unknown(entries);
+        // The message proves that the logs match only up to `last_new`. Any later entries may be from a deposed leader,
+        // so they are neither committed nor acknowledged (figure 2).
         self.commit_to(commit.min(last_new));
         let matched = if planted!(self.config.mutant, AcknowledgeLastIndex) {
             self.log.last_index()
         } else {
             last_new
         };
+        // The leader commits on this acknowledgement, so it must wait until the entries would survive a crash.
         if planted!(self.config.mutant, AcknowledgeBeforeSync) {
             self.send(from, Body::Appended { matched });
         } else {
@@ -137,6 +150,8 @@ impl Raft {
 
     /// Appends the entries that the log lacks, and replaces any that conflict with them.
     pub(super) fn append_unknown(&mut self, mut entries: Vec<Entry>) {
+        // Truncate only at a conflict (figure 2). A delayed append may cover a prefix of the log, and truncating after
+        // it would drop entries that have been acknowledged.
         let known = if planted!(self.config.mutant, TruncateWithoutConflict) {
             0
         } else {
@@ -176,6 +191,8 @@ impl Raft {
     /// Installs a snapshot. Its entries are committed regardless of which node created it, so the current leader has
     /// them too.
     pub(super) fn restore(&mut self, meta: SnapshotMeta) {
+        // If the log has the snapshot's last entry, it has all earlier ones (section 5.3). It is not replaced, because
+        // the entries after that one may have been acknowledged (figure 13).
         if self.log.matches(meta.index, meta.term) {
             self.commit_to(meta.index);
         } else if meta.index > self.log.commit {
@@ -185,6 +202,7 @@ impl Raft {
             self.forget_persists_from(0);
             self.log.restore(meta);
         }
+        // Only the committed prefix is known to match the current leader's log, whoever sent the snapshot.
         let matched = self.log.commit;
         if let Some(leader) = self.leader.filter(|leader| *leader != self.config.id) {
             self.promise(leader, Body::Appended { matched });

@@ -49,6 +49,8 @@ impl Raft {
         if self.role != Role::Leader || self.transferee().is_some() {
             return Err(ChangeError::NotLeader);
         }
+        // Majorities overlap only between consecutive configurations (dissertation, 4.1). With two changes in flight,
+        // replicas could be two apart and elect two leaders.
         if self.pending_change > self.log.applied && !planted!(self.config.mutant, ChangesOverlap) {
             return Err(ChangeError::Pending);
         }
@@ -87,6 +89,8 @@ impl Raft {
         let commit = self.log.commit;
         let committed = (self.log.term_at(commit).unwrap_or(0), commit);
         let is_member = self.configuration.members().contains(&message.from);
+        // This node's configuration may be the outdated one. A candidate that has all committed entries may have been
+        // added by a change that this node has not applied.
         if is_member || commit == 0 || (last_term, last_index) >= committed {
             return false;
         }
@@ -133,6 +137,7 @@ impl Raft {
     /// Applies any membership change in the newly applied entries after `before`.
     pub(super) fn group_applied(&mut self, now: Nanos, before: Index) {
         let applied = self.log.applied;
+        // Each entry holds the whole configuration, so only the last change matters.
         let last = self.log.range(before + 1, applied).rev().find_map(|entry| {
             let change = GroupChange::is_marked(&entry.payload).then(|| GroupChange::of(entry));
             Some((entry.index, change??))
@@ -179,6 +184,7 @@ impl Raft {
                         self.config.max_inflight_messages,
                         self.config.max_inflight_bytes,
                     );
+                    // A new member may need a snapshot, which is sent only to active members.
                     progress.active = true;
                     self.progress.push(progress);
                 }
@@ -190,12 +196,14 @@ impl Raft {
             self.broadcast_append(now);
             return self.become_follower(now, self.term, None);
         }
+        // The quorum has changed, so existing acknowledgements may now be enough to commit.
         if self.advance_commit() {
             self.release_reads(now);
             self.broadcast_append(now);
         } else {
             self.send_new_entries();
         }
+        // A target that is leaving the voters must not lead, and proposals are rejected while the transfer lasts.
         if let Some(to) = self.transferee()
             && !configuration.voters.contains(&to)
         {

@@ -164,6 +164,7 @@ impl Raft {
         incarnation: u64,
     ) {
         let is_member = self.configuration.members().contains(&from);
+        // Only a replica without a term needs admission. One that has stored a term still knows its vote.
         let is_admitted = is_member
             && term == 0
             && self.role == Role::Leader
@@ -188,20 +189,25 @@ impl Raft {
     /// excludes it.
     fn admit(&mut self, now: Nanos, from: NodeId, incarnation: u64) -> bool {
         let known = self.admissions.iter().find(|a| a.node == from);
+        // A barrier is valid for one incarnation. A later one may have lost the disk again, with acknowledgements that
+        // helped to commit that barrier.
         if let Some(known) = known.filter(|a| a.incarnation == incarnation) {
             return self.log.commit >= known.barrier;
         }
         if planted!(self.config.mutant, AdmittedAtOnce) {
             return true;
         }
+        // The barrier is a new entry, and the log must not grow during a transfer. The replica queries again.
         if self.transferee().is_some() {
             return false;
         }
         self.push(Output::Event(Event::Newcomer { node: from }));
         let next = self.log.last_index() + 1;
+        // Its earlier acknowledgements are void, and must not count towards any further commit.
         if let Some(progress) = self.progress.iter_mut().find(|p| p.id == from) {
             progress.reset_for_empty_log(next);
         }
+        // The replica ignores appends while it is blank, so only the others can commit this entry.
         self.append(vec![Bytes::new()]);
         let barrier = self.log.last_index();
         self.admissions.retain(|a| a.node != from);
@@ -244,6 +250,7 @@ impl Raft {
     /// Bootstraps the group: no replica has a log, so nothing was ever committed. This replica may already have voted
     /// in terms up to `highest`.
     fn bootstrap(&mut self, now: Nanos, highest: Term) {
+        // The vote is a placeholder. It keeps the node from granting one in a term in which it may have voted before.
         if self.term == 0 && highest > 0 {
             self.term = highest;
             self.vote = Some(self.config.id);
@@ -266,6 +273,7 @@ impl Raft {
                 .expect("a blank replica is joining")
                 .until = until;
             self.become_follower(now, term, Some(leader));
+            // The node may have voted in this term before it lost its disk. This keeps it from voting for a rival.
             self.vote = Some(leader);
         }
     }

@@ -293,6 +293,7 @@ impl Raft {
     /// Handles a message from a peer. Stale, duplicate and malformed messages are ignored.
     pub fn handle_message(&mut self, now: Nanos, message: Message) {
         let is_from_peer = message.to == self.config.id && message.from != self.config.id;
+        // Catch-up messages have term 0, so they must bypass validation and the term rules of `step`.
         if is_from_peer && is_catch_up(&message) {
             self.handle_catch_up(now, message);
         } else if is_from_peer && is_well_formed(&message) {
@@ -305,6 +306,7 @@ impl Raft {
                     incarnation: DISMISSED,
                     ..
                 } => self.handle_removal(),
+                // A response to an earlier process is no evidence: the disk may have been lost again since then.
                 Body::Answer { incarnation, .. } | Body::Admit { incarnation, .. }
                     if incarnation != self.incarnation => {}
                 Body::Answer {
@@ -323,6 +325,7 @@ impl Raft {
                     self.handle_join_response(now, response);
                 }
                 Body::Admit { until, .. } => self.handle_admission(now, from, term, until),
+                // A blank replica may have forgotten a vote or an acknowledgement, so it must not give new ones.
                 _ if self.is_blank() || self.is_sole_voter_without(from) => {}
                 _ => self.step(now, message),
             }
@@ -374,6 +377,7 @@ impl Raft {
                 self.acknowledge_own(now, index);
             }
         }
+        // The write may have outlasted the campaign, and a vote counts only in the one that cast it.
         if let Some((term, pre)) = mark.votes_for_self
             && term == self.term
             && self.role == campaign_role(pre)
@@ -421,6 +425,7 @@ impl Raft {
     /// Reports that a snapshot has been received in full and is durable. The sender does not have to be the current
     /// leader.
     pub fn handle_snapshot_received(&mut self, meta: SnapshotMeta) {
+        // A leader has every committed entry (section 5.4), and never replaces its own log.
         if self.role != Role::Leader {
             self.restore(meta);
         }
@@ -433,6 +438,7 @@ impl Raft {
             && let Some(progress) = self.progress.iter_mut().find(|p| p.id == to)
             && matches!(progress.mode, Mode::Snapshot(_))
         {
+            // Leave `Snapshot` first, or `become_probe` would resume after a snapshot that never arrived.
             if status == SnapshotStatus::Failed {
                 progress.mode = Mode::Probe;
             }
@@ -596,6 +602,7 @@ impl Raft {
 
     fn reset(&mut self, now: Nanos, term: Term) {
         assert!(term >= self.term, "the term must not decrease");
+        // Stepping down within a term keeps the vote. Otherwise the node could elect a second leader in that term.
         if term != self.term {
             self.term = term;
             self.vote = None;
@@ -639,6 +646,7 @@ impl Raft {
             );
             if id == self.config.id {
                 progress.become_replicate();
+                // The leader's own copy counts towards a quorum only as far as it is durable (dissertation, 10.2.1).
                 progress.matched = stable;
                 progress.next = last + 1;
                 progress.active = true;
@@ -646,6 +654,7 @@ impl Raft {
             self.progress.push(progress);
         }
         self.next_heartbeat = now.saturating_add(self.config.heartbeat_interval);
+        // Entries of earlier terms commit only through one of this term (section 5.4.2), and reads wait for that too.
         self.append(vec![Bytes::new()]);
         self.broadcast_append(now);
     }
@@ -658,9 +667,12 @@ impl Raft {
                 if self.dismisses(&message) {
                     return;
                 }
+                // Not even the term is adopted, or a node that is cut off could depose a working leader (dissertation,
+                // 4.2.3). A transfer is exempt, because the leader itself has requested it.
                 if !transfer && self.is_bound_to_leader(now) {
                     return;
                 }
+                // A pre-vote and its grant carry a term that the candidate has not entered (dissertation, 9.6).
                 if !pre {
                     self.enter_term_of_candidate(now, &message);
                 }
@@ -687,6 +699,7 @@ impl Raft {
         match &message.body {
             Body::Vote { .. } => self.consider_vote(now, &message),
             Body::VoteReply { pre, granted } => {
+                // A granted pre-vote has the next term. Counting a stale one is safe: it only starts an election.
                 let current = *pre || message.term == self.term;
                 if self.role == campaign_role(*pre) && current {
                     self.count_vote(now, message.from, *granted);

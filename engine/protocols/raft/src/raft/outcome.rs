@@ -10,6 +10,7 @@ const MAX_UNAPPLIED: u64 = 4096;
 impl Raft {
     /// Converts state changes into outputs.
     pub(super) fn finish(&mut self) {
+        // This comes first: it compares with `seen` and `persisted_state`, which the next two calls update.
         self.assert_invariants();
         self.emit_events();
         self.persist();
@@ -81,6 +82,8 @@ impl Raft {
             Vec::new()
         };
         let nothing = hard_state.is_none() && snapshot.is_none() && entries.is_empty();
+        // With a write in flight, a message may report state that is not durable yet. It then gets an empty write,
+        // which completes after the earlier ones.
         if nothing && (self.after.is_empty() || self.inflight_persists.is_empty()) {
             // All state is already durable, so the held messages can be sent now.
             for message in std::mem::take(&mut self.after) {
@@ -92,6 +95,7 @@ impl Raft {
         self.log.handed = self.log.last_index();
         let mut after = std::mem::take(&mut self.after);
         let mut votes_for_self = None;
+        // The node's own vote never goes to the network. `handle_persisted` counts it.
         after.retain(|message| {
             if message.to != message.from {
                 return true;
@@ -139,6 +143,8 @@ impl Raft {
             && message.term == self.term
             && self.role == campaign_role(pre)
         {
+            // There is no time argument here. The campaign that cast this vote has just set `contact` to the current
+            // time.
             let now = self.contact;
             self.count_vote(now, self.config.id, true);
             self.finish();
@@ -148,6 +154,8 @@ impl Raft {
     /// Emits committed, locally durable entries to be applied, at most [`MAX_UNAPPLIED`] entries ahead of the applied
     /// index.
     pub(super) fn emit_committed(&mut self) {
+        // A quorum can commit an entry before it is durable here. Applying it then could leave the state machine ahead
+        // of the log after a crash.
         let to = self.log.commit.min(self.log.stable);
         let to = to.min(self.log.applied + MAX_UNAPPLIED);
         while self.log.applying < to {

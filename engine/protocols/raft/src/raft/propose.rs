@@ -19,6 +19,7 @@ impl Raft {
         }
         let id = self.config.id;
         let last = self.log.last_index();
+        // The match index stays: it advances in `acknowledge_own`, once the entries are durable.
         if let Some(own) = self.progress.iter_mut().find(|p| p.id == id) {
             own.next = last + 1;
         }
@@ -33,6 +34,7 @@ impl Raft {
             !payloads.is_empty(),
             "a proposal must have at least one payload"
         );
+        // Every replica would interpret such an entry as a membership change, which `take_change` has not validated.
         if payloads.iter().any(|p| GroupChange::is_marked(p)) {
             return Err(ProposeError::Reserved);
         }
@@ -59,10 +61,12 @@ impl Raft {
         now: Nanos,
         payloads: Vec<Bytes>,
     ) -> Result<Proposal, ProposeError> {
+        // The target must catch up with the log, which therefore stops growing (dissertation, 3.10).
         if self.transfer.is_some() {
             return Err(ProposeError::Transferring);
         }
         let bytes: u64 = payloads.iter().map(|p| p.len() as u64).sum();
+        // A proposal above the limit is accepted when nothing else is pending, or it could never be accepted.
         let full = self.uncommitted_bytes > 0
             && self.uncommitted_bytes + bytes > self.config.max_uncommitted_bytes;
         if full {
@@ -87,6 +91,7 @@ impl Raft {
                 .range(from, to)
                 .map(|e| e.payload.len() as u64)
                 .sum();
+            // Entries from earlier terms were never counted, so this can go below zero.
             self.uncommitted_bytes = self.uncommitted_bytes.saturating_sub(bytes);
         }
     }

@@ -49,6 +49,7 @@ impl Raft {
         if !std::mem::take(&mut quiescence.is_quiesced) {
             return;
         }
+        // No heartbeats were due while the replica was quiesced, so that time must not count as a timeout.
         self.reset_election_clock(now);
         if self.role == Role::Leader {
             self.next_heartbeat = now;
@@ -70,6 +71,7 @@ impl Raft {
 
     /// Wakes the replica for a message, unless it is a heartbeat or an acknowledgement.
     pub(super) fn wake_for(&mut self, now: Nanos, message: &Message) {
+        // The quiesce handshake consists of these messages. If they counted as requests, the group would never be idle.
         let is_quiet = matches!(
             message.body,
             Body::Rest { .. }
@@ -97,6 +99,7 @@ impl Raft {
             && self.transferee().is_none()
             && !self.configuration.is_joint();
         let mut others = self.progress.iter().filter(|p| p.id != self.config.id);
+        // Silent members are not waited for, or one dead member would keep the group awake.
         is_quiet && others.all(|p| p.is_silent || (p.mode == Mode::Replicate && p.matched == last))
     }
 
@@ -127,6 +130,7 @@ impl Raft {
     /// Records the start of a heartbeat round. `is_quiesce` is whether the round requests quiescence.
     pub(crate) fn record_quiesce_round(&mut self, round: u64, is_quiesce: bool) {
         if let Some(quiescence) = &mut self.quiescence {
+            // The first round is retained, so that a follower whose replies lag by a round still counts as agreeing.
             quiescence.since = is_quiesce.then(|| quiescence.since.unwrap_or(round));
         }
     }
@@ -156,6 +160,7 @@ impl Raft {
         round: u64,
     ) {
         self.record_leader_contact(now, from);
+        // A quiesce request is sent only once the leader has applied its whole log, so `last` is committed.
         if self.log.matches(last.0, last.1) {
             self.commit_to(last.0);
         }
