@@ -96,6 +96,7 @@ impl NodeClock {
         let rest = ticks % self.rate;
         self.since
             .saturating_add(quotient.saturating_mul(MILLION))
+            // Rounded up, because `oscillator` rounds down. Otherwise a timer could fire one tick early.
             .saturating_add((rest * MILLION).div_ceil(self.rate))
     }
 
@@ -104,6 +105,7 @@ impl NodeClock {
     /// # Panics
     /// Panics if the drift exceeds [`MAX_DRIFT_PPM`].
     pub fn set_drift(&mut self, now: u64, drift_ppm: i32) {
+        // The count is taken at the old rate first, or the new rate would apply to the past and the clocks would jump.
         self.counted = self.oscillator(now);
         self.since = now;
         self.rate = rate(drift_ppm);

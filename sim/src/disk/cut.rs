@@ -154,6 +154,7 @@ impl Cut {
                 SectorFate::TornBefore(bytes)
             };
         }
+        // Rounding can leave `lot` here even if garbage has no weight.
         if profile.garbage > 0.0 {
             SectorFate::Garbage(rng)
         } else {
@@ -193,6 +194,7 @@ impl Cut {
         };
         let in_order =
             unit(self.bits(Purpose::NameOrder, directory, 0)) < self.profile.names_in_order;
+        // In order, only a prefix of the changes survives, as with a journal. Otherwise any subset may.
         let mut intact = true;
         (0..count)
             .map(|index| {

@@ -178,6 +178,8 @@ impl File {
             let count = (PAGE - within).min(rest.len());
             let touched = sectors(within, within + count);
             let slot = &mut self.slots[page];
+            // The kernel may write a dirty page at any time, so a power cut can expose a version that was overwritten
+            // and never synced.
             if write_back == WriteBack::Happened && slot.dirty & touched != 0 {
                 slot.write_through(slot.dirty & touched);
             }
@@ -228,6 +230,7 @@ impl File {
             }
         }
         self.len = len;
+        // A truncation may reach the disk without the writes that followed it, so a power cut can leave this length.
         self.least_len = self.least_len.min(len);
         Ok(())
     }
@@ -292,6 +295,7 @@ impl File {
                     _ => {}
                 }
             }
+            // As on Linux, the page is clean even if it was not written. A program that retries the sync loses data.
             slot.dirty = 0;
         }
         self.deceived = true;
@@ -322,6 +326,7 @@ impl File {
             slot.dirty = 0;
         }
         self.clear_past_end();
+        // The durable copy may have bytes past the new length, which must not reappear if the file grows.
         if let (Some(slot), true) = (
             self.slots.get_mut(pages(len).max(1) - 1),
             !len.is_multiple_of(PAGE as u64),

@@ -216,6 +216,7 @@ impl SimDisk {
         self.cuts += 1;
         let mut counts = CutCounts::default();
         self.names.cut(&cut, &mut counts);
+        // After the names are cut, since only then is it known which files survive.
         self.has_litter = true;
         self.free_unreferenced();
         for inode in self.inodes.iter_mut().flatten() {
@@ -487,6 +488,7 @@ impl SimDisk {
             None => return Err(Error::other("too many open files")),
         };
         self.opened += 1;
+        // Slots are reused but ids are not, so a stale id fails instead of reaching another file.
         let id = FileId((self.opened << HANDLE_BITS) | slot as u64);
         self.handles[slot] = Some(Handle {
             id,
@@ -714,6 +716,7 @@ impl Disk for SimDisk {
         }
         let appears = (to.name.to_owned(), Some(moved));
         let vanishes = (from.name.to_owned(), None);
+        // One change is atomic in a power cut. Across directories there are two, so both names or neither may survive.
         if from.directory == to.directory {
             self.names.change(to.directory, vec![appears, vanishes]);
         } else {
@@ -764,6 +767,7 @@ impl Disk for SimDisk {
             return Err(device_error());
         }
         self.names.sync(directory);
+        // A removed file is freed only now. Until the removal is durable, a power cut can bring it back.
         self.free_unreferenced();
         Ok(())
     }

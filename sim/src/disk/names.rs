@@ -182,6 +182,7 @@ impl Names {
     /// Makes a directory's entries durable.
     pub(super) fn sync(&mut self, directory: u32) {
         let directory = &mut self.directories[directory as usize];
+        // The changes are replayed instead of copying the cache, so that those dropped by a failed sync stay lost.
         for change in std::mem::take(&mut directory.pending) {
             apply(&mut directory.durable, &change);
         }

@@ -34,10 +34,12 @@ impl NodeDisk<'_> {
             power_failed: false,
             is_space_low: false,
         };
+        // The panic is deferred, because it counts only if the power was still on.
         let done = catch_unwind(AssertUnwindSafe(|| job(&mut view)));
         let power_failed = view.power_failed;
         let is_space_low = view.is_space_low;
         let used = disk.take_elapsed();
+        // The errors that are no longer pending are those that this job has triggered.
         for pending in disk.pending_errors() {
             let index = errors.iter().position(|error| error == pending);
             errors.swap_remove(index.expect("a job injects no errors"));

@@ -97,6 +97,7 @@ impl Core {
     ) -> io::Result<u16> {
         let node = &mut self.nodes[node as usize];
         for _ in EPHEMERAL {
+            // The ports rotate, so one that was just closed is not reused at once.
             let port = node.next_port;
             node.next_port = match port + 1 {
                 next if next < EPHEMERAL.end => next,
@@ -274,6 +275,7 @@ impl Core {
     }
 
     pub(super) fn datagram_arrived(&mut self, parcel: Parcel) {
+        // Traced before any check, so that the hash also covers datagrams that are dropped on arrival.
         self.trace_datagram(parcel.node, parcel.from, parcel.to, &parcel.payload);
         if !self.process_runs(parcel.node) {
             return;

@@ -185,6 +185,7 @@ fn run_boxed(settings: Settings, scenario: Boxed<'_>) -> Ended<()> {
         let pump = madsim::task::spawn(pump(world.clone()));
         let marshal = madsim::task::spawn(faults::marshal(world.clone()));
         let output = until_stopped(&world, scenario(world.clone())).await;
+        // The results are taken before the shutdown, whose teardown is not part of the run.
         let ended = Ended {
             output,
             plan: world.plan(),
@@ -212,6 +213,7 @@ async fn until_stopped(
 ) -> Option<()> {
     let mut capture = Capture::start(world);
     poll_fn(|cx| {
+        // Checked before the scenario is polled, so that a stopped run makes no further progress.
         if world.with(|core| core.poll_stopped(cx)) {
             return Poll::Ready(None);
         }
@@ -245,6 +247,7 @@ async fn pump(world: World) {
         if let Some(lag) = shown.checked_sub(madsim.elapsed()) {
             madsim.advance(lag);
         }
+        // Outside `advance`, because waking a task or dropping a value may access the world again.
         effects.run();
     }
 }
@@ -278,10 +281,12 @@ impl Core {
             return None;
         }
         self.now = self.now.max(next);
+        // This includes events that the handlers schedule for the same instant.
         while let Some(event) = self.event_queue.pop_due(self.now) {
             self.events_left = self.events_left.saturating_sub(1);
             self.handle_event(event);
         }
+        // An endless loop at one instant never reaches the time limit, so events are counted too.
         if self.events_left == 0 {
             self.stop(
                 "endless",

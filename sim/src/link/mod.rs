@@ -277,6 +277,8 @@ impl Links {
         }
         let index = self.link_index(from, to);
         let link = &mut self.links[index];
+        // Draws are indexed by the packet's number, so a packet that is dropped early does not shift those of later
+        // ones.
         let n = number * WORDS_PER_PACKET;
         if link.blocks > 0 {
             self.counts.blocked += 1;
@@ -284,6 +286,8 @@ impl Links {
             return Deliveries::none(Fate::Blocked);
         }
         let chances = link.packets.nth(n);
+        // The threshold moves with the faults but the draw does not, so a loss fault only adds to the packets that are
+        // lost anyway.
         if (chances & 0xffff_ffff) < link.loss {
             self.counts.lost += 1;
             self.affected[index].lost += u64::from(link.is_extra_loss(chances, self.base_loss));
@@ -307,6 +311,7 @@ impl Links {
         let mut deliveries = Deliveries::once(at);
         if (chances >> 32) < link.duplication {
             self.counts.duplicated += 1;
+            // The duplicate is exempt from the ordering above, so it can arrive long after later packets.
             let late = left + link.delay(link.packets.nth(n + 2));
             let extra = late_by(link.packets.nth(n + 3), self.duplicate_within);
             deliveries.count = 2;
@@ -354,6 +359,7 @@ impl Links {
             self.affected[index].lost += u64::from(link.is_extra_loss(chances, self.base_loss));
             left += RETRANSMIT_NS << attempt;
         }
+        // Head-of-line blocking: a retransmission also delays all later data.
         let at = (left + link.delay(link.streams.nth(n))).max(link.last_stream);
         link.last_stream = at;
         StreamVerdict::Deliver(at)
@@ -375,6 +381,7 @@ impl Links {
         for endpoint in disturbance.endpoints() {
             assert!(endpoint < self.endpoints, "no endpoint {endpoint}");
         }
+        // Before the faults change, because the counts so far belong to the old set.
         self.attribute_packets();
         self.faults
             .insert(fault, LinkFault::Disturbance(disturbance));
@@ -527,6 +534,7 @@ impl Links {
                         Effect::None => {}
                         Effect::Block => blocks += 1,
                         Effect::Hold(until) => delayed_until = until.max(delayed_until),
+                        // Losses are independent, so the chances of passing multiply.
                         Effect::Loss(probability) => passes *= 1.0 - probability,
                     }
                 }
@@ -638,6 +646,7 @@ impl Disturbance {
     }
 
     fn effect(&self, a: u32, b: u32, nodes: u32) -> Effect {
+        // The endpoint outside `side` must be a node. An unlisted client is on neither side.
         let parted = |side: &[u32]| match (side.contains(&a), side.contains(&b)) {
             (true, false) => b < nodes,
             (false, true) => a < nodes,

@@ -154,8 +154,8 @@ async fn propose<M: Merge>(
             .map_err(|error| backend.not_applied(error))?
             .outcome;
         let merged = merged.expect("a merge is never rejected");
-        // Entries leave the queue by what the tables report, not by what was proposed: a fragment completes no write,
-        // and a peer may have committed further ones.
+        // Entries leave the queue by what the tables report, not by what was proposed: only its last fragment completes
+        // a write, and a peer may have committed further ones.
         journal.change(|queue| {
             merged
                 .into_iter()

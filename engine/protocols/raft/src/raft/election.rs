@@ -36,8 +36,6 @@ impl Raft {
         let configuration = self.configuration.clone();
         for to in configuration.members() {
             if to != self.config.id && configuration.is_voter(to) {
-                // The requests need not wait for the disk: the node cannot win before its own vote is counted, unless a
-                // majority of the others elects it.
                 self.outputs.push_back(Output::Send(Message {
                     from: self.config.id,
                     to,

@@ -99,6 +99,7 @@ impl Sessions {
             Verdict::Run => None,
         };
         if request.operation == REGISTER {
+            // The commit index is the session number, so a repeated registration must get the original one.
             let (commit, timestamp) = last.map_or((stamp.index, stamp.time.max(1)), |last| {
                 (last.commit, last.timestamp)
             });
@@ -117,6 +118,7 @@ impl Sessions {
         else {
             return Response::Evicted(Eviction::InvalidBody);
         };
+        // Executing it again would report `Exists` for records that this very request has created.
         if let Some(last) = &last
             && operation.creates()
             && !planted!(mutant, RunAgain)
@@ -134,6 +136,7 @@ impl Sessions {
         };
         let time = ledger.request_time(stamp.time, events);
         let body = Bytes::from(operation.run(ledger, time, request.body));
+        // A repeated query runs again, but under its original commit index and timestamp.
         let (commit, timestamp) =
             last.map_or((stamp.index, time), |last| (last.commit, last.timestamp));
         let cached = if operation.creates() {

@@ -85,6 +85,7 @@ impl Operation {
                 _ => events.len() / event,
             };
         }
+        // The bound is for the largest possible reply, since the request cannot be rejected once it has been executed.
         let max_bytes = results * result + batches::trailer_bytes(batches.len(), result);
         (max_bytes <= MAX_BODY_BYTES).then_some(batches)
     }
@@ -108,6 +109,7 @@ impl Operation {
             let events = &body[batch];
             left -= events.len() / event;
             let before = reply.len();
+            // `time` belongs to the last batch. Each earlier one ends where the events of the later ones begin.
             self.run_batch(ledger, time - left as u64, events, &mut reply);
             counts.push((reply.len() - before) / result);
         }

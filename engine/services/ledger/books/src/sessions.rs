@@ -102,6 +102,7 @@ impl Sessions {
                 return Verdict::Run;
             }
         }
+        // Only the last reply is stored, so an older duplicate gets none, nor does a request that is out of sequence.
         if is_repeated {
             Verdict::Again(last)
         } else {
@@ -115,6 +116,7 @@ impl Sessions {
             return session.advance(last);
         }
         if self.0.len() >= MAX_SESSIONS {
+            // The log index is the same on all replicas and unique, so they all evict the same session.
             let oldest = self.0.iter().min_by_key(|(_, session)| session.last.commit);
             let oldest = *oldest.expect("there are some").0;
             self.0.remove(&oldest);

@@ -20,6 +20,7 @@ impl<H: History> Ledger<H> {
             new.id == 0 => IdMustNotBeZero,
             new.id == u128::MAX => IdMustNotBeIntMax,
         }
+        // Before the checks of the fields, so that a reused id is reported as such, whatever else is wrong.
         if let Some(old) = self.accounts.get(new.id) {
             return compare(old, new);
         }
@@ -44,6 +45,7 @@ impl<H: History> Ledger<H> {
             .all()
             .last()
             .map_or(0, |account| account.timestamp);
+        // Accounts are searched by timestamp, so they must stay sorted. Only an import can be out of order.
         if timestamp <= newest
             || (new.has(Account::IMPORTED) && self.history.has_event_at(timestamp))
         {

@@ -92,6 +92,8 @@ impl Accounts {
     #[inline(always)]
     fn add_difference(&mut self, before: Differences, after: Differences) {
         let sums = &mut self.differences;
+        // A difference can be negative, and the total can exceed 128 bits. Modulo 2^128, a balanced ledger still sums
+        // to zero.
         sums.posted = sums
             .posted
             .wrapping_add(after.posted)

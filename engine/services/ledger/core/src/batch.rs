@@ -136,6 +136,7 @@ impl<H: History> Ledger<H> {
             if index % AHEAD == 0 {
                 R::announce(self, &records[index..records.len().min(index + AHEAD)]);
             }
+            // A timestamp depends only on the event's index, so it is unique even if earlier events fail.
             let now = before + 1 + index as u64;
             let is_linked = record.flags() & Transfer::LINKED != 0;
             if is_linked && chain.is_none() {
@@ -147,6 +148,8 @@ impl<H: History> Ledger<H> {
             }
             let is_left_open = is_linked && index + 1 == records.len();
             let creation = match &chain {
+                // This arm is first, so the last event of an unterminated chain is never executed, and the chain is
+                // rolled back.
                 _ if is_left_open => Err(R::STATUSES.linked_event_chain_open),
                 Some(Link {
                     has_failed: true, ..
@@ -158,6 +161,7 @@ impl<H: History> Ledger<H> {
                 status,
             });
             results.push(result);
+            // `Exists` fails a chain too. A retry of a committed chain therefore creates nothing.
             if result.status != R::STATUSES.created {
                 if let Some(chain) = chain.as_mut().filter(|chain| !chain.has_failed) {
                     chain.has_failed = true;
@@ -166,12 +170,15 @@ impl<H: History> Ledger<H> {
                         result.status = R::STATUSES.linked_event_failed;
                     }
                 }
+                // After the rollback, and not in the undo log: the id must stay burnt although its chain leaves no
+                // other trace.
                 record.fail(self, result.status);
             }
             if !is_linked && chain.take().is_some_and(|chain| !chain.has_failed) {
                 self.commit_chain();
             }
         }
+        // Accounts reach the history only now, because a failed chain removes its own and the history has no undo.
         for account in self.accounts.finish() {
             self.history.add_account(account.id);
         }
@@ -195,6 +202,7 @@ fn check_time<R: Create>(record: &R, first: &R, time: u64) -> Result<(), R::Stat
         (true, true) if timestamp == 0 || timestamp > MAX_TIMESTAMP => {
             Err(R::STATUSES.imported_event_timestamp_out_of_range)
         }
+        // An imported timestamp at or after `time` could collide with one that a later request is assigned.
         (true, true) if timestamp >= time => {
             Err(R::STATUSES.imported_event_timestamp_must_not_advance)
         }

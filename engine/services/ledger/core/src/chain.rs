@@ -54,6 +54,7 @@ impl<H: History> Ledger<H> {
         let mut events = std::mem::take(&mut self.chain.events);
         events.iter().for_each(|event| self.history.append(event));
         events.clear();
+        // The empty vector is put back to reuse its allocation.
         self.chain.events = events;
     }
 
@@ -62,9 +63,11 @@ impl<H: History> Ledger<H> {
         self.chain.is_open = false;
         self.chain.events.clear();
         self.chain.ids.clear();
+        // In reverse, so that an account that changed several times ends at its oldest saved state.
         for (position, account) in self.chain.changed.drain(..).rev() {
             self.accounts.update(position, |changed| *changed = account);
         }
+        // In reverse too: a chain can open and close the same reservation.
         for reservation in self.chain.reservations.drain(..).rev() {
             match reservation {
                 Reservation::Opened(id) => _ = self.reservations.close(id),
@@ -97,6 +100,7 @@ impl<H: History> Ledger<H> {
             debit_account_number: positions[0],
             credit_account_number: positions[1],
         };
+        // Expiries do not count, so an import may be older than an expiry that has already happened.
         if !event.is_expiry() {
             self.newest_transfer = timestamp;
         }

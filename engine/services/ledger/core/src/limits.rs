@@ -63,6 +63,7 @@ impl Limits {
     }
 
     pub(crate) fn set(&mut self, limits: BalanceLimits) {
+        // A record without limits is not stored, so that the digest and the snapshot are as if it had never been set.
         if limits == BalanceLimits::none(limits.account_id) {
             self.0.remove(&limits.account_id);
         } else {
@@ -86,6 +87,7 @@ impl Limits {
     ) -> Result<(), TransferStatus> {
         let falls_below = |limits: &BalanceLimits| {
             let debits = debit.debits_pending + debit.debits_posted + amount;
+            // The first test also guards the negation, which would overflow for `i128::MIN`.
             limits.floor != i128::MIN && !is_at_most(debits, debit.credits_posted, -limits.floor)
         };
         let rises_above = |limits: &BalanceLimits| {

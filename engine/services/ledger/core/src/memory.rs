@@ -78,6 +78,7 @@ impl Memory {
             self.burnt_digest,
         ];
         let mut rest = Memory::after(digests);
+        // The account ids stay, because events refer to accounts by number, including the archived events.
         rest.accounts = std::mem::take(&mut self.accounts);
         std::mem::replace(self, rest)
     }

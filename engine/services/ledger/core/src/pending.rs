@@ -18,6 +18,7 @@ impl<H: History> Ledger<H> {
             new.pending_id == new.id => PendingIdMustBeDifferent,
             new.timeout != 0 => TimeoutReservedForPendingTransfer,
         }
+        // A reservation that is not open is still looked up, because the status must say how it ended.
         let (pending, outcome) = match self.reservations.get(new.pending_id) {
             Some(open) => (*open, None),
             None => match self.find_transfer(new.pending_id) {
@@ -38,9 +39,11 @@ impl<H: History> Ledger<H> {
             outcome == Some(Outcome::Posted) => PendingTransferAlreadyPosted,
             outcome == Some(Outcome::Voided) => PendingTransferAlreadyVoided,
             outcome == Some(Outcome::Expired) => PendingTransferExpired,
+            // The deadline decides, even if `expire` has not released the reservation yet.
             pending.expires_at().is_some_and(|time| time <= now) => PendingTransferExpired,
             new.has(Transfer::IMPORTED) && self.regresses(&new) => ImportedEventTimestampMustNotRegress,
         }
+        // A void must work on a closed account: voiding the closing transfer is what reopens it.
         if !is_void {
             let is_closed = |id| {
                 self.accounts
@@ -73,6 +76,7 @@ impl<H: History> Ledger<H> {
     pub fn expire(&mut self, clock: u64) -> usize {
         let start = self.request_time(clock, 0);
         let count = self.reservations.count_due(start, MAX_RESULTS);
+        // Each expiry is an event in the history, and needs a timestamp of its own.
         for timestamp in (start + 1..).take(count) {
             let (_, id) = self.reservations.next_due().expect("it was counted");
             let pending = *self
@@ -97,6 +101,8 @@ impl<H: History> Ledger<H> {
         };
         self.update_account(positions[0], |debit| {
             debit.debits_pending = rest(debit.debits_pending);
+            // This cannot overflow: `posted` is at most the reserved amount, and `check_amount` has bounded the sum of
+            // pending and posted.
             debit.debits_posted += posted;
             if pending.has(Transfer::CLOSING_DEBIT) {
                 debit.flags &= !Account::CLOSED;
@@ -120,6 +126,7 @@ impl Transfer {
         fn or<T: Default + PartialEq>(own: T, other: T) -> T {
             if own == T::default() { other } else { own }
         }
+        // The value that means "the whole amount". It is not 0 for a post, where 0 posts nothing.
         let all = if self.has(Transfer::VOID_PENDING_TRANSFER) {
             0
         } else {

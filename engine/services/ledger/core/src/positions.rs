@@ -43,6 +43,7 @@ impl Positions {
         }
         let (part, short) = locate(key);
         let part = &mut self.0[part];
+        // The load stays at most 5/8, so every probe sequence ends at a free slot.
         if (part.occupied + 1) * 8 > part.slots.len() * 5 {
             part.grow();
         }
@@ -126,6 +127,8 @@ impl Part {
             let home = (entry >> 32) as usize & mask;
             let from_home = slot.wrapping_sub(home);
             let from_free = slot.wrapping_sub(free);
+            // An entry may move only if the free slot lies between its home and itself. Before its home, no lookup
+            // would find it.
             if from_home & mask >= from_free & mask {
                 self.slots[free] = entry;
                 free = slot;

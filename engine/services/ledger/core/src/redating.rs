@@ -42,6 +42,7 @@ impl Redating {
 
         let assigned = time.checked_sub((future_accounts + future_events) as u64)?;
         let last_account = accounts[..next_account].last();
+        // The new timestamps are `assigned + 1..=time`. A record that is already in that range would share one.
         if last_account.is_some_and(|account| account.timestamp > assigned)
             || count_after(&ledger.history, assigned) > future_events
         {
@@ -81,6 +82,7 @@ impl Redating {
         let is_expiry = event.is_expiry();
         self.copied = event.timestamp;
         if event.timestamp > self.time {
+            // Accounts and events share one sequence, so that each account stays older than its transfers.
             self.redate_accounts_until(event.timestamp);
             self.assigned += 1;
             event.timestamp = self.assigned;
@@ -92,6 +94,7 @@ impl Redating {
         let mut posted = 0;
         if is_expiry {
             let pending = self.close(transfer.id);
+            // An expiry carries its reservation, whose timestamp may have changed too.
             transfer.timestamp = pending.timestamp;
             released = pending.amount;
         } else {

@@ -63,5 +63,6 @@ impl Reservations {
 
 fn due(transfer: &Transfer) -> Option<(u64, u64, u128)> {
     let time = transfer.expires_at()?;
+    // The creation time breaks ties, so reservations that are due together expire oldest first.
     Some((time, transfer.timestamp, transfer.id))
 }

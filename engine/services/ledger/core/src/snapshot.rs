@@ -53,6 +53,7 @@ impl<H: History> Ledger<H> {
     /// Fails if writing to `sink` fails.
     pub fn write(&self, sink: &mut dyn Write) -> io::Result<()> {
         let mut sink = BufWriter::new(sink);
+        // Without limits the first format is written, which versions that predate them can read.
         sink.write_all(if self.limits.is_empty() {
             &LEDGER
         } else {
@@ -227,6 +228,7 @@ fn for_each<T: Field>(
     let count: u64 = take(source)?;
     let length = count.checked_mul(T::SIZE as u64);
     let length = length.ok_or(ReadError::Damaged("an element count is too large"))?;
+    // `take` keeps the buffer from reading ahead into bytes that belong to the caller.
     let mut values = BufReader::new(source.take(length));
     for _ in 0..count {
         add(take(&mut values)?)?;

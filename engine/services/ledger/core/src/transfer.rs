@@ -30,6 +30,8 @@ impl<H: History> Ledger<H> {
             new.id == 0 => IdMustNotBeZero,
             new.id == u128::MAX => IdMustNotBeIntMax,
         }
+        // Before any check that depends on the state: a retry must report `Exists`, even if the transfer would now be
+        // rejected.
         match self.find_transfer(new.id) {
             Found::Nothing => {}
             Found::Burnt => return Err(TransferStatus::IdAlreadyFailed),
@@ -53,6 +55,7 @@ impl<H: History> Ledger<H> {
     /// Compares a new transfer with the existing transfer that has the same id.
     fn compare(&self, old: &Transfer, new: &Transfer) -> Creation<TransferStatus> {
         let mut new = *new;
+        // The stored transfer has its unset fields filled in from the reservation, so the retry needs the same.
         if old.flags == new.flags && old.pending_id == new.pending_id && old.pending_id != 0 {
             let Found::Transfer(pending) = self.find_transfer(old.pending_id) else {
                 // The history is unreadable, so its owner will discard the ledger.
@@ -60,6 +63,7 @@ impl<H: History> Ledger<H> {
             };
             new = new.completed(&pending);
         }
+        // A balancing transfer is stored with the amount that it moved, which may be less than was requested.
         let has_other_amount = if new.has(Transfer::BALANCING_DEBIT | Transfer::BALANCING_CREDIT) {
             new.amount < old.amount
         } else {
@@ -117,6 +121,7 @@ impl<H: History> Ledger<H> {
         }
         let timestamp = new.time(now);
 
+        // All checks are above. Outside a chain there is no undo log, so nothing may fail from here on.
         let (pending, posted) = if new.has(Transfer::PENDING) {
             (amount, 0)
         } else {
@@ -144,6 +149,7 @@ impl<H: History> Ledger<H> {
         if new.has(Transfer::PENDING) {
             self.open_reservation(created);
         }
+        // Last, because the event carries the resulting balances.
         self.record([debit_position, credit_position], created, timestamp);
         Ok(CreateResult {
             timestamp,
@@ -197,6 +203,7 @@ fn check_fields(new: &Transfer) -> Result<(), TransferStatus> {
 fn balanced(new: &Transfer, debit: &Account, credit: &Account) -> u128 {
     let mut amount = new.amount;
     if new.has(Transfer::BALANCING_DEBIT) {
+        // Reserved debits count as spent, but reserved credits not as received, because they may still be voided.
         let debits = debit.debits_posted + debit.debits_pending;
         amount = amount.min(debit.credits_posted.saturating_sub(debits));
     }
@@ -232,6 +239,8 @@ fn check_amount(
         overflows(debits) => OverflowsDebits,
         overflows(credits) => OverflowsCredits,
         now + new.duration() > MAX_TIMESTAMP => OverflowsTimeout,
+        // Pending debits count against the limit and pending credits do not count towards it. The limit then holds
+        // however the reservations end, so posting needs no check.
         debit.has(Account::DEBITS_MUST_NOT_EXCEED_CREDITS) && debits + amount > debit.credits_posted
             => ExceedsCredits,
         credit.has(Account::CREDITS_MUST_NOT_EXCEED_DEBITS) && credits + amount > credit.debits_posted

@@ -72,6 +72,7 @@ impl History for Whole<'_> {
         let recent = self.recent.outcome(pending_id);
         recent.or_else(|| {
             let old = self.with_archive(|disk, archive| archive.outcome(disk, pending_id));
+            // After an error the reservation counts as ended, so that it cannot be released twice.
             old.unwrap_or(Some(Outcome::Expired))
         })
     }
@@ -79,6 +80,7 @@ impl History for Whole<'_> {
     fn has_event_at(&self, timestamp: u64) -> bool {
         let mut is_there = false;
         self.events(timestamp..=timestamp, 1, &mut |_| is_there = true);
+        // After an error the timestamp counts as taken, which rejects the import.
         is_there || self.failed.borrow().is_some()
     }
 

@@ -116,6 +116,7 @@ impl Archive {
         if let Some(error) = failed {
             return Err(error);
         }
+        // Merges in progress are not part of a version, so they start over.
         self.begin_merges(disk)?;
         read.map(Some).map_err(|reason| corrupt(reason).into())
     }
@@ -136,6 +137,7 @@ impl Archive {
             (smallest, largest) = (id.min(smallest), id.max(largest));
             ids += 1;
         };
+        // Positions must follow the order of the records in the part: transfers, expiries, burnt ids.
         for event in history.packed_transfers() {
             note(pairs.add_event(event, position));
             position += 1;
@@ -184,6 +186,7 @@ impl Archive {
     pub fn merge(&mut self, disk: &mut dyn Disk, records: usize) -> Result<(), SegmentsError> {
         let mut number = 0;
         while let Some(merge) = self.merges.get_mut(number) {
+            // The inputs are found by their base, because other merges shift the indexes in `runs`.
             let is_first = |run: &Run| run.info.base == merge.base;
             let first = self.runs.iter().position(is_first);
             let first = first.expect("indexes stay until they are merged");
@@ -243,6 +246,7 @@ impl Archive {
         source: &Path,
         read: impl FnOnce(Index, &mut dyn Read) -> Result<T, String>,
     ) -> Result<Option<T>, SegmentsError> {
+        // The files are received first, so that a failed transfer leaves the current archive open.
         let manifest = files.receive(disk, &mut self.segments, source)?;
         self.close(disk);
         self.segments

@@ -166,6 +166,7 @@ impl Archive {
         let mut take = |record: Record<'_>| {
             if let Record::Event(event) = record {
                 let event = event.unpack(|number| accounts.account(number));
+                // The range also covers expiries and burnt ids, and index keys can collide, so each record is checked.
                 if !event.is_expiry() && query.has(&event) {
                     show(&event);
                     shown += 1;
@@ -307,6 +308,8 @@ impl Next {
                 self.pass(target);
                 return Ok(Some(target));
             }
+            // Leapfrog intersection: a list that lacks the target moves it to its own next position, and all others
+            // must agree again.
             match lists[number].seek(disk, segments, run, target, self.order)? {
                 None => self.positions = 0..0,
                 Some(position) if position == target => agreed += 1,

@@ -44,6 +44,7 @@ impl Unsorted {
             position,
         );
         for (field, value) in transfer.keys().into_iter().enumerate() {
+            // Zero in a query means "any", so it is never looked up.
             if value != 0 {
                 self.add(Kind::Field, field, value, position);
             }

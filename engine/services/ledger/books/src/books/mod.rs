@@ -180,6 +180,7 @@ impl Books {
             recent
         }));
         let done = done.unwrap_or_else(|panic| resume_unwind(panic));
+        // The history cannot return errors, and has made up results after one. Those must not reach a client.
         failed.map_or(Ok(done), Err)
     }
 
@@ -191,6 +192,8 @@ impl Books {
     ) -> Result<Response, SegmentsError> {
         let before = self.records();
         let mutant = self.options.mutant;
+        // The time is the log entry's, not this node's, so that every replica and every replay assigns the same
+        // timestamps.
         let stamp = Stamp {
             index: command.index,
             time: if planted!(mutant, OwnClock) {
@@ -232,10 +235,13 @@ impl Books {
                 }
                 Response::Nothing
             }
+            // Every replica skips such an entry alike. An error would stop all of them, again at each replay.
             Err(_) => Response::Nothing,
         };
         let new = self.records() - before;
+        // The work is paid per record, so no request waits for a whole merge.
         self.archive.merge(disk, new)?;
+        // This is checked after each command, not each batch. Batches differ between replicas, and parts must not.
         if self.records() >= self.options.part {
             let mut part = None;
             let ledger = self.ledger.take().expect("nobody works with it");
@@ -297,6 +303,7 @@ fn write(
     let sessions = postcard::to_stdvec(persisted).map_err(io::Error::other)?;
     sink.write_all(&(sessions.len() as u64).to_le_bytes())?;
     sink.write_all(&sessions)?;
+    // The history precedes the ledger, because reading the ledger needs it for the checksum.
     ledger.history().write(sink)?;
     ledger.write(sink)
 }
@@ -374,6 +381,8 @@ impl SegmentMachine for Books {
         let sessions = &self.sessions;
         let ledger = ledger.expect("nobody works with it");
         let mutant = self.options.mutant;
+        // The index is committed atomically with the state. After a crash, replay then neither skips nor repeats a
+        // command.
         let committed = self
             .archive
             .commit(disk, applied, |sink| write(sink, ledger, sessions, mutant));

@@ -38,6 +38,7 @@ impl Books {
             Ok(counts)
         };
         let counts = rewrite();
+        // The files are closed before the result is examined, so that an error does not leak them.
         original.archive.close(disk);
         copy.archive.close(disk);
         counts
@@ -81,6 +82,7 @@ impl Books {
 
         let counts = (redating.future_accounts, redating.future_events);
         self.ledger = Some(redating.finish(original_ledger, recent));
+        // The copy reflects the same commands, so it must be saved under the same log index.
         self.applied = original.applied;
         Ok(counts)
     }

@@ -68,6 +68,7 @@ impl ApplyContext<'_, '_> {
         // The bank reported on the attempt, so it has received the file.
         if let (Status::Batched, Some(file)) = (attempt.status, attempt.file) {
             self.hand_over(&mut store::file(self.tables(), file)?)?;
+            // `hand_over` has changed the row in SQL, so the copy in memory is stale.
             attempt = store::attempt(self.tables(), attempt.id)?.unwrap_or(attempt);
         }
         let before = (attempt.status, attempt.marks);
@@ -88,6 +89,7 @@ impl ApplyContext<'_, '_> {
             return Ok(());
         }
         match (attempt.status, update) {
+            // This arm is first: rejecting a duplicate says nothing against the original, which the bank may still pay.
             (
                 status,
                 BankStatus::Rejected(Rejection {
@@ -125,6 +127,8 @@ impl ApplyContext<'_, '_> {
                 self.take_return(attempt, rejection)?
             }
             (Status::Settled, _) => {}
+            // From here on, the attempt has ended as unpaid. If that was decided here, the bank now either confirms it
+            // or overrules it.
             (_, BankStatus::Rejected(_) | BankStatus::Returned(_))
                 if attempt.is(Mark::EndedHere) =>
             {
@@ -141,6 +145,7 @@ impl ApplyContext<'_, '_> {
             {
                 self.end(attempt, status, rejection)?;
             }
+            // The bank contradicts its own rejection. Arrival order does not show which is true, so nothing is booked.
             (_, BankStatus::Settled | BankStatus::Credited)
                 if !attempt.is(Mark::Posted) && !attempt.is(Mark::Contradicted) =>
             {
@@ -180,6 +185,7 @@ impl ApplyContext<'_, '_> {
             .into_iter()
             .filter(|other| other.id > attempt.id && !other.status.is_unpaid())
         {
+            // An attempt that is in a file cannot be held here. The finding names it.
             if other.status < Status::Batched {
                 other.needs = other.needs.max(1);
                 other.more.approvals.clear();
@@ -216,6 +222,8 @@ impl ApplyContext<'_, '_> {
                 self.book(attempt, Step::Fee)?;
                 attempt.mark(Mark::Posted);
                 self.set_status(attempt, Status::Settled);
+                // A return can overtake the settlement. It is applied as both, so the entries are the same in either
+                // order.
                 self.learn(attempt, update)?;
             }
         }
@@ -280,6 +288,7 @@ impl ApplyContext<'_, '_> {
         let number = attempts.len() as i64 + 1;
         if avoided.len() >= MAX_REROUTINGS
             || number == SPAN
+            // Another attempt that is open or paid could pay the payee twice.
             || others().any(|other| !other.status.is_unpaid())
         {
             return Ok(());
@@ -302,6 +311,7 @@ impl ApplyContext<'_, '_> {
         };
         self.set_status(attempt, Status::Rerouted);
         attempt.unmark(Mark::Counts);
+        // Saved before `begin`, whose check reads this payout's attempts from the tables.
         self.save(attempt)?;
         self.begin(
             attempt.payout_row_id() * SPAN + number,
@@ -342,6 +352,7 @@ impl ApplyContext<'_, '_> {
             attempt.end_to_end(),
             attempt.status
         );
+        // The reservation has ended, so this is a direct debit of the source instead of a post.
         self.book(attempt, Step::Late)?;
         self.set_status(attempt, Status::Settled);
         [Mark::EndedHere, Mark::Contradicted]

@@ -86,6 +86,7 @@ impl ApplyContext<'_, '_> {
         through: i64,
         rejected: Vec<(i64, String)>,
     ) -> Applied<Done> {
+        // A compare-and-set on the cursor: a duplicate or a stale worker's report must not apply its rejections again.
         if after != self.control.booked {
             return Ok(Done::default());
         }
@@ -99,6 +100,8 @@ impl ApplyContext<'_, '_> {
                 self.record_rejection(&entry, &status)?;
             }
         }
+        // After the rejections, which have failed their attempts. Those still in `Created` therefore have a
+        // reservation.
         let confirmed = "UPDATE payouts_attempts SET status = iif(needs > 0, 1, 2), since = ?3 \
                          WHERE id IN (SELECT attempt FROM payouts_entries WHERE sequence > ?1 AND sequence <= ?2 AND step = 0) AND status = 0";
         self.change.execute(confirmed, [after, through, self.now])?;
@@ -137,6 +140,7 @@ impl ApplyContext<'_, '_> {
             }
             // The attempt was cancelled before the ledger rejected the reservation.
             (Step::Reserve, Some(attempt)) if attempt.status == Status::Cancelled => Ok(()),
+            // There was nothing left to release, unless the reservation was posted, which has moved money.
             (Step::Void, _) if status != "pending_transfer_already_posted" => Ok(()),
             (step, _) => self.find(format!(
                 "the ledger has refused the step `{}` of {subject}: {reason}. Book {amount} by hand, with {debit} as debit and {credit} as credit",

@@ -86,6 +86,7 @@ impl ApplyContext<'_, '_> {
 
         let file = store::file(self.tables(), file_id)?;
         let mut day = file.date().number();
+        // A file that left after its date cannot have been paid before it left.
         if file.state == FileState::HandedOver {
             day = day.max(file.since / DAY);
         }

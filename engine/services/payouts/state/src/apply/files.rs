@@ -97,6 +97,8 @@ impl ApplyContext<'_, '_> {
                     done.left += u32::from(self.put_off(id, leaving)?);
                     continue;
                 }
+                // After the limits, so that only attempts that would leave now are checked, and stopped ones use up no
+                // limit.
                 match self.admit(attempt, reservations)? {
                     Admission::Passed => {
                         (total, sent) = (total + amount, sent.saturating_add(amount));
@@ -178,6 +180,7 @@ impl ApplyContext<'_, '_> {
                 &terms.account.id,
                 &(leaving.local.0, earlier + 1),
             )?;
+            // Banks recognize a duplicate ACH file by its date and modifier, so each file of the day needs its own.
             file.modifier = earlier as u32;
         }
         let is_balanced = terms.options.balanced == Some(true);
@@ -246,6 +249,7 @@ impl ApplyContext<'_, '_> {
 
     pub(super) fn written(&mut self, row_id: i64, name: String, deflated: &[u8]) -> Applied<Done> {
         let mut file = store::file(self.tables(), row_id)?;
+        // The first rendering wins. A second one may differ, and the bank must never see two versions of a file.
         if file.name.is_some() {
             return Ok(Done::default());
         }
@@ -254,6 +258,7 @@ impl ApplyContext<'_, '_> {
             params![row_id, deflated],
         )?;
         file.name = Some(name);
+        // A restore may have moved the file to `Staged` already, and writing it must not make it sendable again.
         let state = file.state.max(FileState::Written);
         Ok(self.set_state(&mut file, state)?)
     }
@@ -276,6 +281,8 @@ impl ApplyContext<'_, '_> {
     ) -> Applied<Done> {
         let mut file = store::file(self.tables(), row_id)?;
         self.check_not_paused_for(&file)?;
+        // This is the fence that replaces a lease: only the first copy of the current round is accepted, however many
+        // nodes have staged one.
         if (file.state, file.round) != (FileState::Written, round)
             || !self.admit_file(&file, unreserved)?
         {
@@ -325,6 +332,7 @@ impl ApplyContext<'_, '_> {
 
     /// Records that the bank has received a file, and starts the response timeout.
     pub(super) fn hand_over(&self, file: &mut FileRow) -> Result<Done, SqlError> {
+        // `max` keeps a status that a faster bank response has already advanced.
         let sql = "UPDATE payouts_attempts SET status = max(status, 4), since = ?2, due = ?3 WHERE file = ?1 AND status < 6";
         self.change.execute(
             sql,
@@ -412,6 +420,7 @@ impl ApplyContext<'_, '_> {
                 })
             }
             (FileVerdict::Lost, _) => known.map_or(Ok(()), rejection).and_then(|()| {
+                // The new round voids copies that are still being staged for the old one.
                 (file.round, file.token) = (file.round + 1, None);
                 let state = if file.name.is_some() {
                     FileState::Written
@@ -448,6 +457,7 @@ impl ApplyContext<'_, '_> {
             .into_iter()
             .filter(|attempt| !attempt.status.is_unpaid())
         {
+            // Only an assumed ACH settlement gets here. Its reservation is posted, so it is reversed instead of voided.
             if attempt.status == Status::Settled {
                 self.dated(self.cancellation_day(&attempt)?, |context| {
                     context.book(&attempt, Step::Withdrawal)?;
@@ -471,6 +481,7 @@ impl ApplyContext<'_, '_> {
         update: &BankStatus,
     ) -> Result<usize, SqlError> {
         let was_under_way = file.state < FileState::HandedOver;
+        // Any status of the file proves that the bank has it, even if the handover was never recorded.
         if was_under_way {
             self.hand_over(&mut file.clone())?;
         }

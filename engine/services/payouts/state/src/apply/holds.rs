@@ -46,6 +46,7 @@ impl ApplyContext<'_, '_> {
         let latest = self
             .tables()
             .all(sql, [INDEXED_AT_UPGRADE], Attempt::from_row)?;
+        // Oldest first, because each bill's list evicts from the front.
         for attempt in latest.iter().rev() {
             self.index_bill(
                 attempt,
@@ -128,6 +129,7 @@ impl ApplyContext<'_, '_> {
 
         let mut is_on_hold = false;
         for mut attempt in self.attempts_in(file)? {
+            // Only attempts that have not left can be held.
             if attempt.status != Status::Batched {
                 continue;
             }
@@ -136,6 +138,7 @@ impl ApplyContext<'_, '_> {
             if unreserved.contains(&attempt.id) {
                 failures.push((Hold::NotReserved, CLOSED.to_owned()));
             }
+            // No early exit, so that the operator sees all holds of the file at once.
             is_on_hold |= self.hold(&mut attempt, failures)?;
         }
         Ok(!is_on_hold)
@@ -147,6 +150,7 @@ impl ApplyContext<'_, '_> {
         attempt: &mut Attempt,
         mut failures: Vec<(Hold, String)>,
     ) -> Result<bool, SqlError> {
+        // `holds` outlives a release, so a failure that is listed there without the mark has been waived.
         if !attempt.is(Mark::OnHold) {
             failures.retain(|(hold, _)| !attempt.more.holds.contains(hold));
         }
@@ -161,6 +165,7 @@ impl ApplyContext<'_, '_> {
         attempt.more.holds.retain(|hold| !holds.contains(hold));
         attempt.more.holds.extend(holds);
         attempt.needs = attempt.needs.max(1);
+        // Earlier approvals were given without knowledge of this failure.
         attempt.more.approvals.clear();
         if attempt.status == Status::Approved {
             self.set_status(attempt, Status::AwaitingApproval);

@@ -145,12 +145,14 @@ impl ApplyContext<'_, '_> {
             Match::Foreign => (line_state::FOREIGN, "it names no payout".to_owned()),
             found => {
                 let is_new = self.settle_line(&account, &line, found, (Step::Line, Book::Bank))?;
+                // A matched notification is not recorded, so that its statement line is still booked.
                 if !line.is_notification {
                     self.write_line(&line.id, line_state::MATCHED, None)?;
                 }
                 return Ok((is_new || !line.is_notification).into());
             }
         };
+        // The bank account must equal the statement even without a match, so the amount waits in suspense.
         self.book_line(
             &line,
             Step::Line,
@@ -185,6 +187,7 @@ impl ApplyContext<'_, '_> {
     }
 
     fn book_line(&self, line: &Line, step: Step, accounts: [&str; 2]) -> Result<(), SqlError> {
+        // The statement repeats a notification's line, and booking both would count it twice.
         if line.is_notification {
             Ok(())
         } else {
@@ -402,6 +405,8 @@ impl ApplyContext<'_, '_> {
         });
         if let Some(opening) = opening {
             let subject = ids::hashed(&[&account, &json(&(known.opening, opening))]);
+            // An earlier statement can arrive later. Only the difference to the opening balance already booked is
+            // added.
             let change = opening.amount - known.opening.map_or(0, |first| first.amount);
             self.shift(
                 &subject,

@@ -239,9 +239,11 @@ impl ApplyContext<'_, '_> {
             }
         }
         self.memo.files = Some(files);
+        // With two candidates, a guess could settle the wrong file.
         let [file] = &fitting[..] else {
             return Ok(Match::Foreign);
         };
+        // The match marks attempts as debited, so the cached sums would be wrong for the next line.
         self.memo.sums.remove(&file.row_id);
         Ok(match self.match_file(file, line)? {
             Match::Suspect(_) => Match::Foreign,
@@ -332,6 +334,7 @@ pub(super) fn max_charges(amount: i64, currency: Currency) -> i64 {
 
 /// Checks whether a line matches these attempts.
 pub(super) fn fit(mut attempts: Vec<Attempt>, line: &Line) -> Match {
+    // A line may name an attempt twice, and its amount must count once.
     attempts.sort_by_key(|attempt| attempt.id);
     attempts.dedup_by_key(|attempt| attempt.id);
     let (mark, verb) = if line.amount < 0 {
@@ -348,6 +351,7 @@ pub(super) fn fit(mut attempts: Vec<Attempt>, line: &Line) -> Match {
     let total = sum(&attempts);
     let charges = total * line.amount.signum() - line.amount;
     let limit = max_charges(total, line.currency);
+    // A difference counts as charges only for a single payment. In a sum, it could hide a missing or an extra payout.
     let may_keep = attempts.len() == 1 && (line.amount < 0 || line.returned.is_some());
     if charges == 0 || may_keep && (0..=limit).contains(&charges) {
         Match::Attempts(attempts, charges)

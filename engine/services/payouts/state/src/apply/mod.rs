@@ -78,6 +78,7 @@ impl Service for Payouts {
         let now = (change.time().as_nanos() / 1_000_000_000).cast_signed();
         let mut context =
             ApplyContext::new(change, now, String::new(), Timetable::default(), None)?;
+        // Without rails nothing can have been sent, and a service that is not in use should not start out paused.
         if context.planner.rails.is_empty() {
             return Ok(());
         }
@@ -314,6 +315,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
 
     fn delivered(&self, webhook: &str, through: i64) -> Applied {
         let known: Option<i64> = store::note(self.tables(), store::kind::DELIVERED, webhook)?;
+        // A deleted webhook has no cursor, and must not get one again. A late report must not move it back.
         if known.is_some_and(|known| known < through) {
             store::write_note(self.change, store::kind::DELIVERED, webhook, &through)?;
         }
@@ -321,9 +323,11 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
     }
 
     fn tick(&mut self) -> Applied<Done> {
+        // A suspect clock is never recorded. It would otherwise become the reference, and lift its own pause.
         if self.control.is_stale(self.clock) {
             self.control.seen = Some(self.clock);
         }
+        // No ACH payout settles by time while paused: the clock may be wrong, or restored tables may lack its return.
         match self.control.pause_reason(self.clock) {
             Some(_) => Ok(Done::default()),
             None => self.end_silence(),

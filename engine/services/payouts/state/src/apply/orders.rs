@@ -37,6 +37,7 @@ impl ApplyContext<'_, '_> {
         self.control.seen.get_or_insert(self.now);
         let mut done = Done::default();
         for mut spec in specs {
+            // Before planning, so that a retry succeeds even if the payout could no longer be planned.
             if let Some(row_id) = self.planner.known(&spec)? {
                 done.place = row_id;
                 continue;
@@ -193,6 +194,8 @@ impl ApplyContext<'_, '_> {
         self.check_clock()?;
         let actor = &self.actor;
         let name = &attempt.code;
+        // A retry does not count as a second approval. Anonymous callers cannot be told apart, so they get the error
+        // below.
         if attempt.more.approvals.contains(actor) && (actor != ANONYMOUS || attempt.needs == 0) {
             return Ok(false);
         }
@@ -238,11 +241,13 @@ impl ApplyContext<'_, '_> {
             self.release(&mut attempt)?;
         }
         let slot = self.planner.timetable.slot(&attempt.rail, 0);
+        // The planned departure may have passed while the payout waited for its approvals.
         if let Some(slot) = slot.filter(|slot| {
             attempt.needs == 0 && !is_on_hold_in_file && Some(slot.departs) > attempt.due
         }) {
             (attempt.due, attempt.arrives) = (Some(slot.departs), slot.arrives.number());
         }
+        // An attempt in `Created` still lacks its reservation. `booked` advances it once the ledger confirms that.
         if attempt.needs == 0 && attempt.status == Status::AwaitingApproval {
             self.set_status(&mut attempt, Status::Approved);
         }
@@ -255,6 +260,7 @@ impl ApplyContext<'_, '_> {
         match attempt.status {
             Status::Cancelled => return Ok(false),
             Status::Batched | Status::Sent if planted!(self.mutant, CancelledInFile) => {}
+            // The set of payouts in a file is fixed, and its bytes may already be on their way.
             Status::Batched => {
                 return Err(conflict(format!(
                     "{name} is already in a payment file. Use `engine payouts resolve-file` to withdraw the whole file"
@@ -278,6 +284,7 @@ impl ApplyContext<'_, '_> {
         self.check_clock()?;
         let name = &last.code;
         let attempts = store::attempts_of(self.tables(), last.payout_row_id())?;
+        // All attempts count, not only the last: the bank may have paid an earlier one after it had ended.
         if let Some(open) = attempts.iter().find(|attempt| !attempt.status.is_unpaid()) {
             return Err(conflict(format!(
                 "{name} is {}, so another attempt could pay it twice",
@@ -294,6 +301,8 @@ impl ApplyContext<'_, '_> {
             )));
         }
         let number = attempts.len() as i64 + 1;
+        // An attempt's id is its payout's row id times `SPAN`, plus its number. This one would be in the next payout's
+        // range.
         if number == SPAN {
             return Err(conflict(format!(
                 "{name} has reached the limit of {} attempts: create a new payout",
@@ -307,6 +316,7 @@ impl ApplyContext<'_, '_> {
             ..spec.clone()
         };
         let plan = self.planner.plan(&again)?;
+        // Exactly one attempt of a payout is current, and `begin` marks the new one.
         last.unmark(Mark::Counts);
         last.update(self.change)?;
         self.begin(

@@ -75,6 +75,7 @@ impl ApplyContext<'_, '_> {
                         .is_none()
                         .then_some("a webhook needs a `url` and a `secret`"),
                 )?;
+                // A new webhook starts at the latest event, so that it is not sent the whole history.
                 if known.is_none() {
                     store::write_note(
                         self.change,
@@ -101,6 +102,7 @@ impl ApplyContext<'_, '_> {
                 && other.currency == account.currency
                 && other.payee().key() == account.payee().key()
         };
+        // A statement names an account by its number and currency, which must therefore identify one record.
         if let Some(twin) = store::records::<Account>(self.tables(), "", MAX_RECORDS)?
             .into_iter()
             .find(is_twin)

@@ -163,6 +163,7 @@ impl ApplyContext<'_, '_> {
                 format!("the payment {end}"),
             ),
             About { file: Some(id), .. } => {
+                // The file identifies the payment only if it has no other.
                 let file = store::file_by_id(self.tables(), id)?.filter(|file| file.payouts == 1);
                 let only = match file {
                     Some(FileRow {
@@ -202,6 +203,7 @@ impl ApplyContext<'_, '_> {
             .map(|id| store::attempt(self.tables(), id))
             .transpose()?
             .flatten();
+        // The id decodes to a row id, which a restore may have reused for another payout. The whole id must match.
         if let Some(attempt) = named.filter(|attempt| {
             ids::ach_id(&attempt.code, attempt.id).eq_ignore_ascii_case(&entry.id)
         }) {
@@ -254,6 +256,8 @@ impl ApplyContext<'_, '_> {
                 if rejection.cause == Cause::Duplicate
                     && !planted!(self.mutant, DuplicateFails) =>
             {
+                // The bank rejects only the second copy, which proves that it has the first. Failing the payouts would
+                // invite a retry that pays them twice.
                 self.update_file_attempts(&file, &BankStatus::Received)?;
                 format!(
                     "the bank has had the file {id} twice ({}). Make sure that it pays the first one",
@@ -316,6 +320,7 @@ impl ApplyContext<'_, '_> {
         reason: &Reason,
     ) -> Result<bool, SqlError> {
         let is_new = match (attempt.more.recall, state) {
+            // Responses arrive in any order, so a late one must not undo a decision, and an accepted recall is final.
             (Some(_), RecallState::Requested) | (Some(RecallState::Accepted), _) => false,
             (known, state) => known != Some(state),
         };

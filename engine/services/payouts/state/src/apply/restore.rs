@@ -20,6 +20,7 @@ impl ApplyContext<'_, '_> {
     pub(super) fn restored(&mut self) -> Result<(), SqlError> {
         (self.control.is_restored, self.control.was_restored) = (true, true);
         self.control.traces += SKIPPED_TRACES;
+        // Any of these may have been sent after the backup. `Staged` says that the bank may have the file.
         for state in [FileState::Cut, FileState::Written] {
             for mut file in store::files_in(self.tables(), state, 0, i64::MAX)? {
                 self.set_state(&mut file, FileState::Staged)?;
@@ -31,6 +32,7 @@ impl ApplyContext<'_, '_> {
     /// Resumes sending. After a restore, payouts that may have been sent since the backup need an approval first.
     pub(super) fn resume(&mut self) -> Result<(), SqlError> {
         (self.control.is_paused, self.now) = (false, self.clock);
+        // Resuming is the operator's confirmation of this clock. Otherwise a suspect clock would keep the pause.
         self.control.seen = self.control.seen.map(|_| self.clock);
         if !std::mem::take(&mut self.control.is_restored) {
             return Ok(());
