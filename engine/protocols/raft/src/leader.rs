@@ -22,6 +22,7 @@ impl Raft {
         // Abort a leadership transfer that has not completed within an election timeout.
         if self.transfer_until().is_some_and(|until| now >= until) {
             self.set_transfer(None);
+            self.auto_leave(now);
         }
         if now >= *self.next_heartbeat() {
             self.broadcast_heartbeat(now);

@@ -72,6 +72,9 @@ impl Raft {
             VoteResult::Won if self.role == Role::PreCandidate => {
                 self.start_campaign(now, Campaign::Election);
             }
+            // The other voters can form a quorum before this node's term is durable. If it led now, it could crash,
+            // win the same term again with their repeated votes, and write other entries at the same indexes.
+            VoteResult::Won if !self.votes.contains(&(self.config.id, true)) => {}
             VoteResult::Won => self.become_leader(now),
             // The term stays the same, so the node keeps any vote that it has cast in it.
             VoteResult::Lost => self.become_follower(now, self.term, None),

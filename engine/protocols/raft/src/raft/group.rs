@@ -147,11 +147,16 @@ impl Raft {
             self.applied_change = index;
             self.switch_to(now, change.configuration);
         }
+        self.auto_leave(now);
+    }
+
+    /// Proposes to leave the joint configuration, if this node leads and the transition is automatic.
+    pub(crate) fn auto_leave(&mut self, now: Nanos) {
         let leaves = self.configuration.auto_leave
             && self.role == Role::Leader
-            && applied >= self.pending_change;
+            && self.log.applied >= self.pending_change;
         if leaves {
-            // This fails during a leadership transfer. The next leader then leaves the joint configuration.
+            // This fails during a leadership transfer. It is repeated by the next leader, or when the transfer times out.
             let _ = self.take_change(now, &[], Transition::Auto, Bytes::new());
         }
     }

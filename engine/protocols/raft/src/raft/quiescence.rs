@@ -65,7 +65,11 @@ impl Raft {
         if was_quiesced && self.role != Role::Leader {
             let spent =
                 (self.config.election_timeout).saturating_sub(2 * self.config.heartbeat_interval);
-            self.contact = now.saturating_sub(spent);
+            // A campaign includes this node's own vote, so it must not start while the leader's lease counts on the node.
+            let lease_start = self
+                .promised_until
+                .saturating_sub(self.config.election_timeout);
+            self.contact = now.saturating_sub(spent).max(lease_start);
         }
     }
 

@@ -5,7 +5,7 @@ use crate::{
     facts::configuration,
     interaction::change,
     script::directory,
-    world::{DurableState, TICK, World, config, voters},
+    world::{DurableState, ELECTION_TICKS, TICK, World, config, voters},
 };
 use bytes::Bytes;
 use holdfast_raft::{
@@ -262,4 +262,22 @@ fn a_new_member_is_sent_a_snapshot_even_when_the_whole_log_is_there() {
     world.call(1, |raft, _| raft.handle_snapshot_durable(meta));
     live(&mut world, 2);
     assert_eq!(world.raft(2).configuration(), world.raft(1).configuration());
+}
+
+#[test]
+fn a_joint_configuration_is_left_after_a_transfer_times_out() {
+    let mut world = World::new(5, |_| {});
+    world.elect(1);
+    world.isolate(&[2]);
+    world.call(1, |raft, now| {
+        let changes = [Change::Learner(4), Change::Learner(5)];
+        raft.change_group(now, &changes, Transition::Auto, Bytes::new())
+            .expect("the change is accepted");
+        raft.transfer_leader(now, 2);
+    });
+    world.stabilize();
+    assert!(world.raft(1).configuration().is_joint());
+
+    live(&mut world, ELECTION_TICKS);
+    assert!(!world.raft(1).configuration().is_joint());
 }

@@ -4,6 +4,7 @@
 mod bytes;
 mod catch_up;
 mod cluster;
+mod election_safety;
 mod eviction;
 mod facts;
 mod group;

@@ -97,7 +97,9 @@ impl Model {
         let can_win = self.has_quorum(|id| self.ballots.get(&id) != Some(&false));
         match self.role {
             Role::PreCandidate if is_won => self.campaign(Campaign::PreVoteWon),
-            Role::Candidate if is_won => self.become_leader(),
+            Role::Candidate if is_won && self.ballots.contains_key(&self.config.id) => {
+                self.become_leader()
+            }
             _ if can_win => {}
             _ => self.enter(self.term, Role::Follower),
         }

@@ -139,6 +139,10 @@ impl Model {
                 self.lead_new_group();
             }
         }
+        self.auto_leave();
+    }
+
+    pub fn auto_leave(&mut self) {
         if self.group.auto_leave {
             // Only a leader that is free to start a change leaves the joint configuration.
             self.change_group(&[], Transition::Auto).ok();

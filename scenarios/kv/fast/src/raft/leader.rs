@@ -244,9 +244,10 @@ impl Model {
                 }
             }
         }
-        self.leadership
-            .transfer
-            .take_if(|(_, end)| *end <= self.now);
+        let transfer = &mut self.leadership.transfer;
+        if transfer.take_if(|(_, end)| *end <= self.now).is_some() {
+            self.auto_leave();
+        }
         if self.leadership.next_heartbeat <= self.now {
             self.start_round();
         }

@@ -238,6 +238,9 @@ impl Model {
                 self.wake();
                 let grace = 2 * self.config.heartbeat_interval;
                 self.timer.start -= self.config.election_timeout.saturating_sub(grace);
+                if self.config.lease_reads {
+                    self.timer.start = self.timer.start.max(self.leader_contact);
+                }
             }
             _ => self.wake(),
         }
