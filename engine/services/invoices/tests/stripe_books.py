@@ -39,6 +39,9 @@ class StripeCase(Case):
 class ReadBack(StripeCase):
     def reconcile(self, code=0):
         self.read()
+        return self.compare(code)
+
+    def compare(self, code):
         report = json.loads(self.engine("bank", "reconcile", "--json", code=code).stdout)
         return {row["ledger_account"]: (row["ledger"], row["expected"]) for row in report["balances"]}
 
@@ -82,7 +85,7 @@ class ReadBack(StripeCase):
         self.issue(line(100), id="a")
         self.reconcile()
         self.stripe.broken["balance_transactions"] = 500
-        self.assertEqual(self.reconcile(code=1)["assets:stripe:EUR"], ("0.00", "0.00"))
+        self.assertEqual(self.compare(code=1)["assets:stripe:EUR"], ("0.00", "0.00"))
         self.assertIn("cannot be compared", self.engine("ledger", "close-period", day(-1), code=1).stderr)
 
     def test_nothing_before_the_start_date_is_booked(self):
