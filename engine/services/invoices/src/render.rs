@@ -8,7 +8,7 @@ use crate::{
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_invoice::{Document, Number, Period, Profile, Supplement, cii, ubl};
-use holdfast_paper::{Extras, Logo};
+use holdfast_paper::{Extras, Logo, PaperError};
 use holdfast_tables::{Reader, SqlError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -167,6 +167,28 @@ impl Printer {
     }
 }
 
+/// The reason why a document cannot be rendered in a format.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RenderError {
+    /// The document cannot be an e-invoice, or lacks a field that the profile requires.
+    #[error("{0}")]
+    Ineligible(String),
+    /// The validator cannot read the XML that was written.
+    #[error("{0}")]
+    Unreadable(String),
+    #[error("the buyer would reject this invoice: {rule}: {message}")]
+    Violation { rule: String, message: String },
+    #[error(
+        "no font for PDFs has the characters {0}. Add one to `pdf.fonts` in the node's configuration, or for \
+         an e-invoice file pass it with --font"
+    )]
+    MissingGlyphs(String),
+    #[error("converting it to another e-invoice format would lose data. Use html or text")]
+    LossyConversion,
+    #[error(transparent)]
+    Pdf(#[from] PaperError),
+}
+
 /// A document with everything needed to render it.
 pub(crate) struct Printable {
     pub document: FullDocument,
@@ -250,7 +272,7 @@ impl Printable {
     }
 
     /// Renders the document. The output is deterministic.
-    pub fn write(&self, export: Export) -> Result<Vec<u8>, String> {
+    pub fn write(&self, export: Export) -> Result<Vec<u8>, RenderError> {
         let FullDocument {
             document,
             supplement,
@@ -264,12 +286,12 @@ impl Printable {
         Ok(text.into_bytes())
     }
 
-    fn xml(&self, Export { format, profile }: Export) -> Result<String, String> {
-        if let Some(error) = self
+    fn xml(&self, Export { format, profile }: Export) -> Result<String, RenderError> {
+        if let Some(reason) = self
             .hindrance()
             .or_else(|| missing_field(&self.document, profile))
         {
-            return Err(error);
+            return Err(RenderError::Ineligible(reason));
         }
         let write = if format == Format::Ubl {
             ubl::write_with
@@ -283,17 +305,17 @@ impl Printable {
         let xml = write(&with_enclosing_period(&self.document), supplement, profile);
 
         // The profiles have rules about texts and rounding that finalising does not check.
-        let findings = validate(xml.as_bytes())?.findings;
+        let findings = validate(xml.as_bytes())
+            .map_err(RenderError::Unreadable)?
+            .findings;
         match findings.into_iter().find(|finding| finding.is_fatal) {
-            Some(Finding { rule, message, .. }) => Err(format!(
-                "the buyer would reject this invoice: {rule}: {message}"
-            )),
+            Some(Finding { rule, message, .. }) => Err(RenderError::Violation { rule, message }),
             None => Ok(xml),
         }
     }
 
     /// Writes a PDF. Fails if letters or digits would be missing; a missing symbol is printed as U+FFFD.
-    fn pdf(&self, cii: Option<&str>) -> Result<Vec<u8>, String> {
+    fn pdf(&self, cii: Option<&str>) -> Result<Vec<u8>, RenderError> {
         let extras = Extras {
             logo: self.logo.as_ref(),
             cii,
@@ -305,8 +327,7 @@ impl Printable {
             &self.document.supplement,
             &extras,
             &self.fonts,
-        );
-        let pdf = pdf.map_err(|error| error.to_string())?;
+        )?;
 
         let letters = pdf
             .missing
@@ -316,10 +337,7 @@ impl Printable {
         if letters.is_empty() {
             return Ok(pdf.bytes);
         }
-        Err(format!(
-            "no font for PDFs has the characters {letters}. Add one to `pdf.fonts` in the node's configuration, or for \
-             an e-invoice file pass it with --font"
-        ))
+        Err(RenderError::MissingGlyphs(letters))
     }
 }
 
@@ -356,24 +374,20 @@ pub fn convert_with(file: &[u8], format: Format, fonts: FallbackFonts) -> Result
         logo: None,
         is_void: false,
     };
-    match format {
-        Format::Ubl | Format::Cii => Err(
-            "converting it to another e-invoice format would lose data. Use html or text"
-                .to_owned(),
-        ),
+    let converted = match format {
+        Format::Ubl | Format::Cii => Err(RenderError::LossyConversion),
         Format::Pdf => printable.pdf(None),
         Format::Html | Format::Text => printable.write(format.into()),
-    }
+    };
+    converted.map_err(|error| error.to_string())
 }
 
 /// Returns the XML of a file: the file itself, or the attachment of a PDF.
-fn xml_of(file: &[u8]) -> Result<Cow<'_, [u8]>, String> {
+fn xml_of(file: &[u8]) -> Result<Cow<'_, [u8]>, PaperError> {
     // A PDF may have other bytes before its header.
     let mut beginning = file.windows(5).take(1024);
     if !file.starts_with(b"<") && beginning.any(|bytes| bytes == b"%PDF-") {
-        holdfast_paper::attachment(file)
-            .map(Cow::Owned)
-            .map_err(|error| error.to_string())
+        holdfast_paper::attachment(file).map(Cow::Owned)
     } else {
         Ok(Cow::Borrowed(file))
     }
@@ -384,7 +398,8 @@ fn xml_of(file: &[u8]) -> Result<Cow<'_, [u8]>, String> {
 /// # Errors
 /// A message with the cause and its location.
 pub fn read(file: &[u8]) -> Result<Document, String> {
-    holdfast_invoice::read(&xml_of(file)?).map_err(|error| error.to_string())
+    let xml = xml_of(file).map_err(|error| error.to_string())?;
+    holdfast_invoice::read(&xml).map_err(|error| error.to_string())
 }
 
 /// The result of validating a file.
@@ -442,7 +457,7 @@ pub fn validate(file: &[u8]) -> Result<Validation, String> {
 /// # Errors
 /// The file is not in any of these formats.
 pub fn validate_claimed(file: &[u8]) -> Result<Verdict, String> {
-    let xml = xml_of(file)?;
+    let xml = xml_of(file).map_err(|error| error.to_string())?;
     let verdict = holdfast_en16931::validate_claimed(&xml).map_err(|error| error.to_string())?;
     let mut unchecked = verdict.unchecked;
     if matches!(xml, Cow::Owned(_)) {

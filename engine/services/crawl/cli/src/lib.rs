@@ -83,6 +83,14 @@ pub struct Crawl {
     pub local: Local,
 }
 
+/// The list of start URLs cannot be read.
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {cause}", path.display())]
+struct ListError {
+    path: PathBuf,
+    cause: io::Error,
+}
+
 impl Crawl {
     pub async fn run(self, host: Host, connection: Connection, start: StartCrawler) -> ExitCode {
         if self.is_remote() {
@@ -92,7 +100,7 @@ impl Crawl {
         }
     }
 
-    fn start_urls(&self) -> Result<Vec<String>, String> {
+    fn start_urls(&self) -> Result<Vec<String>, ListError> {
         let mut urls = self.urls.clone();
         if let Some(list) = &self.list {
             let mut add = |listed: holdfast_web::sitemap::Listing| {
@@ -101,7 +109,10 @@ impl Crawl {
             };
             let read = files::open_input(list)
                 .and_then(|mut input| read_list(&list.to_string_lossy(), &mut input, &mut add));
-            read.map_err(|error| format!("{}: {error}", list.display()))?;
+            read.map_err(|cause| ListError {
+                path: list.clone(),
+                cause,
+            })?;
         }
         Ok(urls)
     }
@@ -112,7 +123,9 @@ impl Crawl {
         connection: &Connection,
         start: StartCrawler,
     ) -> Result<(), Stopped> {
-        let urls = self.start_urls().map_err(Stopped::Usage)?;
+        let urls = self
+            .start_urls()
+            .map_err(|error| Stopped::Usage(error.to_string()))?;
         let url = self.warc.as_deref().filter(|warc| s3::is_url(warc));
         let warc = match url {
             Some(url) => Some(url.to_owned()),

@@ -24,7 +24,9 @@ impl Crawl {
 
     async fn start_and_wait(&self, host: &Host, connection: &Connection) -> Result<(), Failure> {
         let mut request = StartRequest::from(Options {
-            urls: self.start_urls().map_err(Failure::Invalid)?,
+            urls: self
+                .start_urls()
+                .map_err(|error| Failure::Invalid(error.to_string()))?,
             index: self.index.clone(),
             ..self.local.job.0.clone()
         });

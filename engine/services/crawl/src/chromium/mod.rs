@@ -11,7 +11,7 @@ mod process;
 pub(crate) use page::{Rendered, Subrequest};
 
 use holdfast_host::Host;
-use process::Process;
+use process::{BrowserError, Process};
 use std::{
     path::PathBuf,
     sync::{Mutex, MutexGuard},
@@ -26,10 +26,10 @@ const BROWSERS: usize = 4;
 pub(crate) enum Error {
     /// No page can be rendered.
     #[error("cannot start Chromium: {0}")]
-    Start(String),
+    Start(BrowserError),
     /// The page has crashed or blocked the browser.
     #[error("cannot render the page: {0}")]
-    Page(String),
+    Page(BrowserError),
 }
 
 /// A pool of browsers, which start on demand.

@@ -1,6 +1,9 @@
 //! Loads one page, and hands its requests to the caller.
 
-use super::{Chromium, Error, process::Process};
+use super::{
+    Chromium, Error,
+    process::{BrowserError, Process},
+};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use holdfast_host::Host;
 use holdfast_http::{Request, Response};
@@ -92,7 +95,7 @@ impl Chromium {
 }
 
 impl Page<'_> {
-    async fn navigate(&mut self, url: &str, user_agent: &str) -> Result<(), String> {
+    async fn navigate(&mut self, url: &str, user_agent: &str) -> Result<(), BrowserError> {
         let process = &mut self.process;
         self.context = process
             .call("", "Target.createBrowserContext", json!({}))
@@ -266,9 +269,9 @@ impl Page<'_> {
         Ok(self.rendered)
     }
 
-    async fn serialize(&mut self) -> Result<String, String> {
+    async fn serialize(&mut self) -> Result<String, BrowserError> {
         if self.document.is_some() {
-            return Err("the browser did not load it".to_owned());
+            return Err(BrowserError::NotLoaded);
         }
         // The page's scripts may have changed the built-in objects of their own world.
         let world = self
@@ -287,12 +290,11 @@ impl Page<'_> {
             .take()
         {
             Value::Object(mut result) if result["type"] == "string" => {
-                serde_json::from_value(result["value"].take()).map_err(|error| error.to_string())
+                Ok(serde_json::from_value(result["value"].take())?)
             }
-            other => Err(format!(
-                "it cannot be serialized: {:.200}",
-                other["description"].to_string()
-            )),
+            other => Err(BrowserError::Unserializable {
+                description: other["description"].to_string(),
+            }),
         }
     }
 }

@@ -8,7 +8,7 @@ use holdfast_host::Host;
 use serde_json::{Value, json};
 use std::{
     collections::VecDeque,
-    io::{BufRead, BufReader, Read, Write},
+    io::{self, BufRead, BufReader, Read, Write},
     path::Path,
     process::{Child, Command, Stdio},
     sync::{Arc, Mutex},
@@ -52,6 +52,36 @@ const FLAGS: &[&str] = &[
     "--window-size=1280,4000",
 ];
 
+/// A failure of the browser process, or of a command sent to it.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum BrowserError {
+    #[error(transparent)]
+    Spawn(#[from] io::Error),
+    /// The first command failed. `stderr` is the last line that the program printed.
+    #[error("{cause}: {stderr:.500}")]
+    Handshake {
+        cause: Box<BrowserError>,
+        stderr: String,
+    },
+    #[error("{method}: {message}")]
+    Command {
+        method: &'static str,
+        message: String,
+    },
+    #[error("no response to {method} within {TIMEOUT:?}")]
+    Timeout { method: &'static str },
+    #[error("the browser has exited")]
+    Exited,
+    #[error("the page has crashed")]
+    Crashed,
+    #[error("the browser did not load it")]
+    NotLoaded,
+    #[error("it cannot be serialized: {description:.200}")]
+    Unserializable { description: String },
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+}
+
 pub(super) struct Process {
     host: Host,
     child: Child,
@@ -74,8 +104,8 @@ impl Process {
         host: &Host,
         program: Option<&Path>,
         has_sandbox: bool,
-    ) -> Result<Process, String> {
-        let profile = tempfile::tempdir().map_err(|error| error.to_string())?;
+    ) -> Result<Process, BrowserError> {
+        let profile = tempfile::tempdir()?;
         let mut command = Command::new("/bin/sh");
         command
             .args(["-c", LAUNCHER])
@@ -92,7 +122,7 @@ impl Process {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn();
-        let mut child = spawned.map_err(|error| error.to_string())?;
+        let mut child = spawned?;
 
         let pipes = child
             .stdin
@@ -133,10 +163,10 @@ impl Process {
         if let Err(error) = process.call("", "Browser.getVersion", json!({})).await {
             // Let the thread read what the program printed.
             host.sleep(Duration::from_millis(100)).await;
-            return Err(format!(
-                "{error}: {:.500}",
-                last_error.lock().expect("no panic under this lock")
-            ));
+            return Err(BrowserError::Handshake {
+                cause: Box::new(error),
+                stderr: last_error.lock().expect("no panic under this lock").clone(),
+            });
         }
         Ok(process)
     }
@@ -158,9 +188,9 @@ impl Process {
     pub async fn call(
         &mut self,
         session: &str,
-        method: &str,
+        method: &'static str,
         parameters: Value,
-    ) -> Result<Value, String> {
+    ) -> Result<Value, BrowserError> {
         let id = self.send(session, method, parameters);
         let host = self.host.clone();
         let result = async {
@@ -169,7 +199,10 @@ impl Process {
                 if message["id"] != id {
                     self.events.push_back(message);
                 } else if let Some(error) = message["error"]["message"].as_str() {
-                    return Err(format!("{method}: {error}"));
+                    return Err(BrowserError::Command {
+                        method,
+                        message: error.to_owned(),
+                    });
                 } else {
                     return Ok(message["result"].take());
                 }
@@ -177,22 +210,22 @@ impl Process {
         };
         host.timeout(TIMEOUT, result)
             .await
-            .map_err(|_| format!("no response to {method} within {TIMEOUT:?}"))?
+            .map_err(|_| BrowserError::Timeout { method })?
     }
 
     /// Returns the next message that no call has consumed.
-    pub async fn event(&mut self) -> Result<Value, String> {
+    pub async fn event(&mut self) -> Result<Value, BrowserError> {
         match self.events.pop_front() {
             Some(event) => Ok(event),
             None => self.receive().await,
         }
     }
 
-    async fn receive(&mut self) -> Result<Value, String> {
-        let message = self.messages.recv().await.ok_or("the browser has exited")?;
+    async fn receive(&mut self) -> Result<Value, BrowserError> {
+        let message = self.messages.recv().await.ok_or(BrowserError::Exited)?;
         let session = message["sessionId"].as_str().unwrap_or_default();
         match message["method"].as_str() {
-            Some("Inspector.targetCrashed") => return Err("the page has crashed".to_owned()),
+            Some("Inspector.targetCrashed") => return Err(BrowserError::Crashed),
             // A dialog blocks the page.
             Some("Page.javascriptDialogOpening") => {
                 self.send(

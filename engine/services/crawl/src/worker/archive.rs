@@ -3,7 +3,7 @@
 //! The log records the length of each node's file. A node truncates its file to that length before appending, which
 //! removes torn records and records of requests that will be repeated.
 
-use super::{Running, Worker, capture::Capture};
+use super::{Running, Worker, capture::Capture, error::OutputError};
 use crate::{date, millis};
 use holdfast_host::{Disk, OpenMode, write_all_at};
 use holdfast_http::{Request, Response};
@@ -81,10 +81,13 @@ impl Archive {
     }
 
     /// Appends records and fsyncs the file.
-    pub fn append(mut self, disk: &mut dyn Disk, records: &[u8]) -> Result<Archive, String> {
+    pub fn append(mut self, disk: &mut dyn Disk, records: &[u8]) -> Result<Archive, OutputError> {
         match self.write(disk, records) {
             Ok(()) => Ok(self),
-            Err(error) => Err(format!("cannot write {}: {error}", self.path.display())),
+            Err(cause) => Err(OutputError::Archive {
+                path: self.path,
+                cause,
+            }),
         }
     }
 

@@ -9,6 +9,7 @@
 
 mod archive;
 mod capture;
+mod error;
 mod memory;
 mod outage;
 mod pacer;

@@ -3,7 +3,9 @@
 //! The recorder writes each page as it is read. This task does what needs the whole site or much time: it removes
 //! duplicates and vanished pages, stores PageRank and embeddings, and has missing pages fetched again.
 
-use super::{Ended, Running, Session, capture::Capture, recorder::with_retries};
+use super::{
+    Ended, Running, Session, capture::Capture, error::OutputError, recorder::with_retries,
+};
 use crate::{
     DocumentChange, ExtendedCommand, ExtendedCrawls, Outcome, SiteIndex,
     command::{Kind, Note},
@@ -112,19 +114,16 @@ struct Pass<'a> {
 }
 
 /// Updates the index, and returns the commands that record it.
-async fn reconcile(session: &Session, job: &Job) -> Result<Vec<ExtendedCommand>, String> {
+async fn reconcile(session: &Session, job: &Job) -> Result<Vec<ExtendedCommand>, OutputError> {
     let index = session
         .worker
         .settings
         .index
         .as_ref()
         .and_then(|index| index.as_site_index());
-    let index = index.ok_or("search is not enabled on the crawling node")?;
+    let index = index.ok_or(OutputError::SearchDisabled)?;
     let name = job.told.options.index.as_deref().unwrap_or_default();
-    let model = Definition::default()
-        .apply(index, name)
-        .await
-        .map_err(|problem| problem.detail)?;
+    let model = Definition::default().apply(index, name).await?;
     let pass = Pass {
         session,
         job,
@@ -211,21 +210,13 @@ impl Pass<'_> {
     async fn read_tables<T: Send + 'static>(
         &self,
         read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Clone + Send + 'static,
-    ) -> Result<T, String> {
-        self.session
-            .tables
-            .read(Consistency::Stale, read)
-            .await
-            .map_err(|error| error.to_string())
+    ) -> Result<T, OutputError> {
+        Ok(self.session.tables.read(Consistency::Stale, read).await?)
     }
 
     /// Reads documents. One that another client has written in another form counts as having no fields.
-    async fn read_documents(&self, ids: Vec<String>) -> Result<Vec<Option<Stored>>, String> {
-        let sources = self
-            .index
-            .read(self.name, ids)
-            .await
-            .map_err(|problem| problem.detail)?;
+    async fn read_documents(&self, ids: Vec<String>) -> Result<Vec<Option<Stored>>, OutputError> {
+        let sources = self.index.read(self.name, ids).await?;
         let parse =
             |source: Option<String>| Some(serde_json::from_str(&source?).unwrap_or_default());
         Ok(self
@@ -236,14 +227,11 @@ impl Pass<'_> {
             .await)
     }
 
-    async fn change(&self, changes: Vec<(String, DocumentChange)>) -> Result<(), String> {
-        self.index
-            .change(self.name, changes)
-            .await
-            .map_err(|problem| problem.detail)
+    async fn change(&self, changes: Vec<(String, DocumentChange)>) -> Result<(), OutputError> {
+        Ok(self.index.change(self.name, changes).await?)
     }
 
-    async fn read_site(&self) -> Result<Site, String> {
+    async fn read_site(&self) -> Result<Site, OutputError> {
         let mut site = Site::default();
         let number = self.job.number;
         let mut after = 0;
@@ -294,7 +282,7 @@ impl Pass<'_> {
 
     /// Removes the pages that an earlier job with the same start URL found, and that this one would have visited. If
     /// this crawl is incomplete, returns their number and an example instead.
-    async fn remove_vanished(&self, site: &Site) -> Result<Option<(u64, String)>, String> {
+    async fn remove_vanished(&self, site: &Site) -> Result<Option<(u64, String)>, OutputError> {
         let job = self.job.clone();
         let info = &self.job.told;
         let rules = Rules::new(
@@ -306,8 +294,7 @@ impl Pass<'_> {
         let mut vanished = self
             .index
             .ids_with(self.name, "crawl.start", &info.url)
-            .await
-            .map_err(|problem| problem.detail)?;
+            .await?;
         vanished.retain(|id| {
             !site.visited.contains(id)
                 && Url::parse(id).map_or(true, |url| rules.link(&url, Kind::Page, 0).is_ok())
@@ -338,15 +325,11 @@ impl Pass<'_> {
     }
 
     /// Returns the internal fields with the vectors of a document, if it still exists.
-    async fn embed(&self, model: &str, id: &str) -> Result<Option<serde_json::Value>, String> {
+    async fn embed(&self, model: &str, id: &str) -> Result<Option<serde_json::Value>, OutputError> {
         let Some(stored) = self.read_documents(vec![id.to_owned()]).await?.remove(0) else {
             return Ok(None);
         };
-        let (_, vectors) = self
-            .index
-            .embed(model, stored.passages())
-            .await
-            .map_err(|problem| problem.detail)?;
+        let (_, vectors) = self.index.embed(model, stored.passages()).await?;
         Ok(Some(stored.with_vectors(&vectors)))
     }
 }

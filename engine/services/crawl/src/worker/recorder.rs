@@ -1,6 +1,8 @@
 //! Proposes results in batches, after their pages are in the archive and in the search index.
 
-use super::{Ended, LEASE, Running, Session, archive::Archive, propose, stopped};
+use super::{
+    Ended, LEASE, Running, Session, archive::Archive, error::OutputError, propose, stopped,
+};
 use crate::{
     Command, DocumentChange, Index,
     command::{Note, Report, Results, Visit},
@@ -121,21 +123,19 @@ pub(super) async fn run(
         }
         for (job, warc, documents) in outputs.into_values() {
             let written = async {
-                let admitted =
-                    holdfast_api::budget::admit_write(host, "crawl", (warc.len() + bytes.0) as u64)
-                        .await;
-                admitted.map_err(|problem| problem.detail)?;
+                holdfast_api::budget::admit_write(host, "crawl", (warc.len() + bytes.0) as u64)
+                    .await?;
                 index(session, &job, documents).await?;
                 archive(session, &mut archives, &job, warc).await
             };
             match written.await {
                 Ok(length) => results.archived.extend(length),
-                Err(reason) => {
+                Err(error) => {
                     // The job's pages stay in their queues.
                     results
                         .reports
                         .retain(|(of, report)| *of != job.number || !is_of_visit(report));
-                    session.pause(&job, reason).await?;
+                    session.pause(&job, error.to_string()).await?;
                 }
             }
         }
@@ -155,7 +155,7 @@ async fn archive(
     archives: &mut BTreeMap<i64, Archive>,
     job: &Running,
     records: Vec<u8>,
-) -> Result<Option<(i64, String, u64)>, String> {
+) -> Result<Option<(i64, String, u64)>, OutputError> {
     if records.is_empty() {
         return Ok(None);
     }
@@ -178,7 +178,7 @@ async fn archive(
             let read = session.tables.read(Consistency::Stale, move |reader| {
                 Job::by_number(reader, number)
             });
-            let Some(known) = read.await.map_err(|error| error.to_string())? else {
+            let Some(known) = read.await? else {
                 return Ok(None);
             };
             Archive::new(
@@ -197,7 +197,11 @@ async fn archive(
     Ok(Some((number, file, length)))
 }
 
-async fn index(session: &Session, job: &Running, documents: Vec<Indexed>) -> Result<(), String> {
+async fn index(
+    session: &Session,
+    job: &Running,
+    documents: Vec<Indexed>,
+) -> Result<(), OutputError> {
     let Some(name) = job
         .rules
         .options
@@ -212,12 +216,15 @@ async fn index(session: &Session, job: &Running, documents: Vec<Indexed>) -> Res
         .settings
         .index
         .as_ref()
-        .ok_or("search is not enabled on the crawling node")?;
+        .ok_or(OutputError::SearchDisabled)?;
     let written = with_retries(&session.worker.host, || {
         write(&**index, job, name, &documents)
     })
     .await;
-    written.map_err(|reason| format!("cannot write to index {name}: {reason}"))
+    written.map_err(|cause| OutputError::Index {
+        name: name.clone(),
+        cause: Box::new(cause),
+    })
 }
 
 async fn write(
@@ -225,14 +232,14 @@ async fn write(
     job: &Running,
     name: &str,
     documents: &[Indexed],
-) -> Result<(), String> {
+) -> Result<(), OutputError> {
     let all = Vec::from_iter(
         documents
             .iter()
             .map(|document| (document.id.clone(), document.json.clone())),
     );
     let Some(index) = index.as_site_index().filter(|_| job.reconciles) else {
-        return index.write(name, all).await;
+        return index.write(name, all).await.map_err(OutputError::Documents);
     };
     let analyzers = documents
         .iter()
@@ -242,10 +249,7 @@ async fn write(
         analyzers,
         model: None,
     };
-    definition
-        .apply(index, name)
-        .await
-        .map_err(|problem| problem.detail)?;
+    definition.apply(index, name).await?;
     // An upsert keeps the page's rank and vectors.
     let changes = all.into_iter().map(|(id, json)| {
         (
@@ -253,17 +257,14 @@ async fn write(
             json.map_or(DocumentChange::Delete, DocumentChange::Upsert),
         )
     });
-    index
-        .change(name, changes.collect())
-        .await
-        .map_err(|problem| problem.detail)
+    Ok(index.change(name, changes.collect()).await?)
 }
 
 /// Retries an operation on an index for the duration of an election.
-pub(super) async fn with_retries<T, F: Future<Output = Result<T, String>>>(
+pub(super) async fn with_retries<T, F: Future<Output = Result<T, OutputError>>>(
     host: &Host,
     attempt: impl Fn() -> F,
-) -> Result<T, String> {
+) -> Result<T, OutputError> {
     for _ in 1..INDEXING.0 {
         if let Ok(result) = attempt().await {
             return Ok(result);

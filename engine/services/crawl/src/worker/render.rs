@@ -35,6 +35,22 @@ impl From<Error> for NotRendered {
     }
 }
 
+/// The reason why a page must do without a response.
+#[derive(Debug, thiserror::Error)]
+enum Omission {
+    #[error("excluded")]
+    Excluded,
+    #[error("it would carry credentials on behalf of another site")]
+    Credentials,
+    #[error("robots.txt forbids it")]
+    Disallowed,
+    #[error("it exceeds the page size limit")]
+    TooLarge,
+    /// The request to another site has failed, or that for its robots.txt.
+    #[error("{0}")]
+    Failed(String),
+}
+
 /// Returns whether a response is a page with a script.
 fn has_script(response: &Response) -> bool {
     response.head.status.is_success()
@@ -83,7 +99,7 @@ pub(super) async fn render(
     while let Some(request) = page.next_request().await? {
         match renderer.fetch(&request).await? {
             Ok(response) => page.respond(&request, &response),
-            Err(reason) => page.reject(&request, &reason),
+            Err(reason) => page.reject(&request, &reason.to_string()),
         }
     }
     Ok(Some(Rendering {
@@ -99,7 +115,7 @@ impl Renderer<'_> {
         Subrequest {
             request, is_static, ..
         }: &Subrequest,
-    ) -> Result<Result<Response, String>, NotRendered> {
+    ) -> Result<Result<Response, Omission>, NotRendered> {
         let visit = self.visit;
         let url = &request.url;
         let worker = &visit.session.worker;
@@ -107,16 +123,14 @@ impl Renderer<'_> {
         let memory = &visit.job.memory;
         let is_own = url.origin() == self.page.origin();
         if !rules.admits(url.as_str(), Kind::Asset) {
-            return Ok(Err("excluded".to_owned()));
+            return Ok(Err(Omission::Excluded));
         }
         // The browser does not see these headers, so it would let another site read the response.
         if !is_own
             && Origin::of(url)
                 .is_ok_and(|origin| worker.settings.client.own_headers.contains_key(&origin))
         {
-            return Ok(Err(
-                "it would carry credentials on behalf of another site".to_owned()
-            ));
+            return Ok(Err(Omission::Credentials));
         }
         let other;
         let robots = if is_own {
@@ -127,11 +141,11 @@ impl Renderer<'_> {
                 .ok_or(NotRendered::Stopped)?;
             match &other {
                 Ok(robots) => robots,
-                Err(error) => return Ok(Err(error.clone())),
+                Err(error) => return Ok(Err(Omission::Failed(error.clone()))),
             }
         };
         if !rules.options.ignore_robots && !robots.allows(path_and_query(url)) {
-            return Ok(Err("robots.txt forbids it".to_owned()));
+            return Ok(Err(Omission::Disallowed));
         }
 
         // The CORS headers of a response may depend on the page's origin.
@@ -152,7 +166,7 @@ impl Renderer<'_> {
         let is_overloaded = visit.back_off(&mut exchange);
         let error = match exchange.result {
             Ok(response) if response.is_truncated => {
-                return Ok(Err("it exceeds the page size limit".to_owned()));
+                return Ok(Err(Omission::TooLarge));
             }
             Ok(response) if is_overloaded || response.head.status.is_server_error() => {
                 response.head.status.to_string()
@@ -177,7 +191,7 @@ impl Renderer<'_> {
                 "{url}, which the page needs: {error}"
             )))
         } else {
-            Ok(Err(error))
+            Ok(Err(Omission::Failed(error)))
         }
     }
 }

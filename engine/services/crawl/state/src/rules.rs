@@ -55,10 +55,23 @@ fn site(url: &Url) -> &str {
     authority.strip_prefix("www.").unwrap_or(authority)
 }
 
-fn patterns(name: &str, texts: &[String]) -> Result<Vec<Regex>, String> {
+/// An invalid regular expression in `exclude` or `include`.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{option}: `{pattern}` is not a valid regular expression ({cause}); use `.*` to match any text"
+)]
+pub struct PatternError {
+    option: &'static str,
+    pattern: String,
+    cause: regex_lite::Error,
+}
+
+fn patterns(option: &'static str, texts: &[String]) -> Result<Vec<Regex>, PatternError> {
     let compile = |text: &String| {
-        Regex::new(text).map_err(|error| {
-            format!("{name}: `{text}` is not a valid regular expression ({error}); use `.*` to match any text")
+        Regex::new(text).map_err(|cause| PatternError {
+            option,
+            pattern: text.clone(),
+            cause,
         })
     };
     texts.iter().map(compile).collect()
@@ -67,7 +80,7 @@ fn patterns(name: &str, texts: &[String]) -> Result<Vec<Regex>, String> {
 impl Options {
     /// Returns a predicate for the URLs that pass `exclude` and `include`.
     pub fn url_filter(&self) -> Result<impl Fn(&str) -> bool + Send + use<>, String> {
-        let rules = Rules::new(self.clone(), &[])?;
+        let rules = Rules::new(self.clone(), &[]).map_err(|error| error.to_string())?;
         Ok(move |url: &str| rules.admits(url, Kind::Page))
     }
 
@@ -121,12 +134,13 @@ impl Options {
             }
             self.urls.push(canonical(url, &self.ignore_parameters));
         }
-        Rules::new(self.clone(), &[]).map(|_| self)
+        Rules::new(self.clone(), &[]).map_err(|error| error.to_string())?;
+        Ok(self)
     }
 }
 
 impl Rules {
-    pub fn new(options: Options, roots: &[String]) -> Result<Rules, String> {
+    pub fn new(options: Options, roots: &[String]) -> Result<Rules, PatternError> {
         let root = |url: &String| {
             let url = Url::parse(url).ok()?;
             let (directory, last) = url.path().rsplit_once('/')?;

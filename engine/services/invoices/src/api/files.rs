@@ -186,7 +186,7 @@ async fn file(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut response = Response::new(ReplyBody::full(
         printable
             .write(export)
-            .map_err(|reason| Problem::new(P::WrongStatus, reason))?,
+            .map_err(|error| Problem::new(P::WrongStatus, error.to_string()))?,
     ));
     let disposition = format!("inline; filename=\"{}\"", printable.file_name(format));
     let headers = response.headers_mut();

@@ -155,7 +155,8 @@ impl Worker {
             tables: tables.clone(),
             batcher,
             lanes: LaneLimits::default(),
-            mailer: smtp::Mailer::new(host, &outside.section, &outside.roots)?,
+            mailer: smtp::Mailer::new(host, &outside.section, &outside.roots)
+                .map_err(|error| error.to_string())?,
             provider: stripe::Stripe::new(host, client(Addresses::Any)?, &outside.section)
                 .map(|stripe| Box::new(stripe) as _),
             webhooks: client(outside.addresses)?,
@@ -373,7 +374,7 @@ impl WorkerContext {
         let format = export.format;
         let file = match printable.write(export) {
             Ok(file) => file,
-            Err(reason) => return Ok(Report::Failed(reason)),
+            Err(error) => return Ok(Report::Failed(error.to_string())),
         };
         let message = mime::Message {
             id,

@@ -5,7 +5,7 @@
 use crate::{InvoicesSection, command::Report};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_host::Host;
-use holdfast_http::tls::{self, Roots};
+use holdfast_http::tls::{self, Roots, TlsError};
 use rustls::pki_types::ServerName;
 use std::{io, sync::Arc, time::Duration};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
@@ -105,12 +105,11 @@ impl Mailer {
         host: &Host,
         section: &InvoicesSection,
         roots: &Roots,
-    ) -> Result<Option<Mailer>, String> {
+    ) -> Result<Option<Mailer>, TlsError> {
         let Some(url) = section.smtp.as_deref().and_then(|url| Url::parse(url).ok()) else {
             return Ok(None);
         };
-        let mut tls =
-            Arc::unwrap_or_clone(tls::client(host, roots).map_err(|error| error.to_string())?);
+        let mut tls = Arc::unwrap_or_clone(tls::client(host, roots)?);
         tls.alpn_protocols.clear();
         let starts_with_tls = url.scheme() == "smtps";
         let password = section.smtp_password.clone().map(|secret| secret.0);

@@ -2,8 +2,8 @@
 
 use super::{
     AccountName, Number, OF_CHANGES, OF_READS, READS, Signed, WRITES, account_name,
-    booking::description_problem, create, creation_problem, first_code, first_ledger, limits,
-    moment, money, read, tables,
+    booking::description_problem, create, first_code, first_ledger, limits, moment, money, read,
+    status::rejected_account, tables,
 };
 use crate::{
     Change,
@@ -309,7 +309,7 @@ async fn open(context: RequestContext<'_>, request: OpenRequest) -> HandlerResul
     let results = create(&context, change, CreateResult::<AccountStatus>::from_bytes).await?;
     match results[0].status {
         AccountStatus::Created | AccountStatus::Exists => {}
-        rejection => return Err(creation_problem("the account", rejection.name())),
+        rejection => return Err(rejected_account(rejection)),
     }
     // Name the account last, so that a rejected request leaves it unchanged.
     if let Some(name) = name {

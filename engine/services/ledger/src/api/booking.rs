@@ -1,6 +1,6 @@
 //! Stores multi-posting transactions as linked transfers, whose ids are derived from the transaction id.
 
-use super::{accounts::balance, create, creation_problem, ledger, read, tables};
+use super::{accounts::balance, create, ledger, read, status::rejected_transfer, tables};
 use crate::{
     Change, Mutant,
     journal::{DAY, Dated, Description, Journal, JournalError, Named, described, names},
@@ -350,7 +350,7 @@ fn rejection(known: &BTreeMap<u128, Named>, name: &str, cause: &Cause) -> Proble
         let words = format!("the balance of `{account}` would be beyond its limit ({status})");
         return Problem::new(P::WrongStatus, format!("{name} was refused: {words}"));
     }
-    creation_problem(name, status.name())
+    rejected_transfer(name, *status)
 }
 
 /// Returns the name of an account, or else its number.

@@ -17,6 +17,7 @@ mod rates;
 mod reports;
 mod reservations;
 mod statement;
+mod status;
 mod sums;
 mod transactions;
 mod transfers;
@@ -204,38 +205,6 @@ async fn create<T>(
     let results = crate::results(&response, result);
     results
         .ok_or_else(|| Problem::new(P::Internal, "the ledger gives another answer than expected"))
-}
-
-/// Returns the problem for a record that was not created. `label` names the record.
-fn creation_problem(label: &str, status: &str) -> Problem {
-    let kind = match status {
-        _ if status.ends_with("not_found") => P::NotFound,
-        _ if status.contains("must") || status.contains("reserved") => P::BadRequest,
-        _ => P::WrongStatus,
-    };
-    let words = match status {
-        "exists" => "its id has been used before",
-        "id_already_failed" => "it was refused before: choose another id",
-        "debit_account_not_found" => "there is no such debit account",
-        "credit_account_not_found" => "there is no such credit account",
-        "id_must_not_be_int_max" => "`id` must be less than 2^128 - 1",
-        "timeout_reserved_for_pending_transfer" => {
-            "`expires_after` is allowed only for the kind `pending`"
-        }
-        "exists_with_different_timeout" => "its id has been used with another `expires_after`",
-        // The flags encode the kind, and the linking of an atomic batch.
-        "exists_with_different_flags" => {
-            "its id has been used with another kind or rule, or in an order of several transfers"
-        }
-        other => {
-            let words = match other.strip_prefix("exists_with_different_") {
-                Some(field) => format!("its id has been used with another `{field}`"),
-                None => other.replace('_', " "),
-            };
-            return Problem::new(kind, format!("{label} was refused: {words}"));
-        }
-    };
-    Problem::new(kind, format!("{label} was refused: {words} ({status})"))
 }
 
 /// Parses an optional time parameter: an RFC 3339 timestamp or a date.

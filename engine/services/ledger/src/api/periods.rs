@@ -8,6 +8,7 @@ use super::{
     dated::accounts_on,
     day, first_code, money, read,
     reports::{Books, Line, books},
+    status::transfer_exists,
     tables,
 };
 use crate::journal::{
@@ -312,7 +313,7 @@ async fn end_period(
             Ok(false) => known = Some(name),
             // This id was rejected earlier, or was booked with different balances.
             Err(cause) if cause.status == TransferStatus::IdAlreadyFailed => {}
-            Err(cause) if cause.status.name().starts_with("exists") => {}
+            Err(cause) if transfer_exists(cause.status) => {}
             Err(cause) => return Err(transfer_problem(context, &name, &cause).await),
         }
     }

@@ -1,7 +1,7 @@
 //! Imports a list of payouts. All rows are validated before any payout is created, and re-imported rows are
 //! deduplicated.
 
-use super::payouts::{checked, currencies};
+use super::payouts::{SpecError, checked, currencies};
 use crate::{
     Books,
     apply::AT_ONCE,
@@ -110,7 +110,11 @@ fn invalid_rows(mut faults: Vec<String>) -> Problem {
     Problem::bad_request(format!("nothing was imported:\n{}", faults.join("\n")))
 }
 
-fn item(row: Row, options: &Options, seen: &mut BTreeMap<String, usize>) -> Result<Item, String> {
+fn item(
+    row: Row,
+    options: &Options,
+    seen: &mut BTreeMap<String, usize>,
+) -> Result<Item, SpecError> {
     let Row {
         name,
         iban,
@@ -178,9 +182,7 @@ fn item(row: Row, options: &Options, seen: &mut BTreeMap<String, usize>) -> Resu
         } else {
             "ids that differ in more than letter case"
         };
-        return Err(format!(
-            "duplicate of row {twin}. If both are to be paid, give them {remedy}"
-        ));
+        return Err(SpecError::Duplicate { row: twin, remedy });
     }
     let spec = PayoutSpec {
         id: Some(id),
@@ -215,7 +217,7 @@ fn items(
     bytes: &[u8],
     usual: &[Currency],
     options: &Options,
-    check: impl Fn(PayoutSpec) -> Result<PayoutSpec, String>,
+    check: impl Fn(PayoutSpec) -> Result<PayoutSpec, SpecError>,
 ) -> Result<(Vec<Item>, ImportReply), Vec<String>> {
     let list = list::read_with(bytes, usual, &options.table)
         .map_err(|faults| faults.iter().map(ToString::to_string).collect::<Vec<_>>())?;

@@ -14,8 +14,8 @@ use crate::{
     rails::MAX_RECORDS,
     store::{self, Attempt, Book, select_attempts},
     types::{
-        Account, CreateRequest, Event, Outcome, Payee, Payout, Status, check_id, normalize_field,
-        normalize_text, word,
+        Account, CreateRequest, Event, Outcome, Payee, Payout, Status, ValidationError, check_id,
+        normalize_field, normalize_text, word,
     },
     view,
 };
@@ -169,66 +169,86 @@ pub(super) fn currencies(tables: Reader<'_>) -> Applied<Vec<Currency>> {
     }
 }
 
+/// An invalid payout in a request or a list.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SpecError {
+    #[error(transparent)]
+    Validation(#[from] ValidationError),
+    #[error("`amount` must be more than 0")]
+    ZeroAmount,
+    #[error(
+        "`reference` exceeds the bank limit of {MAX_REFERENCE} characters after transliteration, such as ü to ue"
+    )]
+    ReferenceTooLong,
+    #[error("`id` is a reserved API path segment: choose another")]
+    ReservedId,
+    #[error("`on` is more than {DAYS_AHEAD} days in the future")]
+    TooFarAhead,
+    #[error(
+        "`source` must be the ledger account that owes the money, not the bank account, which `rail` selects"
+    )]
+    SourceIsBank,
+    #[error("`source`: {0}")]
+    Source(&'static str),
+    #[error("specify a `recipient` or bank details, not both")]
+    RecipientAndDetails,
+    #[error("a payout needs a `recipient`, or a `name` and bank details")]
+    NoPayee,
+    #[error("duplicate of row {row}. If both are to be paid, give them {remedy}")]
+    Duplicate { row: usize, remedy: &'static str },
+}
+
 /// Validates the fields of a payout, except its payee.
 pub(super) fn checked(
     mut spec: PayoutSpec,
     books: &dyn Books,
     now: i64,
-) -> Result<PayoutSpec, String> {
+) -> Result<PayoutSpec, SpecError> {
     normalize_field("reference", &mut spec.reference, normalize_text)?;
     spec.reference.take_if(|text| text.is_empty());
     spec.id.as_deref().map(check_id).transpose()?;
-    crate::plan::check_reference(&spec.payee, spec.reference.as_deref())?;
+    crate::plan::check_reference(&spec.payee, spec.reference.as_deref())
+        .map_err(ValidationError::Inconsistent)?;
+
+    if spec.amount == 0 {
+        return Err(SpecError::ZeroAmount);
+    }
+    let reference = spec.reference.as_deref();
+    if reference.is_some_and(|text| latin(text).len() > MAX_REFERENCE) {
+        return Err(SpecError::ReferenceTooLong);
+    }
+    if spec.id.as_deref().is_some_and(is_reserved) {
+        return Err(SpecError::ReservedId);
+    }
+    if spec
+        .on
+        .is_some_and(|on| on.number() > now / DAY + DAYS_AHEAD)
+    {
+        return Err(SpecError::TooFarAhead);
+    }
     let source = spec.source.as_deref();
-    let fault = match () {
-        () if spec.amount == 0 => "`amount` must be more than 0".to_owned(),
-        () if spec
-            .reference
-            .as_deref()
-            .is_some_and(|text| latin(text).len() > MAX_REFERENCE) =>
-        {
-            format!(
-                "`reference` exceeds the bank limit of {MAX_REFERENCE} characters after transliteration, such as ü to ue"
-            )
-        }
-        () if spec.id.as_deref().is_some_and(is_reserved) => {
-            "`id` is a reserved API path segment: choose another".to_owned()
-        }
-        () if spec
-            .on
-            .is_some_and(|on| on.number() > now / DAY + DAYS_AHEAD) =>
-        {
-            format!("`on` is more than {DAYS_AHEAD} days in the future")
-        }
-        () if source.is_some_and(Book::is_of_a_bank) => {
-            "`source` must be the ledger account that owes the money, not the bank account, which `rail` selects"
-                .to_owned()
-        }
-        () => match source.and_then(|source| books.fault_of(source)) {
-            Some(fault) => format!("`source`: {fault}"),
-            // A date far in the past means immediately.
-            None => {
-                return Ok(PayoutSpec {
-                    on: spec.on.filter(|on| on.number() > 0),
-                    ..spec
-                });
-            }
-        },
-    };
-    Err(fault)
+    if source.is_some_and(Book::is_of_a_bank) {
+        return Err(SpecError::SourceIsBank);
+    }
+    if let Some(reason) = source.and_then(|source| books.fault_of(source)) {
+        return Err(SpecError::Source(reason));
+    }
+
+    // A date far in the past means immediately.
+    spec.on = spec.on.filter(|on| on.number() > 0);
+    Ok(spec)
 }
 
-fn payout_spec(request: CreateRequest, currency: Currency) -> Result<PayoutSpec, String> {
+fn payout_spec(request: CreateRequest, currency: Currency) -> Result<PayoutSpec, SpecError> {
     let payee = request.payee().normalized()?.without_blanks();
     match (&request.recipient, payee == Payee::default()) {
         (Some(_), true) => {}
-        (Some(_), false) => {
-            return Err("specify a `recipient` or bank details, not both".to_owned());
-        }
-        (None, true) => {
-            return Err("a payout needs a `recipient`, or a `name` and bank details".to_owned());
-        }
-        (None, false) => payee.lack().map_or(Ok(()), Err)?,
+        (Some(_), false) => return Err(SpecError::RecipientAndDetails),
+        (None, true) => return Err(SpecError::NoPayee),
+        (None, false) => payee
+            .lack()
+            .map(ValidationError::Inconsistent)
+            .map_or(Ok(()), Err)?,
     }
     let CreateRequest {
         id,
@@ -244,7 +264,7 @@ fn payout_spec(request: CreateRequest, currency: Currency) -> Result<PayoutSpec,
     } = request;
     let amount = amount
         .minor(currency)
-        .map_err(|reason| format!("`amount`: {reason}"))?;
+        .map_err(|cause| ValidationError::field("amount", cause))?;
     Ok(PayoutSpec {
         id,
         amount,
@@ -280,7 +300,7 @@ async fn create(
     };
     let spec = payout_spec(request, currency)
         .and_then(|spec| checked(spec, &**books, now(&backend.host)))
-        .map_err(Problem::bad_request)?;
+        .map_err(|error| Problem::bad_request(error.to_string()))?;
     let proposer = proposer(&context)
         .timed(&spec.on.into_iter().collect())
         .await?;

@@ -60,9 +60,8 @@ async fn put<R: Record>(
     defaults: R,
     timetable: Timetable,
 ) -> Result<TypedResponse<R>, Problem> {
-    check_id(record.id())
-        .and_then(|()| record.tidy())
-        .map_err(Problem::bad_request)?;
+    check_id(record.id()).map_err(Problem::bad_request)?;
+    record.tidy().map_err(Problem::bad_request)?;
     // Configuration precedes the first payout, so a new cluster never runs with older rules.
     if R::KIND != Recipient::KIND {
         crate::worker::enable_checks(context.backend).await?;

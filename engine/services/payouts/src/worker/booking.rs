@@ -1,6 +1,6 @@
 //! Books entries in the ledger in order, in batches of thousands.
 
-use super::{Books, Movement, Phase, WorkerContext, again_if, words};
+use super::{Books, Movement, Phase, WorkerContext, WorkerError, again_if};
 use crate::{
     command::Order,
     ids::SPAN,
@@ -40,7 +40,7 @@ struct Booking<'a> {
 
 impl Task for Booking<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
-        Box::pin(async { Ok(again_if(self.poll().await.map_err(words)?)) })
+        Box::pin(async { Ok(again_if(self.poll().await.map_err(WorkerError::from)?)) })
     }
 
     fn end_term(&mut self) {

@@ -1,6 +1,6 @@
 //! Batches due payouts into files, and writes the files.
 
-use super::{Books, WorkerContext, again_if, checks, words};
+use super::{Books, WorkerContext, WorkerError, again_if, checks};
 use crate::{
     Mutant,
     apply::AT_ONCE,
@@ -35,7 +35,7 @@ struct Dispatch<'a>(&'a WorkerContext);
 impl Task for Dispatch<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
-            let has_cut = start_due(self.0).await.map_err(words)?;
+            let has_cut = start_due(self.0).await.map_err(WorkerError::from)?;
             let has_written = write_files(self.0).await?;
             Ok(again_if(has_cut || has_written))
         })
@@ -145,34 +145,28 @@ async fn start_due(context: &WorkerContext) -> Result<bool, Problem> {
 }
 
 /// Writes the oldest unwritten files. A failure in one does not block the others.
-async fn write_files(context: &WorkerContext) -> Result<bool, String> {
+async fn write_files(context: &WorkerContext) -> Result<bool, WorkerError> {
     let files = read(&context.backend, Consistency::Stale, |tables| {
         Ok(store::files_in(tables, FileState::Cut, 0, FILES_AT_ONCE)?)
     });
     let mut has_written = false;
     let mut fault = None;
-    for file in files.await.map_err(words)? {
+    for file in files.await? {
         let row_id = file.row_id;
         let id = file.id.clone();
         let draft = read(&context.backend, Consistency::Stale, |tables| {
             Ok(Draft::read(tables, file)?)
         })
-        .await
-        .map_err(words)?;
+        .await?;
         match context.backend.host.blocking(|_| draft.write()).await {
             Ok((name, deflated)) => {
                 context
                     .proposer()
                     .carry(Order::Written { file: row_id, name }, deflated)
-                    .await
-                    .map_err(words)?;
+                    .await?;
                 has_written = true;
             }
-            Err(reason) => {
-                fault = Some(format!(
-                    "{id}: {reason}. Run `engine payouts resolve-file {id} withdrawn` to withdraw it"
-                ))
-            }
+            Err(cause) => fault = Some(WorkerError::UnwritableFile { id, cause }),
         }
     }
     fault.filter(|_| !has_written).map_or(Ok(has_written), Err)

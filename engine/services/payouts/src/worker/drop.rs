@@ -4,9 +4,9 @@ use crate::DropSection;
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
 use holdfast_host::{Disk, Host, OpenMode, read_file, write_all_at};
-use holdfast_http::{BodyPolicy, Client, Request, Response};
+use holdfast_http::{BodyPolicy, Client, FetchError, Request, RequestError, Response};
 use holdfast_xml::{Element, Options, Parser};
-use http::Method;
+use http::{Method, StatusCode};
 use std::{
     fmt, io,
     path::{Path, PathBuf},
@@ -16,7 +16,7 @@ use url::Url;
 /// The maximum size of a file or listing that is read, in bytes.
 const MAX_BYTES: u64 = 256 << 20;
 
-/// A local or WebDAV directory. Paths within it are `/`-separated. Errors are messages for an operator.
+/// A local or WebDAV directory. Paths within it are `/`-separated.
 pub(super) enum DropDir {
     Directory(Host, PathBuf),
     Dav(Dav),
@@ -26,6 +26,34 @@ pub(super) struct Dav {
     client: Client,
     base: Url,
     authorization: Option<String>,
+}
+
+/// A failed operation on a [`DropDir`].
+#[derive(Debug, thiserror::Error)]
+pub(super) enum DropError {
+    #[error("{}: {cause}", path.display())]
+    Disk { path: PathBuf, cause: io::Error },
+    #[error("{method} /{path}: {cause}")]
+    Dav {
+        method: &'static str,
+        path: String,
+        cause: DavError,
+    },
+    #[error("the server did not store /{path} as uploaded")]
+    NotStored { path: String },
+    #[error("invalid WebDAV directory listing: {0}")]
+    Listing(holdfast_xml::Error),
+}
+
+/// The reason why a WebDAV request failed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum DavError {
+    #[error(transparent)]
+    Header(RequestError),
+    #[error(transparent)]
+    Fetch(Box<FetchError>),
+    #[error("the server returned {0}")]
+    Status(StatusCode),
 }
 
 impl fmt::Display for DropDir {
@@ -61,16 +89,14 @@ async fn on_disk<T: Send + 'static>(
     host: &Host,
     (root, path): (&Path, &str),
     job: impl FnOnce(&mut dyn Disk, &Path) -> io::Result<T> + Send + 'static,
-) -> Result<T, String> {
+) -> Result<T, DropError> {
     let path = if path.is_empty() {
         root.to_owned()
     } else {
         root.join(path)
     };
-    host.blocking(move |disk| {
-        job(disk, &path).map_err(|error| format!("{}: {error}", path.display()))
-    })
-    .await
+    host.blocking(move |disk| job(disk, &path).map_err(|cause| DropError::Disk { path, cause }))
+        .await
 }
 
 impl DropDir {
@@ -93,7 +119,7 @@ impl DropDir {
     }
 
     /// Creates a subdirectory. The root must already exist, since its absence may indicate a missing mount.
-    pub async fn make_directory(&self, name: &str) -> Result<(), String> {
+    pub async fn make_directory(&self, name: &str) -> Result<(), DropError> {
         match self {
             DropDir::Directory(host, root) => {
                 on_disk(host, (root, ""), |disk, root| disk.list(root)).await?;
@@ -108,7 +134,7 @@ impl DropDir {
     }
 
     /// Writes a new file durably.
-    pub async fn put(&self, path: &str, bytes: Bytes) -> Result<(), String> {
+    pub async fn put(&self, path: &str, bytes: Bytes) -> Result<(), DropError> {
         match self {
             DropDir::Directory(host, root) => {
                 let write = move |disk: &mut dyn Disk, path: &Path| {
@@ -123,15 +149,15 @@ impl DropDir {
             DropDir::Dav(dav) => {
                 dav.send("PUT", path, &[], bytes.clone(), 0).await?;
                 let is_stored = self.get(path).await? == Some(bytes);
-                is_stored
-                    .then_some(())
-                    .ok_or_else(|| format!("the server did not store /{path} as uploaded"))
+                is_stored.then_some(()).ok_or_else(|| DropError::NotStored {
+                    path: path.to_owned(),
+                })
             }
         }
     }
 
     /// Reads a file, or returns `None` if it does not exist.
-    pub async fn get(&self, path: &str) -> Result<Option<Bytes>, String> {
+    pub async fn get(&self, path: &str) -> Result<Option<Bytes>, DropError> {
         match self {
             DropDir::Directory(host, root) => Ok(on_disk(host, (root, path), |disk, path| {
                 found(read_file(disk, path, MAX_BYTES))
@@ -146,7 +172,7 @@ impl DropDir {
     }
 
     /// Renames a file durably. Returns false if the source does not exist.
-    pub async fn rename(&self, from: &str, to: &str) -> Result<bool, String> {
+    pub async fn rename(&self, from: &str, to: &str) -> Result<bool, DropError> {
         match self {
             DropDir::Directory(host, root) => {
                 let to = root.join(to);
@@ -174,7 +200,7 @@ impl DropDir {
         }
     }
 
-    pub async fn remove(&self, path: &str) -> Result<(), String> {
+    pub async fn remove(&self, path: &str) -> Result<(), DropError> {
         match self {
             DropDir::Directory(host, root) => {
                 on_disk(host, (root, path), |disk, path| found(disk.remove(path)))
@@ -189,7 +215,7 @@ impl DropDir {
     }
 
     /// Lists the names in a directory, sorted. On a local disk, subdirectories are included.
-    pub async fn list(&self, directory: &str) -> Result<Vec<String>, String> {
+    pub async fn list(&self, directory: &str) -> Result<Vec<String>, DropError> {
         match self {
             DropDir::Directory(host, root) => {
                 on_disk(host, (root, directory), |disk, path| disk.list(path)).await
@@ -212,13 +238,17 @@ impl Dav {
     /// Sends a request. Returns `None` for the status `harmless`.
     async fn send(
         &self,
-        method: &str,
+        method: &'static str,
         path: &str,
         headers: &[(&str, &str)],
         body: Bytes,
         harmless: u16,
-    ) -> Result<Option<Response>, String> {
-        let failed = |reason: &dyn fmt::Display| format!("{method} /{path}: {reason}");
+    ) -> Result<Option<Response>, DropError> {
+        let failed = |cause| DropError::Dav {
+            method,
+            path: path.to_owned(),
+            cause,
+        };
         let mut request = Request::new(
             Method::from_bytes(method.as_bytes()).expect("a method"),
             self.url(path),
@@ -231,21 +261,21 @@ impl Dav {
         ) {
             request = request
                 .header(name, value)
-                .map_err(|error| failed(&error))?;
+                .map_err(|error| failed(DavError::Header(error)))?;
         }
         let response = self
             .client
             .send(&request, &|_| BodyPolicy::Collect { max: MAX_BYTES })
             .await
-            .map_err(|error| failed(&error))?;
+            .map_err(|error| failed(DavError::Fetch(Box::new(error))))?;
         match response.head.status {
             status if status.as_u16() == harmless => Ok(None),
             status if status.is_success() => Ok(Some(response)),
-            status => Err(failed(&format_args!("the server returned {status}"))),
+            status => Err(failed(DavError::Status(status))),
         }
     }
 
-    async fn list(&self, directory: &str) -> Result<Vec<String>, String> {
+    async fn list(&self, directory: &str) -> Result<Vec<String>, DropError> {
         const PROPFIND_BODY: &str = r#"<?xml version="1.0"?><propfind xmlns="DAV:"><prop><resourcetype/></prop></propfind>"#;
         let path = if directory.is_empty() {
             String::new()
@@ -261,7 +291,7 @@ impl Dav {
         let text = holdfast_xml::decode_lenient(&reply);
         let listing = Parser::new(&text, Options::STRICT)
             .and_then(Parser::finish)
-            .map_err(|error| format!("invalid WebDAV directory listing: {error}"))?;
+            .map_err(DropError::Listing)?;
         let file = |response: Element<'_>| {
             let part = |name: &str| response.descendants().find(|node| node.name() == name);
             let name = part("href")

@@ -7,7 +7,7 @@
 //!    takes no action.
 
 use super::{
-    BREATH, POLL_INTERVAL, WorkerContext, again_if, drop::DropDir, unreserved_in_file, words,
+    BREATH, POLL_INTERVAL, WorkerContext, WorkerError, again_if, drop::DropDir, unreserved_in_file,
 };
 use crate::{
     Mutant,
@@ -85,7 +85,7 @@ impl Task for Handover<'_> {
 }
 
 impl Handover<'_> {
-    async fn poll(&mut self) -> Result<bool, String> {
+    async fn poll(&mut self) -> Result<bool, WorkerError> {
         if !self.is_ready {
             self.outbox.make_directory(STAGING).await?;
             self.is_ready = true;
@@ -127,7 +127,7 @@ impl Handover<'_> {
     }
 
     /// Removes withdrawn files and their staged copies from the outbox.
-    async fn retract(&mut self) -> Result<(), String> {
+    async fn retract(&mut self) -> Result<(), WorkerError> {
         let all = read(&self.context.backend, Consistency::Stale, |tables| {
             Ok(store::note::<Vec<(String, String)>>(
                 tables,
@@ -135,7 +135,7 @@ impl Handover<'_> {
                 "",
             )?)
         });
-        let all = all.await.map_err(words)?.unwrap_or_default();
+        let all = all.await?.unwrap_or_default();
         for (id, name) in all
             .iter()
             .take_while(|(id, _)| Some(id) != self.retracted.as_ref())
@@ -156,7 +156,11 @@ impl Handover<'_> {
     }
 
     /// Reads a page of the files in a state, and whether payouts are paused.
-    async fn waiting(&self, state: FileState, after: i64) -> Result<(Vec<FileRow>, bool), String> {
+    async fn waiting(
+        &self,
+        state: FileState,
+        after: i64,
+    ) -> Result<(Vec<FileRow>, bool), WorkerError> {
         let now = now(&self.context.backend.host);
         let files = read(&self.context.backend, Consistency::Stale, move |tables| {
             Ok((
@@ -164,41 +168,42 @@ impl Handover<'_> {
                 ControlState::read(tables)?.pause_reason(now).is_some(),
             ))
         });
-        files.await.map_err(words)
+        Ok(files.await?)
     }
 
     /// Stages a copy and proposes its token for the file. Returns true if the claim won.
-    async fn stage(&mut self, file: &FileRow) -> Result<bool, String> {
+    async fn stage(&mut self, file: &FileRow) -> Result<bool, WorkerError> {
         let row_id = file.row_id;
         let backend = &self.context.backend;
         let on_hold = backend.read_tables(Consistency::Stale, move |tables| {
             store::on_hold_in_file(tables, row_id)
         });
-        if on_hold.await.map_err(words)?.is_some() {
+        if on_hold.await?.is_some() {
             return Ok(false);
         }
         let unreserved = unreserved_in_file(backend, &*self.context.books, file.id.clone());
-        let unreserved = unreserved.await.map_err(words)?;
+        let unreserved = unreserved.await?;
 
         let deflated = read(&self.context.backend, Consistency::Stale, move |tables| {
             Ok(store::content(tables, row_id)?)
         })
-        .await
-        .map_err(words)?;
+        .await?;
         let bytes = self
             .context
             .backend
             .host
             .blocking(|_| formats::inflate(&deflated.unwrap_or_default()))
             .await;
-        let bytes =
-            Bytes::from(bytes.map_err(|error| format!("file {} is corrupt: {error}", file.id))?);
+        let bytes = Bytes::from(bytes.map_err(|cause| WorkerError::CorruptFile {
+            id: file.id.clone(),
+            cause,
+        })?);
         let token = format!("{}.{:016x}", file.id, self.random.next_u64());
         let (copy, marker) = paths(&token);
-        if let Err(reason) = self.outbox.put(&copy, bytes).await {
+        if let Err(error) = self.outbox.put(&copy, bytes).await {
             // A partial copy may be filling the disk.
             let _ = self.outbox.remove(&copy).await;
-            return Err(reason);
+            return Err(error.into());
         }
         self.outbox.put(&marker, Bytes::from_static(b"\n")).await?;
         if planted!(self.context.mutant, HandedInOneStep) {
@@ -212,14 +217,7 @@ impl Handover<'_> {
             token,
             unreserved,
         };
-        let is_claimed = self
-            .context
-            .proposer()
-            .propose(claim)
-            .await
-            .map_err(words)?
-            .count
-            > 0;
+        let is_claimed = self.context.proposer().propose(claim).await?.count > 0;
         if !is_claimed {
             self.outbox.remove(&copy).await?;
             self.outbox.remove(&marker).await?;
@@ -228,7 +226,7 @@ impl Handover<'_> {
     }
 
     /// Moves the winning copy into the outbox. Returns true if it has been delivered, now or earlier.
-    async fn finish(&self, row_id: i64) -> Result<bool, String> {
+    async fn finish(&self, row_id: i64) -> Result<bool, WorkerError> {
         let file = read(
             &self.context.backend,
             Consistency::Linearizable,
@@ -241,7 +239,7 @@ impl Handover<'_> {
             id,
             payouts,
             ..
-        } = file.await.map_err(words)?
+        } = file.await?
         else {
             return Ok(false);
         };
@@ -257,11 +255,11 @@ impl Handover<'_> {
             left.iter()
                 .any(|name| path.ends_with(name.as_str()) && name.starts_with(&token))
         };
-        if moved != Ok(true) && (is_left(&copy) || !is_left(&marker)) {
-            return moved;
+        if !matches!(moved, Ok(true)) && (is_left(&copy) || !is_left(&marker)) {
+            return Ok(moved?);
         }
         if moved.is_err() && matches!(self.outbox, DropDir::Directory(..)) {
-            return moved;
+            return Ok(moved?);
         }
         self.context
             .proposer()
@@ -269,8 +267,7 @@ impl Handover<'_> {
                 file: row_id,
                 token: token.clone(),
             })
-            .await
-            .map_err(words)?;
+            .await?;
         tracing::info!(file = id, name, payouts, "delivered a payment file");
         for name in left.iter().filter(|name| name.starts_with(&id)) {
             self.outbox.remove(&format!("{STAGING}/{name}")).await?;

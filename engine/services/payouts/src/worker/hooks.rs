@@ -1,7 +1,7 @@
 //! Delivers events to webhooks at least once, and in order per payout. Each webhook has its own cursor in the event
 //! list.
 
-use super::{Owned, POLL_INTERVAL, WorkerContext, again_if, words};
+use super::{Owned, POLL_INTERVAL, WorkerContext, WorkerError, again_if};
 use crate::{
     command::Order,
     ids,
@@ -45,7 +45,7 @@ pub(super) async fn reconcile(
     let hooks = hooks.await?;
 
     for (gone, _) in tasks.extract_if(.., |id, _| !hooks.iter().any(|hook| hook.id == *id)) {
-        context.failures.note(&subject(&gone), Ok(()));
+        context.failures.clear(&subject(&gone));
     }
     for Webhook { id, .. } in hooks {
         tasks.entry(id.clone()).or_insert_with(|| {
@@ -100,7 +100,7 @@ async fn deliver(
     client: &Client,
     id: &str,
     arrived: &mut BTreeSet<i64>,
-) -> Result<bool, String> {
+) -> Result<bool, WorkerError> {
     let name = id.to_owned();
     let page = read(&context.backend, Consistency::Stale, move |tables| {
         let (Some(hook), Some(after)) = (
@@ -115,7 +115,7 @@ async fn deliver(
         })?;
         Ok((last > after).then_some((hook, after, events, last)))
     });
-    let Some((hook, after, mut events, last)) = page.await.map_err(words)? else {
+    let Some((hook, after, mut events, last)) = page.await? else {
         return Ok(false);
     };
     events.retain(|event| !arrived.contains(&event.sequence));
@@ -145,8 +145,7 @@ async fn deliver(
                 webhook: id.to_owned(),
                 through,
             })
-            .await
-            .map_err(words)?;
+            .await?;
     }
     if outcome.is_ok() {
         arrived.retain(|sequence| *sequence > through);
@@ -159,7 +158,7 @@ async fn post_all(
     client: &Client,
     hook: &Webhook,
     events: Vec<&Event>,
-) -> (Vec<i64>, Option<String>) {
+) -> (Vec<i64>, Option<WorkerError>) {
     let mut posted = Vec::new();
     for event in events {
         // Sequence numbers can repeat after a restore.
@@ -171,12 +170,14 @@ async fn post_all(
         let url = hook.url.as_deref().unwrap_or_default();
         let secret = hook.secret.as_deref().unwrap_or_default();
         let sent = match webhook::request(client, url, secret, &id, &body) {
-            Some(request) => webhook::send(client, &request).await,
-            None => Err("the URL or secret is missing or invalid".to_owned()),
+            Some(request) => webhook::send(client, &request)
+                .await
+                .map_err(WorkerError::Undelivered),
+            None => Err(WorkerError::InvalidWebhook),
         };
         match sent {
             Ok(()) => posted.push(event.sequence),
-            Err(reason) => return (posted, Some(reason)),
+            Err(error) => return (posted, Some(error)),
         }
     }
     (posted, None)

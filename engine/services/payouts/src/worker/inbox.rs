@@ -3,10 +3,10 @@
 //! A complete file is first renamed into a private directory, since the bank may reuse its name for the next one. It
 //! leaves that directory only once all its facts are in the log.
 
-use super::{POLL_INTERVAL, WorkerContext, drop::DropDir, words};
+use super::{POLL_INTERVAL, WorkerContext, WorkerError, drop::DropDir};
 use crate::{
     Mutant,
-    formats::{self, ParsedResponse, Response},
+    formats::{self, ParseError, ParsedResponse, Response},
 };
 use holdfast_host::{BoxFuture, Moment};
 use holdfast_planted::planted;
@@ -56,7 +56,7 @@ struct Inbox<'a> {
 }
 
 /// A file's hash, and its facts or its parse error.
-type Opened = (String, Result<Response, String>);
+type Opened = (String, Result<Response, ParseError>);
 
 impl Task for Inbox<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
@@ -75,7 +75,7 @@ impl Task for Inbox<'_> {
 
 impl Inbox<'_> {
     /// Processes all files. A failure in one does not block the others.
-    async fn poll(&mut self) -> Result<(), String> {
+    async fn poll(&mut self) -> Result<(), WorkerError> {
         if !self.is_ready {
             for directory in [CLAIMED, READ, REJECTED] {
                 self.inbox.make_directory(directory).await?;
@@ -104,7 +104,7 @@ impl Inbox<'_> {
     }
 
     /// Reads and parses a file, if it still exists. Reuses `known` if the hash is unchanged.
-    async fn open(&self, path: &str, known: Option<Opened>) -> Result<Option<Opened>, String> {
+    async fn open(&self, path: &str, known: Option<Opened>) -> Result<Option<Opened>, WorkerError> {
         let Some(bytes) = self.inbox.get(path).await? else {
             return Ok(None);
         };
@@ -117,7 +117,7 @@ impl Inbox<'_> {
         Ok(Some(self.context.backend.host.blocking(open).await))
     }
 
-    async fn take(&mut self, name: &str) -> Result<(), String> {
+    async fn take(&mut self, name: &str) -> Result<(), WorkerError> {
         let Some((hash, parsed)) = self.open(name, None).await? else {
             return Ok(());
         };
@@ -145,7 +145,7 @@ impl Inbox<'_> {
         }
     }
 
-    async fn take_in(&self, claimed: &str, known: Option<Opened>) -> Result<(), String> {
+    async fn take_in(&self, claimed: &str, known: Option<Opened>) -> Result<(), WorkerError> {
         let path = format!("{CLAIMED}/{claimed}");
         let Some((hash, parsed)) = self.open(&path, known).await? else {
             return Ok(());
@@ -168,8 +168,7 @@ impl Inbox<'_> {
             .context
             .proposer()
             .import_response(hash, name, parsed)
-            .await
-            .map_err(words)?;
+            .await?;
         tracing::info!(
             name,
             response.format,
@@ -179,6 +178,7 @@ impl Inbox<'_> {
             faults = response.faults.len(),
             "imported a bank response file"
         );
-        self.inbox.rename(&path, &target).await.map(drop)
+        self.inbox.rename(&path, &target).await?;
+        Ok(())
     }
 }

@@ -7,6 +7,7 @@ mod booking;
 mod checks;
 mod dispatch;
 mod drop;
+mod error;
 mod handover;
 mod hooks;
 mod inbox;
@@ -20,11 +21,12 @@ use crate::{
     store,
     types::Account,
 };
+use error::WorkerError;
 use holdfast_api::{Backend, Consistency, Problem};
 use holdfast_host::{BoxFuture, TaskHandle};
 use holdfast_http::{Addresses, Client, ClientConfig, tls::Roots};
 use holdfast_money::{Currency, Date};
-use holdfast_replica::tasks::{Next, Schedule, Task, TaskError, TaskResult};
+use holdfast_replica::tasks::{Next, Schedule, Task, TaskResult};
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
@@ -139,13 +141,16 @@ impl WorkerFailures {
     /// The number of consecutive failures after which a failure is reported.
     const REPORT_THRESHOLD: u32 = 3;
 
-    fn note(&self, subject: &str, outcome: Result<(), String>) {
+    fn record(&self, subject: &str, reason: &str) {
         let mut all = self.0.lock().expect("no holder panics");
-        let previous = all.remove(subject);
-        if let Err(reason) = outcome {
-            let times = previous.map_or(1, |(_, times)| times.saturating_add(1));
-            all.insert(subject.to_owned(), (reason, times));
-        }
+        let times = all
+            .get(subject)
+            .map_or(1, |(_, times)| times.saturating_add(1));
+        all.insert(subject.to_owned(), (reason.to_owned(), times));
+    }
+
+    fn clear(&self, subject: &str) {
+        self.0.lock().expect("no holder panics").remove(subject);
     }
 
     pub(crate) fn all(&self) -> Vec<String> {
@@ -343,7 +348,7 @@ impl WorkerContext {
         loop {
             match self.backend.host.timeout(HANGING, &mut poll).await {
                 Ok(outcome) => return outcome,
-                Err(_) => self.failures.note(subject, Err("it has been blocked for a minute or more. Check for a hung disk or server, or a named pipe among its files".to_owned())),
+                Err(_) => self.failures.record(subject, "it has been blocked for a minute or more. Check for a hung disk or server, or a named pipe among its files"),
             }
         }
     }
@@ -360,15 +365,16 @@ impl Task for Alarmed<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
             let result = self.task.run().await;
-            let message = |error: &TaskError| error.message().to_owned();
-            let outcome = result.as_ref().map(drop).map_err(message);
-            self.failures.note(self.subject, outcome);
+            match &result {
+                Ok(_) => self.failures.clear(self.subject),
+                Err(error) => self.failures.record(self.subject, error.message()),
+            }
             result
         })
     }
 
     fn end_term(&mut self) {
-        self.failures.note(self.subject, Ok(()));
+        self.failures.clear(self.subject);
         self.task.end_term();
     }
 }
@@ -376,9 +382,4 @@ impl Task for Alarmed<'_> {
 /// Reruns a task immediately while it finds work.
 fn again_if(has_worked: bool) -> Next {
     if has_worked { Next::Now } else { Next::Idle }
-}
-
-/// Returns a problem's detail message.
-fn words(problem: Problem) -> String {
-    problem.detail
 }

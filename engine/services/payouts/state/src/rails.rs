@@ -5,7 +5,10 @@
 
 use crate::{
     Mutant, store,
-    types::{Account, Amount, Format, Payee, Rail, RailOptions, RailRecord, Record, Scheme},
+    types::{
+        Account, Amount, Format, Payee, Rail, RailOptions, RailRecord, Record, Scheme,
+        ValidationError,
+    },
 };
 use holdfast_banking::{self as banking, Calendar, Flow, Hours, TimeOfDay};
 use holdfast_money::{Currency, Date, MAX_AMOUNT};
@@ -150,17 +153,49 @@ pub fn read(tables: Reader<'_>) -> Result<Rails, SqlError> {
     Ok(terms.collect())
 }
 
+/// The reason why a rail cannot send a payout. The message follows the rail's id.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Obstacle {
+    #[error("is disabled")]
+    Disabled,
+    #[error("supports only {0}")]
+    Currency(Currency),
+    #[error("allows at most {}", currency.show(*limit))]
+    Limit { limit: i64, currency: Currency },
+    /// The payee or the paying account lacks details that the scheme requires.
+    #[error("needs {0}")]
+    Needs(&'static str),
+    #[error("supports only domestic payouts")]
+    DomesticOnly,
+    #[error("limits the reference to {0} characters")]
+    ReferenceLength(usize),
+    #[error("was just added: try again")]
+    NotScheduled,
+    #[error("would arrive on {0}")]
+    TooLate(Date),
+}
+
 impl Terms {
     /// Combines a rail and its account, or returns the reason why they are incompatible.
-    pub fn of(rail: Rail, options: RailOptions, account: Account) -> Result<Terms, String> {
-        let scheme = rail.scheme.ok_or("a rail needs a `scheme`")?;
-        let currency = account.currency.ok_or("the account has no currency")?;
-        let format = rail.format.ok_or("a rail needs a `format`")?;
-        let amount = |name: &str, amount: &Option<Amount>, usual: i64| {
+    pub fn of(
+        rail: Rail,
+        options: RailOptions,
+        account: Account,
+    ) -> Result<Terms, ValidationError> {
+        let scheme = rail
+            .scheme
+            .ok_or(ValidationError::Inconsistent("a rail needs a `scheme`"))?;
+        let currency = account
+            .currency
+            .ok_or(ValidationError::Inconsistent("the account has no currency"))?;
+        let format = rail
+            .format
+            .ok_or(ValidationError::Inconsistent("a rail needs a `format`"))?;
+        let amount = |name: &'static str, amount: &Option<Amount>, usual: i64| {
             amount.as_ref().map_or(Ok(usual), |amount| {
                 amount
                     .minor(currency)
-                    .map_err(|reason| format!("`{name}`: {reason}"))
+                    .map_err(|cause| ValidationError::field(name, cause))
             })
         };
         let lack = match scheme {
@@ -200,7 +235,7 @@ impl Terms {
             _ => None,
         };
         if let Some(lack) = lack {
-            return Err(lack.to_owned());
+            return Err(ValidationError::Inconsistent(lack));
         }
         // An amount in an ACH file has ten digits.
         let limit = if scheme.is_ach() {
@@ -232,7 +267,12 @@ impl Terms {
     }
 
     /// Returns the reason why the rail cannot send a payout, if any.
-    pub fn obstacle(&self, payee: &Payee, amount: i64, currency: Currency) -> Option<String> {
+    pub(crate) fn obstacle(
+        &self,
+        payee: &Payee,
+        amount: i64,
+        currency: Currency,
+    ) -> Option<Obstacle> {
         let scheme = self.scheme;
         let limit = self.max_amount.min(self.daily_limit);
         let iban = payee.iban.as_deref();
@@ -240,32 +280,33 @@ impl Terms {
             (Some(theirs), Some(ours)) => theirs[..2] == ours[..2],
             _ => payee.routing.is_some() == self.account.routing.is_some(),
         };
-        let words = match scheme {
-            _ if !self.is_enabled() => "is disabled",
-            _ if currency != self.currency => {
-                return Some(format!("supports only {}", self.currency));
-            }
-            _ if amount > limit => return Some(format!("allows at most {}", currency.show(limit))),
+        Some(match scheme {
+            _ if !self.is_enabled() => Obstacle::Disabled,
+            _ if currency != self.currency => Obstacle::Currency(self.currency),
+            _ if amount > limit => Obstacle::Limit { limit, currency },
             _ if scheme.is_ach() && payee.routing.is_none() => {
-                "needs a `routing` and an `account_number`"
+                Obstacle::Needs("a `routing` and an `account_number`")
             }
             _ if scheme.is_sepa() && !iban.is_some_and(banking::is_in_sepa) => {
-                "needs an IBAN from a SEPA country"
+                Obstacle::Needs("an IBAN from a SEPA country")
             }
             _ if scheme.is_sepa()
                 && iban.is_some_and(banking::needs_address)
                 && !(payee.has_address() && self.account.payee().has_address()) =>
             {
-                "needs the `town` and `country` of both the recipient and the paying account for payouts outside the EEA"
+                Obstacle::Needs(
+                    "the `town` and `country` of both the recipient and the paying account for payouts outside the EEA",
+                )
             }
             Scheme::Wire | Scheme::Instant if payee.bic.is_none() && payee.routing.is_none() => {
-                "needs a `bic` or a `routing`"
+                Obstacle::Needs("a `bic` or a `routing`")
             }
-            Scheme::Wire if !payee.has_address() => "needs the recipient's `town` and `country`",
-            Scheme::Instant if !is_at_home() => "supports only domestic payouts",
+            Scheme::Wire if !payee.has_address() => {
+                Obstacle::Needs("the recipient's `town` and `country`")
+            }
+            Scheme::Instant if !is_at_home() => Obstacle::DomesticOnly,
             _ => return None,
-        };
-        Some(words.to_owned())
+        })
     }
 
     /// Returns the schedule of a file created now.

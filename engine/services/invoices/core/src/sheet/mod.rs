@@ -69,6 +69,27 @@ pub struct Sheet {
     pub ignored: Vec<String>,
 }
 
+/// The reason why a line's total cannot be used.
+#[derive(Debug, thiserror::Error)]
+enum TotalError {
+    #[error("includes VAT, but the prices do not: enter the price")]
+    IncludesTax,
+    #[error("does not correspond to any unit price at this quantity: enter the price")]
+    NoUnitPrice,
+    #[error("cannot be checked: the line amount is too large")]
+    TooLarge,
+    #[error(
+        "differs from {quantity} × {price}{}, which is {expected}: correct one of them",
+        if *has_discount { " less the discount" } else { "" }
+    )]
+    Mismatch {
+        quantity: Number,
+        price: Number,
+        has_discount: bool,
+        expected: Decimal,
+    },
+}
+
 /// Reads the lines of an invoice from CSV. The crate's README lists the headers and spellings.
 ///
 /// # Errors
@@ -179,7 +200,7 @@ impl Reader<'_> {
         }
         if let (Some(column), Some(total)) = (&columns.total, total) {
             self.apply_total(&mut row, total)
-                .map_err(|cause| self.table.error(record, column.index, cause))?;
+                .map_err(|cause| self.table.error(record, column.index, cause.to_string()))?;
         }
         self.derive_rate(record, &mut row)?;
         match columns.price.as_ref().or(columns.total.as_ref()) {
@@ -330,36 +351,28 @@ impl Reader<'_> {
     }
 
     /// Checks a line's total against its price, or derives the price from it.
-    fn apply_total(&mut self, row: &mut Row, total: Number) -> Result<(), String> {
+    fn apply_total(&mut self, row: &mut Row, total: Number) -> Result<(), TotalError> {
         let decimals = self.decimals();
         let Some(price) = row.price else {
             if self.must_add_tax() {
-                return Err("includes VAT, but the prices do not: enter the price".into());
+                return Err(TotalError::IncludesTax);
             }
             let price = price_for(row, total, decimals);
-            row.price = Some(price.ok_or(
-                "does not correspond to any unit price at this quantity: enter the price",
-            )?);
+            row.price = Some(price.ok_or(TotalError::NoUnitPrice)?);
             return Ok(());
         };
-        let expected =
-            line_total(row, price).ok_or("cannot be checked: the line amount is too large")?;
+        let expected = line_total(row, price).ok_or(TotalError::TooLarge)?;
         match self.fit(row, total) {
             Some(Prices::Gross) => self.totals_add_tax = true,
             Some(Prices::Net) => {}
             None if self.must_add_tax() && rate(row).is_none() => {}
             None => {
-                let quantity = row.quantity;
-                let expected = rounded(expected, decimals);
-                let has_discount = row.discount_percent.or(row.discount_amount).is_some();
-                let less = if has_discount {
-                    " less the discount"
-                } else {
-                    ""
-                };
-                return Err(format!(
-                    "differs from {quantity} × {price}{less}, which is {expected}: correct one of them"
-                ));
+                return Err(TotalError::Mismatch {
+                    quantity: row.quantity,
+                    price,
+                    has_discount: row.discount_percent.or(row.discount_amount).is_some(),
+                    expected: rounded(expected, decimals),
+                });
             }
         }
         Ok(())

@@ -29,6 +29,13 @@ const MIGRATED: i64 = 1_000;
 const RECENT_PAYMENTS: i64 = 2_000;
 const DAYS_AROUND: i64 = 14;
 
+/// The invoice with this number no longer has the money of a payment.
+#[derive(Debug, thiserror::Error)]
+#[error("the payment of {number} has been refunded or carried forward, so it cannot be undone")]
+struct Irreversible {
+    number: String,
+}
+
 /// Returns the ledger account that payments by bank are debited to.
 fn clearing_account(currency: Currency) -> String {
     format!("assets:bank:{currency}")
@@ -186,9 +193,7 @@ impl Participant for Invoices {
             "The match with the bank line was undone",
         )? {
             Ok(_) => Ok(()),
-            Err(number) => Err(conflict(format!(
-                "the payment of {number} has been refunded or carried forward, so it cannot be undone"
-            ))),
+            Err(error) => Err(conflict(error.to_string())),
         }
     }
 
@@ -307,13 +312,13 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Records the opposite of a match's payments, and returns the shares. If an invoice no longer has the money, it
-    /// changes nothing and returns that invoice's number.
+    /// changes nothing.
     fn take_back(
         &mut self,
         offer: &Offer<'_>,
         (matched, currency): (&Match, Currency),
         note: &str,
-    ) -> Result<Result<Vec<(String, i64)>, String>, SqlError> {
+    ) -> Result<Result<Vec<(String, i64)>, Irreversible>, SqlError> {
         let mut invoices = Vec::new();
         for (number, amount) in &matched.items {
             let invoice = store::by_number(self.tables(), number)?;
@@ -324,7 +329,9 @@ impl ApplyContext<'_, '_> {
                 .as_ref()
                 .map_or(*amount, |converted| converted.settled);
             if invoice.summary.paid - invoice.summary.refunded < settled {
-                return Ok(Err(number.clone()));
+                return Ok(Err(Irreversible {
+                    number: number.clone(),
+                }));
             }
             invoices.push((invoice, converted));
         }

@@ -366,29 +366,41 @@ fn tax_on(rate: TaxRate, day: Date, language: Language) -> Tax {
     }
 }
 
+/// The reason why a line's `tax` is not a rate.
+#[derive(Debug, thiserror::Error)]
+enum RateError {
+    #[error(
+        "there is no rate `{0}`. Write a percentage such as 19, one of zero, exempt, reverse-charge, intra-community, export and \
+         outside-scope, or add it with `engine invoices set-rate`"
+    )]
+    Unknown(String),
+    #[error("a rate is from 0 to 100 percent, not {0}")]
+    OutOfRange(Number),
+    /// A number below 1 may be meant as a fraction.
+    #[error("a rate is in percent, such as 19. If {0} percent is meant, write \"{0}%\"")]
+    Ambiguous(Number),
+}
+
 /// Parses a percentage, or a category that has no rate.
-fn unnamed_rate(name: &str) -> Result<TaxRate, String> {
+fn unnamed_rate(name: &str) -> Result<TaxRate, RateError> {
     if let Some(category) = category_named(name).filter(|category| !category.has_rate()) {
         return Ok(TaxRate {
             category: Some(category),
             ..TaxRate::default()
         });
     }
-    let percent: Number = name.trim_end_matches(['%', ' ']).replace(',', ".").parse().map_err(|_| {
-        format!(
-            "there is no rate `{name}`. Write a percentage such as 19, one of zero, exempt, reverse-charge, intra-community, export and \
-             outside-scope, or add it with `engine invoices set-rate`"
-        )
-    })?;
+    let percent: Number = name
+        .trim_end_matches(['%', ' '])
+        .replace(',', ".")
+        .parse()
+        .map_err(|_| RateError::Unknown(name.to_owned()))?;
     let category = match percent {
         _ if percent == Number::ZERO => Category::Zero,
         _ if !(Number::ZERO..=100.into()).contains(&percent) => {
-            return Err(format!("a rate is from 0 to 100 percent, not {percent}"));
+            return Err(RateError::OutOfRange(percent));
         }
         _ if percent < Number::ONE && !name.ends_with('%') => {
-            return Err(format!(
-                "a rate is in percent, such as 19. If {percent} percent is meant, write \"{percent}%\""
-            ));
+            return Err(RateError::Ambiguous(percent));
         }
         _ => Category::Standard,
     };

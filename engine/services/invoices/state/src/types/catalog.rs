@@ -1,7 +1,7 @@
 //! The records that invoices are built from (seller, customers, products, rates and series), and webhooks.
 
 use super::{
-    EventKind, RateName,
+    EventKind, RateName, ValidationError,
     input::{check_country, check_id, check_mail, check_unit, check_vat_id, normalize_field},
 };
 use holdfast_invoice::{Address, Category, Currency, Date, Language, Number, Party};
@@ -180,13 +180,13 @@ fn rising_days(text: &str) -> Option<Vec<u32>> {
     (is_within && days.is_sorted_by(|day, next| day < next)).then_some(days)
 }
 
-fn check_iban(member: &str, text: &str) -> Result<String, String> {
-    holdfast_invoice::iban(text).map_err(|reason| format!("`{member}`: {reason}"))
+fn check_iban(member: &str, text: &str) -> Result<String, ValidationError> {
+    holdfast_invoice::iban(text).map_err(|reason| ValidationError::invalid(member, reason))
 }
 
-pub(super) fn check_days(days: Option<u32>) -> Result<(), String> {
+pub(super) fn check_days(days: Option<u32>) -> Result<(), ValidationError> {
     if days.is_some_and(|days| days > MAX_DAYS) {
-        Err(format!("`due_days` must be at most {MAX_DAYS}"))
+        Err(ValidationError::DueDays)
     } else {
         Ok(())
     }
@@ -208,22 +208,26 @@ impl Record for Seller {
             let bic = text.replace(' ', "").to_ascii_uppercase();
             let is_good =
                 matches!(bic.len(), 8 | 11) && bic.bytes().all(|byte| byte.is_ascii_alphanumeric());
-            is_good
-                .then_some(bic)
-                .ok_or(format!("`{member}` must be 8 or 11 letters and digits"))
+            is_good.then_some(bic).ok_or(ValidationError::unmet(
+                member,
+                "be 8 or 11 letters and digits",
+            ))
         })?;
         normalize_field("reminders", &mut self.reminders, |member, text| {
-            let fault = format!(
-                "`{member}` must be ascending numbers of days from 1 to {MAX_DAYS}, such as 7,21"
+            let fault = ValidationError::unmet(
+                member,
+                format!("be ascending numbers of days from 1 to {MAX_DAYS}, such as 7,21"),
             );
             rising_days(text).map(|_| text.to_owned()).ok_or(fault)
         })?;
         normalize_field("time_zone", &mut self.time_zone, |member, zone| {
-            let fault =
-                format!("`{member}`: `{zone}` is not a valid time zone such as Europe/Berlin");
+            let fault = ValidationError::invalid(
+                member,
+                format!("`{zone}` is not a valid time zone such as Europe/Berlin"),
+            );
             Date::at(0, zone).map(|_| zone.to_owned()).ok_or(fault)
         })?;
-        check_days(self.due_days)
+        Ok(check_days(self.due_days)?)
     }
 
     fn lack(&self) -> Option<&'static str> {
@@ -334,7 +338,7 @@ impl Record for Customer {
         normalize_field("vat_id", &mut self.vat_id, check_vat_id)?;
         normalize_field("email", &mut self.email, check_mail)?;
         normalize_field("iban", &mut self.iban, check_iban)?;
-        check_days(self.due_days)
+        Ok(check_days(self.due_days)?)
     }
 
     fn lack(&self) -> Option<&'static str> {
@@ -387,7 +391,7 @@ impl Record for Product {
             for (code, price) in std::mem::take(prices) {
                 let currency: Currency = code
                     .parse()
-                    .map_err(|reason| format!("`prices`: {reason}"))?;
+                    .map_err(|reason: String| ValidationError::invalid("prices", reason))?;
                 prices.insert(currency.to_string(), price);
             }
         }
@@ -459,19 +463,21 @@ impl Record for TaxRate {
             for (day, percent) in std::mem::take(changes) {
                 let day: Date = day
                     .parse()
-                    .map_err(|reason| format!("`changes`: {reason}"))?;
+                    .map_err(|reason: String| ValidationError::invalid("changes", reason))?;
                 changes.insert(day.to_string(), percent);
             }
         }
         normalize_field("reason_code", &mut self.reason_code, |member, text| {
             let code = text.to_ascii_uppercase();
-            let fault = format!(
-                "`{member}`: BR-CL-22: `{text}` is not a valid VATEX code such as VATEX-EU-132"
+            let fault = ValidationError::invalid(
+                member,
+                format!("BR-CL-22: `{text}` is not a valid VATEX code such as VATEX-EU-132"),
             );
             holdfast_en16931::codes::is_exemption_reason(&code)
                 .then_some(code)
                 .ok_or(fault)
-        })
+        })?;
+        Ok(())
     }
 
     fn lack(&self) -> Option<&'static str> {
@@ -561,7 +567,7 @@ impl Record for Series {
     }
 
     fn tidy(&mut self) -> Result<(), String> {
-        check_id(&self.id)
+        Ok(check_id(&self.id)?)
     }
 
     fn defaults(&self, _: [u8; 32]) -> Self {
@@ -616,10 +622,12 @@ impl Record for Webhook {
             let url = url::Url::parse(text)
                 .ok()
                 .filter(|url| matches!(url.scheme(), "http" | "https"));
-            url.map(String::from).ok_or(format!(
-                "`{member}` must be a URL such as https://example.org/hooks"
+            url.map(String::from).ok_or(ValidationError::unmet(
+                member,
+                "be a URL such as https://example.org/hooks",
             ))
-        })
+        })?;
+        Ok(())
     }
 
     fn lack(&self) -> Option<&'static str> {

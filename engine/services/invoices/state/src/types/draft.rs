@@ -1,7 +1,7 @@
 //! Requests to create an invoice or a credit note.
 
 use super::{
-    Money, RateName,
+    Money, RateName, ValidationError,
     catalog::check_days,
     input::{check_country, check_own_id, check_unit, normalize_field, text_or_number},
 };
@@ -225,11 +225,11 @@ pub struct CreditLine {
 impl Draft {
     /// Runs the checks that need no stored records, and normalises the fields.
     #[doc(hidden)]
-    pub fn normalize(&mut self) -> Result<(), String> {
+    pub fn normalize(&mut self) -> Result<(), ValidationError> {
         self.id.as_deref().map(check_own_id).transpose()?;
         check_days(self.due_days)?;
         if self.due_date.is_some() && self.due_days.is_some() {
-            return Err("specify `due_date` or `due_days`, not both".to_owned());
+            return Err(ValidationError::Exclusive("due_date", "due_days"));
         }
         if let Some(address) = &mut self.delivery_address {
             address.country = check_country("delivery_address.country", &address.country)?;
@@ -272,16 +272,16 @@ impl Draft {
 
 impl CreditRequest {
     #[doc(hidden)]
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), ValidationError> {
         self.id.as_deref().map(check_own_id).transpose()?;
         if self.amount.is_some() && !self.lines.is_empty() {
-            return Err("specify `amount` or `lines`, not both".to_owned());
+            return Err(ValidationError::Exclusive("amount", "lines"));
         }
         check_count(self.lines.len())
     }
 }
 
-pub(super) fn normalize_lines(lines: &mut [DraftLine]) -> Result<(), String> {
+pub(super) fn normalize_lines(lines: &mut [DraftLine]) -> Result<(), ValidationError> {
     check_count(lines.len())?;
     for (at, line) in lines.iter_mut().enumerate() {
         let path = format!("lines[{at}].");
@@ -294,39 +294,43 @@ pub(super) fn normalize_lines(lines: &mut [DraftLine]) -> Result<(), String> {
             .chain(&line.charges)
             .any(|adjustment| adjustment.tax.is_some())
         {
-            return Err(format!(
-                "`{path}tax` also applies to the line's discounts and charges: they must not have their own `tax`"
-            ));
+            return Err(ValidationError::AdjustmentTax { line: path });
         }
     }
     Ok(())
 }
 
-fn check_count(lines: usize) -> Result<(), String> {
+fn check_count(lines: usize) -> Result<(), ValidationError> {
     if lines > MAX_LINES {
-        Err(format!(
-            "`lines`: at most {MAX_LINES} are allowed, got {lines}"
-        ))
+        Err(ValidationError::TooManyLines(lines))
     } else {
         Ok(())
     }
 }
 
-fn check_period(member: &str, rule: &str, period: Option<Period>) -> Result<(), String> {
+fn check_period(
+    member: &str,
+    rule: &'static str,
+    period: Option<Period>,
+) -> Result<(), ValidationError> {
     match period.filter(|period| period.end < period.start) {
-        Some(Period { start, end }) => Err(format!(
-            "`{member}`: {rule}: the period must not end ({end}) before it starts ({start})"
-        )),
+        Some(Period { start, end }) => Err(ValidationError::Period {
+            field: member.to_owned(),
+            rule,
+            start,
+            end,
+        }),
         None => Ok(()),
     }
 }
 
-fn check_adjustments(path: &str, both: [&[DraftAdjustment]; 2]) -> Result<(), String> {
+fn check_adjustments(path: &str, both: [&[DraftAdjustment]; 2]) -> Result<(), ValidationError> {
     for (member, all) in ["discounts", "charges"].into_iter().zip(both) {
         if all.len() > MAX_ADJUSTMENTS {
-            return Err(format!(
-                "`{path}{member}`: at most {MAX_ADJUSTMENTS} are allowed"
-            ));
+            return Err(ValidationError::TooMany {
+                field: format!("{path}{member}"),
+                limit: MAX_ADJUSTMENTS,
+            });
         }
         for (at, adjustment) in all.iter().enumerate() {
             let fault = match (adjustment.percent, adjustment.amount) {
@@ -336,7 +340,10 @@ fn check_adjustments(path: &str, both: [&[DraftAdjustment]; 2]) -> Result<(), St
                 (Some(_), None) | (None, Some(_)) => continue,
                 _ => "specify either `percent` or `amount`",
             };
-            return Err(format!("`{path}{member}[{at}]`: {fault}"));
+            return Err(ValidationError::invalid(
+                &format!("{path}{member}[{at}]"),
+                fault,
+            ));
         }
     }
     Ok(())

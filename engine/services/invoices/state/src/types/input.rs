@@ -1,5 +1,6 @@
 //! Parsing of user-supplied request values, and validation of individual fields.
 
+use super::ValidationError;
 use holdfast_invoice::{Currency, MAX_AMOUNT, Number};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
@@ -7,7 +8,7 @@ use serde_json::Value;
 use std::borrow::Cow;
 
 /// The maximum id length, in bytes.
-const MAX_ID: usize = 100;
+pub(super) const MAX_ID: usize = 100;
 /// The reserved path segments below `/v1/invoices`.
 const RESERVED: [&str; 15] = [
     "bank-lines",
@@ -40,7 +41,7 @@ pub enum Money {
 impl Money {
     /// Returns the amount in minor units, which must not be negative. The error names the field.
     #[doc(hidden)]
-    pub fn minor(self, currency: Currency, member: &str) -> Result<i64, String> {
+    pub fn minor(self, currency: Currency, member: &str) -> Result<i64, ValidationError> {
         let amount = match self {
             Money::Minor(amount) => Some(amount),
             // Reject extra decimals: 1.000 may mean one thousand.
@@ -48,10 +49,13 @@ impl Money {
                 .exact(number)
                 .filter(|_| number.0.scale() <= currency.exponent().max(2)),
         };
-        let decimals = currency.exponent();
-        amount.filter(|amount| (0..=MAX_AMOUNT).contains(amount)).ok_or_else(|| {
-            format!("`{member}` must not be negative, and has at most 15 digits and {decimals} decimals in {currency}")
-        })
+
+        amount
+            .filter(|amount| (0..=MAX_AMOUNT).contains(amount))
+            .ok_or_else(|| ValidationError::Amount {
+                field: member.to_owned(),
+                currency,
+            })
     }
 }
 
@@ -126,25 +130,21 @@ pub(super) fn text_or_number<'de, D: Deserializer<'de>>(
 }
 
 /// Validates a client-chosen id.
-pub(crate) fn check_id(id: &str) -> Result<(), String> {
+pub(crate) fn check_id(id: &str) -> Result<(), ValidationError> {
     let is_plain = id.trim() == id && !id.contains(char::is_control) && !matches!(id, "." | "..");
     if is_plain && (1..=MAX_ID).contains(&id.len()) {
         Ok(())
     } else {
-        Err(format!(
-            "`id` must be a single line of 1 to {MAX_ID} bytes, without leading or trailing spaces"
-        ))
+        Err(ValidationError::Id)
     }
 }
 
 /// Validates the id of an invoice, a subscription or a payment. Ids with a colon are reserved for the service.
 #[doc(hidden)]
-pub fn check_own_id(id: &str) -> Result<(), String> {
+pub fn check_own_id(id: &str) -> Result<(), ValidationError> {
     check_id(id)?;
     if id.contains(':') || RESERVED.contains(&id) {
-        Err(format!(
-            "`id` cannot be `{id}`: it must not contain a colon or be a reserved API path segment"
-        ))
+        Err(ValidationError::ReservedId(id.to_owned()))
     } else {
         Ok(())
     }
@@ -152,7 +152,7 @@ pub fn check_own_id(id: &str) -> Result<(), String> {
 
 /// Validates an email address, and returns it with its domain in ASCII.
 #[doc(hidden)]
-pub fn check_mail(member: &str, address: &str) -> Result<String, String> {
+pub fn check_mail(member: &str, address: &str) -> Result<String, ValidationError> {
     let is_allowed =
         |letter: char| letter.is_ascii_alphanumeric() || ".!#$%&'*+-/=?^_`{|}~".contains(letter);
     let read = || {
@@ -163,13 +163,14 @@ pub fn check_mail(member: &str, address: &str) -> Result<String, String> {
             && address.len() <= 254;
         is_good.then(|| format!("{name}@{domain}"))
     };
-    read().ok_or_else(|| {
-        format!("`{member}`: `{address}` is not a single valid email address such as billing@example.org")
+    read().ok_or_else(|| ValidationError::Email {
+        field: member.to_owned(),
+        address: address.to_owned(),
     })
 }
 
 /// Validates a country code, and returns it in upper case.
-pub(super) fn check_country(member: &str, country: &str) -> Result<String, String> {
+pub(super) fn check_country(member: &str, country: &str) -> Result<String, ValidationError> {
     let code = country.trim().to_ascii_uppercase();
     let hint = match code.as_str() {
         _ if holdfast_en16931::codes::is_country(&code) => return Ok(code),
@@ -177,26 +178,28 @@ pub(super) fn check_country(member: &str, country: &str) -> Result<String, Strin
         "EL" => "GR",
         _ => "DE or FR",
     };
-    Err(format!(
-        "`{member}`: BR-CL-14: `{country}` is not a valid ISO 3166 country code. Use two letters, such as {hint}"
-    ))
+    Err(ValidationError::Country {
+        field: member.to_owned(),
+        country: country.to_owned(),
+        hint,
+    })
 }
 
 /// Checks a unit, given as a word or a code, and returns its code.
-pub(super) fn check_unit(member: &str, unit: &str) -> Result<String, String> {
+pub(super) fn check_unit(member: &str, unit: &str) -> Result<String, ValidationError> {
     let code = holdfast_invoice::unit_code(unit).unwrap_or(unit.trim());
     if holdfast_en16931::codes::is_unit(code) {
         Ok(code.to_owned())
     } else {
-        Err(format!(
-            "`{member}`: BR-CL-23: `{unit}` is not a valid unit. Use a word such as piece, hour, day or kg, or a code \
-             from UN/ECE Recommendation 20"
-        ))
+        Err(ValidationError::Unit {
+            field: member.to_owned(),
+            unit: unit.to_owned(),
+        })
     }
 }
 
 /// Validates a VAT id, and returns it without spaces and dots.
-pub(super) fn check_vat_id(member: &str, id: &str) -> Result<String, String> {
+pub(super) fn check_vat_id(member: &str, id: &str) -> Result<String, ValidationError> {
     let compact = id.to_ascii_uppercase().replace([' ', '.', '\u{a0}'], "");
     let has_country = compact
         .get(..2)
@@ -204,9 +207,10 @@ pub(super) fn check_vat_id(member: &str, id: &str) -> Result<String, String> {
     if has_country && compact.len() > 3 {
         Ok(compact)
     } else {
-        Err(format!(
-            "`{member}`: BR-CO-09: `{id}` must begin with a two-letter country prefix, as in DE123456789"
-        ))
+        Err(ValidationError::VatId {
+            field: member.to_owned(),
+            id: id.to_owned(),
+        })
     }
 }
 
@@ -215,8 +219,8 @@ pub(super) fn check_vat_id(member: &str, id: &str) -> Result<String, String> {
 pub(super) fn normalize_field(
     member: &str,
     value: &mut Option<String>,
-    check: impl FnOnce(&str, &str) -> Result<String, String>,
-) -> Result<(), String> {
+    check: impl FnOnce(&str, &str) -> Result<String, ValidationError>,
+) -> Result<(), ValidationError> {
     if let Some(text) = value {
         *text = match text.trim() {
             "" => String::new(),

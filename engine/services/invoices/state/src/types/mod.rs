@@ -3,6 +3,7 @@
 
 mod catalog;
 mod draft;
+mod error;
 mod input;
 mod invoice;
 mod options;
@@ -25,5 +26,7 @@ pub use task::{Charge, Entry, Mail, Task, TaskState, Work};
 #[doc(hidden)]
 pub use catalog::SELLER;
 pub(crate) use catalog::category_named;
+#[doc(hidden)]
+pub use error::ValidationError;
 #[doc(hidden)]
 pub use input::{check_mail, check_own_id};

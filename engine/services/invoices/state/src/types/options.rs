@@ -3,7 +3,7 @@
 //! [`Seller`], [`Customer`] and [`TaxRate`] are released and exhaustive, so they cannot grow. The API and the tables have
 //! their fields and these in one object.
 
-use super::{Customer, Record, Seller, TaxRate, input::normalize_field};
+use super::{Customer, Record, Seller, TaxRate, ValidationError, input::normalize_field};
 use holdfast_invoice::{Category, Currency, Date, Number, Paper, Profile};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
@@ -47,7 +47,7 @@ macro_rules! record {
 
             fn tidy(&mut self) -> Result<(), String> {
                 self.base.tidy()?;
-                self.normalize_options()
+                Ok(self.normalize_options()?)
             }
 
             fn lack(&self) -> Option<&'static str> {
@@ -127,13 +127,13 @@ pub struct RateOptions {
     pub parts: Option<BTreeMap<String, Number>>,
 }
 
-fn check_peppol_id(field: &str, id: &str) -> Result<String, String> {
+fn check_peppol_id(field: &str, id: &str) -> Result<String, ValidationError> {
     let id = id.trim_start_matches("iso6523-actorid-upis::");
     let checked =
         check_line(id, 100).ok_or("it must be one line of at most 100 characters".to_owned());
     checked
         .and_then(|id| holdfast_en16931::check_participant_id(&id).map(|()| id))
-        .map_err(|reason| format!("`{field}`: {reason}"))
+        .map_err(|reason| ValidationError::invalid(field, reason))
 }
 
 fn check_line(text: &str, max_length: usize) -> Option<String> {
@@ -141,9 +141,13 @@ fn check_line(text: &str, max_length: usize) -> Option<String> {
     is_valid.then(|| text.to_owned())
 }
 
-fn check_name(field: &str, text: &str) -> Result<String, String> {
-    check_line(text, MAX_NAME)
-        .ok_or_else(|| format!("`{field}` must be one line of at most {MAX_NAME} characters"))
+fn check_name(field: &str, text: &str) -> Result<String, ValidationError> {
+    check_line(text, MAX_NAME).ok_or_else(|| {
+        ValidationError::unmet(
+            field,
+            format!("be one line of at most {MAX_NAME} characters"),
+        )
+    })
 }
 
 /// Returns a code of `count` digits without its separators.
@@ -153,7 +157,7 @@ fn digits(text: &str, count: usize) -> Option<String> {
 }
 
 impl SellerRecord {
-    fn normalize_options(&mut self) -> Result<(), String> {
+    fn normalize_options(&mut self) -> Result<(), ValidationError> {
         let options = &mut self.options;
         normalize_field("peppol_id", &mut options.peppol_id, check_peppol_id)?;
         normalize_field("tax_name", &mut options.tax_name, check_name)?;
@@ -165,11 +169,15 @@ impl SellerRecord {
             currency
                 .map(|currency| currency.to_string())
                 .ok_or_else(|| {
-                    format!("`{field}` must be a currency with at most two decimals, such as EUR")
+                    ValidationError::unmet(
+                        field,
+                        "be a currency with at most two decimals, such as EUR",
+                    )
                 })
         })?;
         normalize_field("sort_code", &mut options.sort_code, |field, code| {
-            let code = digits(code, 6).ok_or_else(|| format!("`{field}` must have six digits"))?;
+            let code =
+                digits(code, 6).ok_or_else(|| ValidationError::unmet(field, "have six digits"))?;
             Ok(format!("{}-{}-{}", &code[..2], &code[2..4], &code[4..]))
         })?;
         normalize_field(
@@ -185,7 +193,7 @@ impl SellerRecord {
                 };
                 let code = digits(code, 9).filter(has_checksum);
                 code.ok_or_else(|| {
-                    format!("`{field}` must have nine digits and a correct check digit")
+                    ValidationError::unmet(field, "have nine digits and a correct check digit")
                 })
             },
         )
@@ -209,7 +217,7 @@ impl SellerRecord {
 }
 
 impl CustomerRecord {
-    fn normalize_options(&mut self) -> Result<(), String> {
+    fn normalize_options(&mut self) -> Result<(), ValidationError> {
         normalize_field("peppol_id", &mut self.options.peppol_id, check_peppol_id)
     }
 
@@ -230,18 +238,25 @@ impl RateRecord {
             .reduce(|sum, percent| Number(sum.0 + percent.0))
     }
 
-    fn normalize_options(&mut self) -> Result<(), String> {
+    fn normalize_options(&mut self) -> Result<(), ValidationError> {
         let parts = self.options.parts.iter().flatten();
         if parts.clone().count() > MAX_PARTS {
-            return Err(format!("`parts`: at most {MAX_PARTS} are allowed"));
+            return Err(ValidationError::TooMany {
+                field: "parts".to_owned(),
+                limit: MAX_PARTS,
+            });
         }
         for (name, percent) in parts {
             if !check_name("parts", name)?.contains(char::is_alphanumeric) {
-                return Err("`parts`: each tax needs a name, as in GST=5".to_owned());
+                return Err(ValidationError::invalid(
+                    "parts",
+                    "each tax needs a name, as in GST=5",
+                ));
             }
             if *percent <= Number::ZERO || *percent > 100.into() {
-                return Err(format!(
-                    "`parts`: {name} must be above 0 and at most 100 percent"
+                return Err(ValidationError::invalid(
+                    "parts",
+                    format!("{name} must be above 0 and at most 100 percent"),
                 ));
             }
         }

@@ -1,6 +1,6 @@
 //! Recurring invoices.
 
-use super::{DraftLine, check_own_id, draft::normalize_lines};
+use super::{DraftLine, ValidationError, check_own_id, draft::normalize_lines};
 use holdfast_invoice::{Currency, Date, Interval, Line, Period};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -57,7 +57,7 @@ pub struct ChangeRequest {
 
 impl SubscribeRequest {
     #[doc(hidden)]
-    pub fn normalize(&mut self) -> Result<(), String> {
+    pub fn normalize(&mut self) -> Result<(), ValidationError> {
         check_own_id(&self.id)?;
         normalize_lines(&mut self.lines)
     }
@@ -65,7 +65,7 @@ impl SubscribeRequest {
 
 impl ChangeRequest {
     #[doc(hidden)]
-    pub fn normalize(&mut self) -> Result<(), String> {
+    pub fn normalize(&mut self) -> Result<(), ValidationError> {
         normalize_lines(&mut self.lines)
     }
 }

@@ -22,6 +22,15 @@ pub(super) enum Effect {
     Unmatched,
 }
 
+/// The reason why a fact matches no attempt, with a description of the payment that the bank refers to.
+#[derive(Debug, thiserror::Error)]
+enum Mismatch {
+    #[error("{0} with another amount than the payout has. It was not used")]
+    Amount(String),
+    #[error("{0}, which is no payout of this node")]
+    Unknown(String),
+}
+
 impl From<bool> for Effect {
     fn from(is_new: bool) -> Effect {
         if is_new { Effect::New } else { Effect::Known }
@@ -147,7 +156,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Finds the attempt that a bank refers to, or describes the references if none matches.
-    fn attempt_about(&self, about: &About) -> Result<Result<Attempt, String>, SqlError> {
+    fn attempt_about(&self, about: &About) -> Result<Result<Attempt, Mismatch>, SqlError> {
         let (found, name) = match about {
             About {
                 ach: Some(entry), ..
@@ -177,10 +186,10 @@ impl ApplyContext<'_, '_> {
             _ => (None, "a payment without references".to_owned()),
         };
         Ok(match found {
-            Some(attempt) if about.amount.is_some_and(|amount| amount != attempt.amount) => Err(
-                format!("{name} with another amount than the payout has. It was not used"),
-            ),
-            found => found.ok_or_else(|| format!("{name}, which is no payout of this node")),
+            Some(attempt) if about.amount.is_some_and(|amount| amount != attempt.amount) => {
+                Err(Mismatch::Amount(name))
+            }
+            found => found.ok_or(Mismatch::Unknown(name)),
         })
     }
 

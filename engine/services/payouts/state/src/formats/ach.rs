@@ -1,6 +1,6 @@
 //! ACH files.
 
-use super::{Draft, Item, ParsedResponse, UNIDENTIFIED_REMEDY};
+use super::{Draft, Item, ParseError, ParsedResponse, UNIDENTIFIED_REMEDY};
 use crate::{
     fact::{About, AchEntry, BankStatus, Cause, Fact, Rejection},
     ids,
@@ -10,7 +10,7 @@ use holdfast_money::Date;
 use holdfast_nacha::{self as nacha, Class, Credit, Notice, NoticeKind, Order};
 use std::collections::BTreeSet;
 
-pub(super) fn write(Draft { file, items, .. }: Draft) -> Result<Vec<u8>, String> {
+pub(super) fn write(Draft { file, items, .. }: Draft) -> Result<Vec<u8>, nacha::WriteError> {
     let credit = |Item {
                       attempt,
                       payee,
@@ -55,14 +55,13 @@ pub(super) fn write(Draft { file, items, .. }: Draft) -> Result<Vec<u8>, String>
         same_day: (file.scheme == Scheme::AchSameDay).then_some((time.hour, time.minute)),
         credits: items.into_iter().map(credit).collect(),
     };
-    let bytes = match offset {
+    match offset {
         Some(offset) => nacha::write_balanced(&order, &offset),
         None => nacha::write(&order),
-    };
-    bytes.map_err(|error| error.to_string())
+    }
 }
 
-pub(super) fn read(bytes: &[u8]) -> Result<ParsedResponse, String> {
+pub(super) fn read(bytes: &[u8]) -> Result<ParsedResponse, ParseError> {
     let rejections = nacha::rejections(bytes);
     let rejected_lines: BTreeSet<usize> = rejections
         .iter()
@@ -76,7 +75,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<ParsedResponse, String> {
 
     let file = match nacha::read(bytes) {
         Ok(file) => file,
-        Err(fault) if rejected_lines.is_empty() => return Err(fault.to_string()),
+        Err(fault) if rejected_lines.is_empty() => return Err(fault.into()),
         // Without its rejections, the payouts would settle by silence.
         Err(fault) => {
             parsed

@@ -1,6 +1,6 @@
 //! ISO 20022 messages.
 
-use super::{Draft, Item, ParsedResponse, UNIDENTIFIED_REMEDY};
+use super::{Draft, Item, ParseError, ParsedResponse, UNIDENTIFIED_REMEDY};
 use crate::{
     fact::{About, BankStatus, Cause, Fact, Rejection},
     ids,
@@ -100,8 +100,8 @@ pub(super) fn write(
     }
 }
 
-pub(super) fn read(bytes: &[u8]) -> Result<ParsedResponse, String> {
-    let message = iso::read(bytes).map_err(|fault| fault.to_string())?;
+pub(super) fn read(bytes: &[u8]) -> Result<ParsedResponse, ParseError> {
+    let message = iso::read(bytes)?;
     let recall = |refs, state, reason| Fact::Recall {
         about: about(refs, None),
         state,
@@ -134,7 +134,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<ParsedResponse, String> {
             all.into_iter().map(resolved).collect()
         }
         Body::Statements(_) => {
-            return Err("the statement starts too far into its envelope".to_owned());
+            return Err(ParseError::EmbeddedStatement);
         }
     };
     Ok(ParsedResponse {

@@ -12,11 +12,13 @@ use crate::{
 };
 use data_encoding::HEXLOWER;
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
-use holdfast_bank_state::statement::{File, Options, is_statement};
+use holdfast_bank_state::statement::{File, Options, StatementError, is_statement};
 use holdfast_money::Currency;
 use holdfast_tables::{Reader, SqlError};
 use ring::digest::{SHA256, digest};
 use std::io::{self, Read, Write};
+
+pub use holdfast_nacha::WriteError;
 
 /// The remedy for a rejection that identifies no payout.
 pub(crate) const UNIDENTIFIED_REMEDY: &str = "Ask the bank which payouts it will not pay, and run `engine payouts resolve ID failed` or \
@@ -79,7 +81,7 @@ impl Draft {
     }
 
     /// Writes the file. Returns its name and its compressed bytes.
-    pub fn write(self) -> Result<(String, Vec<u8>), String> {
+    pub fn write(self) -> Result<(String, Vec<u8>), WriteError> {
         let date = self.file.date();
         let scheme = word(&self.file.scheme);
         let format = self.file.format;
@@ -124,29 +126,43 @@ pub enum Response {
     Statements(Vec<File>),
 }
 
+/// The reason why a file from a bank cannot be parsed.
+#[derive(Debug, thiserror::Error)]
+pub enum ParseError {
+    #[error("it is empty")]
+    Empty,
+    #[error("it is an archive without statements: unpack it first")]
+    Archive,
+    #[error(
+        "it is neither an ACH file nor a message of ISO 20022, such as pain.002, nor a statement in camt, MT940, BAI2 or OFX"
+    )]
+    UnknownFormat,
+    #[error("the statement starts too far into its envelope")]
+    EmbeddedStatement,
+    #[error(transparent)]
+    Ach(#[from] holdfast_nacha::Fault),
+    #[error(transparent)]
+    Iso20022(#[from] holdfast_iso20022::Fault),
+    #[error(transparent)]
+    Statement(#[from] StatementError),
+}
+
 /// Parses a file from a bank, detecting the format from the content.
-pub fn read(bytes: &[u8]) -> Result<Response, String> {
+pub fn read(bytes: &[u8]) -> Result<Response, ParseError> {
     if !is_statement(bytes) {
         return read_facts(bytes).map(Response::Facts);
     }
     // Only CSV, which is not accepted here, can lack its currency.
     let files = holdfast_bank_state::statement::read(bytes, &Options::new(Currency::EUR));
-    files
-        .map(Response::Statements)
-        .map_err(|error| error.to_string())
+    Ok(Response::Statements(files?))
 }
 
-fn read_facts(bytes: &[u8]) -> Result<ParsedResponse, String> {
+fn read_facts(bytes: &[u8]) -> Result<ParsedResponse, ParseError> {
     match bytes {
-        [b'P', b'K', 3, 4, ..] | [0x1F, 0x8B, ..] => {
-            Err("it is an archive without statements: unpack it first".to_owned())
-        }
-        _ if bytes.trim_ascii().is_empty() => Err("it is empty".to_owned()),
+        [b'P', b'K', 3, 4, ..] | [0x1F, 0x8B, ..] => Err(ParseError::Archive),
+        _ if bytes.trim_ascii().is_empty() => Err(ParseError::Empty),
         _ if holdfast_iso20022::is_xml(bytes) => iso::read(bytes),
         _ if holdfast_nacha::is_nacha(bytes) => ach::read(bytes),
-        _ => Err(
-            "it is neither an ACH file nor a message of ISO 20022, such as pain.002, nor a statement in camt, MT940, BAI2 or OFX"
-                .to_owned(),
-        ),
+        _ => Err(ParseError::UnknownFormat),
     }
 }

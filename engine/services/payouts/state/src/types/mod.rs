@@ -2,6 +2,7 @@
 
 mod amount;
 mod bank;
+mod error;
 mod payee;
 mod payout;
 mod records;
@@ -19,6 +20,8 @@ pub use records::{
     Webhook,
 };
 
+#[doc(hidden)]
+pub use error::{FieldError, ValidationError};
 pub(crate) use payee::with_payee;
 #[doc(hidden)]
 pub use payee::{check_id, normalize_field, normalize_text};

@@ -1,12 +1,13 @@
 //! Bank account holders, and validation of user input.
 
+use super::{FieldError, ValidationError};
 use holdfast_banking as banking;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The maximum length of an id, and of a name or other text, in characters.
-const MAX_ID: usize = 64;
-const MAX_TEXT: usize = 140;
+pub(super) const MAX_ID: usize = 64;
+pub(super) const MAX_TEXT: usize = 140;
 
 /// Declares a struct with the fields of [`Payee`] after its own. `flatten` would accept misspelt fields.
 macro_rules! with_payee {
@@ -70,7 +71,8 @@ with_payee! {
 
 impl Payee {
     /// Validates and normalizes each field. Empty strings are kept.
-    pub fn normalized(mut self) -> Result<Payee, String> {
+    #[doc(hidden)]
+    pub fn normalized(mut self) -> Result<Payee, ValidationError> {
         normalize_field("iban", &mut self.iban, banking::iban)?;
         normalize_field("bic", &mut self.bic, banking::bic)?;
         normalize_field("routing", &mut self.routing, banking::routing)?;
@@ -83,14 +85,15 @@ impl Payee {
             if text.len() == 2 && text.bytes().all(|b| b.is_ascii_alphabetic()) {
                 Ok(text.to_ascii_uppercase())
             } else {
-                Err(format!("`{text}` is not a valid country code such as DE"))
+                Err(FieldError::Country(text.to_owned()))
             }
         })?;
         self.normalized_texts()
     }
 
     /// Validates and normalizes only the name and the address.
-    pub fn normalized_texts(mut self) -> Result<Payee, String> {
+    #[doc(hidden)]
+    pub fn normalized_texts(mut self) -> Result<Payee, ValidationError> {
         normalize_field("name", &mut self.name, normalize_text)?;
         normalize_field("street", &mut self.street, normalize_text)?;
         normalize_field("postcode", &mut self.postcode, normalize_text)?;
@@ -102,10 +105,7 @@ impl Payee {
         if is_lost
             || !name.is_empty() && !readable.contains(|letter: char| letter.is_ascii_alphanumeric())
         {
-            Err(
-                "`name` must be written in Latin letters, because banks accept no others"
-                    .to_owned(),
-            )
+            Err(ValidationError::NameNotLatin)
         } else {
             Ok(self)
         }
@@ -189,15 +189,15 @@ impl Payee {
 
 /// Validates and normalizes a field, unless it is missing or empty. The error names the field.
 #[doc(hidden)]
-pub fn normalize_field(
-    name: &str,
+pub fn normalize_field<E: Into<FieldError>>(
+    name: &'static str,
     member: &mut Option<String>,
-    check: impl FnOnce(&str) -> Result<String, String>,
-) -> Result<(), String> {
+    check: impl FnOnce(&str) -> Result<String, E>,
+) -> Result<(), ValidationError> {
     if let Some(text) = member {
         *text = match text.trim() {
             "" => String::new(),
-            text => check(text).map_err(|reason| format!("`{name}`: {reason}"))?,
+            text => check(text).map_err(|cause| ValidationError::field(name, cause))?,
         };
     }
     Ok(())
@@ -205,7 +205,7 @@ pub fn normalize_field(
 
 /// Collapses text to a single line, and checks its length.
 #[doc(hidden)]
-pub fn normalize_text(text: &str) -> Result<String, String> {
+pub fn normalize_text(text: &str) -> Result<String, FieldError> {
     let words = text.split(|letter: char| letter.is_whitespace() || letter.is_control());
     let line = words
         .filter(|word| !word.is_empty())
@@ -213,23 +213,18 @@ pub fn normalize_text(text: &str) -> Result<String, String> {
         .join(" ");
     match line.chars().count() {
         ..=MAX_TEXT => Ok(line),
-        length => Err(format!(
-            "it has {length} characters, but banks accept at most {MAX_TEXT}"
-        )),
+        length => Err(FieldError::TooLong(length)),
     }
 }
 
 /// Validates an id.
 #[doc(hidden)]
-pub fn check_id(id: &str) -> Result<(), String> {
+pub fn check_id(id: &str) -> Result<(), ValidationError> {
     let is_good = |letter: char| letter.is_alphanumeric() || "-_.:/@#+ ".contains(letter);
     let has_ends = id.starts_with(char::is_alphanumeric) && !id.ends_with(' ');
     if has_ends && id.len() <= MAX_ID && id.chars().all(is_good) && !id.contains("  ") {
         Ok(())
     } else {
-        Err(format!(
-            "`{id}` is not a valid id: it must begin with a letter or a digit, and have at most {MAX_ID} characters \
-             from letters, digits and - _ . : / @ # +"
-        ))
+        Err(ValidationError::Id(id.to_owned()))
     }
 }

@@ -1,6 +1,6 @@
 //! Configuration records for payouts: our accounts, their rails, recipients, rules and webhooks.
 
-use super::{Amount, Payee, Status, normalize_field, normalize_text, with_payee};
+use super::{Amount, FieldError, Payee, Status, normalize_field, normalize_text, with_payee};
 use holdfast_banking::{Calendar, TimeOfDay};
 use holdfast_money::{Currency, Date};
 use holdfast_secrets::webhook;
@@ -73,15 +73,14 @@ impl Record for Account {
             {
                 Ok(text.to_ascii_uppercase())
             } else {
-                Err(format!(
-                    "`{text}` must be nine digits, or ten letters and digits"
-                ))
+                Err(FieldError::AchId(text.to_owned()))
             }
         };
         normalize_field("company_id", &mut self.company_id, ach_id)?;
         normalize_field("origin", &mut self.origin, ach_id)?;
         normalize_field("bank_name", &mut self.bank_name, normalize_text)?;
-        self.payee().normalized().map(|payee| self.set_payee(payee))
+        self.set_payee(self.payee().normalized()?);
+        Ok(())
     }
 }
 
@@ -201,12 +200,10 @@ impl Record for Rail {
             {
                 Ok(text.to_ascii_uppercase())
             } else {
-                Err(
-                    "ACH allows at most ten ASCII characters, including at least one letter or digit"
-                        .to_owned(),
-                )
+                Err(FieldError::AchDescription)
             }
-        })
+        })?;
+        Ok(())
     }
 }
 
@@ -285,7 +282,8 @@ impl Record for Recipient {
     }
 
     fn tidy(&mut self) -> Result<(), String> {
-        self.payee().normalized().map(|payee| self.set_payee(payee))
+        self.set_payee(self.payee().normalized()?);
+        Ok(())
     }
 }
 
@@ -374,14 +372,14 @@ impl Record for Webhook {
             let url = url::Url::parse(text)
                 .ok()
                 .filter(|url| matches!(url.scheme(), "http" | "https"));
-            url.map(String::from)
-                .ok_or("it must be a URL such as https://example.org/hooks".to_owned())
+            url.map(String::from).ok_or(FieldError::Url)
         })?;
         normalize_field("secret", &mut self.secret, |text| {
             webhook::key(text)
                 .map(|_| text.to_owned())
-                .ok_or("it must be whsec_ followed by at least 24 bytes in Base64".to_owned())
-        })
+                .ok_or(FieldError::Secret)
+        })?;
+        Ok(())
     }
 
     fn hide(&mut self) {
