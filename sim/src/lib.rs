@@ -6,7 +6,30 @@
 //! produce a trace hash, which is always the same for the same seed. This crate provides only the simulation; workloads
 //! and their properties are defined in the crates under `scenarios`.
 //!
-//! For a complete example, see the documentation of [`full`].
+//! # Examples
+//!
+//! A client reads a byte from a server over the simulated network. [`full`] has an example with a fault.
+//!
+//! ```
+//! use holdfast_sim::full::{self, Settings};
+//! use tokio::io::{AsyncReadExt, AsyncWriteExt};
+//!
+//! let ended = full::run(Settings::default(), |world| async move {
+//!     world.machine("server", |host| async move {
+//!         let mut listener = host.network.listen("0.0.0.0:7".parse().unwrap()).await.unwrap();
+//!         while let Ok((mut stream, _)) = listener.accept().await {
+//!             stream.write_u8(42).await.unwrap();
+//!             stream.shutdown().await.unwrap();
+//!         }
+//!     });
+//!     let client = world.client("client", |host| async move {
+//!         let server = host.network.resolve("server", 7).await.unwrap()[0];
+//!         host.network.connect(server).await.unwrap().read_u8().await.unwrap()
+//!     });
+//!     assert_eq!(client.await, Some(42));
+//! });
+//! assert!(ended.failures.is_empty());
+//! ```
 
 #[cfg(not(madsim))]
 compile_error!(

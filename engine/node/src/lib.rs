@@ -4,6 +4,33 @@
 //! node on an operating system; the simulator runs many in a simulated world. [`client`] is the API's client, [`api`]
 //! describes the API, and [`wire`] has the JSON types that both use.
 //!
+//! # Examples
+//!
+//! Run a single node inside a program, and write a key through its API:
+//!
+//! ```no_run
+//! use holdfast_host::tokio_host;
+//! use holdfast_node::client::{Client, ClientConfig, Condition};
+//! use holdfast_node::{Node, config::EngineConfig, wire::Consistency};
+//! use std::{error::Error, time::Duration};
+//!
+//! #[tokio::main]
+//! async fn main() -> Result<(), Box<dyn Error>> {
+//!     let host = tokio_host::host(".".into(), tokio::runtime::Handle::current());
+//!     let node = Node::launch(host.clone(), EngineConfig::default()).await?;
+//!
+//!     let client = Client::new(&host, ClientConfig::new(vec![node.address().to_string()]));
+//!     let written = client.put(b"greeting", "hello", Condition::None).await?;
+//!     let reply = client.get(b"greeting", None, Consistency::Linearizable).await?;
+//!     assert_eq!(reply.unwrap().pair.mod_revision, written.revision);
+//!
+//!     node.shutdown(Duration::from_secs(5)).await;
+//!     Ok(())
+//! }
+//! ```
+//!
+//! A long-running program must also poll [`Node::tend`], and stop when [`Node::failed`] completes.
+//!
 //! # Running one
 //! ```text
 //! engine serve                                   a single node: data in ./holdfast-data, clients on 127.0.0.1:7480

@@ -5,15 +5,26 @@
 //! [`Host`](holdfast_host::Host). This crate is the engine's wiring, not a stable interface: other programs use
 //! `holdfast-node`.
 //!
+//! # Examples
+//!
+//! Start a single node with only the key-value store, and write a key through its replica:
+//!
 //! ```no_run
-//! use holdfast_runtime::{Hooks, LaunchFailure, Node, NodeConfig};
+//! use holdfast_kv::{KvCommand, Put};
+//! use holdfast_replica::Consistency;
+//! use holdfast_runtime::{Hooks, Node, NodeConfig};
+//! use std::{error::Error, time::Duration};
 //!
-//! async fn serve_keys(host: holdfast_host::Host) -> Result<String, LaunchFailure> {
-//!     let mut config = NodeConfig::default();
-//!     config.node.data = "/var/lib/holdfast".into();
+//! async fn store_greeting(host: holdfast_host::Host) -> Result<(), Box<dyn Error>> {
+//!     let node = Node::launch(host, NodeConfig::default(), Hooks::default()).await?;
 //!
-//!     let node = Node::launch(host, config, Hooks::default()).await?;
-//!     Ok(node.failed().await)
+//!     let put = Put { key: "greeting".into(), value: "hello".into(), return_previous: false };
+//!     node.replica().propose(None, KvCommand::Put(put).encode()).await?;
+//!     let store = node.replica().read(Consistency::Linearizable).await?;
+//!     assert_eq!(store.get(b"greeting").unwrap().value, "hello");
+//!
+//!     node.shutdown(Duration::from_secs(5)).await;
+//!     Ok(())
 //! }
 //! ```
 #![doc(hidden)]

@@ -3,7 +3,7 @@
 use crate::{BaseConfig, Hooks, LaunchFailure};
 use holdfast_cluster::{Catalog, data_dir::DataDir, replica::MAX_COMMAND_BYTES};
 use holdfast_host::Host;
-use holdfast_raft::{Config, Membership};
+use holdfast_raft::Config;
 use holdfast_replica::{Mutant, ReplicaConfig, Settings};
 use holdfast_tables::{Tables, TablesOptions};
 use std::time::Duration;
@@ -67,24 +67,15 @@ pub fn first_group_settings(
     let limits = &config.limits;
     Settings {
         raft: Config {
-            id: config.node.id,
-            membership: Membership {
-                voters: initial_members.to_vec(),
-                learners: Vec::new(),
-            },
             election_timeout: nanos(raft.election_timeout),
             heartbeat_interval: nanos(raft.heartbeat_interval),
-            max_inflight_messages: 128,
-            max_inflight_bytes: 16 << 20,
-            max_append_bytes: 1 << 20,
-            max_uncommitted_bytes: 64 << 20,
-            max_apply_bytes: 4 << 20,
             max_pending_reads: limits.pending_requests,
             pre_vote: raft.pre_vote,
             check_quorum: raft.check_quorum,
             lease_reads: raft.lease_reads,
             max_clock_drift_ppm: raft.max_clock_drift_ppm,
             mutant: hooks.mutant.and_then(Mutant::raft),
+            ..Config::new(config.node.id, initial_members.to_vec())
         },
         max_command_bytes: MAX_COMMAND_BYTES,
         max_pending: limits.pending_requests,

@@ -10,44 +10,27 @@
 //! [`Host`](holdfast_host::Host) that is passed to the process on each machine. [`run`] creates a world and runs it to
 //! completion.
 //!
-//! # Example
+//! # Examples
 //!
 //! [`Settings`] hold a [`FaultPlan`](crate::plan::FaultPlan), which is executed automatically. The scenario first
-//! creates one machine per node of the plan; their processes are rerun after each restart. It then creates clients,
-//! which faults do not target, and waits for the end:
+//! creates one machine per node of the plan; their processes are rerun after each restart. It may then create clients,
+//! which faults do not target, as in the [crate's example](crate#examples). Here, a machine loses power and restarts:
 //!
 //! ```
-//! use holdfast_sim::{full::{self, Settings}, plan::FaultPlan};
-//! use std::time::Duration;
+//! use holdfast_sim::full::{self, Settings};
+//! use holdfast_sim::plan::{FaultKind, Target};
 //!
-//! let plan = FaultPlan::quiet("greeting", 7, 1, 1_000_000_000);
-//! let ended = full::run(Settings::new(plan, 1), |world| async move {
-//!     world.machine("server", |host| async move {
-//!         let socket = host.network.bind("0.0.0.0:7".parse().unwrap()).await.unwrap();
-//!         loop {
-//!             let mut buffer = [0; 16];
-//!             let (length, from) = socket.receive(&mut buffer).await.unwrap();
-//!             socket.send_to(&buffer[..length], from).await.unwrap();
-//!         }
-//!     });
-//!     let outside = world.clone();
-//!     let client = world.client("client", move |host| async move {
-//!         let server = host.network.resolve("server", 7).await.unwrap()[0];
-//!         let socket = host.network.bind("0.0.0.0:0".parse().unwrap()).await.unwrap();
-//!         let mut responses = 0;
-//!         while !outside.is_quiescing() {
-//!             socket.send_to(b"hello", server).await.unwrap();
-//!             let mut buffer = [0; 16];
-//!             let response = socket.receive(&mut buffer);
-//!             let response = host.timeout(Duration::from_millis(100), response).await;
-//!             responses += u32::from(response.is_ok());
-//!         }
-//!         responses
-//!     });
+//! const MS: u64 = 1_000_000;
+//! let mut settings = Settings::default();
+//! let power_cut = FaultKind::PowerCut { targets: vec![Target::All] };
+//! settings.plan.add(100 * MS, Some(300 * MS), power_cut);
+//!
+//! let ended = full::run(settings, |world| async move {
+//!     let server = world.machine("server", |_host| std::future::pending());
 //!     world.until_end().await;
-//!     client.await.expect("the client does not panic")
+//!     world.incarnation(server)
 //! });
-//! assert!(ended.output > Some(1_000));
+//! assert_eq!(ended.output, Some(2));
 //! assert!(ended.failures.is_empty());
 //! ```
 //!

@@ -28,6 +28,9 @@ const RESTART_AFTER: Duration = Duration::from_millis(500);
 /// Simulated time that a scenario has for its final checks after the plan ends.
 const FINAL_CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The time during which the default plan can inject faults.
+const DEFAULT_HORIZON_NS: u64 = 1_000_000_000;
+
 /// The settings of a run.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -64,6 +67,15 @@ impl Settings {
             any_marks: false,
             timeline: false,
         }
+    }
+}
+
+impl Default for Settings {
+    /// Returns settings for one machine and one client, with seed 0 and no faults. Faults can be added to the first
+    /// second of the plan, which ends after two.
+    fn default() -> Self {
+        let plan = FaultPlan::quiet("default", 0, 1, DEFAULT_HORIZON_NS);
+        Settings::new(plan, 1)
     }
 }
 

@@ -3,6 +3,10 @@
 //! A test runs once per seed, under partitions, crashes, pauses, power cuts and clock faults. The first failure is shrunk
 //! to the few faults that matter, and printed. The crate's README is the manual.
 //!
+//! # Examples
+//!
+//! A server must be reachable again once the faults have ended:
+//!
 //! ```no_run
 //! use holdfast_testing::{Sim, faults_ended, net::{TcpListener, TcpStream}};
 //! use tokio::io::{AsyncReadExt, AsyncWriteExt};

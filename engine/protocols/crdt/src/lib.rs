@@ -14,9 +14,9 @@
 //! Two replicas edit the same text concurrently, exchange their updates and converge.
 //!
 //! ```
-//! use holdfast_crdt::{Document, Place};
+//! use holdfast_crdt::{Document, TypeRef};
 //!
-//! let notes = Place::from("notes");
+//! let notes = TypeRef::from("notes");
 //! let mut alice = Document::default();
 //! let mut bob = Document::default();
 //!

@@ -16,30 +16,24 @@
 //! ```
 //! use holdfast_kademlia::{Config, Id, Node, Outbox, Sibling};
 //! use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
-//! use std::{net::SocketAddrV4, sync::Arc};
+//! use std::net::SocketAddrV4;
 //!
-//! let mut rng = ChaCha8Rng::seed_from_u64(1);
-//! let config = Arc::new(Config::default());
 //! let now = 0;
-//!
+//! let rng = &mut ChaCha8Rng::seed_from_u64(1);
 //! let seed_address: SocketAddrV4 = "192.0.2.1:6881".parse()?;
 //! let node_address: SocketAddrV4 = "198.51.100.1:6881".parse()?;
-//! let mut seed = Node::<SocketAddrV4>::new(Id::random(&mut rng), config.clone(), now, &mut rng);
-//! let mut node = Node::<SocketAddrV4>::new(Id::random(&mut rng), config, now, &mut rng);
+//! let mut seed = Node::new(Id::random(rng), Config::default().into(), now, rng);
+//! let mut node = Node::new(Id::random(rng), Config::default().into(), now, rng);
 //!
 //! let mut queries = Outbox::new();
-//! node.join(now, &[seed_address], &mut rng, &mut queries);
-//!
 //! let mut responses = Outbox::new();
-//! for (_, datagram) in queries.datagrams() {
-//!     seed.receive(now, node_address, datagram, Sibling::None, &mut rng, &mut responses);
+//! node.join(now, &[seed_address], rng, &mut queries);
+//! for (_, query) in queries.datagrams() {
+//!     seed.receive(now, node_address, query, Sibling::None, rng, &mut responses);
 //! }
-//!
-//! queries.clear();
-//! for (_, datagram) in responses.datagrams() {
-//!     node.receive(now, seed_address, datagram, Sibling::None, &mut rng, &mut queries);
+//! for (_, response) in responses.datagrams() {
+//!     node.receive(now, seed_address, response, Sibling::None, rng, &mut queries);
 //! }
-//!
 //! assert!(node.table().contacts().any(|contact| contact.id == seed.id()));
 //! # Ok::<(), std::net::AddrParseError>(())
 //! ```

@@ -39,6 +39,33 @@ pub struct Config {
 }
 
 impl Config {
+    /// Creates the default settings for replica `id` of a group with these initial `voters`, in ascending order.
+    ///
+    /// The election timeout is 1 s and the heartbeat interval 100 ms. Pre-vote and the quorum check are enabled, and
+    /// lease reads are disabled.
+    pub fn new(id: NodeId, voters: Vec<NodeId>) -> Self {
+        Config {
+            id,
+            membership: Membership {
+                voters,
+                learners: Vec::new(),
+            },
+            election_timeout: 1_000_000_000,
+            heartbeat_interval: 100_000_000,
+            max_inflight_messages: 128,
+            max_inflight_bytes: 16 << 20,
+            max_append_bytes: 1 << 20,
+            max_uncommitted_bytes: 64 << 20,
+            max_apply_bytes: 4 << 20,
+            max_pending_reads: 4096,
+            pre_vote: true,
+            check_quorum: true,
+            lease_reads: false,
+            max_clock_drift_ppm: 500,
+            mutant: None,
+        }
+    }
+
     pub(crate) fn check(&self) -> Result<(), ConfigError> {
         let membership = &self.membership;
         let ids = || membership.voters.iter().chain(&membership.learners);
