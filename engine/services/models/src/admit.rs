@@ -5,14 +5,14 @@ use crate::{
     entry::{Entry, Packed},
     inputs::{Layout, arrange},
     runner::{join, rows_of, run},
-    runtimes::{Runtimes, encoder},
+    runtimes::{LoadError, Runtimes, encoder},
     trial::try_made_up,
 };
 use bytes::Bytes;
 use holdfast_host::Host;
 use holdfast_onnx::{File, prove_independent_rows};
 use holdfast_tensor::{
-    Model, Named, Spec, Tensor,
+    Failed, Mismatch, Model, ModelError, Named, Spec, Tensor,
     categories::{Categories, Encoder},
     text::TOKENIZER_KEY,
 };
@@ -23,6 +23,68 @@ pub(crate) const TOLERANCE: f64 = 1e-5;
 pub(crate) const BATCH_TOLERANCE: f64 = 1e-4;
 const MAX_SAMPLE_BYTES: usize = 16 << 20;
 const MAX_COLUMN_BYTES: usize = 256 << 10;
+
+/// The reason why an upload is rejected.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum AdmitError {
+    #[error(transparent)]
+    Model(#[from] ModelError),
+    #[error(transparent)]
+    Load(#[from] LoadError),
+    #[error("the column names exceed {MAX_COLUMN_BYTES} bytes")]
+    ColumnNamesTooLong,
+    #[error("golden inputs: {0}")]
+    GoldenInputs(Mismatch),
+    #[error("the model fails on the golden inputs: {0}")]
+    GoldenRun(Failed),
+    #[error("the golden file has no `outputs` to compare with")]
+    NoGoldenOutputs,
+    #[error("golden outputs: {0}")]
+    GoldenOutputs(Mismatch),
+    #[error("output `{name}` is {actual}, but the golden output is {expected}")]
+    GoldenShape {
+        name: String,
+        actual: String,
+        expected: String,
+    },
+    #[error(
+        "output `{name}` has {actual} in row {row}, but the golden output has {expected} (tolerance {tolerance:e})"
+    )]
+    GoldenValue {
+        name: String,
+        row: usize,
+        actual: String,
+        expected: String,
+        tolerance: f64,
+    },
+    #[error("sample: {0}")]
+    SampleInputs(Mismatch),
+    #[error("sample: all inputs must have the same number of rows, and at least one")]
+    SampleRows,
+    #[error("sample: exceeds {MAX_SAMPLE_BYTES} bytes; 1,000 rows are enough")]
+    SampleTooLarge,
+    #[error("the model fails on the sample: {0}")]
+    SampleRun(Failed),
+}
+
+/// The reason why a version's requests cannot be batched.
+#[derive(Debug, thiserror::Error)]
+enum BatchError {
+    #[error(
+        "the model fails on synthetic inputs ({reason}); provide golden inputs with two rows to test batching"
+    )]
+    SyntheticRun { reason: Failed },
+    #[error("the first dimension of {spec} is not dynamic")]
+    FixedInput { spec: Box<Spec> },
+    #[error("{0}")]
+    Unproven(String),
+    #[error("the inputs have no rows")]
+    NoRows,
+    #[error(transparent)]
+    Run(#[from] Failed),
+    #[error("the outputs for a row depend on the other rows")]
+    DependentRows,
+}
 
 /// An uploaded file and its options.
 #[derive(Default)]
@@ -113,15 +175,12 @@ impl Runtimes {
         host: &Host,
         mut upload: Upload,
         mut heritage: Option<Heritage>,
-    ) -> Result<Admitted, String> {
+    ) -> Result<Admitted, AdmitError> {
         let mut notes = Vec::new();
-        if let Some(converted) =
-            holdfast_boosters::convert(&upload.file).map_err(|error| error.to_string())?
-        {
+        if let Some(converted) = holdfast_boosters::convert(&upload.file)? {
             (upload.file, notes) = (converted.onnx.into(), converted.notes);
         }
-        let description =
-            holdfast_onnx::describe(&upload.file).map_err(|error| error.to_string())?;
+        let description = holdfast_onnx::describe(&upload.file)?;
         let takes_text = description.metadata.contains_key(TOKENIZER_KEY);
         let (runtime, model) = self.choose(host, &upload, takes_text, &mut notes)?;
         let signature = model.signature().clone();
@@ -144,8 +203,7 @@ impl Runtimes {
         };
         let mut tried = None;
         if let Some((inputs, outputs)) = upload.golden {
-            let (inputs, _) =
-                arrange(layout, inputs).map_err(|reason| format!("golden inputs: {reason}"))?;
+            let (inputs, _) = arrange(layout, inputs).map_err(AdmitError::GoldenInputs)?;
             notes.push(check_golden(
                 &*model,
                 &inputs,
@@ -156,8 +214,7 @@ impl Runtimes {
         }
         let mut sample = None;
         if let Some(inputs) = upload.sample {
-            let (inputs, warning) =
-                arrange(layout, inputs).map_err(|reason| format!("sample: {reason}"))?;
+            let (inputs, warning) = arrange(layout, inputs).map_err(AdmitError::SampleInputs)?;
             notes.extend(warning.map(|warning| format!("sample: {warning}")));
             match pack_sample(&*model, &inputs) {
                 Ok(packed) => sample = Some(packed),
@@ -172,11 +229,9 @@ impl Runtimes {
                 .or(tried);
         }
         let tried = tried.map_or_else(|| try_made_up(&*model), Ok);
-        let batched = match &tried {
-            Ok(inputs) => check_rows(&*model, &upload.file, inputs, runtime.is_exact()),
-            Err(reason) => Err(format!(
-                "the model fails on synthetic inputs ({reason}); provide golden inputs with two rows to test batching"
-            )),
+        let batched = match tried {
+            Ok(inputs) => check_rows(&*model, &upload.file, &inputs, runtime.is_exact()),
+            Err(reason) => Err(BatchError::SyntheticRun { reason }),
         };
         notes.extend(
             batched
@@ -186,7 +241,7 @@ impl Runtimes {
         );
         let columns = upload.columns;
         if columns.iter().map(|name| name.len() + 3).sum::<usize>() > MAX_COLUMN_BYTES {
-            return Err(format!("the column names exceed {MAX_COLUMN_BYTES} bytes"));
+            return Err(AdmitError::ColumnNamesTooLong);
         }
         let version = Version {
             file: Blob::of(&upload.file),
@@ -227,43 +282,44 @@ fn check_golden(
     inputs: &[Tensor],
     golden: &[Named],
     tolerance: f64,
-) -> Result<String, String> {
-    let outputs = run(model, inputs)
-        .map_err(|reason| format!("the model fails on the golden inputs: {reason}"))?;
+) -> Result<String, AdmitError> {
+    let outputs = run(model, inputs).map_err(AdmitError::GoldenRun)?;
     if golden.is_empty() {
-        return Err("the golden file has no `outputs` to compare with".to_owned());
+        return Err(AdmitError::NoGoldenOutputs);
     }
     for (name, expected) in golden {
         let at = model
             .signature()
             .output(name)
-            .map_err(|reason| format!("golden outputs: {reason}"))?;
+            .map_err(AdmitError::GoldenOutputs)?;
         let got = &outputs[at];
         let form = |tensor: &Tensor| format!("{} {:?}", tensor.datatype(), tensor.shape());
         if form(got) != form(expected) {
-            return Err(format!(
-                "output `{name}` is {}, but the golden output is {}",
-                form(got),
-                form(expected)
-            ));
+            return Err(AdmitError::GoldenShape {
+                name: name.clone(),
+                actual: form(got),
+                expected: form(expected),
+            });
         }
         if let Some(at) = got.difference(expected, tolerance) {
             let row = at / got.row_len().max(1) + 1;
-            let got = got.data().show(at);
+            let actual = got.data().show(at);
             let expected = expected.data().show(at);
-            return Err(format!(
-                "output `{name}` has {got} in row {row}, but the golden output has {expected} (tolerance {tolerance:e})"
-            ));
+            return Err(AdmitError::GoldenValue {
+                name: name.clone(),
+                row,
+                actual,
+                expected,
+                tolerance,
+            });
         }
     }
     Ok(format!("the golden outputs match within {tolerance:e}"))
 }
 
-fn pack_sample(model: &dyn Model, inputs: &[Tensor]) -> Result<Bytes, String> {
+fn pack_sample(model: &dyn Model, inputs: &[Tensor]) -> Result<Bytes, AdmitError> {
     if rows_of(inputs).is_none_or(|rows| rows == 0) {
-        return Err(
-            "sample: all inputs must have the same number of rows, and at least one".to_owned(),
-        );
+        return Err(AdmitError::SampleRows);
     }
     if inputs
         .iter()
@@ -271,12 +327,9 @@ fn pack_sample(model: &dyn Model, inputs: &[Tensor]) -> Result<Bytes, String> {
         .sum::<usize>()
         > MAX_SAMPLE_BYTES
     {
-        return Err(format!(
-            "sample: exceeds {MAX_SAMPLE_BYTES} bytes; 1,000 rows are enough"
-        ));
+        return Err(AdmitError::SampleTooLarge);
     }
-    let outputs =
-        run(model, inputs).map_err(|reason| format!("the model fails on the sample: {reason}"))?;
+    let outputs = run(model, inputs).map_err(AdmitError::SampleRun)?;
     let inputs = Packed::of(inputs);
     let outputs = Packed::of(&outputs);
     let mut bytes = Vec::new();
@@ -296,17 +349,19 @@ fn check_rows(
     file: &[u8],
     inputs: &[Tensor],
     is_exact: bool,
-) -> Result<(), String> {
+) -> Result<(), BatchError> {
     if let Some(fixed) = model
         .signature()
         .inputs
         .iter()
         .find(|spec| !spec.has_rows())
     {
-        return Err(format!("the first dimension of {fixed} is not dynamic"));
+        return Err(BatchError::FixedInput {
+            spec: Box::new(fixed.clone()),
+        });
     }
-    prove_independent_rows(file)?;
-    let rows = rows_of(inputs).ok_or("the inputs have no rows")?.min(4);
+    prove_independent_rows(file).map_err(BatchError::Unproven)?;
+    let rows = rows_of(inputs).ok_or(BatchError::NoRows)?.min(4);
     let cut = |from, to| Vec::from_iter(inputs.iter().map(|input| input.slice(from..to)));
     let separate: Vec<_> = (0..rows)
         .map(|row| run(model, &cut(row, row + 1)))
@@ -321,6 +376,6 @@ fn check_rows(
     {
         Ok(())
     } else {
-        Err("the outputs for a row depend on the other rows".to_owned())
+        Err(BatchError::DependentRows)
     }
 }

@@ -248,7 +248,7 @@ impl ModelCache {
         let loaded = slot.get_or_try_init(async || {
             let began = host.now();
 let mut version = self.store.version(name, number).await?;
-            self.runtimes.named(&version.runtime).map_err(|reason| unloadable(&reason))?;
+            self.runtimes.named(&version.runtime).map_err(|reason| unloadable(&reason.to_string()))?;
             if !self.reserve(name, &version) {
                 return Err(unloadable("the loaded models would exceed models.loaded_bytes; unload one, or raise the limit"));
             }
@@ -259,7 +259,7 @@ let mut version = self.store.version(name, number).await?;
             }
             let runtimes = self.runtimes.clone();
             let (model, version) = host.blocking(move |_| (runtimes.warm(&mut version, &file), version)).await;
-            let (model, encoder) = model.map_err(|reason| unloadable(&reason))?;
+            let (model, encoder) = model.map_err(|reason| unloadable(&reason.to_string()))?;
             tracing::info!(model = name, version = number, took = ?host.now().since(began), "model version loaded");
             Ok(self.ready(name, version, model, encoder))
         });

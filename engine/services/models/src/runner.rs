@@ -61,8 +61,8 @@ pub(crate) struct Urgency {
 }
 
 /// Runs a model. A panic in its library fails only this run, not the node.
-pub(crate) fn run(model: &dyn Model, inputs: &[Tensor]) -> Result<Vec<Tensor>, String> {
-    contained(|| model.run(inputs))?.map_err(|failed| failed.0)
+pub(crate) fn run(model: &dyn Model, inputs: &[Tensor]) -> Result<Vec<Tensor>, Failed> {
+    contained(|| model.run(inputs)).map_err(Failed)?
 }
 
 /// Returns the row count, if it is the same for all tensors.

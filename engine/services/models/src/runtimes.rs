@@ -28,6 +28,24 @@ const RUNS: usize = 3;
 
 type Loaded<'a> = (&'a dyn Runtime, Box<dyn Model>);
 
+/// The reason why a model file cannot be loaded.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LoadError {
+    #[error(
+        "this node has no runtime `{name:.100}` (available: {known}); to use ONNX Runtime, set \
+             `models.onnxruntime` to its library"
+    )]
+    UnknownRuntime { name: String, known: String },
+    #[error("embedding models require a binary that was built with the feature `neural`")]
+    NoTextRuntime,
+    #[error("no runtime can run the file. {}", .reasons.join(". "))]
+    Unsupported { reasons: Vec<String> },
+    #[error("the metadata `{CATEGORIES_KEY}` is invalid: {0}")]
+    Categories(serde_json::Error),
+    #[error(transparent)]
+    Model(#[from] ModelError),
+}
+
 /// The runtimes of a node, in the order in which they are tried.
 #[derive(Clone)]
 pub(crate) struct Runtimes(pub Vec<Arc<dyn Runtime>>);
@@ -39,13 +57,17 @@ impl Runtimes {
         all.filter(move |runtime| runtime.name().ends_with(RUNTIME_SUFFIX) == takes_text)
     }
 
-    pub fn named(&self, name: &str) -> Result<&dyn Runtime, String> {
+    pub fn named(&self, name: &str) -> Result<&dyn Runtime, LoadError> {
         let candidates = || self.of_kind(name.ends_with(RUNTIME_SUFFIX));
-        candidates().find(|runtime| runtime.name() == name).ok_or_else(|| {
-            let known = Vec::from_iter(candidates().map(Runtime::name)).join(", ");
-            format!("this node has no runtime `{name:.100}` (available: {known}); to use ONNX Runtime, set \
-             `models.onnxruntime` to its library")
-        })
+        candidates()
+            .find(|runtime| runtime.name() == name)
+            .ok_or_else(|| {
+                let known = Vec::from_iter(candidates().map(Runtime::name)).join(", ");
+                LoadError::UnknownRuntime {
+                    name: name.to_owned(),
+                    known,
+                }
+            })
     }
 
     /// Loads the file of a version, and runs it once.
@@ -53,13 +75,13 @@ impl Runtimes {
         &self,
         version: &mut Version,
         file: &[u8],
-    ) -> Result<(Box<dyn Model>, Encoder), String> {
+    ) -> Result<(Box<dyn Model>, Encoder), LoadError> {
         // Earlier releases enabled batching without this proof.
         version.is_batched &= prove_independent_rows(file).is_ok();
-        let model = load(self.named(&version.runtime)?, file).map_err(|error| error.to_string())?;
+        let model = load(self.named(&version.runtime)?, file)?;
         // Some models reject synthetic inputs, but are still served.
         let _ = try_made_up(&*model);
-        let description = holdfast_onnx::describe(file).map_err(|error| error.to_string())?;
+        let description = holdfast_onnx::describe(file)?;
         Ok((model, encoder(&description)?))
     }
 
@@ -71,7 +93,7 @@ impl Runtimes {
         upload: &Upload,
         takes_text: bool,
         notes: &mut Vec<String>,
-    ) -> Result<Loaded<'_>, String> {
+    ) -> Result<Loaded<'_>, LoadError> {
         let suffix = if takes_text { RUNTIME_SUFFIX } else { "" };
         let candidates = match &upload.runtime {
             Some(name) => vec![self.named(&format!(
@@ -81,10 +103,7 @@ impl Runtimes {
             None => self.of_kind(takes_text).collect(),
         };
         if candidates.is_empty() {
-            return Err(
-                "embedding models require a binary that was built with the feature `neural`"
-                    .to_owned(),
-            );
+            return Err(LoadError::NoTextRuntime);
         }
 
         let mut reasons = Vec::new();
@@ -113,21 +132,17 @@ impl Runtimes {
                 "ONNX Runtime may support it: set `models.onnxruntime` on all nodes".to_owned(),
             );
         }
-        Err(format!(
-            "no runtime can run the file. {}",
-            reasons.join(". ")
-        ))
+        Err(LoadError::Unsupported { reasons })
     }
 }
 
 /// Returns the encoder for the categories in a file.
-pub(crate) fn encoder(description: &Description) -> Result<Encoder, String> {
+pub(crate) fn encoder(description: &Description) -> Result<Encoder, LoadError> {
     let Some(json) = description.metadata.get(CATEGORIES_KEY) else {
         return Ok(Encoder::default());
     };
     let categories = serde_json::from_str(json);
-    (categories.map(Encoder::new))
-        .map_err(|error| format!("the metadata `{CATEGORIES_KEY}` is invalid: {error}"))
+    (categories.map(Encoder::new)).map_err(LoadError::Categories)
 }
 
 fn load(runtime: &dyn Runtime, file: &[u8]) -> Result<Box<dyn Model>, ModelError> {

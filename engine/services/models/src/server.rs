@@ -325,7 +325,9 @@ impl Server {
         let admitted = self
             .host
             .blocking(move |_| runtimes.admit(&host, upload, heritage));
-        let admitted = admitted.await.map_err(Problem::bad_request)?;
+        let admitted = admitted
+            .await
+            .map_err(|error| Problem::bad_request(error.to_string()))?;
         if has_golden || admitted.version.has_run() {
             return Ok(admitted);
         }

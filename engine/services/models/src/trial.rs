@@ -9,7 +9,7 @@ use crate::{
     runner::{Runner, rows_of, run},
 };
 use holdfast_api::{Problem, ProblemKind};
-use holdfast_tensor::{Data, DataType, Model, Spec, Tensor, bf16_from_f32, f16_from_f32};
+use holdfast_tensor::{Data, DataType, Failed, Model, Spec, Tensor, bf16_from_f32, f16_from_f32};
 use std::{ops::ControlFlow, sync::Arc};
 
 /// The sizes that synthetic inputs try for the dynamic dimensions of a row.
@@ -68,7 +68,7 @@ pub(crate) fn evaluate(
     for inputs in made_up_inputs(model).flat_map(|inputs| with_first_row(model, inputs)) {
         match run(model, &inputs) {
             Ok(_) => return Verdict::Passed,
-            Err(failure) => (error, has_failed) = (failure, true),
+            Err(failure) => (error, has_failed) = (failure.0, true),
         }
     }
 
@@ -230,8 +230,8 @@ fn made_up_inputs(model: &dyn Model) -> impl Iterator<Item = Vec<Tensor>> {
 }
 
 /// Runs a model on synthetic inputs, and returns the first set that it accepts.
-pub(crate) fn try_made_up(model: &dyn Model) -> Result<Vec<Tensor>, String> {
-    let mut failure = "the inputs would be too large".to_owned();
+pub(crate) fn try_made_up(model: &dyn Model) -> Result<Vec<Tensor>, Failed> {
+    let mut failure = Failed("the inputs would be too large".to_owned());
     for inputs in made_up_inputs(model) {
         match run(model, &inputs) {
             Ok(_) => return Ok(inputs),

@@ -168,7 +168,11 @@ impl Assignment<'_> {
     /// # Errors
     /// Fails if the variant does not exist.
     pub fn shipped(&self, variant: &str) -> Result<Vec<(&str, Value, &str)>, String> {
-        let arm = &self.design.arms[self.design.arm(variant)?];
+        let index = self
+            .design
+            .arm(variant)
+            .map_err(|error| error.to_string())?;
+        let arm = &self.design.arms[index];
         let lasting = self
             .conditions()
             .into_iter()

@@ -2,6 +2,7 @@
 
 use crate::{
     Assignment, Mutant, Plan, Sizing, Timeline,
+    error::{ArmError, PlanError},
     extension::{Extension, Source},
     plan::{Factor, Kind, Method, Metric, Role, Term},
     quantity::DAY,
@@ -65,13 +66,13 @@ pub(crate) enum Fold {
     Values,
 }
 
-pub(crate) fn require(holds: bool, field: &str, reason: &str) -> Result<(), String> {
+pub(crate) fn require(holds: bool, field: &str, reason: &str) -> Result<(), PlanError> {
     holds
         .then_some(())
-        .ok_or_else(|| format!("{field}: {reason}"))
+        .ok_or_else(|| PlanError::field(field, reason))
 }
 
-fn check_id(id: &str, field: &str) -> Result<(), String> {
+fn check_id(id: &str, field: &str) -> Result<(), PlanError> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     let is_right =
         id.len() <= 100 && id.starts_with(char::is_alphanumeric) && id.bytes().all(is_plain);
@@ -85,7 +86,7 @@ fn check_id(id: &str, field: &str) -> Result<(), String> {
 pub(crate) fn check_names<'a>(
     names: impl IntoIterator<Item = &'a String>,
     field: &str,
-) -> Result<(), String> {
+) -> Result<(), PlanError> {
     let mut seen = BTreeSet::new();
     names.into_iter().try_for_each(|name| {
         let is_odd = |letter: char| letter.is_control() || letter == '\\';
@@ -108,7 +109,7 @@ pub(crate) fn buckets(factor: &Factor) -> Vec<u32> {
     widths.collect()
 }
 
-fn factors(plan: &Plan) -> Result<Vec<Factor>, String> {
+fn factors(plan: &Plan) -> Result<Vec<Factor>, PlanError> {
     let (factors, field) = if plan.factors.is_empty() {
         let variants = plan.variants.clone();
         let flag = plan.flag.clone();
@@ -193,7 +194,7 @@ fn arms(factors: &[Factor]) -> Vec<Arm> {
     arms
 }
 
-fn check_metric(plan: &Plan, metric: &Metric) -> Result<(), String> {
+fn check_metric(plan: &Plan, metric: &Metric) -> Result<(), PlanError> {
     let check = |holds, reason| require(holds, &format!("metric `{}`", metric.name), reason);
     let kind = metric.kind;
     let window = metric.window.unwrap_or(plan.window);
@@ -253,7 +254,7 @@ fn check_metric(plan: &Plan, metric: &Metric) -> Result<(), String> {
     }
 }
 
-fn check_settings(plan: &Plan) -> Result<(), String> {
+fn check_settings(plan: &Plan) -> Result<(), PlanError> {
     check_id(&plan.id, "id")?;
     plan.layer
         .iter()
@@ -309,7 +310,7 @@ fn check_settings(plan: &Plan) -> Result<(), String> {
     check_names(plan.metrics.iter().map(|metric| &metric.name), "metrics")?;
     plan.files
         .check()
-        .map_err(|reason| format!("files: {reason}"))?;
+        .map_err(|reason| PlanError::field("files", reason))?;
     plan.metrics
         .iter()
         .try_for_each(|metric| check_metric(plan, metric))
@@ -331,21 +332,24 @@ impl Design {
     /// # Errors
     /// Returns the invalid field and the reason.
     pub fn read(text: &str) -> Result<Design, String> {
+        Design::parse(text).map_err(|error| error.to_string())
+    }
+
+    pub(crate) fn parse(text: &str) -> Result<Design, PlanError> {
         require(
             text.len() <= MAX_BYTES,
             "the plan",
             "must not exceed 64 KiB",
         )?;
-        let json = holdfast_flags::to_json(text).map_err(|fault| fault.to_string())?;
+        let json = holdfast_flags::to_json(text).map_err(PlanError::Syntax)?;
         let json = json.trim_start_matches('\u{feff}');
         if let Some((plan, extension)) = Extension::split(json)? {
             return Design::extended(plan, extension);
         }
         let mut reader = serde_json::Deserializer::from_str(json);
-        let plan =
-            serde_path_to_error::deserialize(&mut reader).map_err(|error| error.to_string())?;
-        reader.end().map_err(|error| error.to_string())?;
-        Design::new(plan)
+        let plan = serde_path_to_error::deserialize(&mut reader)?;
+        reader.end()?;
+        Design::extended(plan, Extension::default())
     }
 
     /// Validates a plan.
@@ -353,10 +357,10 @@ impl Design {
     /// # Errors
     /// Returns the invalid field and the reason.
     pub fn new(plan: Plan) -> Result<Design, String> {
-        Design::extended(plan, Extension::default())
+        Design::extended(plan, Extension::default()).map_err(|error| error.to_string())
     }
 
-    fn extended(plan: Plan, extension: Extension) -> Result<Design, String> {
+    fn extended(plan: Plan, extension: Extension) -> Result<Design, PlanError> {
         check_settings(&plan)?;
         let factors = factors(&plan)?;
         let start = plan
@@ -366,7 +370,7 @@ impl Design {
         let mut design = Design {
             start: start
                 .transpose()
-                .map_err(|reason| format!("start: {reason}"))?,
+                .map_err(|reason| PlanError::field("start", reason))?,
             mutant: None,
             arms: arms(&factors),
             factors,
@@ -393,7 +397,10 @@ impl Design {
             .map(|name| design.extension.source(name));
         design.sources = sources.collect::<Result<_, _>>()?;
         design.extension.check(&design)?;
-        let is_sized = Sizing::of(&design)?.units.is_some();
+        let is_sized = Sizing::of(&design)
+            .map_err(PlanError::Invalid)?
+            .units
+            .is_some();
         require(
             is_sized || design.plan.method != Method::GroupSequential,
             "method",
@@ -403,7 +410,8 @@ impl Design {
             design: &design,
             first_slot: 0,
         }
-        .assigner()?;
+        .assigner()
+        .map_err(PlanError::Invalid)?;
         Ok(design)
     }
 
@@ -459,18 +467,19 @@ impl Design {
     /// Returns the index of a variant. The match is case-insensitive.
     ///
     /// # Errors
-    /// Returns a message that lists the available variants.
-    pub(crate) fn arm(&self, variant: &str) -> Result<usize, String> {
+    /// Returns an error that lists the available variants.
+    pub(crate) fn arm(&self, variant: &str) -> Result<usize, ArmError> {
         let names = || self.arms.iter().map(|arm| arm.name.as_str());
         let exact = names().position(|name| name == variant);
         let found = exact
             .or_else(|| names().position(|name| name.to_lowercase() == variant.to_lowercase()));
         found.ok_or_else(|| {
             let known = names().collect::<Vec<_>>().join(", ");
-            format!(
-                "experiment `{}` has no variant `{variant}` (available: {known})",
-                self.plan.id
-            )
+            ArmError::UnknownVariant {
+                experiment: self.plan.id.clone(),
+                variant: variant.to_owned(),
+                known,
+            }
         })
     }
 
@@ -481,14 +490,12 @@ impl Design {
     pub fn variant_of(&self, exposure: &holdfast_events::Row<'_>) -> Result<&str, String> {
         self.arm_of(exposure)
             .map(|arm| self.arms[arm].name.as_str())
+            .map_err(|error| error.to_string())
     }
 
-    pub(crate) fn arm_of(&self, exposure: &holdfast_events::Row<'_>) -> Result<usize, String> {
+    pub(crate) fn arm_of(&self, exposure: &holdfast_events::Row<'_>) -> Result<usize, ArmError> {
         if self.plan.cluster.is_some() && exposure.cluster.is_none() {
-            Err(
-                "the plan randomizes by cluster, but the `cluster` column is missing or empty"
-                    .to_owned(),
-            )
+            Err(ArmError::MissingCluster)
         } else {
             self.arm(exposure.name)
                 .or_else(|error| self.numbered_arm(exposure.name).ok_or(error))

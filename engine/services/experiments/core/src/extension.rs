@@ -3,6 +3,7 @@
 use crate::{
     Design, Plan, Share, Span,
     design::{check_names, require},
+    error::PlanError,
     plan::Kind,
 };
 use holdfast_flags::Filter;
@@ -92,18 +93,22 @@ pub(crate) struct Source {
 
 impl Phase {
     /// Returns the time at which the phase is planned to begin, in an experiment that began at `origin`.
-    pub fn start(&self, plan: &Plan, origin: i64) -> Result<i64, String> {
+    pub fn start(&self, plan: &Plan, origin: i64) -> Result<i64, PlanError> {
         match (self.after, &self.at) {
             (Some(after), None) => Ok(origin + after.0),
-            (None, Some(time)) => holdfast_events::parse_time(time, &plan.files).map_err(|reason| format!("ramp: {reason}")),
-            _ => Err(r#"ramp: a phase needs either `after` or `at`, as in {"after": "2d", "traffic": "50%"}"#.to_owned()),
+            (None, Some(time)) => holdfast_events::parse_time(time, &plan.files)
+                .map_err(|reason| PlanError::field("ramp", reason)),
+            _ => Err(PlanError::field(
+                "ramp",
+                r#"a phase needs either `after` or `at`, as in {"after": "2d", "traffic": "50%"}"#,
+            )),
         }
     }
 }
 
 impl Extension {
     /// Splits a plan's JSON. Returns `None` if it has none of these members.
-    pub fn split(json: &str) -> Result<Option<(Plan, Extension)>, String> {
+    pub fn split(json: &str) -> Result<Option<(Plan, Extension)>, PlanError> {
         let mut plan: Map<String, Value> = serde_json::from_str(json).unwrap_or_default();
         let own: Map<String, Value> = MEMBERS
             .iter()
@@ -113,15 +118,13 @@ impl Extension {
         if own.is_empty() && caps.is_empty() {
             return Ok(None);
         }
-        let plan = serde_path_to_error::deserialize(Value::Object(plan))
-            .map_err(|error| error.to_string())?;
-        let extension = serde_path_to_error::deserialize(Value::Object(own))
-            .map_err(|error| error.to_string())?;
+        let plan = serde_path_to_error::deserialize(Value::Object(plan))?;
+        let extension = serde_path_to_error::deserialize(Value::Object(own))?;
         Ok(Some((plan, Extension { caps, ..extension })))
     }
 
     /// Returns the source of an event that a metric names.
-    pub fn source(&self, name: &str) -> Result<Source, String> {
+    pub fn source(&self, name: &str) -> Result<Source, PlanError> {
         let field = format!("events.{name}");
         let Some(derived) = self.events.get(name) else {
             return Ok(Source {
@@ -137,8 +140,8 @@ impl Extension {
                 sql: None,
             } => {
                 check_names(event, &field)?;
-                let filter =
-                    Filter::new(condition).map_err(|reason| format!("{field}.where: {reason}"))?;
+                let filter = Filter::new(condition)
+                    .map_err(|reason| PlanError::field(format!("{field}.where"), reason))?;
                 Ok(Source {
                     name: event.as_deref().unwrap_or(name).to_owned(),
                     filter: Some(Arc::new(filter)),
@@ -158,19 +161,23 @@ impl Extension {
                     sql: Some(sql.to_owned()),
                 })
             }
-            _ => Err(format!(
-                "{field}: specify either `event` and `where`, or `sql`"
+            _ => Err(PlanError::field(
+                field,
+                "specify either `event` and `where`, or `sql`",
             )),
         }
     }
 
-    pub fn check(&self, design: &Design) -> Result<(), String> {
+    pub fn check(&self, design: &Design) -> Result<(), PlanError> {
         let unused = self
             .events
             .keys()
             .find(|name| !design.events.contains(name));
         if let Some(name) = unused {
-            return Err(format!("events.{name}: no metric uses this event"));
+            return Err(PlanError::field(
+                format!("events.{name}"),
+                "no metric uses this event",
+            ));
         }
         check_names(&self.segments, "segments")?;
         require(
@@ -194,7 +201,7 @@ impl Extension {
         self.check_ramp(design)
     }
 
-    fn check_ramp(&self, design: &Design) -> Result<(), String> {
+    fn check_ramp(&self, design: &Design) -> Result<(), PlanError> {
         let check = |holds, reason: &str| require(holds, "ramp", reason);
         check(
             self.ramp.len() <= MAX_PHASES,

@@ -169,7 +169,7 @@ impl Exposed {
             }
             return Ok(());
         }
-        let arm = design.arm_of(row)? as u16;
+        let arm = design.arm_of(row).map_err(|error| error.to_string())? as u16;
         let is_early = design.start.is_some_and(|start| row.time < start);
         let is_late = design
             .start

@@ -16,6 +16,7 @@ mod assignment;
 pub mod calibration;
 mod compare;
 mod design;
+mod error;
 mod extension;
 mod join;
 mod mutant;

@@ -12,6 +12,27 @@ const COLUMNS: [&str; 6] = ["n", "sum_y", "sum_yy", "sum_x", "sum_xx", "sum_xy"]
 #[error("{0}")]
 pub struct SumsError(String);
 
+/// The reason why the result of one metric's query is unusable.
+#[derive(Debug, thiserror::Error)]
+enum MetricError {
+    #[error("the result of its query is missing")]
+    MissingResult,
+    #[error("the file is empty")]
+    Empty,
+    #[error("there is no column `{name}`; the file needs a header")]
+    MissingColumn { name: &'static str },
+    #[error("line {line}: `{name}` is missing")]
+    MissingCell { line: u64, name: &'static str },
+    #[error("line {line}: `{name}` is not a number")]
+    NotANumber { line: u64, name: &'static str },
+    #[error("line {line}: no values have these sums")]
+    ImpossibleSums { line: u64 },
+    #[error("line {line}: the plan has no variant `{variant}`")]
+    UnknownVariant { line: u64, variant: String },
+    #[error("line {line}: `{variant}` occurs twice")]
+    DuplicateVariant { line: u64, variant: String },
+}
+
 /// The sums of one metric in one arm.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Aggregate {
@@ -32,22 +53,25 @@ impl Aggregates {
     }
 }
 
-fn read(design: &Design, kind: Kind, text: &str) -> Result<Vec<Aggregate>, String> {
+fn read(design: &Design, kind: Kind, text: &str) -> Result<Vec<Aggregate>, MetricError> {
     let layout = Layout::detect(text, None);
     let rows = Rows::new(text, layout.separator);
     let mut rows = rows.filter(|row| row.line >= layout.header && !row.is_empty());
-    let header = rows.next().ok_or("the file is empty")?;
-    let position = |name: &str| {
+    let header = rows.next().ok_or(MetricError::Empty)?;
+    let position = |name: &'static str| {
         let mut names = header.cells.iter().map(|cell| cell.unescaped());
         let found = names.position(|own| own.trim().eq_ignore_ascii_case(name));
-        found.ok_or_else(|| format!("there is no column `{name}`; the file needs a header"))
+        found.ok_or(MetricError::MissingColumn { name })
     };
 
     let mut arms = vec![None; design.arms.len()];
     for row in rows {
         let cell = |name| {
             let cell = row.cells.get(position(name)?).map(|cell| cell.unescaped());
-            cell.ok_or_else(|| format!("line {}: `{name}` is missing", row.line))
+            cell.ok_or(MetricError::MissingCell {
+                line: row.line,
+                name,
+            })
         };
         let mut sums = [0.0; COLUMNS.len()];
         for (sum, name) in sums.iter_mut().zip(COLUMNS) {
@@ -55,18 +79,23 @@ fn read(design: &Design, kind: Kind, text: &str) -> Result<Vec<Aggregate>, Strin
             let parsed = number(&text, Mark::customary(layout.separator));
             let parsed = parsed.and_then(|digits| digits.parse::<f64>().ok());
             let parsed = parsed.filter(|sum| sum.is_finite());
-            *sum = parsed.ok_or_else(|| format!("line {}: `{name}` is not a number", row.line))?;
+            *sum = parsed.ok_or(MetricError::NotANumber {
+                line: row.line,
+                name,
+            })?;
         }
         let [n, y, yy, x, xx, xy] = sums;
         let is_possible = |sum: f64, squares: f64| sum * sum <= n * squares * (1.0 + 1e-6);
         if n < 1.0 || n.fract() != 0.0 || !is_possible(y, yy) || !is_possible(x, xx) {
-            return Err(format!("line {}: no values have these sums", row.line));
+            return Err(MetricError::ImpossibleSums { line: row.line });
         }
 
         let variant = cell("variant")?;
         let arm = design.variants().position(|name| name == variant.trim());
-        let arm =
-            arm.ok_or_else(|| format!("line {}: the plan has no variant `{variant}`", row.line))?;
+        let arm = arm.ok_or_else(|| MetricError::UnknownVariant {
+            line: row.line,
+            variant: variant.to_string(),
+        })?;
         // For a clustered mean, x is the number of units in each cluster.
         let counts_units = design.plan.cluster.is_some() && kind != Kind::Ratio;
         let aggregate = Aggregate {
@@ -74,7 +103,10 @@ fn read(design: &Design, kind: Kind, text: &str) -> Result<Vec<Aggregate>, Strin
             units: if counts_units { x } else { n } as u64,
         };
         if arms[arm].replace(aggregate).is_some() {
-            return Err(format!("line {}: `{variant}` occurs twice", row.line));
+            return Err(MetricError::DuplicateVariant {
+                line: row.line,
+                variant: variant.to_string(),
+            });
         }
     }
     Ok(arms.into_iter().map(Option::unwrap_or_default).collect())
@@ -109,7 +141,7 @@ pub fn analyse_sums(
             warnings.push(format!("`{name}` is a quantile, which sums cannot test."));
             vec![Aggregate::default(); design.arms.len()]
         } else {
-            let text = result_of(name).ok_or("the result of its query is missing".to_owned());
+            let text = result_of(name).ok_or(MetricError::MissingResult);
             let arms = text.and_then(|text| read(&design, metric.kind, &text));
             arms.map_err(|reason| SumsError(format!("metric `{name}`: {reason}")))?
         });

@@ -21,6 +21,17 @@ const MISSING: [&str; 13] = [
     "-",
 ];
 
+/// The reason why a text cell is invalid.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub enum TextError {
+    #[error("{} is longer than {MAX_TEXT} bytes", quote(.cell))]
+    TooLong { cell: String },
+    #[error("{} contains a control character", quote(.cell))]
+    ControlCharacter { cell: String },
+    #[error("{} is an ID that was rounded by a spreadsheet: export the column as text", quote(.cell))]
+    RoundedId { cell: String },
+}
+
 /// Returns whether a cell is empty or is a null marker.
 pub fn is_missing(cell: &str) -> bool {
     cell.is_empty() || MISSING.iter().any(|word| word.eq_ignore_ascii_case(cell))
@@ -65,18 +76,22 @@ fn is_printable(bytes: &[u8]) -> bool {
 }
 
 /// Validates the length and the characters of a text cell.
-pub fn text(cell: &str) -> Result<&str, String> {
+pub fn text(cell: &str) -> Result<&str, TextError> {
     if cell.len() > MAX_TEXT {
-        return Err(format!("{} is longer than {MAX_TEXT} bytes", quote(cell)));
+        return Err(TextError::TooLong {
+            cell: cell.to_owned(),
+        });
     }
     if cell.contains(char::is_control) {
-        return Err(format!("{} contains a control character", quote(cell)));
+        return Err(TextError::ControlCharacter {
+            cell: cell.to_owned(),
+        });
     }
     Ok(cell)
 }
 
 /// Parses an ID, which another program may have treated as a number. Returns `None` if it is missing.
-pub fn id(cell: &str) -> Result<Option<&str>, String> {
+pub fn id(cell: &str) -> Result<Option<&str>, TextError> {
     // Exports for Excel write `="007"` to keep the digits.
     let guarded = cell
         .strip_prefix("=\"")
@@ -93,10 +108,9 @@ pub fn id(cell: &str) -> Result<Option<&str>, String> {
         return Ok(cell.strip_suffix(".0"));
     }
     if is_scientific(unsigned) {
-        return Err(format!(
-            "{} is an ID that was rounded by a spreadsheet: export the column as text",
-            quote(cell)
-        ));
+        return Err(TextError::RoundedId {
+            cell: cell.to_owned(),
+        });
     }
     Ok(Some(cell))
 }

@@ -1,5 +1,16 @@
 //! A choice between two interpretations that applies to a whole file.
 
+/// The source of an earlier choice that a cell contradicts.
+#[derive(Debug, thiserror::Error)]
+pub enum Conflict {
+    #[error("the option `{option}`")]
+    Option { option: &'static str },
+    #[error("line {first}: use the same format in all rows, or set `{option}`")]
+    Line { first: u64, option: &'static str },
+    #[error("line {first}, which was read with a decimal point: set `decimal`")]
+    AssumedPoint { first: u64 },
+}
+
 /// A choice between two interpretations, set by an option or inferred from cells.
 pub struct Evidence<T> {
     choice: Option<T>,
@@ -19,19 +30,17 @@ impl<T: Copy + PartialEq> Evidence<T> {
 
     /// Records an unambiguous cell. If it contradicts the choice, the error names the source of the choice.
     #[inline]
-    pub fn prove(&mut self, reading: T, line: u64, option: &str) -> Result<(), String> {
+    pub fn prove(&mut self, reading: T, line: u64, option: &'static str) -> Result<(), Conflict> {
         match (self.choice, self.line) {
             (Some(choice), _) if choice == reading => Ok(()),
             (None, _) => {
                 (self.choice, self.line) = (Some(reading), Some(line));
                 Ok(())
             }
-            (Some(_), None) => Err(format!("the option `{option}`")),
+            (Some(_), None) => Err(Conflict::Option { option }),
             (Some(_), Some(first)) => {
                 self.is_disputed = true;
-                Err(format!(
-                    "line {first}: use the same format in all rows, or set `{option}`"
-                ))
+                Err(Conflict::Line { first, option })
             }
         }
     }

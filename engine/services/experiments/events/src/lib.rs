@@ -245,8 +245,10 @@ fn scan<S: Scanner>(
 
 /// Parses a timestamp in any supported format into microseconds since 1970.
 pub fn parse_time(text: &str, options: &Options) -> Result<i64, String> {
-    let mut times = times::Times::new(options)?;
-    times.read(holdfast_tabular::trim(text), &zones::HeaderZone::None, 0)
+    let mut times = times::Times::new(options).map_err(|error| error.to_string())?;
+    times
+        .read(holdfast_tabular::trim(text), &zones::HeaderZone::None, 0)
+        .map_err(|error| error.to_string())
 }
 
 /// Formats microseconds since 1970 as RFC 3339 in UTC, omitting a zero fraction.

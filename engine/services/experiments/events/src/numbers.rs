@@ -3,7 +3,7 @@
 use crate::{
     Decimal, MAX_VALUE, Options,
     cells::{is_missing, quote},
-    evidence::Evidence,
+    evidence::{Conflict, Evidence},
 };
 use holdfast_money::table::{Currencies, Figure, Mark};
 
@@ -13,6 +13,22 @@ const FALSE: [&str; 5] = ["false", "no", "falsch", "faux", "falso"];
 const POWERS: [f64; 16] = [
     1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15,
 ];
+
+/// The reason why a value is invalid.
+#[derive(Debug, thiserror::Error)]
+pub enum NumberError {
+    #[error("the decimal mark of {} contradicts {conflict}", quote(.cell))]
+    ConflictingMark { cell: String, conflict: Conflict },
+    #[error("{} is ambiguous, because its separator could be a decimal mark or a thousands separator: set `decimal` to \
+             `point` or `comma`", quote(.cell))]
+    AmbiguousMark { cell: String },
+    #[error("the file contains two currencies, {} and {}: convert all values to one currency", quote(.first), quote(.second))]
+    MixedCurrencies { first: String, second: String },
+    #[error("{} is out of range (±{MAX_VALUE:e})", quote(.cell))]
+    OutOfRange { cell: String },
+    #[error("{} is not a valid number: expected a format such as 1234.50 or 1.234,50", quote(.cell))]
+    Malformed { cell: String },
+}
 
 /// The possible interpretations of a cell.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -54,7 +70,12 @@ impl Numbers {
 
     /// Reads a cell. Returns `None` if it is missing.
     #[inline]
-    pub fn read(&mut self, cell: &str, line: u64, customary: Mark) -> Result<Option<f64>, String> {
+    pub fn read(
+        &mut self,
+        cell: &str,
+        line: u64,
+        customary: Mark,
+    ) -> Result<Option<f64>, NumberError> {
         let reading = match short(cell.as_bytes()) {
             Some(reading) => reading,
             None if is_missing(cell) => return Ok(None),
@@ -79,17 +100,18 @@ impl Numbers {
     }
 
     #[inline]
-    fn prove(&mut self, mark: Mark, cell: &str, line: u64) -> Result<(), String> {
+    fn prove(&mut self, mark: Mark, cell: &str, line: u64) -> Result<(), NumberError> {
         let proved = match self.assumed {
-            Some(first) if mark == Mark::Comma => Err(format!(
-                "line {first}, which was read with a decimal point: set `decimal`"
-            )),
+            Some(first) if mark == Mark::Comma => Err(Conflict::AssumedPoint { first }),
             _ => self.mark.prove(mark, line, "decimal"),
         };
-        proved.map_err(|source| format!("the decimal mark of {} contradicts {source}", quote(cell)))
+        proved.map_err(|conflict| NumberError::ConflictingMark {
+            cell: cell.to_owned(),
+            conflict,
+        })
     }
 
-    fn decide(&mut self, cell: &str, line: u64, customary: Mark) -> Result<Mark, String> {
+    fn decide(&mut self, cell: &str, line: u64, customary: Mark) -> Result<Mark, NumberError> {
         if let Some(mark) = self.mark.choice() {
             return Ok(mark);
         }
@@ -98,16 +120,14 @@ impl Numbers {
             self.assumed.get_or_insert(line);
             return Ok(Mark::Point);
         }
-        Err(format!(
-            "{} is ambiguous, because its separator could be a decimal mark or a thousands separator: set `decimal` to \
-             `point` or `comma`",
-            quote(cell)
-        ))
+        Err(NumberError::AmbiguousMark {
+            cell: cell.to_owned(),
+        })
     }
 
     /// Checks that a currency symbol or code, if present, is consistent with the earlier ones.
     #[inline]
-    pub fn check_currency(&mut self, sign: &str) -> Result<(), String> {
+    pub fn check_currency(&mut self, sign: &str) -> Result<(), NumberError> {
         if sign.is_empty() || self.currency.as_ref().is_some_and(|(_, last)| last == sign) {
             return Ok(());
         }
@@ -116,13 +136,14 @@ impl Numbers {
         };
         let allowed = match &self.currency {
             None => named,
-            Some((before, last)) => before.and(&named).ok_or_else(|| {
-                format!(
-                    "the file contains two currencies, {} and {}: convert all values to one currency",
-                    quote(last),
-                    quote(sign)
-                )
-            })?,
+            Some((before, last)) => {
+                before
+                    .and(&named)
+                    .ok_or_else(|| NumberError::MixedCurrencies {
+                        first: last.clone(),
+                        second: sign.to_owned(),
+                    })?
+            }
         };
         self.currency = Some((allowed, sign.to_owned()));
         Ok(())
@@ -144,25 +165,26 @@ impl Numbers {
 }
 
 /// Parses a JSON number, whose decimal mark is always the point.
-pub fn of_json(number: &str) -> Result<f64, String> {
+pub fn of_json(number: &str) -> Result<f64, NumberError> {
     within_bounds(number.parse().map_err(|_| no_number(number))?, number)
 }
 
 #[inline]
-fn within_bounds(value: f64, cell: &str) -> Result<f64, String> {
+fn within_bounds(value: f64, cell: &str) -> Result<f64, NumberError> {
     if value.abs() <= MAX_VALUE {
         // Adding 0 normalizes -0 to 0.
         Ok(value + 0.0)
     } else {
-        Err(format!("{} is out of range (±{MAX_VALUE:e})", quote(cell)))
+        Err(NumberError::OutOfRange {
+            cell: cell.to_owned(),
+        })
     }
 }
 
-fn no_number(cell: &str) -> String {
-    format!(
-        "{} is not a valid number: expected a format such as 1234.50 or 1.234,50",
-        quote(cell)
-    )
+fn no_number(cell: &str) -> NumberError {
+    NumberError::Malformed {
+        cell: cell.to_owned(),
+    }
 }
 
 fn currencies(sign: &str) -> Option<Currencies> {

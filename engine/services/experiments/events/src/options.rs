@@ -48,7 +48,7 @@ impl Options {
 
     /// Validates the time zone and the field names.
     pub fn check(&self) -> Result<(), String> {
-        zones::of_options(self)?;
+        zones::of_options(self).map_err(|error| error.to_string())?;
         for (field, name) in &self.columns {
             if !SETTABLE.contains(&field.as_str()) {
                 let known = SETTABLE.join(", ");

@@ -8,6 +8,7 @@ use crate::{
     times::Times,
 };
 use holdfast_tabular::{Ending, Mark};
+use std::fmt::Display;
 
 /// The name of an exposure in Segment's specification. Its product events have a `variant` too, such as a colour.
 const SEGMENT_EXPOSURE: &str = "Experiment Viewed";
@@ -48,10 +49,10 @@ impl<'a> Record<'a> {
 
     /// Returns an error for one cell.
     #[cold]
-    pub fn fault(&self, field: Field, reason: impl Into<String>) -> Fault {
+    pub fn fault(&self, field: Field, reason: impl Display) -> Fault {
         Fault {
             column: self.layout.name(field),
-            ..Fault::of_line(self.line, reason)
+            ..Fault::of_line(self.line, reason.to_string())
         }
     }
 
@@ -105,7 +106,7 @@ pub struct Survey {
 impl Survey {
     pub fn new(options: &Options) -> Result<Survey, Fault> {
         Ok(Survey {
-            times: Times::new(options).map_err(Fault::of_file)?,
+            times: Times::new(options).map_err(|error| Fault::of_file(error.to_string()))?,
             numbers: Numbers::new(options),
             has_segment_exposures: false,
         })

@@ -99,19 +99,18 @@ impl HeaderZone {
     }
 }
 
+/// The option `time_zone` names no known zone.
+#[derive(Debug, thiserror::Error)]
+#[error("invalid `time_zone` {}: expected an IANA name such as Europe/Paris, or an offset such as +01:00", quote(.0))]
+pub struct InvalidZone(String);
+
 /// Returns the zone of the option `time_zone`.
-pub fn of_options(options: &Options) -> Result<Option<TimeZone>, String> {
+pub fn of_options(options: &Options) -> Result<Option<TimeZone>, InvalidZone> {
     let Some(text) = options.time_zone.as_deref().map(str::trim) else {
         return Ok(None);
     };
     let zone = offset(text).and_then(fixed).or_else(|| named(text));
-    let unknown = || {
-        format!(
-            "invalid `time_zone` {}: expected an IANA name such as Europe/Paris, or an offset such as +01:00",
-            quote(text)
-        )
-    };
-    zone.ok_or_else(unknown).map(Some)
+    zone.ok_or_else(|| InvalidZone(text.to_owned())).map(Some)
 }
 
 /// Looks up an IANA name.

@@ -1,6 +1,9 @@
 //! Writes an ensemble as an ONNX graph.
 
-use crate::ensemble::{Child, Ensemble, Leaf, Link, MAX_WIDTH, Split, Test, Tree, View, ZERO};
+use crate::{
+    ensemble::{Child, Ensemble, Leaf, Link, MAX_WIDTH, Split, Test, Tree, View, ZERO},
+    error::ConvertError,
+};
 use holdfast_onnx::{
     Attribute::{self, Int, Ints},
     Writer,
@@ -12,14 +15,14 @@ const OUTPUT: &str = "prediction";
 /// The ONNX code of INT64.
 const INT64: i64 = 7;
 /// The maximum number of coefficients of all linear leaves, each padded to the length of the longest.
-const MAX_COEFFICIENTS: usize = 1 << 26;
+pub const MAX_COEFFICIENTS: usize = 1 << 26;
 
 struct Graph<'a> {
     ensemble: &'a Ensemble,
     out: Writer,
 }
 
-pub fn write(ensemble: &Ensemble, library: &str) -> Result<Vec<u8>, String> {
+pub fn write(ensemble: &Ensemble, library: &str) -> Result<Vec<u8>, ConvertError> {
     check(ensemble)?;
     let out = Writer::default();
     let mut graph = Graph { ensemble, out };
@@ -72,7 +75,7 @@ fn leaves(ensemble: &Ensemble) -> impl Iterator<Item = &Leaf> {
 }
 
 /// Checks every index. The runtime rejects cycles.
-fn check(ensemble: &Ensemble) -> Result<(), String> {
+fn check(ensemble: &Ensemble) -> Result<(), ConvertError> {
     let Ensemble {
         features,
         names,
@@ -80,13 +83,16 @@ fn check(ensemble: &Ensemble) -> Result<(), String> {
         ..
     } = ensemble;
     if ensemble.trees.is_empty() || !(1..=MAX_WIDTH).contains(features) {
-        return Err(format!("it must have trees, and 1 to {MAX_WIDTH} features"));
+        return Err(ConvertError::InvalidSize);
     }
     if !names.is_empty() && names.len() != *features {
-        return Err(format!("it names {} of {features} features", names.len()));
+        return Err(ConvertError::NameCount {
+            names: names.len(),
+            features: *features,
+        });
     }
     if (ensemble.categories.features.iter()).any(|feature| feature.index >= *features) {
-        return Err("it has categories for a feature that does not exist".to_owned());
+        return Err(ConvertError::UnknownFeature);
     }
     for (at, tree) in ensemble.trees.iter().enumerate() {
         let exists = |child| match child {
@@ -105,7 +111,7 @@ fn check(ensemble: &Ensemble) -> Result<(), String> {
             || !tree.splits.iter().all(is_valid)
             || terms.any(|(feature, _)| feature >= features)
         {
-            return Err(format!("tree {at} has an index that is out of range"));
+            return Err(ConvertError::IndexOutOfRange { at });
         }
     }
     Ok(())
@@ -263,7 +269,7 @@ impl Graph<'_> {
     }
 
     /// Finds each tree's leaf, evaluates its linear model, and sums the results. Trees take turns among the targets.
-    fn linear_scores(&mut self) -> Result<String, String> {
+    fn linear_scores(&mut self) -> Result<String, ConvertError> {
         let ensemble = self.ensemble;
         let trees = ensemble.trees.len();
         let targets = ensemble.base.len();
@@ -273,9 +279,7 @@ impl Graph<'_> {
             .map(|(_, terms)| terms.len());
         let width = widths.max().unwrap_or(0).max(1);
         if count.saturating_mul(width) > MAX_COEFFICIENTS {
-            return Err(format!(
-                "its linear leaves exceed {MAX_COEFFICIENTS} coefficients"
-            ));
+            return Err(ConvertError::TooManyCoefficients);
         }
         // Unused terms read an extra column of zeros.
         let mut columns = vec![ensemble.features as i64; count * width];

@@ -4,6 +4,7 @@
 //! library's `Booster.predict`. It runs in the `exact` runtime.
 
 mod ensemble;
+mod error;
 mod graph;
 mod lightgbm;
 mod pandas;

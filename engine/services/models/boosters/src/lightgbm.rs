@@ -2,6 +2,7 @@
 
 use crate::{
     ensemble::{Child, Ensemble, Leaf, Link, MAX_WIDTH, Split, Test, Tree, View},
+    error::ConvertError,
     pandas::{self, Observed},
 };
 use holdfast_tensor::{DataType, categories::Categories};
@@ -21,20 +22,20 @@ struct Block<'a>(BTreeMap<&'a str, &'a str>);
 
 impl Block<'_> {
     /// Returns a list that must have `count` items. An empty one may be absent.
-    fn list<T: FromStr>(&self, key: &str, count: usize) -> Result<Vec<T>, String> {
+    fn list<T: FromStr>(&self, key: &'static str, count: usize) -> Result<Vec<T>, ConvertError> {
         let items = self.0.get(key).unwrap_or(&"").split_whitespace();
         let all = items
             .map(|item| item.parse().ok())
             .collect::<Option<Vec<T>>>();
         all.filter(|all| all.len() == count)
-            .ok_or_else(|| format!("`{key}` must list {count} numbers"))
+            .ok_or(ConvertError::ListLength { key, count })
     }
 
-    fn number(&self, key: &str) -> Result<usize, String> {
+    fn number(&self, key: &'static str) -> Result<usize, ConvertError> {
         let number = self.list(key, 1)?[0];
         (number <= MAX_WIDTH)
             .then_some(number)
-            .ok_or_else(|| format!("`{key}` exceeds {MAX_WIDTH}"))
+            .ok_or(ConvertError::TooLarge { key })
     }
 }
 
@@ -42,11 +43,11 @@ pub fn is_model(file: &[u8]) -> bool {
     file.starts_with(b"tree\n") || file.starts_with(b"tree\r\n")
 }
 
-pub fn read(file: &[u8]) -> Result<Ensemble, String> {
+pub fn read(file: &[u8]) -> Result<Ensemble, ConvertError> {
     let text = String::from_utf8_lossy(file);
     let (text, trailer) = text
         .split_once("\nend of trees")
-        .ok_or("the file is truncated")?;
+        .ok_or(ConvertError::Truncated)?;
     let mut blocks = vec![Block::default()];
     for line in text.lines() {
         match line.trim().split_once('=').unwrap_or((line.trim(), "")) {
@@ -58,10 +59,14 @@ pub fn read(file: &[u8]) -> Result<Ensemble, String> {
     let blocks = &blocks[1..];
     let targets = header.number("num_tree_per_iteration")?;
     if targets == 0 || !blocks.len().is_multiple_of(targets) {
-        return Err("its last iteration is incomplete".to_owned());
+        return Err(ConvertError::IncompleteIteration);
     }
-    let tree =
-        |(at, block)| tree(block, at % targets).map_err(|reason| format!("tree {at}: {reason}"));
+    let tree = |(at, block)| {
+        tree(block, at % targets).map_err(|reason| ConvertError::Tree {
+            at,
+            reason: Box::new(reason),
+        })
+    };
     let trees: Vec<Tree> = blocks
         .iter()
         .enumerate()
@@ -102,10 +107,10 @@ pub fn read(file: &[u8]) -> Result<Ensemble, String> {
 }
 
 /// Reads the categories that the Python package appends to the file.
-fn categories(header: &Block, trailer: &str) -> Result<Categories, String> {
+fn categories(header: &Block, trailer: &str) -> Result<Categories, ConvertError> {
     let line = |prefix| trailer.lines().find_map(|line| line.strip_prefix(prefix));
     let lists: Option<Vec<_>> = serde_json::from_str(line("pandas_categorical:").unwrap_or("null"))
-        .map_err(|_| "`pandas_categorical` is truncated or invalid")?;
+        .map_err(|_| ConvertError::PandasCategories)?;
     let Some(lists) = lists.filter(|lists| !lists.is_empty()) else {
         return Ok(Categories::default());
     };
@@ -124,7 +129,7 @@ fn categories(header: &Block, trailer: &str) -> Result<Categories, String> {
 }
 
 /// Parses an objective with its options, such as `binary sigmoid:1`.
-fn link(objective: &str) -> Result<Link, String> {
+fn link(objective: &str) -> Result<Link, ConvertError> {
     let mut words = objective.split_whitespace();
     Ok(match words.next().unwrap_or_default() {
         "regression" | "regression_l1" | "huber" | "fair" | "quantile" | "mape"
@@ -137,16 +142,20 @@ fn link(objective: &str) -> Result<Link, String> {
         "poisson" | "gamma" | "tweedie" => Link::Exp,
         "binary" | "multiclassova" => {
             let factor = words.find_map(|word| word.strip_prefix("sigmoid:")?.parse().ok());
-            Link::Logistic(factor.ok_or("its objective has no `sigmoid`")?)
+            Link::Logistic(factor.ok_or(ConvertError::MissingSigmoid)?)
         }
         "cross_entropy" => Link::Logistic(1.0),
         "cross_entropy_lambda" => Link::Softplus,
         "multiclass" => Link::Softmax,
-        other => return Err(format!("the objective `{other:.100}` is not supported")),
+        other => {
+            return Err(ConvertError::UnsupportedObjective {
+                name: other.to_owned(),
+            });
+        }
     })
 }
 
-fn tree(block: &Block, target: usize) -> Result<Tree, String> {
+fn tree(block: &Block, target: usize) -> Result<Tree, ConvertError> {
     let count = block.number("num_leaves")?.saturating_sub(1);
     let features = block.list("split_feature", count)?;
     let thresholds = block.list::<f64>("threshold", count)?;
@@ -162,7 +171,7 @@ fn tree(block: &Block, target: usize) -> Result<Tree, String> {
             let set = sets.get_mut(threshold as usize).and_then(Option::take);
             (
                 View::Truncated,
-                Test::OneOf(set.ok_or("a split has no categories")?),
+                Test::OneOf(set.ok_or(ConvertError::MissingCategories)?),
                 false,
             )
         } else if kind & ZERO_IS_MISSING != 0 {
@@ -190,7 +199,7 @@ fn tree(block: &Block, target: usize) -> Result<Tree, String> {
             no: child(right[at]),
         })
     };
-    let splits = (0..count).map(split).collect::<Result<_, String>>()?;
+    let splits = (0..count).map(split).collect::<Result<_, ConvertError>>()?;
     Ok(Tree {
         splits,
         leaves: leaves(block, count + 1)?,
@@ -199,13 +208,13 @@ fn tree(block: &Block, target: usize) -> Result<Tree, String> {
 }
 
 /// Decodes the bit sets of a tree's categorical splits.
-fn category_sets(block: &Block) -> Result<Vec<Option<Vec<f64>>>, String> {
+fn category_sets(block: &Block) -> Result<Vec<Option<Vec<f64>>>, ConvertError> {
     let bounds: Vec<usize> = match block.number("num_cat")? {
         0 => return Ok(Vec::new()),
         count => block.list("cat_boundaries", count + 1)?,
     };
     if !bounds.is_sorted() {
-        return Err("`cat_boundaries` must ascend".to_owned());
+        return Err(ConvertError::UnsortedBoundaries);
     }
     let words: Vec<u32> = block.list("cat_threshold", bounds[bounds.len() - 1])?;
     let set = |bounds: &[usize]| {
@@ -216,7 +225,7 @@ fn category_sets(block: &Block) -> Result<Vec<Option<Vec<f64>>>, String> {
     Ok(bounds.windows(2).map(set).collect())
 }
 
-fn leaves(block: &Block, count: usize) -> Result<Vec<Leaf>, String> {
+fn leaves(block: &Block, count: usize) -> Result<Vec<Leaf>, ConvertError> {
     let values = block.list("leaf_value", count)?.into_iter();
     let mut leaves = Vec::from_iter(values.map(|value| Leaf {
         value,

@@ -2,6 +2,7 @@
 
 use crate::{
     ensemble::{Child, Ensemble, Leaf, Link, MAX_WIDTH, Split, Test, Tree, View},
+    error::ConvertError,
     pandas, ubjson,
 };
 use holdfast_tensor::{
@@ -136,31 +137,27 @@ fn without_nan(json: &[u8]) -> Vec<u8> {
     out
 }
 
-fn count(parameters: &Parameters, key: &str) -> Result<usize, String> {
+fn count(parameters: &Parameters, key: &'static str) -> Result<usize, ConvertError> {
     let count = parameters
         .get(key)
         .map_or(Some(0), |text| text.parse().ok());
     count
         .filter(|count| *count <= MAX_WIDTH)
-        .ok_or_else(|| format!("`{key}` is invalid"))
+        .ok_or(ConvertError::InvalidParameter { key })
 }
 
-pub fn read(file: &[u8]) -> Result<Ensemble, String> {
+pub fn read(file: &[u8]) -> Result<Ensemble, ConvertError> {
     let json = match file {
-        [b'{', b'L', ..] => ubjson::to_json(file).ok_or("the file is truncated or corrupt")?,
+        [b'{', b'L', ..] => ubjson::to_json(file).ok_or(ConvertError::Corrupt)?,
         _ => without_nan(file),
     };
-    let document = serde_json::from_slice::<Document>(&json);
-    let learner = document
-        .map_err(|error| format!("{:.300}", error.to_string()))?
-        .learner;
+    let Document { learner } = serde_json::from_slice(&json)?;
     let booster = &learner.gradient_booster;
     let parameters = &learner.learner_model_param;
     if !matches!(&*booster.name, "gbtree" | "dart") {
-        return Err(format!(
-            "the booster `{:.100}` is not supported",
-            booster.name
-        ));
+        return Err(ConvertError::UnsupportedBooster {
+            name: booster.name.clone(),
+        });
     }
     let forest = booster
         .gbtree
@@ -197,8 +194,10 @@ pub fn read(file: &[u8]) -> Result<Ensemble, String> {
     let tree = |(at, stored)| {
         let target = forest.tree_info.get(at);
         let weight = weights.get(at).unwrap_or(&1.0);
-        tree(stored, *target.unwrap_or(&targets), *weight)
-            .map_err(|reason| format!("tree {at}: {reason}"))
+        tree(stored, *target.unwrap_or(&targets), *weight).map_err(|reason| ConvertError::Tree {
+            at,
+            reason: Box::new(reason),
+        })
     };
     let trees: Vec<Tree> = forest.trees[..used]
         .iter()
@@ -263,7 +262,7 @@ impl StoredList {
 }
 
 /// Parses `base_score`, which is a number or, from version 3.1 on, a list with one for each target.
-fn base(parameters: &Parameters, targets: usize) -> Result<Vec<f64>, String> {
+fn base(parameters: &Parameters, targets: usize) -> Result<Vec<f64>, ConvertError> {
     let items = parameters
         .get("base_score")
         .map_or("", |text| text.trim_matches(['[', ']']))
@@ -272,14 +271,14 @@ fn base(parameters: &Parameters, targets: usize) -> Result<Vec<f64>, String> {
     match numbers.collect::<Option<Vec<f64>>>() {
         Some(all) if all.len() == targets => Ok(all),
         Some(all) if all.len() == 1 => Ok(vec![all[0]; targets]),
-        _ => Err("`base_score` is invalid".to_owned()),
+        _ => Err(ConvertError::InvalidParameter { key: "base_score" }),
     }
 }
 
 /// Turns `base_score` into a score.
 type Inverse = fn(f64) -> f64;
 
-fn objective(name: &str) -> Result<(Link, Inverse), String> {
+fn objective(name: &str) -> Result<(Link, Inverse), ConvertError> {
     let link = match name {
         "reg:logistic" | "binary:logistic" => {
             return Ok((Link::Logistic(1.0), |p| libm::log(p / (1.0 - p))));
@@ -300,16 +299,20 @@ fn objective(name: &str) -> Result<(Link, Inverse), String> {
         "binary:hinge" => Link::Step,
         "multi:softmax" => Link::Class,
         "multi:softprob" => Link::Softmax,
-        other => return Err(format!("the objective `{other:.100}` is not supported")),
+        other => {
+            return Err(ConvertError::UnsupportedObjective {
+                name: other.to_owned(),
+            });
+        }
     };
     Ok((link, |score| score))
 }
 
-fn tree(stored: &StoredTree, target: usize, weight: f64) -> Result<Tree, String> {
+fn tree(stored: &StoredTree, target: usize, weight: f64) -> Result<Tree, ConvertError> {
     if count(&stored.tree_param, "size_leaf_vector")? > 1 {
-        return Err("`multi_strategy=\"multi_output_tree\"` is not supported".to_owned());
+        return Err(ConvertError::MultiOutputTree);
     }
-    nodes(stored, target, weight).ok_or_else(|| "its lists are inconsistent".to_owned())
+    nodes(stored, target, weight).ok_or(ConvertError::InconsistentLists)
 }
 
 /// Collects the nodes that can be reached from the root. A pruned tree also has others.

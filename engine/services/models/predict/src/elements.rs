@@ -1,16 +1,50 @@
 //! Converts cells to tensor elements. Each error is the reason why a row is bad.
 
-use crate::{Result, source::Cell, survey::Mark};
+use crate::{Result, gather::ShapeError, source::Cell, survey::Mark};
 use holdfast_columnar::sql::{Type, Value, excerpt};
 use holdfast_columns::file::{is_blank, number};
-use holdfast_tensor::{Data, bf16_from_f32, bf16_to_f32, f16_from_f32, f16_to_f32};
+use holdfast_tensor::{Data, DataType, bf16_from_f32, bf16_to_f32, f16_from_f32, f16_to_f32};
 use std::borrow::Cow;
 
 /// The magnitude below which a 64-bit float represents every integer exactly.
 const EXACT: f64 = (1u64 << 53) as f64;
 
+/// The reason why a cell cannot be converted.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CellError {
+    #[error("the value is missing, but type {datatype} requires one")]
+    Missing { datatype: DataType },
+    #[error("\"{}\" is a spreadsheet formula error", excerpt(.text))]
+    FormulaError { text: String },
+    #[error(
+        "\"{text}\" may mean {point} or {comma}, and no other number in the file resolves the ambiguity; save \
+                 the file with comma-separated cells, a decimal point and no thousands separators"
+    )]
+    AmbiguousMark {
+        text: String,
+        point: String,
+        comma: String,
+    },
+    #[error("\"{}\" is not a number", excerpt(.text))]
+    NotANumber { text: String },
+    #[error("{value:e} is out of range for {datatype}")]
+    FloatOutOfRange { value: f64, datatype: DataType },
+    #[error("{value:e} is too large to be an exact integer")]
+    InexactInteger { value: f64 },
+    #[error("{} is not an integer, which type {datatype} requires", Type::Float64.show(&Value::Float(*.value)))]
+    NotAnInteger { value: f64, datatype: DataType },
+    #[error("{value} is out of range for {datatype}")]
+    IntegerOutOfRange { value: i128, datatype: DataType },
+    #[error("\"{}\" is not a list, or its inner lists differ in length", excerpt(.text))]
+    MalformedList { text: String },
+    #[error("expected a list")]
+    ExpectedList,
+    #[error(transparent)]
+    Shape(#[from] ShapeError),
+}
+
 /// Appends a cell as one element.
-pub(crate) fn push(data: &mut Data, cell: &Cell<'_>, mark: Mark) -> Result<(), String> {
+pub(crate) fn push(data: &mut Data, cell: &Cell<'_>, mark: Mark) -> Result<(), CellError> {
     if let Data::Bytes(all) = data {
         all.push(match cell {
             Cell::Null => Vec::new(),
@@ -30,25 +64,22 @@ pub(crate) fn push(data: &mut Data, cell: &Cell<'_>, mark: Mark) -> Result<(), S
     }
 }
 
-fn push_missing(data: &mut Data) -> Result<(), String> {
+fn push_missing(data: &mut Data) -> Result<(), CellError> {
     match data.datatype() {
         datatype if datatype.is_float() => push_float(data, f64::NAN),
-        datatype => Err(format!(
-            "the value is missing, but type {datatype} requires one"
-        )),
+        datatype => Err(CellError::Missing { datatype }),
     }
 }
 
-fn push_text(data: &mut Data, text: &str, mark: Mark) -> Result<(), String> {
+fn push_text(data: &mut Data, text: &str, mark: Mark) -> Result<(), CellError> {
     let is_plain = matches!(mark, Mark::Point | Mark::LikelyPoint) || !text.contains('.');
     if is_plain && let Some(pushed) = push_plain(data, text) {
         return pushed;
     }
     if text.starts_with('#') && text.ends_with(['!', '?']) {
-        return Err(format!(
-            "\"{}\" is a spreadsheet formula error",
-            excerpt(text)
-        ));
+        return Err(CellError::FormulaError {
+            text: text.to_owned(),
+        });
     }
     if is_blank(text) || text == "\\N" {
         return push_missing(data);
@@ -62,20 +93,25 @@ fn push_text(data: &mut Data, text: &str, mark: Mark) -> Result<(), String> {
     }
     let plain: Option<Cow<'_, str>> = match (mark, number(text, b'.'), number(text, b',')) {
         (Mark::Point, plain, _) | (Mark::Comma, _, plain) => plain,
-        (_, Some(left), Some(other)) if left != other => {
-            return Err(format!(
-                "\"{text}\" may mean {left} or {other}, and no other number in the file resolves the ambiguity; save \
-                 the file with comma-separated cells, a decimal point and no thousands separators"
-            ));
+        (_, Some(point), Some(comma)) if point != comma => {
+            return Err(CellError::AmbiguousMark {
+                text: text.to_owned(),
+                point: point.into_owned(),
+                comma: comma.into_owned(),
+            });
         }
         (_, left, other) => left.or(other),
     };
     let pushed = plain.and_then(|plain| push_plain(data, &plain));
-    pushed.unwrap_or_else(|| Err(format!("\"{}\" is not a number", excerpt(text))))
+    pushed.unwrap_or_else(|| {
+        Err(CellError::NotANumber {
+            text: text.to_owned(),
+        })
+    })
 }
 
 /// Appends a number in plain, locale-independent notation. Returns `None` if the text is not such a number.
-fn push_plain(data: &mut Data, text: &str) -> Option<Result<(), String>> {
+fn push_plain(data: &mut Data, text: &str) -> Option<Result<(), CellError>> {
     // Parse directly as `f32`: double rounding through `f64` could change the last bit.
     if let Data::F32(all) = data
         && let Ok(value) = text.parse::<f32>()
@@ -92,12 +128,12 @@ fn push_plain(data: &mut Data, text: &str) -> Option<Result<(), String>> {
     Some(push_float(data, text.parse().ok()?))
 }
 
-fn push_float(data: &mut Data, value: f64) -> Result<(), String> {
+fn push_float(data: &mut Data, value: f64) -> Result<(), CellError> {
     let datatype = data.datatype();
     let single = value as f32;
     let check = |narrowed: f32| {
         if narrowed.is_infinite() && value.is_finite() {
-            Err(format!("{value:e} is out of range for {datatype}"))
+            Err(CellError::FloatOutOfRange { value, datatype })
         } else {
             Ok(())
         }
@@ -115,20 +151,17 @@ fn push_float(data: &mut Data, value: f64) -> Result<(), String> {
         }
         _ if value.is_nan() => return push_missing(data),
         _ if value.abs() >= EXACT => {
-            return Err(format!("{value:e} is too large to be an exact integer"));
+            return Err(CellError::InexactInteger { value });
         }
         _ if value.fract() == 0.0 => return push_integer(data, value as i128),
         _ => {
-            return Err(format!(
-                "{} is not an integer, which type {datatype} requires",
-                Type::Float64.show(&Value::Float(value))
-            ));
+            return Err(CellError::NotAnInteger { value, datatype });
         }
     }
     Ok(())
 }
 
-fn push_integer(data: &mut Data, value: i128) -> Result<(), String> {
+fn push_integer(data: &mut Data, value: i128) -> Result<(), CellError> {
     fn fit<T: TryFrom<i128>>(all: &mut Vec<T>, value: i128) -> Option<()> {
         T::try_from(value).ok().map(|value| all.push(value))
     }
@@ -147,18 +180,18 @@ fn push_integer(data: &mut Data, value: i128) -> Result<(), String> {
         }
         Data::Bytes(_) => None,
     };
-    pushed.ok_or_else(|| format!("{value} is out of range for {}", data.datatype()))
+    pushed.ok_or_else(|| CellError::IntegerOutOfRange {
+        value,
+        datatype: data.datatype(),
+    })
 }
 
 /// Appends the elements of a possibly nested list, and returns its dimensions.
 ///
 /// Accepts JSON, and lists of numbers as printed by Python and NumPy.
-pub(crate) fn push_list(data: &mut Data, text: &str) -> Result<Vec<usize>, String> {
-    let malformed = || {
-        format!(
-            "\"{}\" is not a list, or its inner lists differ in length",
-            excerpt(text)
-        )
+pub(crate) fn push_list(data: &mut Data, text: &str) -> Result<Vec<usize>, CellError> {
+    let malformed = || CellError::MalformedList {
+        text: text.to_owned(),
     };
     // The items so far in each open list, and the length of the closed lists at each depth.
     let (mut open, mut sizes): (Vec<usize>, Vec<Option<usize>>) = (Vec::new(), Vec::new());
@@ -196,7 +229,7 @@ pub(crate) fn push_list(data: &mut Data, text: &str) -> Result<Vec<usize>, Strin
 }
 
 /// Appends the item at the start of `rest` and returns its length, or `None` if it is malformed.
-fn push_item(data: &mut Data, rest: &str) -> Option<Result<usize, String>> {
+fn push_item(data: &mut Data, rest: &str) -> Option<Result<usize, CellError>> {
     if rest.starts_with('"') {
         let mut texts = serde_json::Deserializer::from_str(rest).into_iter::<String>();
         let text = texts.next()?.ok()?;

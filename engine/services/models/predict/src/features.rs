@@ -9,6 +9,44 @@ use holdfast_tensor::{DataType, Signature, Spec};
 
 /// The maximum number of names in a message.
 const MAX_SHOWN: usize = 30;
+const LIST_FEATURES: &str = "list the model's features in order with --columns a,b,c";
+
+/// The reason why columns cannot be mapped to inputs. `expected` describes the inputs, and `found` the file's columns.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ColumnError {
+    #[error("{count} columns are named `{name}`; rename all but one")]
+    Duplicate { count: usize, name: String },
+    #[error("column `{name}` in {option} not found; {found}")]
+    NotFound {
+        name: String,
+        option: &'static str,
+        found: String,
+    },
+    #[error("--columns lists {count}, but {expected}; {found}")]
+    Count {
+        count: usize,
+        expected: String,
+        found: String,
+    },
+    #[error("{expected}, and {found}; {LIST_FEATURES}")]
+    Unmatched { expected: String, found: String },
+    #[error("{expected}, and {found}, but lacks the features {features}; {LIST_FEATURES}")]
+    MissingFeatures {
+        expected: String,
+        found: String,
+        features: String,
+    },
+    #[error(
+        "{expected}, and {found}; {LIST_FEATURES}, or with --columns column_1,... if the first line is not a header"
+    )]
+    AmbiguousHeader { expected: String, found: String },
+    #[error("the model has no inputs, so it cannot take rows")]
+    NoInputs,
+    #[error(
+        "the model's input {spec} cannot take rows; export the model with a first dimension of any size, or of 1"
+    )]
+    FixedInput { spec: Box<Spec> },
+}
 
 /// An input of the model, and the columns that fill it.
 pub(crate) struct Feed<'a> {
@@ -56,7 +94,7 @@ fn list<'a>(names: impl ExactSizeIterator<Item = &'a String>) -> String {
 
 impl Survey {
     /// Finds a column by its exact name, or else by its [`loose`] one.
-    fn find(&self, name: &str) -> Result<Option<&Column>, String> {
+    fn find(&self, name: &str) -> Result<Option<&Column>, ColumnError> {
         let mut found: Vec<&Column> = self
             .columns
             .iter()
@@ -67,17 +105,25 @@ impl Survey {
             found.extend((self.columns.iter()).filter(|column| loose(&column.name) == normalized));
         }
         match found[..] {
-            [_, _, ..] => Err(format!(
-                "{} columns are named `{name}`; rename all but one",
-                found.len()
-            )),
+            [_, _, ..] => Err(ColumnError::Duplicate {
+                count: found.len(),
+                name: name.to_owned(),
+            }),
             _ => Ok(found.pop()),
         }
     }
 
     /// Finds the columns listed in a command-line option.
-    pub fn find_all(&self, names: &[String], option: &str) -> Result<Vec<&Column>, String> {
-        let absent = |name| format!("column `{name}` in {option} not found; {}", self.found());
+    pub fn find_all(
+        &self,
+        names: &[String],
+        option: &'static str,
+    ) -> Result<Vec<&Column>, ColumnError> {
+        let absent = |name: &String| ColumnError::NotFound {
+            name: name.clone(),
+            option,
+            found: self.found(),
+        };
         names
             .iter()
             .map(|name| self.find(name)?.ok_or_else(|| absent(name)))
@@ -110,7 +156,7 @@ impl Survey {
         specs: &'a [Spec],
         chosen: &[String],
         known: &[String],
-    ) -> Result<Vec<Feed<'a>>, String> {
+    ) -> Result<Vec<Feed<'a>>, ColumnError> {
         check_inputs(specs)?;
         let chosen = self.find_all(chosen, "--columns")?;
         if let Some(feeds) = share_by_name(specs, &chosen) {
@@ -130,12 +176,11 @@ impl Survey {
             ([], _) => self.automatic(specs, &open, known)?,
             _ => share(&open, &chosen).ok_or_else(|| {
                 let all: Vec<&Spec> = specs.iter().collect();
-                format!(
-                    "--columns lists {}, but {}; {}",
-                    chosen.len(),
-                    describe_inputs(&all),
-                    self.found()
-                )
+                ColumnError::Count {
+                    count: chosen.len(),
+                    expected: describe_inputs(&all),
+                    found: self.found(),
+                }
             })?,
         };
         let mut rest = rest.into_iter();
@@ -151,13 +196,10 @@ impl Survey {
         specs: &[Spec],
         open: &[&'a Spec],
         known: &[String],
-    ) -> Result<Vec<Feed<'a>>, String> {
-        let error = |reason: &str| {
-            let expected = describe_inputs(open);
-            let found = self.found();
-            format!(
-                "{expected}, and {found}{reason}; list the model's features in order with --columns a,b,c"
-            )
+    ) -> Result<Vec<Feed<'a>>, ColumnError> {
+        let unmatched = || ColumnError::Unmatched {
+            expected: describe_inputs(open),
+            found: self.found(),
         };
         let is_taken = |name: &String| {
             specs
@@ -173,13 +215,14 @@ impl Survey {
             }
         }
         if !absent.is_empty() && (self.has_names || !present.is_empty()) {
-            return Err(error(&format!(
-                ", but lacks the features {}",
-                list(absent.into_iter())
-            )));
+            return Err(ColumnError::MissingFeatures {
+                expected: describe_inputs(open),
+                found: self.found(),
+                features: list(absent.into_iter()),
+            });
         }
         if !present.is_empty() {
-            return share(open, &present).ok_or_else(|| error(""));
+            return share(open, &present).ok_or_else(unmatched);
         }
         let all: Vec<&Column> = self
             .columns
@@ -187,23 +230,22 @@ impl Survey {
             .filter(|column| !column.is_index)
             .collect();
         let [spec] = specs else {
-            return Err(error(""));
+            return Err(unmatched());
         };
         // With string data, a header is indistinguishable from a data row.
         if spec.datatype == DataType::Bytes && self.is_table && self.has_names {
-            return Err(
-                error("") + ", or with --columns column_1,... if the first line is not a header"
-            );
+            return Err(ColumnError::AmbiguousHeader {
+                expected: describe_inputs(open),
+                found: self.found(),
+            });
         }
         let is_certain =
             |feeds: &Vec<Feed<'_>>| width(spec).is_some() || feeds[0].has_lists || !self.has_names;
-        share(open, &all)
-            .filter(is_certain)
-            .ok_or_else(|| error(""))
+        share(open, &all).filter(is_certain).ok_or_else(unmatched)
     }
 }
 
-fn check_inputs(specs: &[Spec]) -> Result<(), String> {
+fn check_inputs(specs: &[Spec]) -> Result<(), ColumnError> {
     let has_rows = |spec: &&Spec| {
         spec.has_rows()
             || spec
@@ -212,10 +254,10 @@ fn check_inputs(specs: &[Spec]) -> Result<(), String> {
                 .is_none_or(|shape| shape.first() == Some(&1))
     };
     match specs.iter().find(|spec| !has_rows(spec)) {
-        _ if specs.is_empty() => Err("the model has no inputs, so it cannot take rows".into()),
-        Some(spec) => Err(format!(
-            "the model's input {spec} cannot take rows; export the model with a first dimension of any size, or of 1"
-        )),
+        _ if specs.is_empty() => Err(ColumnError::NoInputs),
+        Some(spec) => Err(ColumnError::FixedInput {
+            spec: Box::new(spec.clone()),
+        }),
         None => Ok(()),
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     At, Error, Result,
-    elements::{push, push_list},
+    elements::{CellError, push, push_list},
     features::{self, Feed, row_shape},
     source::{Cell, Rows, Source},
     survey::Survey,
@@ -28,7 +28,7 @@ pub(crate) struct Gatherer<'a> {
 }
 
 /// Computes a row's shape for an input, given the shape `written` in the file.
-fn shape_for(spec: &Spec, written: &[usize], shape: &mut Vec<usize>) -> Result<(), String> {
+fn shape_for(spec: &Spec, written: &[usize], shape: &mut Vec<usize>) -> Result<(), ShapeError> {
     let count: usize = written.iter().product();
     shape.clear();
     let Some(expected) = row_shape(spec) else {
@@ -54,8 +54,14 @@ fn shape_for(spec: &Spec, written: &[usize], shape: &mut Vec<usize>) -> Result<(
             .all(|(size, expected)| *expected < 0 || *size as i64 == *expected);
     match written {
         _ if fits => Ok(()),
-        [] | [_] => Err(format!("found {count} values, but the input is {spec}")),
-        _ => Err(format!("found shape {written:?}, but the input is {spec}")),
+        [] | [_] => Err(ShapeError::Count {
+            count,
+            spec: Box::new(spec.clone()),
+        }),
+        _ => Err(ShapeError::Dimensions {
+            written: written.to_vec(),
+            spec: Box::new(spec.clone()),
+        }),
     }
 }
 
@@ -73,8 +79,8 @@ impl Part {
             let read = match source.cell(column.at) {
                 cell if !feed.has_lists => push(&mut self.data, &cell, column.mark),
                 Cell::Text(text) | Cell::Json(text) => push_list(&mut self.data, text)
-                    .and_then(|written| shape_for(feed.spec, &written, &mut self.shape)),
-                Cell::Null | Cell::Typed(..) => Err("expected a list".into()),
+                    .and_then(|written| Ok(shape_for(feed.spec, &written, &mut self.shape)?)),
+                Cell::Null | Cell::Typed(..) => Err(CellError::ExpectedList),
             };
             read.map_err(|reason| RowError::Cell(column.name.clone(), reason))?;
         }
@@ -83,7 +89,7 @@ impl Part {
             1 => shape_for(feed.spec, &[], &mut self.shape),
             count => shape_for(feed.spec, &[count], &mut self.shape),
         }
-        .map_err(RowError::Row)
+        .map_err(RowError::Shape)
     }
 }
 
@@ -101,14 +107,14 @@ impl<'a> Gatherer<'a> {
 
     /// Reads the current row of the source. The error states why the row is bad.
     pub fn read(&mut self, source: &Source) -> Result<(), RowError> {
-        self.check_row(source).map_err(RowError::Row)?;
+        self.check_row(source)?;
         (self.row.iter_mut().zip(self.feeds)).try_for_each(|(part, feed)| part.read(feed, source))
     }
 
     /// Rejects a row that is malformed or empty.
-    fn check_row(&self, source: &Source) -> Result<(), String> {
+    fn check_row(&self, source: &Source) -> Result<(), RowError> {
         if let Some(fault) = source.fault() {
-            return Err(fault.to_owned());
+            return Err(RowError::Malformed(fault.to_owned()));
         }
         // In a single-column table, an empty line is a missing value.
         let has_several = self
@@ -118,7 +124,7 @@ impl<'a> Gatherer<'a> {
             .nth(1)
             .is_some();
         if has_several && matches!(&source.rows, Rows::Text(rows) if rows.is_empty()) {
-            return Err("the row is empty".to_owned());
+            return Err(RowError::Empty);
         }
         Ok(())
     }
@@ -156,21 +162,39 @@ impl<'a> Gatherer<'a> {
     }
 }
 
+/// The reason why the values of a row do not fit an input.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ShapeError {
+    #[error("found {count} values, but the input is {spec}")]
+    Count { count: usize, spec: Box<Spec> },
+    #[error("found shape {written:?}, but the input is {spec}")]
+    Dimensions {
+        written: Vec<usize>,
+        spec: Box<Spec>,
+    },
+}
+
 /// The reason why a row is rejected.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RowError {
     #[error("{0}")]
-    Row(String),
+    Malformed(String),
+    #[error("the row is empty")]
+    Empty,
+    #[error("its lists differ in length from those of earlier rows")]
+    ListLength,
+    #[error(transparent)]
+    Shape(ShapeError),
     /// The name of the column, and the reason.
     #[error("column `{0}`: {1}")]
-    Cell(String, String),
+    Cell(String, CellError),
 }
 
 /// Formats a row error with its location.
 pub(crate) fn placed(source: &Source, reason: &RowError) -> String {
     let mark = match reason {
-        RowError::Row(_) => ':',
         RowError::Cell(..) => ',',
+        _ => ':',
     };
     format!("{}{mark} {reason}", source.location())
 }
@@ -204,9 +228,7 @@ pub fn read_sample(
             if gatherer.has_room(usize::MAX) {
                 Ok(())
             } else {
-                Err(RowError::Row(
-                    "its lists differ in length from those of earlier rows".into(),
-                ))
+                Err(RowError::ListLength)
             }
         });
         read.map_err(|reason| placed(&source, &reason) + "; correct or remove the row")

@@ -10,7 +10,7 @@ use crate::{
     source::changed,
     survey::Survey,
 };
-use holdfast_tensor::{Data, Spec, Tensor};
+use holdfast_tensor::{Data, DataType, Spec, Tensor};
 use std::path::{Path, PathBuf};
 
 /// The maximum bytes of tensor data per request. The rest of the 4 MiB is for names and shapes.
@@ -410,41 +410,56 @@ impl Run<'_> {
     }
 }
 
+/// The reason why a model's outputs do not match the rows of a request.
+#[derive(Debug, thiserror::Error)]
+enum OutputError {
+    #[error("the model returned {actual} outputs instead of {expected}")]
+    Count { actual: usize, expected: usize },
+    #[error("the model returned {datatype} for output {spec}")]
+    Type { datatype: DataType, spec: Box<Spec> },
+    #[error("output `{name}` has the shape {shape:?} for {rows} rows; send one row per request")]
+    Shape {
+        name: String,
+        shape: Vec<usize>,
+        rows: usize,
+    },
+    #[error("output `{name}` differs in size between rows; send one row per request")]
+    VaryingSize { name: String },
+}
+
 /// Checks that the model returned outputs for every row, and appends them in the checkpoint format.
 fn append_outputs(
     outputs: &mut Vec<(usize, Vec<u8>)>,
     specs: &[Spec],
     tensors: &[Tensor],
     rows: usize,
-) -> Result<(), String> {
+) -> Result<(), OutputError> {
     if tensors.len() != specs.len() {
-        return Err(format!(
-            "the model returned {} outputs instead of {}",
-            tensors.len(),
-            specs.len()
-        ));
+        return Err(OutputError::Count {
+            actual: tensors.len(),
+            expected: specs.len(),
+        });
     }
     for (at, (spec, tensor)) in specs.iter().zip(tensors).enumerate() {
         if tensor.datatype() != spec.datatype {
-            return Err(format!(
-                "the model returned {} for output {spec}",
-                tensor.datatype()
-            ));
+            return Err(OutputError::Type {
+                datatype: tensor.datatype(),
+                spec: Box::new(spec.clone()),
+            });
         }
         if rows > 1 && tensor.rows() != rows {
-            return Err(format!(
-                "output `{}` has the shape {:?} for {rows} rows; send one row per request",
-                spec.name,
-                tensor.shape()
-            ));
+            return Err(OutputError::Shape {
+                name: spec.name.clone(),
+                shape: tensor.shape().to_vec(),
+                rows,
+            });
         }
         let width = tensor.data().len() / rows;
         outputs.extend((at == outputs.len()).then(|| (width, Vec::new())));
         if outputs[at].0 != width {
-            return Err(format!(
-                "output `{}` differs in size between rows; send one row per request",
-                spec.name
-            ));
+            return Err(OutputError::VaryingSize {
+                name: spec.name.clone(),
+            });
         }
         tensor.data().write_raw(&mut outputs[at].1);
     }

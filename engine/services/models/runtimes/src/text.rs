@@ -62,7 +62,9 @@ impl Runtime for TextRuntime {
             .map_err(|error| ModelError::Malformed(format!("tokenizer.json: {error}")))?;
         let can_group = prove_independent_rows(file).is_ok();
         let embedder = Embedder::new(self.inner.load(file)?, tokenizer, settings, can_group);
-        Ok(Box::new(embedder.map_err(ModelError::Unsupported)?))
+        Ok(Box::new(embedder.map_err(|error| {
+            ModelError::Unsupported(error.to_string())
+        })?))
     }
 
     fn check(&self, file: &[u8]) -> Result<(), ModelError> {
@@ -88,6 +90,40 @@ fn read_tokenizer(json: &str, settings: TextSettings) -> tokenizers::Result<Toke
     Ok(tokenizer)
 }
 
+/// The reason why a network cannot embed texts.
+#[derive(Debug, thiserror::Error)]
+enum EmbedError {
+    #[error(
+        "the input {spec} cannot be made from a text; an embedding model takes `input_ids`, and may take \
+                 `attention_mask`, `token_type_ids` and `position_ids`, as integers of any sequence length"
+    )]
+    UnsupportedInput { spec: Box<Spec> },
+    #[error("it is not an embedding model: it has no output `{}`", .names.join("` or `"))]
+    MissingOutput { names: &'static [&'static str] },
+    #[error("a text is not valid UTF-8")]
+    InvalidUtf8,
+    #[error("{0}")]
+    Tokenizer(tokenizers::Error),
+    #[error("a text has no tokens")]
+    NoTokens,
+    #[error(transparent)]
+    Network(#[from] Failed),
+    #[error("the output has the shape {shape:?} for {rows} texts of {tokens} tokens")]
+    OutputShape {
+        shape: Vec<usize>,
+        rows: usize,
+        tokens: usize,
+    },
+    #[error("an embedding has the length {length}")]
+    InvalidNorm { length: f64 },
+}
+
+impl From<EmbedError> for Failed {
+    fn from(error: EmbedError) -> Failed {
+        Failed(error.to_string())
+    }
+}
+
 /// An input of the network.
 #[derive(Clone, Copy)]
 enum Feature {
@@ -98,7 +134,7 @@ enum Feature {
 }
 
 impl Feature {
-    fn of(spec: &Spec) -> Result<(Feature, DataType), String> {
+    fn of(spec: &Spec) -> Result<(Feature, DataType), EmbedError> {
         let feature = match spec.name.as_str() {
             "input_ids" => Some(Feature::Ids),
             "attention_mask" => Some(Feature::Mask),
@@ -108,12 +144,12 @@ impl Feature {
         };
         let is_valid = matches!(spec.datatype, DataType::I64 | DataType::I32)
             && matches!(spec.shape.as_deref(), None | Some([_, -1]));
-        feature.filter(|_| is_valid).map(|feature| (feature, spec.datatype)).ok_or_else(|| {
-            format!(
-                "the input {spec} cannot be made from a text; an embedding model takes `input_ids`, and may take \
-                 `attention_mask`, `token_type_ids` and `position_ids`, as integers of any sequence length"
-            )
-        })
+        feature
+            .filter(|_| is_valid)
+            .map(|feature| (feature, spec.datatype))
+            .ok_or_else(|| EmbedError::UnsupportedInput {
+                spec: Box::new(spec.clone()),
+            })
     }
 
     fn value(self, encoding: &Encoding, position: usize) -> u32 {
@@ -145,7 +181,7 @@ impl Embedder {
         tokenizer: Tokenizer,
         settings: TextSettings,
         can_group: bool,
-    ) -> Result<Embedder, String> {
+    ) -> Result<Embedder, EmbedError> {
         let Signature { inputs, outputs } = network.signature();
         let names: &[&str] = match settings.pooling {
             Pooling::Graph => &["sentence_embedding"],
@@ -154,12 +190,7 @@ impl Embedder {
         let output = outputs
             .iter()
             .position(|spec| names.contains(&spec.name.as_str()));
-        let output = output.ok_or_else(|| {
-            format!(
-                "it is not an embedding model: it has no output `{}`",
-                names.join("` or `")
-            )
-        })?;
+        let output = output.ok_or(EmbedError::MissingOutput { names })?;
         let mut embedder = Embedder {
             features: inputs.iter().map(Feature::of).collect::<Result<_, _>>()?,
             can_group: can_group && inputs.iter().all(Spec::has_rows),
@@ -190,8 +221,8 @@ impl Embedder {
     }
 
     /// Returns the tokens of a text, and whether it was truncated.
-    fn tokenize(&self, text: &[u8]) -> Result<(Encoding, bool), String> {
-        let decoded = str::from_utf8(text).map_err(|_| "a text is not valid UTF-8")?;
+    fn tokenize(&self, text: &[u8]) -> Result<(Encoding, bool), EmbedError> {
+        let decoded = str::from_utf8(text).map_err(|_| EmbedError::InvalidUtf8)?;
         let text =
             &decoded[..decoded.floor_char_boundary(self.settings.max_tokens * BYTES_PER_TOKEN)];
         let encoding = if self.settings.lowercase {
@@ -199,16 +230,16 @@ impl Embedder {
         } else {
             self.tokenizer.encode_fast(text, true)
         };
-        let mut encoding = encoding.map_err(|error| error.to_string())?;
+        let mut encoding = encoding.map_err(EmbedError::Tokenizer)?;
         if encoding.is_empty() {
-            return Err("a text has no tokens".to_owned());
+            return Err(EmbedError::NoTokens);
         }
         let is_truncated = !encoding.take_overflowing().is_empty() || text.len() < decoded.len();
         Ok((encoding, is_truncated))
     }
 
     /// Embeds texts that have the same number of tokens.
-    fn embed(&self, texts: &[&Encoding]) -> Result<Vec<Vec<f32>>, String> {
+    fn embed(&self, texts: &[&Encoding]) -> Result<Vec<Vec<f32>>, EmbedError> {
         let rows = texts.len();
         let tokens = texts[0].len();
         let input = |&(feature, datatype): &(Feature, DataType)| {
@@ -222,11 +253,7 @@ impl Embedder {
             Tensor::new(vec![rows, tokens], data).expect("the texts have the same length")
         };
         let inputs = Vec::from_iter(self.features.iter().map(input));
-        let output = self
-            .network
-            .run(&inputs)
-            .map_err(|failed| failed.0)?
-            .swap_remove(self.output);
+        let output = self.network.run(&inputs)?.swap_remove(self.output);
 
         let pooling = self.settings.pooling;
         let leading: &[usize] = if pooling == Pooling::Graph {
@@ -237,10 +264,11 @@ impl Embedder {
         let width = match output.shape().split_last() {
             Some((&width @ 1.., others)) if others == leading => width,
             _ => {
-                return Err(format!(
-                    "the output has the shape {:?} for {rows} texts of {tokens} tokens",
-                    output.shape()
-                ));
+                return Err(EmbedError::OutputShape {
+                    shape: output.shape().to_vec(),
+                    rows,
+                    tokens,
+                });
             }
         };
         let numbers = match output.into_parts().1 {
@@ -257,7 +285,7 @@ impl Embedder {
 }
 
 /// Combines the vectors of one text's tokens into a vector of length 1.
-fn pool(vectors: &[f32], width: usize, pooling: Pooling) -> Result<Vec<f32>, String> {
+fn pool(vectors: &[f32], width: usize, pooling: Pooling) -> Result<Vec<f32>, EmbedError> {
     let pooled = match pooling {
         Pooling::Cls => &vectors[..width],
         Pooling::Last => &vectors[vectors.len() - width..],
@@ -273,7 +301,7 @@ fn pool(vectors: &[f32], width: usize, pooling: Pooling) -> Result<Vec<f32>, Str
     if length.is_normal() {
         Ok(sum.iter().map(|number| (number / length) as f32).collect())
     } else {
-        Err(format!("an embedding has the length {length}"))
+        Err(EmbedError::InvalidNorm { length })
     }
 }
 
@@ -291,8 +319,7 @@ impl Model for Embedder {
             return Err(Failed("the inputs do not match the signature".to_owned()));
         };
         let tokenized = texts.iter().map(|text| self.tokenize(text));
-        let (encodings, truncated): (Vec<_>, Vec<_>) =
-            tokenized.collect::<Result<_, _>>().map_err(Failed)?;
+        let (encodings, truncated): (Vec<_>, Vec<_>) = tokenized.collect::<Result<_, _>>()?;
 
         let mut by_length: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
         for (row, encoding) in encodings.iter().enumerate() {
@@ -307,7 +334,7 @@ impl Model for Embedder {
             };
             for rows in rows.chunks(per_run) {
                 let group = Vec::from_iter(rows.iter().map(|row| &encodings[*row]));
-                for (row, embedding) in rows.iter().zip(self.embed(&group).map_err(Failed)?) {
+                for (row, embedding) in rows.iter().zip(self.embed(&group)?) {
                     embeddings[*row] = embedding;
                 }
             }

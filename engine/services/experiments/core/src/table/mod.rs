@@ -2,6 +2,7 @@
 //!
 //! The table is turned into a plan, exposures and events, so it gets the same tests and the same report as any experiment.
 
+mod error;
 mod repeats;
 mod survey;
 mod values;
@@ -14,6 +15,7 @@ use crate::{
     report::Decision,
     text::{capping, percent},
 };
+use error::{RowError, TableError};
 use holdfast_events::{Attributes, Options};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
@@ -82,6 +84,10 @@ pub struct TableOptions {
 /// # Errors
 /// Returns the reason if a row is invalid, or the variant or the metrics cannot be found.
 pub fn analyse_table(text: &str, options: &TableOptions) -> Result<Report, String> {
+    analyse(text, options).map_err(|error| error.to_string())
+}
+
+fn analyse(text: &str, options: &TableOptions) -> Result<Report, TableError> {
     let mut table = Table::survey(text, options)?;
     let mut notes = std::mem::take(&mut table.notes);
     let cluster = repeats::find_cluster(&table)?;
@@ -102,7 +108,9 @@ pub fn analyse_table(text: &str, options: &TableOptions) -> Result<Report, Strin
             )
             .to_string()
         });
-        exposed.take_with(row, &Attributes::stored(None, segments.as_deref()))
+        exposed
+            .take_with(row, &Attributes::stored(None, segments.as_deref()))
+            .map_err(RowError::Exposure)
     })?;
     let mut join = exposed.join();
     notes.extend(add_values(&table, &design, &mut join)?);
@@ -192,13 +200,11 @@ fn weights(
     table: &Table<'_>,
     options: &TableOptions,
     notes: &mut Vec<String>,
-) -> Result<(Vec<(String, f64)>, bool), String> {
+) -> Result<(Vec<(String, f64)>, bool), TableError> {
     let names = || table.variants.keys();
-    let unknown = |name: &str| {
-        format!(
-            "there is no variant `{name}` (available: {})",
-            Vec::from_iter(names().cloned()).join(", ")
-        )
+    let unknown = |name: &str| TableError::UnknownVariant {
+        name: name.to_owned(),
+        available: Vec::from_iter(names().cloned()).join(", "),
     };
     let usual = CONTROLS
         .iter()
@@ -219,7 +225,9 @@ fn weights(
     if let Some(named) =
         names().find(|name| *name != control && name.eq_ignore_ascii_case("control"))
     {
-        return Err(format!("the variant `{named}` is always the control"));
+        return Err(TableError::ReservedControl {
+            name: named.clone(),
+        });
     }
     if let Some((name, _)) = options
         .weights
@@ -245,7 +253,7 @@ fn weights(
             None if options.weights.is_empty() => {
                 Ok((name.clone(), if is_assumed { *size as f64 } else { 1.0 }))
             }
-            None => Err(format!("the variant `{name}` has no weight")),
+            None => Err(TableError::MissingWeight { name: name.clone() }),
         }
     };
     let mut all: Vec<_> = table
@@ -261,7 +269,7 @@ fn design(
     table: &Table<'_>,
     options: &TableOptions,
     weights: &[(String, f64)],
-) -> Result<Design, String> {
+) -> Result<Design, TableError> {
     let lower = options
         .lower
         .iter()
@@ -271,14 +279,16 @@ fn design(
         .iter()
         .find(|column| table.metrics.iter().all(|(own, _)| own != *column))
     {
-        return Err(format!("`{}` is not a metric", table.names[*column]));
+        return Err(TableError::NotAMetric {
+            column: table.names[*column].clone(),
+        });
     }
     let cap = options
         .cap
         .as_deref()
         .map(|cap| cap.parse::<f64>().map_or(json!(cap), Value::from));
     if cap.is_some() && table.metrics.iter().all(|(_, is_binary)| *is_binary) {
-        return Err("--cap does not apply to metrics that are 0 or 1".to_owned());
+        return Err(TableError::BinaryCap);
     }
     let metrics = table.metrics.iter().map(|(column, is_binary)| {
         json!({
@@ -295,7 +305,7 @@ fn design(
         "segments": table.segments.iter().map(|column| table.names[*column].as_str()).collect::<Value>(),
     });
 
-    let mut design = Design::read(&plan.to_string())?;
+    let mut design = Design::parse(&plan.to_string())?;
     design.plan.id.clone_from(&options.name);
     for (column, _) in &table.metrics {
         let name = format!("missing-{column}");

@@ -4,6 +4,7 @@
 
 use super::{
     Aggregation,
+    error::TableError,
     survey::{Table, is_identifier},
 };
 use std::{collections::BTreeMap, fmt};
@@ -19,6 +20,7 @@ const MIN_DEVIATIONS: f64 = 4.0;
 const MIN_VALUES_PER_VARIANT: usize = 4;
 
 /// A column whose values repeat, and keep their variant.
+#[derive(Debug)]
 pub(super) struct Cluster {
     pub column: String,
 }
@@ -77,7 +79,7 @@ fn is_candidate(table: &Table<'_>, column: usize) -> bool {
 ///
 /// # Errors
 /// Fails if there is such a column, and each row would count as a unit.
-pub(super) fn find_cluster(table: &Table<'_>) -> Result<Option<Cluster>, String> {
+pub(super) fn find_cluster(table: &Table<'_>) -> Result<Option<Cluster>, TableError> {
     let options = table.options;
     if options.files.columns.contains_key("unit") || options.aggregation == Some(Aggregation::Rows)
     {
@@ -117,11 +119,7 @@ pub(super) fn find_cluster(table: &Table<'_>) -> Result<Option<Cluster>, String>
     match best.map(|(column, _)| Cluster {
         column: table.names[*column].clone(),
     }) {
-        Some(cluster) if table.unit.is_none() => Err(format!(
-            "the file does not seem to have one row per unit. {cluster}. Pass --columns unit={} with --aggregate mean or sum, \
-             or --aggregate none if each row was assigned on its own",
-            cluster.column
-        )),
+        Some(cluster) if table.unit.is_none() => Err(TableError::Clustered { cluster }),
         cluster => Ok(cluster),
     }
 }

@@ -1,6 +1,9 @@
 //! Finds out what the columns of a table with one row per unit hold.
 
-use super::{Aggregation, TableOptions};
+use super::{
+    Aggregation, TableOptions,
+    error::{RowError, TableError},
+};
 use crate::text::count;
 use holdfast_events::{Decimal, ExposureColumns, MAX_VALUE, OnError, Row, parse_time};
 use holdfast_tabular::{Form, Layout, Mark, Rows, is_missing, number};
@@ -11,7 +14,7 @@ use std::{
 use xxhash_rust::xxh3::xxh3_128;
 
 /// The maximum number of variants.
-const MAX_VARIANTS: usize = 32;
+pub(super) const MAX_VARIANTS: usize = 32;
 
 /// The meaning of a cell as a metric.
 pub(super) enum Reading {
@@ -68,17 +71,15 @@ pub(super) fn is_identifier(name: &str) -> bool {
 }
 
 impl<'t> Table<'t> {
-    pub fn survey(text: &'t str, options: &'t TableOptions) -> Result<Table<'t>, String> {
+    pub fn survey(text: &'t str, options: &'t TableOptions) -> Result<Table<'t>, TableError> {
         if text.trim_start().starts_with(['{', '[']) {
-            return Err(
-                "a file with one row per unit must be CSV, xlsx or Parquet, not JSON".to_owned(),
-            );
+            return Err(TableError::Json);
         }
         let layout = Layout::detect(text, options.delimiter);
         let header = Rows::new(text, layout.separator)
             .find(|row| row.line >= layout.header && !row.is_empty());
         let names = header
-            .ok_or("the file is empty")?
+            .ok_or(TableError::Empty)?
             .cells
             .iter()
             .map(|cell| cell.unescaped().into_owned())
@@ -101,9 +102,9 @@ impl<'t> Table<'t> {
         };
         for (field, name) in &options.files.columns {
             if !["time", "unit", "variant"].contains(&field.as_str()) {
-                return Err(format!(
-                    "`columns.{field}` does not apply to a file with one row per unit"
-                ));
+                return Err(TableError::InapplicableField {
+                    field: field.clone(),
+                });
             }
             table.column(name)?;
         }
@@ -117,10 +118,9 @@ impl<'t> Table<'t> {
             .experiment
             .filter(|column| *column != table.variant && columns[*column].values.len() > 1)
         {
-            return Err(format!(
-                "the column `{}` names several experiments: analyse them separately",
-                table.names[column]
-            ));
+            return Err(TableError::SeveralExperiments {
+                column: table.names[column].clone(),
+            });
         }
         table.segments = options
             .segments
@@ -132,38 +132,33 @@ impl<'t> Table<'t> {
     }
 
     /// Returns the position of a column, ignoring case.
-    pub fn column(&self, name: &str) -> Result<usize, String> {
+    pub fn column(&self, name: &str) -> Result<usize, TableError> {
         let position = self
             .names
             .iter()
             .position(|own| own.eq_ignore_ascii_case(name.trim()));
-        position.ok_or_else(|| {
-            format!(
-                "there is no column `{name}` (available: {})",
-                self.names.join(", ")
-            )
+        position.ok_or_else(|| TableError::UnknownColumn {
+            name: name.to_owned(),
+            available: self.names.join(", "),
         })
     }
 
-    fn choose_unit(&mut self, known: Option<usize>) -> Result<(), String> {
+    fn choose_unit(&mut self, known: Option<usize>) -> Result<(), TableError> {
         let is_named = self.options.files.columns.contains_key("unit");
         self.unit = match self.options.aggregation {
             None => known,
             Some(Aggregation::Rows) if is_named => {
-                return Err(
-                    "--aggregate none makes each row a unit, so it excludes --columns unit"
-                        .to_owned(),
-                );
+                return Err(TableError::ConflictingUnit);
             }
             Some(Aggregation::Rows) => None,
-            Some(_) => Some(known.ok_or("--aggregate needs the unit: use --columns unit=NAME")?),
+            Some(_) => Some(known.ok_or(TableError::MissingUnit)?),
         };
         Ok(())
     }
 
     /// Chooses the decimal mark of each column: by the option, or else by its own cells that are valid with only one mark,
     /// or else by those of the other columns.
-    fn choose_marks(&mut self) -> Result<(), String> {
+    fn choose_marks(&mut self) -> Result<(), TableError> {
         if let Some(decimal) = self.options.files.decimal {
             let mark = if decimal == Decimal::Point {
                 Mark::Point
@@ -238,8 +233,8 @@ impl<'t> Table<'t> {
     /// Passes each row to `take`, and returns the number of invalid rows that were skipped.
     fn rows(
         &self,
-        mut take: impl FnMut(u64, &[Cow<'_, str>]) -> Result<(), String>,
-    ) -> Result<u64, String> {
+        mut take: impl FnMut(u64, &[Cow<'_, str>]) -> Result<(), RowError>,
+    ) -> Result<u64, TableError> {
         let all = Rows::new(self.text, self.layout.separator)
             .filter(|row| row.line >= self.layout.header && !row.is_empty());
         let mut skipped = 0;
@@ -248,22 +243,21 @@ impl<'t> Table<'t> {
             let result = if row.extent.has_open_quote
                 || row.cells.iter().any(|cell| cell.form == Form::Broken)
             {
-                return Err(format!(
-                    "line {}: a quote is not closed where it should be",
-                    row.line
-                ));
+                return Err(TableError::UnclosedQuote { line: row.line });
             } else if cells.len() != self.names.len() {
-                Err(format!(
-                    "the row has {} cells, but the header has {}",
-                    cells.len(),
-                    self.names.len()
-                ))
+                Err(RowError::CellCount {
+                    actual: cells.len(),
+                    expected: self.names.len(),
+                })
             } else {
                 take(row.line, &cells)
             };
             match result {
                 Err(_) if self.skips() => skipped += 1,
-                result => result.map_err(|reason| format!("line {}: {reason}", row.line))?,
+                result => result.map_err(|reason| TableError::Row {
+                    line: row.line,
+                    reason,
+                })?,
             }
         }
         Ok(skipped)
@@ -272,21 +266,22 @@ impl<'t> Table<'t> {
     /// Passes each row to `take` as an exposure, with its cells.
     pub fn for_each_row(
         &self,
-        mut take: impl FnMut(&Row<'_>, &[Cow<'_, str>]) -> Result<(), String>,
-    ) -> Result<u64, String> {
+        mut take: impl FnMut(&Row<'_>, &[Cow<'_, str>]) -> Result<(), RowError>,
+    ) -> Result<u64, TableError> {
         self.rows(|line, cells| {
             let unit = self
                 .unit
                 .map_or_else(|| line.to_string().into(), |column| cells[column].clone());
             let name = &*cells[self.variant];
             if unit.is_empty() || name.is_empty() {
-                return Err(format!(
-                    "the {} is missing",
-                    if name.is_empty() { "variant" } else { "unit" }
-                ));
+                return Err(if name.is_empty() {
+                    RowError::MissingVariant
+                } else {
+                    RowError::MissingUnit
+                });
             }
             let time = self.time.map_or(Ok(0), |column| {
-                parse_time(&cells[column], &self.options.files)
+                parse_time(&cells[column], &self.options.files).map_err(RowError::Time)
             })?;
             take(
                 &Row {
@@ -305,7 +300,7 @@ impl<'t> Table<'t> {
     }
 
     /// Surveys all columns, and keeps the time column if each of its cells is a time.
-    fn count_cells(&mut self, mut time: Option<usize>) -> Result<Vec<Column>, String> {
+    fn count_cells(&mut self, mut time: Option<usize>) -> Result<Vec<Column>, TableError> {
         let mut columns = vec![Column::default(); self.names.len()];
         let is_time_required = self.options.files.columns.contains_key("time");
         self.rows(|line, cells| {
@@ -336,14 +331,18 @@ impl<'t> Table<'t> {
         Ok(columns)
     }
 
-    fn choose_variant(&mut self, known: Option<usize>, columns: &[Column]) -> Result<(), String> {
+    fn choose_variant(
+        &mut self,
+        known: Option<usize>,
+        columns: &[Column],
+    ) -> Result<(), TableError> {
         let has_few_values =
             |column: &usize| (2..=MAX_VARIANTS).contains(&columns[*column].values.len());
         let is_free = |column: &usize| {
             self.options
                 .segments
                 .iter()
-                .all(|name| self.column(name) != Ok(*column))
+                .all(|name| self.column(name).ok() != Some(*column))
         };
         let candidates: Vec<usize> = (0..columns.len())
             .filter(has_few_values)
@@ -360,23 +359,21 @@ impl<'t> Table<'t> {
                 *only
             }
             _ => {
-                return Err(format!(
-                    "cannot tell which column has the variant: use --columns variant=NAME (available: {})",
-                    self.names.join(", ")
-                ));
+                return Err(TableError::AmbiguousVariant {
+                    available: self.names.join(", "),
+                });
             }
         };
         if !has_few_values(&self.variant) {
-            return Err(format!(
-                "the column `{}` must have 2 to {MAX_VARIANTS} variants",
-                self.names[self.variant]
-            ));
+            return Err(TableError::VariantCount {
+                column: self.names[self.variant].clone(),
+            });
         }
         self.count_units(&columns[self.variant])
     }
 
     /// Counts the units of each variant, and finds those with several rows.
-    fn count_units(&mut self, variant: &Column) -> Result<(), String> {
+    fn count_units(&mut self, variant: &Column) -> Result<(), TableError> {
         let mut variants = variant.values.clone();
         let mut seen = BTreeSet::new();
         let mut repeated = BTreeSet::new();
@@ -398,7 +395,7 @@ impl<'t> Table<'t> {
         Ok(())
     }
 
-    fn choose_metrics(&mut self, columns: &[Column]) -> Result<(), String> {
+    fn choose_metrics(&mut self, columns: &[Column]) -> Result<(), TableError> {
         let is_used = |column: &usize| {
             [self.time, self.unit, Some(self.variant)].contains(&Some(*column))
                 || self.segments.contains(column)
@@ -432,16 +429,18 @@ impl<'t> Table<'t> {
                 .as_ref()
                 .filter(|_| !self.skips())
             {
-                return Err(format!(
-                    "line {line}, column {}: `{text}` is not a number; see --decimal, --metrics and --on-error",
-                    self.names[column]
-                ));
+                return Err(TableError::NotANumber {
+                    line: *line,
+                    column: self.names[column].clone(),
+                    text: text.clone(),
+                });
             }
             if let Some((line, text)) = self.ambiguous.get(&column) {
-                return Err(format!(
-                    "line {line}, column {}: the point in `{text}` may be a decimal mark or a thousands separator; use --decimal",
-                    self.names[column]
-                ));
+                return Err(TableError::AmbiguousMark {
+                    line: *line,
+                    column: self.names[column].clone(),
+                    text: text.clone(),
+                });
             }
             let keeps_bits = self.repeated.is_empty()
                 || !matches!(
@@ -452,7 +451,7 @@ impl<'t> Table<'t> {
                 .push((column, keeps_bits && !columns[column].has_other_than_bits));
         }
         if self.metrics.is_empty() {
-            return Err("no column holds numbers or booleans to compare".to_owned());
+            return Err(TableError::NoMetrics);
         }
         Ok(())
     }

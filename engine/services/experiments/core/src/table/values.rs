@@ -2,6 +2,7 @@
 
 use super::{
     Aggregation,
+    error::TableError,
     survey::{Reading, Table},
 };
 use crate::{Design, Join, text::count};
@@ -78,7 +79,7 @@ pub(super) fn add_values(
     table: &Table<'_>,
     design: &Design,
     join: &mut Join,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, TableError> {
     let mut missing = vec![0; table.metrics.len()];
     let mut add = |unit: &str, time: i64, values: &[Option<f64>]| {
         for (metric, ((_, is_binary), value)) in table.metrics.iter().zip(values).enumerate() {
@@ -148,7 +149,7 @@ pub(super) fn add_values(
 fn describe_repeats(
     table: &Table<'_>,
     repeated: &BTreeMap<String, Unit>,
-) -> Result<Option<String>, String> {
+) -> Result<Option<String>, TableError> {
     let Some(column) = table.unit.filter(|_| !repeated.is_empty()) else {
         return Ok(None);
     };
@@ -157,10 +158,10 @@ fn describe_repeats(
     let differing = repeated.values().filter_map(|unit| unit.differing).min();
     let explanation = match (table.options.aggregation, differing) {
         (None, Some(line)) => {
-            return Err(format!(
-                "line {line} repeats a `{column}` with other values, so the file does not have one row per unit: combine a \
-                 unit's rows with --aggregate sum, mean, max or first"
-            ));
+            return Err(TableError::RepeatedUnit {
+                line,
+                column: column.clone(),
+            });
         }
         (None, None) => "They have the same values, and count once",
         (Some(Aggregation::Sum), _) => "Their sum counts",

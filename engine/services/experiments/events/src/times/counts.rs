@@ -1,6 +1,6 @@
 //! Numeric timestamps.
 
-use super::{DAY, SECOND, YEARS, fraction};
+use super::{DAY, SECOND, YEARS, error::TimeErrorKind, fraction};
 use crate::cells::is_digits;
 
 /// The spreadsheet serial date of 1970-01-01.
@@ -16,7 +16,7 @@ pub enum Count {
 
 /// Parses a number, inferring its unit from its magnitude. Returns `None` for other cells, and for digits that may be a
 /// compact date.
-pub fn parse(cell: &str) -> Result<Option<Count>, String> {
+pub fn parse(cell: &str) -> Result<Option<Count>, TimeErrorKind> {
     let (integer, rest) = cell.split_at(cell.bytes().take_while(u8::is_ascii_digit).count());
     let decimals = match rest.as_bytes() {
         [] => "",
@@ -58,7 +58,7 @@ fn serial(integer: &str, decimals: &str) -> Option<i64> {
 }
 
 /// Parses a number such as `1.772460306e9`, unless rounding has lost its seconds.
-fn scientific(first: &str, rest: &str) -> Result<Option<Count>, String> {
+fn scientific(first: &str, rest: &str) -> Result<Option<Count>, TimeErrorKind> {
     let Some((decimals, exponent)) = rest.split_once(['e', 'E']) else {
         return Ok(None);
     };
@@ -72,7 +72,7 @@ fn scientific(first: &str, rest: &str) -> Result<Option<Count>, String> {
     // Spreadsheets write a plus sign in the exponent. Java does not, and drops only trailing zeros.
     let needed = if exponent.starts_with('+') { 9 } else { 6 };
     if decimals.len() < needed {
-        return Err("is a timestamp that was rounded by a spreadsheet: export the column as text, or with full precision".into());
+        return Err(TimeErrorKind::Rounded);
     }
     let digits = format!("{first}{decimals:0<power$}");
     let (integer, decimals) = digits.split_at(power + 1);

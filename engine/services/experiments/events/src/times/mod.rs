@@ -1,16 +1,18 @@
 //! Parses row timestamps.
 
 mod counts;
+mod error;
 mod iso;
 mod spelled;
 
 use crate::{
     Dates, Options,
-    cells::{is_digits, is_missing, quote},
+    cells::{is_digits, is_missing},
     evidence::Evidence,
-    zones::{self, HeaderZone},
+    zones::{self, HeaderZone, InvalidZone},
 };
 use counts::Count;
+use error::{TimeError, TimeErrorKind};
 use holdfast_money::table::{DateOrder, Day};
 use jiff::{
     Timestamp,
@@ -63,7 +65,7 @@ pub struct Times {
 }
 
 impl Times {
-    pub fn new(options: &Options) -> Result<Times, String> {
+    pub fn new(options: &Options) -> Result<Times, InvalidZone> {
         let order = options.dates.map(|dates| match dates {
             Dates::Dmy => DateOrder::DayFirst,
             Dates::Mdy => DateOrder::MonthFirst,
@@ -85,23 +87,20 @@ impl Times {
 
     /// Parses a cell into microseconds since 1970.
     #[inline]
-    pub fn read(&mut self, cell: &str, header: &HeaderZone, line: u64) -> Result<i64, String> {
+    pub fn read(&mut self, cell: &str, header: &HeaderZone, line: u64) -> Result<i64, TimeError> {
         self.line = line;
         let time = match iso::parse(cell) {
             Some((local, "Z")) => Ok(local),
             Some((local, zone)) => self
                 .resolve(local, zone, header)
                 .or_else(|_| self.read_other(cell, header)),
-            None if is_missing(cell) => return Err("the time is missing".into()),
+            None if is_missing(cell) => return Err(TimeError::Missing),
             None => self.read_other(cell, header),
         };
         match time {
             Ok(time) if YEARS.contains(&time) => Ok(time),
-            Ok(_) => Err(format!(
-                "{} is outside the supported years, 1990 to 2200",
-                quote(cell)
-            )),
-            Err(cause) => Err(format!("{} {cause}", quote(cell))),
+            Ok(_) => Err(TimeErrorKind::OutOfRange.in_cell(cell)),
+            Err(kind) => Err(kind.in_cell(cell)),
         }
     }
 
@@ -112,22 +111,19 @@ impl Times {
         cell: &str,
         header: &HeaderZone,
         line: u64,
-    ) -> Result<i64, String> {
+    ) -> Result<i64, TimeError> {
         let (before, _) = cell.split_once(':').unwrap_or_default();
         if before.len() <= 2 && is_digits(before) {
             return self.read(&[date, cell].join(" "), header, line);
         }
         if cell.len() <= 6 && is_digits(cell) {
-            return Err(format!(
-                "{} is not a valid time of day, such as 14:05:06",
-                quote(cell)
-            ));
+            return Err(TimeErrorKind::MalformedTimeOfDay.in_cell(cell));
         }
         self.read(cell, header, line)
     }
 
-    /// Parses formats other than ISO 8601. An error message is a sentence fragment that follows the quoted cell.
-    fn read_other(&mut self, cell: &str, header: &HeaderZone) -> Result<i64, String> {
+    /// Parses formats other than ISO 8601.
+    fn read_other(&mut self, cell: &str, header: &HeaderZone) -> Result<i64, TimeErrorKind> {
         match counts::parse(cell)? {
             Some(Count::Epoch(time)) => return Ok(time),
             Some(Count::Serial(local)) => {
@@ -139,9 +135,10 @@ impl Times {
             }
             None => {}
         }
-        let unreadable = || "is not a valid timestamp, such as 2026-03-02T14:05:06Z".to_owned();
-        let Spelling { date, clock, zone } = spelled::split(cell).ok_or_else(unreadable)?;
-        let written = self.written_day(&date).ok_or_else(unreadable)?;
+
+        let Spelling { date, clock, zone } =
+            spelled::split(cell).ok_or(TimeErrorKind::Malformed)?;
+        let written = self.written_day(&date).ok_or(TimeErrorKind::Malformed)?;
         let day = self.day_number(written)?;
         if clock.is_none() {
             self.guess(Guess::Midnight);
@@ -163,38 +160,38 @@ impl Times {
     }
 
     /// Determines the order of day and month, and returns the days since 1970.
-    fn day_number(&mut self, written: WrittenDay) -> Result<i64, String> {
+    fn day_number(&mut self, written: WrittenDay) -> Result<i64, TimeErrorKind> {
         let day = written.day;
         if written.has_short_year {
             if written.separator == Some('-') && self.dates.is_none() {
-                return Err("is ambiguous, because the year could be first or last: use a four-digit year, or set `dates` to `dmy` or `mdy`".into());
+                return Err(TimeErrorKind::AmbiguousYear);
             }
             self.guess(Guess::ShortYear);
         }
         let order = if written.separator == Some('.') && self.dates.is_none() {
             if day.order() == Some(DateOrder::MonthFirst) {
-                return Err(
-                    "is separated by dots but does not start with the day: set `dates` to `mdy`"
-                        .into(),
-                );
+                return Err(TimeErrorKind::DottedMonthFirst);
             }
             Some(DateOrder::DayFirst)
         } else {
             if let Day::Ordered(_, order) = day {
-                let proved = self.order.prove(order, self.line, "dates");
-                proved
-                    .map_err(|source| format!("has a day/month order that contradicts {source}"))?;
+                self.order
+                    .prove(order, self.line, "dates")
+                    .map_err(TimeErrorKind::ConflictingOrder)?;
             }
             self.order.choice()
         };
-        let date = day
-            .date(order)
-            .ok_or("is ambiguous, because the day or the month could be first: set `dates` to `dmy` or `mdy`")?;
+        let date = day.date(order).ok_or(TimeErrorKind::AmbiguousOrder)?;
         Ok(date.number())
     }
 
     /// Converts a local time to UTC. `zone` is the text that follows the time.
-    fn resolve(&mut self, local: i64, zone: &str, header: &HeaderZone) -> Result<i64, String> {
+    fn resolve(
+        &mut self,
+        local: i64,
+        zone: &str,
+        header: &HeaderZone,
+    ) -> Result<i64, TimeErrorKind> {
         let zone = zone.trim_ascii_start();
         if zone.is_empty() {
             return self.resolve_without_zone(local, header);
@@ -216,15 +213,17 @@ impl Times {
         }
         match zones::named(name) {
             Some(named) => self.resolve_with_offsets(local, offsets(&named, local)),
-            None => Err(format!(
-                "ends in {}, which is an unknown or ambiguous time zone: use an offset, or set `time_zone` to the zone \
-                 that it abbreviates",
-                quote(zone)
-            )),
+            None => Err(TimeErrorKind::UnknownZone {
+                zone: zone.to_owned(),
+            }),
         }
     }
 
-    fn resolve_without_zone(&mut self, local: i64, header: &HeaderZone) -> Result<i64, String> {
+    fn resolve_without_zone(
+        &mut self,
+        local: i64,
+        header: &HeaderZone,
+    ) -> Result<i64, TimeErrorKind> {
         let found = match (header, &self.zone) {
             (HeaderZone::Exact(zone), _) | (_, Some(zone)) => offsets(zone, local),
             (HeaderZone::Likely(zone), None) => {
@@ -232,10 +231,7 @@ impl Times {
                 offsets(zone, local)
             }
             (HeaderZone::Unclear(name), None) => {
-                return Err(format!(
-                    "has no time zone, and {} in the header is ambiguous: set `time_zone`",
-                    quote(name)
-                ));
+                return Err(TimeErrorKind::AmbiguousHeaderZone { zone: name.clone() });
             }
             (HeaderZone::None, None) => {
                 self.guess(Guess::Utc);
@@ -249,8 +245,8 @@ impl Times {
         &mut self,
         local: i64,
         offsets: Option<AmbiguousOffset>,
-    ) -> Result<i64, String> {
-        let offset = match offsets.ok_or("is outside the supported years, 1990 to 2200")? {
+    ) -> Result<i64, TimeErrorKind> {
+        let offset = match offsets.ok_or(TimeErrorKind::OutOfRange)? {
             AmbiguousOffset::Unambiguous { offset } => offset,
             AmbiguousOffset::Gap { before, .. } => {
                 self.guess(Guess::Gap);

@@ -8,7 +8,7 @@ pub use report::{DriftReport, DriftVerdict, FeatureDrift};
 
 use crate::names::Names;
 use holdfast_statistics::holm;
-use holdfast_tensor::{Data, Signature, Tensor};
+use holdfast_tensor::{Data, DataType, Signature, Tensor};
 
 /// The minimum number of rows on each side for a verdict.
 const FEWEST_ROWS: usize = 20;
@@ -127,32 +127,48 @@ fn mark_drifted(features: Vec<&mut FeatureDrift>, rows: Both<usize>) -> DriftVer
     }
 }
 
+/// The reason why a tensor cannot be compared. Its message follows the tensor's name.
+#[derive(Debug, thiserror::Error)]
+enum Incomparable {
+    #[error("is empty")]
+    Empty,
+    #[error("has the shape {shape:?}, but there are {rows} rows")]
+    RowCount { shape: Vec<usize>, rows: usize },
+    #[error("has the type {after}, but {before} in the reference")]
+    Type { before: DataType, after: DataType },
+    #[error("has more than {MAX_FEATURES} strings per row")]
+    TooManyStrings,
+    #[error("has rows of shape {after:?}, but {before:?} in the reference")]
+    RowShape {
+        before: Vec<usize>,
+        after: Vec<usize>,
+    },
+}
+
 /// Compares the features of one tensor, or returns the reason why they cannot be compared.
 fn compare(
     names: &Names,
     tensors: Both<&Tensor>,
     rows: Both<usize>,
-) -> Result<Vec<FeatureDrift>, String> {
+) -> Result<Vec<FeatureDrift>, Incomparable> {
     for (tensor, rows) in tensors.iter().zip(rows) {
         if tensor.data().is_empty() {
-            return Err("is empty".to_owned());
+            return Err(Incomparable::Empty);
         }
         if tensor.shape().first() != Some(&rows) {
-            return Err(format!(
-                "has the shape {:?}, but there are {rows} rows",
-                tensor.shape()
-            ));
+            return Err(Incomparable::RowCount {
+                shape: tensor.shape().to_vec(),
+                rows,
+            });
         }
     }
     let [before, after] = tensors.map(Tensor::datatype);
     if before != after {
-        return Err(format!(
-            "has the type {after}, but {before} in the reference"
-        ));
+        return Err(Incomparable::Type { before, after });
     }
     if tensors.iter().all(|tensor| tensor.row_len() > MAX_FEATURES) {
         if before.width().is_none() {
-            return Err(format!("has more than {MAX_FEATURES} strings per row"));
+            return Err(Incomparable::TooManyStrings);
         }
         let name = &names.spec.name;
         let [(means, deviations), (new_means, new_deviations)] = tensors.map(summarise);
@@ -164,9 +180,10 @@ fn compare(
     let [before, after] = tensors.map(Tensor::row_shape);
     let width = tensors[0].row_len();
     if width != tensors[1].row_len() {
-        return Err(format!(
-            "has rows of shape {after:?}, but {before:?} in the reference"
-        ));
+        return Err(Incomparable::RowShape {
+            before: before.to_vec(),
+            after: after.to_vec(),
+        });
     }
     let indexes = |data: &Data, at| (at..data.len()).step_by(width);
     let features = (0..width).map(|at| match tensors.map(Tensor::data) {

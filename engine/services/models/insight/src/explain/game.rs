@@ -1,6 +1,6 @@
 //! Runs the model, in batches, on mixtures of the explained row and a background row.
 
-use super::target::Target;
+use super::{error::ExplainError, target::Target};
 use holdfast_tensor::{Data, Model, Tensor};
 
 /// The maximum number of rows per batch.
@@ -78,7 +78,7 @@ impl<'a> Game<'a> {
         &mut self,
         background_row: usize,
         is_present: impl Fn(usize) -> bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), ExplainError> {
         let present = self
             .players
             .iter()
@@ -110,22 +110,24 @@ impl<'a> Game<'a> {
     }
 
     /// Returns the target's value for every row, in the order in which they were added.
-    pub fn finish(mut self) -> Result<Vec<f64>, String> {
+    pub fn finish(mut self) -> Result<Vec<f64>, ExplainError> {
         if self.rows > 0 {
             self.run()?;
         }
         Ok(self.values)
     }
 
-    fn run(&mut self) -> Result<(), String> {
+    fn run(&mut self) -> Result<(), ExplainError> {
         let mut inputs = Vec::new();
         for (data, instance) in self.batch.iter_mut().zip(self.row) {
             let data = std::mem::replace(data, Data::zeros(instance.datatype(), 0));
             let shape = [&[self.rows], instance.row_shape()].concat();
-            inputs.push(Tensor::new(shape, data).map_err(|mismatch| mismatch.0)?);
+            inputs.push(Tensor::new(shape, data)?);
         }
-        let outputs = (self.model.run(&inputs))
-            .map_err(|failed| format!("the model failed on background values: {failed}"))?;
+        let outputs = self
+            .model
+            .run(&inputs)
+            .map_err(ExplainError::BackgroundFailed)?;
         self.values.extend(self.target.read(&outputs, self.rows)?);
         (self.rows, self.bytes) = (0, 0);
         Ok(())

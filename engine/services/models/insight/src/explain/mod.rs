@@ -1,10 +1,12 @@
 //! Attributes a prediction to the input features, using interventional Shapley values.
 
+mod error;
 mod game;
 mod shapley;
 mod target;
 
 use crate::{names::Names, table};
+use error::ExplainError;
 use game::Game;
 use holdfast_tensor::{Model, Signature, Tensor};
 use schemars::JsonSchema;
@@ -58,6 +60,17 @@ pub fn explain(
     target: Option<&str>,
     max_rows: usize,
 ) -> Result<PredictionExplanation, String> {
+    attribute(model, columns, row, background, target, max_rows).map_err(|error| error.to_string())
+}
+
+fn attribute(
+    model: &dyn Model,
+    columns: &[String],
+    row: &[Tensor],
+    background: &[Tensor],
+    target: Option<&str>,
+    max_rows: usize,
+) -> Result<PredictionExplanation, ExplainError> {
     let signature = model.signature();
     let available = check(signature, row, background)?;
     let candidates = spread(available.min(MAX_BACKGROUND), available);
@@ -66,9 +79,7 @@ pub fn explain(
     let chosen = spread(plan.background, candidates.len());
     let chosen: Vec<usize> = chosen.into_iter().map(|at| candidates[at]).collect();
 
-    let outputs = model
-        .run(row)
-        .map_err(|failed| format!("the model failed on the row: {failed}"))?;
+    let outputs = model.run(row).map_err(ExplainError::RowFailed)?;
     let target = Target::find(&signature.outputs, &outputs, target)?;
     let game = Game::new(model, &target, row, background, &players);
     let solution = plan.solve(game, &chosen, target.value)?;
@@ -83,10 +94,7 @@ pub fn explain(
             let share = shares.next_if(|(player, _)| **player == (input, at));
             let (contribution, error) = share.map_or((0.0, 0.0), |(_, share)| *share);
             if !(contribution.is_finite() && error.is_finite() && solution.base.is_finite()) {
-                return Err(format!(
-                    "the values of `{}` are too large to explain",
-                    target.name
-                ));
+                return Err(ExplainError::Overflow { name: target.name });
             }
             let name = names.get(at);
             let value = row[input].data().show(at);
@@ -116,17 +124,23 @@ fn spread(count: usize, all: usize) -> Vec<usize> {
 }
 
 /// Checks that the row and the background match the model and each other. Returns the number of background rows.
-fn check(signature: &Signature, row: &[Tensor], background: &[Tensor]) -> Result<usize, String> {
+fn check(
+    signature: &Signature,
+    row: &[Tensor],
+    background: &[Tensor],
+) -> Result<usize, ExplainError> {
     let available = background.first().map_or(0, Tensor::rows);
     if available == 0 {
-        return Err("an explanation requires background rows, but there are none".to_owned());
+        return Err(ExplainError::NoBackground);
     }
     let expected = signature.inputs.len();
-    for (whose, actual) in [("row", row.len()), ("background", background.len())] {
+    for (side, actual) in [("row", row.len()), ("background", background.len())] {
         if actual != expected {
-            return Err(format!(
-                "the {whose} has {actual} inputs, but the model has {expected}"
-            ));
+            return Err(ExplainError::InputCount {
+                side,
+                actual,
+                expected,
+            });
         }
     }
     for (spec, (instance, reference)) in signature.inputs.iter().zip(row.iter().zip(background)) {
@@ -134,22 +148,27 @@ fn check(signature: &Signature, row: &[Tensor], background: &[Tensor]) -> Result
         let datatype = instance.datatype();
         let shape = instance.shape();
         if shape.first() != Some(&1) || instance.data().is_empty() {
-            return Err(format!(
-                "an explanation requires exactly one row, but input `{name}` has the shape {shape:?}"
-            ));
+            return Err(ExplainError::RowCount {
+                name: name.clone(),
+                shape: shape.to_vec(),
+            });
         }
         if datatype != spec.datatype || !spec.fits(shape) {
-            return Err(format!(
-                "input `{name}` is {datatype} {shape:?}, but the model expects {spec}"
-            ));
+            return Err(ExplainError::InputMismatch {
+                datatype,
+                shape: shape.to_vec(),
+                spec: Box::new(spec.clone()),
+            });
         }
         let shape = [&[available], instance.row_shape()].concat();
         if (reference.datatype(), reference.shape()) != (datatype, &shape[..]) {
-            return Err(format!(
-                "input `{name}` of the background is {} {:?}, but the row requires {datatype} {shape:?}",
-                reference.datatype(),
-                reference.shape()
-            ));
+            return Err(ExplainError::BackgroundMismatch {
+                name: name.clone(),
+                actual_type: reference.datatype(),
+                actual_shape: reference.shape().to_vec(),
+                datatype,
+                shape,
+            });
         }
     }
     Ok(available)

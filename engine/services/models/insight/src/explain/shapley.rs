@@ -1,6 +1,6 @@
 //! Computes Shapley values within a budget of rows.
 
-use super::game::Game;
+use super::{error::ExplainError, game::Game};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
@@ -39,7 +39,7 @@ pub(super) struct Solution {
 
 impl Plan {
     /// Uses as many background rows as the budget allows, then picks the best method that still fits.
-    pub fn new(players: usize, available: usize, max_rows: usize) -> Result<Plan, String> {
+    pub fn new(players: usize, available: usize, max_rows: usize) -> Result<Plan, ExplainError> {
         // The explained row runs once, and each background row once.
         let budget = max_rows.min(LARGEST_BUDGET);
         let to_enumerate = ((1_usize << players.min(30)) - 1).max(1);
@@ -47,10 +47,11 @@ impl Plan {
         let cheapest = to_enumerate.min(1 + FEWEST_PAIRS * per_pair);
         let needed = 1 + cheapest * available.min(FEWEST_BACKGROUND);
         if budget < needed {
-            return Err(format!(
-                "too many features to explain: {players} differ from the background, so the model must run on at least \
-                 {needed} rows, but the budget is {budget}"
-            ));
+            return Err(ExplainError::OverBudget {
+                players,
+                needed,
+                budget,
+            });
         }
         let background = available.min((budget - 1) / cheapest);
         let per_row = (budget - 1) / background;
@@ -73,7 +74,7 @@ impl Plan {
     }
 
     /// Computes the Shapley values against the given background rows. `value` is the output with all players present.
-    pub fn solve(&self, game: Game, rows: &[usize], value: f64) -> Result<Solution, String> {
+    pub fn solve(&self, game: Game, rows: &[usize], value: f64) -> Result<Solution, ExplainError> {
         match self.method {
             _ if self.players == 0 => Ok(Solution {
                 base: value,
@@ -90,7 +91,7 @@ fn enumerate(
     players: usize,
     rows: &[usize],
     value: f64,
-) -> Result<Solution, String> {
+) -> Result<Solution, ExplainError> {
     let everyone = (1_usize << players) - 1;
     for coalition in 0..everyone {
         for &row in rows {
@@ -132,7 +133,7 @@ fn sample(
     pairs: usize,
     rows: &[usize],
     value: f64,
-) -> Result<Solution, String> {
+) -> Result<Solution, ExplainError> {
     let mut random = ChaCha8Rng::seed_from_u64(0);
     let orders: Vec<_> = (0..rows.len() * pairs)
         .map(|_| shuffled(players, &mut random))

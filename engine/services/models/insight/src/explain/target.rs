@@ -1,5 +1,6 @@
 //! Chooses the output feature to explain.
 
+use super::error::ExplainError;
 use crate::names::Names;
 use holdfast_tensor::{Spec, Tensor};
 
@@ -24,7 +25,7 @@ impl Target {
         specs: &[Spec],
         outputs: &[Tensor],
         requested: Option<&str>,
-    ) -> Result<Target, String> {
+    ) -> Result<Target, ExplainError> {
         let names = Names::of(specs, outputs, &[]);
         let usable = (0..names.len()).filter(|&output| {
             let tensor = &outputs[output];
@@ -32,7 +33,7 @@ impl Target {
         });
         let usable: Vec<usize> = usable.collect();
         let Some(&first) = usable.first() else {
-            return Err("the model has no numeric per-row output".to_owned());
+            return Err(ExplainError::NoNumericOutput);
         };
         let with_largest = |&output: &usize| (output, largest(&outputs[output]));
         let (output, at) = match requested {
@@ -59,17 +60,18 @@ impl Target {
                     let all = usable
                         .iter()
                         .map(|&at| list(&names[at], outputs[at].row_len()));
-                    let all = all.collect::<Vec<_>>().join(", ");
-                    format!("numeric target `{requested}` not found; choose one of {all}")
+                    let available = all.collect::<Vec<_>>().join(", ");
+                    ExplainError::UnknownTarget {
+                        requested: requested.to_owned(),
+                        available,
+                    }
                 })?
             }
         };
         let name = names[output].get(at);
         let value = outputs[output].data().number(at).unwrap_or_default();
         if !value.is_finite() {
-            return Err(format!(
-                "`{name}` is {value} for this row, which cannot be explained"
-            ));
+            return Err(ExplainError::NonFiniteTarget { name, value });
         }
         Ok(Target {
             name,
@@ -82,17 +84,17 @@ impl Target {
     }
 
     /// Returns the target's value in each row of a batch.
-    pub fn read(&self, outputs: &[Tensor], rows: usize) -> Result<Vec<f64>, String> {
+    pub fn read(&self, outputs: &[Tensor], rows: usize) -> Result<Vec<f64>, ExplainError> {
         let name = &self.name;
         let data = outputs.get(self.output).map(Tensor::data);
         let Some(data) = data.filter(|data| data.len() == rows * self.width) else {
-            return Err(format!("the model does not return one `{name}` per row"));
+            return Err(ExplainError::OutputCount { name: name.clone() });
         };
         let values = (0..rows).map(|row| data.number(row * self.width + self.at));
         let finite = values.map(|value| value.filter(|value| value.is_finite()));
-        finite.collect::<Option<_>>().ok_or_else(|| {
-            format!("`{name}` is NaN or infinite for some rows with background values")
-        })
+        finite
+            .collect::<Option<_>>()
+            .ok_or_else(|| ExplainError::NonFiniteBackground { name: name.clone() })
     }
 }
 

@@ -10,7 +10,7 @@ use std::{
     env,
     error::Error as _,
     fs::File,
-    io::Read as _,
+    io::{self, Read as _},
     path::{Path, PathBuf},
     sync::{Arc, Mutex, PoisonError},
 };
@@ -22,33 +22,56 @@ const NO_TELEMETRY: &str = "ORT_DISABLE_TELEMETRY";
 /// The library loaded in this process. `ort` allows only one library and one environment.
 static OPENED: Mutex<Option<(PathBuf, Environment)>> = Mutex::new(None);
 
+/// The reason why the library cannot be opened.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum LibraryError {
+    #[error("{} is truncated", .file.display())]
+    Truncated { file: PathBuf },
+    #[error("this process has already loaded {}", .file.display())]
+    AlreadyLoaded { file: PathBuf },
+    #[error("the path is neither a file nor a directory")]
+    SpecialFile,
+    #[error("the directory does not contain libonnxruntime")]
+    NotFound,
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error(transparent)]
+    Environment(#[from] ort::Error),
+    #[error("{0}")]
+    Load(String),
+    #[error("{0}")]
+    Panicked(String),
+}
+
 /// Opens the library at `path` or in that directory, unless it is already open.
-pub(super) fn open(path: &Path) -> Result<Environment, String> {
+pub(super) fn open(path: &Path) -> Result<Environment, LibraryError> {
     let file = find(path)?;
     if is_cut_short(&file) == Some(true) {
-        return Err(format!("{} is truncated", file.display()));
+        return Err(LibraryError::Truncated { file });
     }
     let mut opened = OPENED.lock().unwrap_or_else(PoisonError::into_inner);
     match &*opened {
         Some((first, environment)) if *first == file => Ok(environment.clone()),
-        Some((first, _)) => Err(format!(
-            "this process has already loaded {}",
-            first.display()
-        )),
+        Some((first, _)) => Err(LibraryError::AlreadyLoaded {
+            file: first.clone(),
+        }),
         None => Ok(opened.insert((file.clone(), start(&file)?)).1.clone()),
     }
 }
 
-fn start(file: &Path) -> Result<Environment, String> {
+fn start(file: &Path) -> Result<Environment, LibraryError> {
     switch_telemetry_off();
-    let builder = ort::init_from(file).map_err(|error| match &error {
-        ort::LoadDynamicError::Dlopen { error, .. } => error.source().unwrap_or(error).to_string(),
-        _ => error.to_string(),
+    let builder = ort::init_from(file).map_err(|error| {
+        LibraryError::Load(match &error {
+            ort::LoadDynamicError::Dlopen { error, .. } => {
+                error.source().unwrap_or(error).to_string()
+            }
+            _ => error.to_string(),
+        })
     })?;
     // Every failure is also returned as an error, so the log is redundant.
     let builder = builder.with_logger(Arc::new(|_, _, _, _, _| {}));
-    let environment = builder.with_telemetry(false).build();
-    let environment = environment.map_err(|error| error.to_string())?;
+    let environment = builder.with_telemetry(false).build()?;
     environment.set_log_level(LogLevel::Fatal);
     Ok(environment)
 }
@@ -66,14 +89,14 @@ pub fn switch_telemetry_off() {
     }
 }
 
-fn find(path: &Path) -> Result<PathBuf, String> {
-    let path = path.canonicalize().map_err(|error| error.to_string())?;
+fn find(path: &Path) -> Result<PathBuf, LibraryError> {
+    let path = path.canonicalize()?;
     if path.is_file() {
         return Ok(path);
     }
     // The loader would block forever on a pipe.
     if !path.is_dir() {
-        return Err("the path is neither a file nor a directory".to_owned());
+        return Err(LibraryError::SpecialFile);
     }
     let pythons = entries(&path.join("lib"), "python");
     let packages = (pythons.iter()).map(|python| python.join("site-packages/onnxruntime/capi"));
@@ -81,10 +104,8 @@ fn find(path: &Path) -> Result<PathBuf, String> {
     let files = (directories.into_iter().chain(packages))
         .flat_map(|directory| entries(&directory, "libonnxruntime."));
     let mut libraries = files.filter(|file| is_shared_library(file));
-    let file = libraries
-        .next()
-        .ok_or("the directory does not contain libonnxruntime")?;
-    file.canonicalize().map_err(|error| error.to_string())
+    let file = libraries.next().ok_or(LibraryError::NotFound)?;
+    Ok(file.canonicalize()?)
 }
 
 /// Whether it is a file such as `libonnxruntime.so.1.32.0` or `libonnxruntime.1.32.0.dylib`.

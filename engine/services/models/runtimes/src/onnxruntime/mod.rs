@@ -36,7 +36,9 @@ impl OnnxRuntime {
     /// Calls [`switch_telemetry_off`]. If other threads may run C code that reads environment variables, such as the
     /// DNS resolver, call that function before starting them.
     pub fn open(library: &Path, threads: usize) -> Result<OnnxRuntime, String> {
-        let environment = guarded(LIBRARY, String::from, || library::open(library));
+        let environment = guarded(LIBRARY, library::LibraryError::Panicked, || {
+            library::open(library)
+        });
         let environment = environment.map_err(|reason| {
             format!(
                 "cannot use {} as {LIBRARY}: {reason}. Install version 1.{} or later, for example with `pip install \
