@@ -1,6 +1,7 @@
 //! The fast path for times in ISO 8601.
 
 use super::{DAY, SECOND, fraction};
+use jiff::civil::Date;
 
 /// Parses `2026-03-02T14:05:06` with an optional fraction. Returns the local time in microseconds since 1970, and the
 /// remaining text.
@@ -35,18 +36,14 @@ pub fn parse(cell: &str) -> Option<(i64, &str)> {
     }
 }
 
-/// Returns the days since 1970, if the date exists.
+/// Returns the days since 1970, if the date exists. The year has four digits, and the month and day have two.
 #[inline(always)]
 fn day_number(year: u32, month: u32, day: u32) -> Option<i64> {
-    const BEFORE_MONTH: [u32; 13] = [0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334, 365];
-    const BEFORE_1970: i64 = 719_162;
-    if year == 0 || day == 0 || !(1..=12).contains(&month) {
+    const EPOCH: Date = Date::constant(1970, 1, 1);
+    // jiff has a year 0, which the slow path handles.
+    if year == 0 {
         return None;
     }
-    let is_leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
-    let after = |months: u32| BEFORE_MONTH[months as usize] + u32::from(is_leap && months >= 2);
-    let of_year = after(month - 1) + day - 1;
-    let past = year - 1;
-    let days = past * 365 + past / 4 - past / 100 + past / 400 + of_year;
-    (of_year < after(month)).then(|| i64::from(days) - BEFORE_1970)
+    let date = Date::new(year as i16, month as i8, day as i8).ok()?;
+    Some(date.duration_since(EPOCH).as_hours() / 24)
 }
