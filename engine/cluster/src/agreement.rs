@@ -4,7 +4,7 @@
 //! before, or if it joined a cluster that does. That ends when no member has `[auth]` any more. A node that never had it
 //! stays open, so authentication can be enabled node by node.
 
-use crate::{config::Config, maintenance::Summary, replica::VERSION_TIMEOUT, wire::Alarm};
+use crate::{config::Config, replica::VERSION_TIMEOUT, summary::Summary, wire::Alarm};
 use futures_util::future::join_all;
 use holdfast_api::budget::Budgets;
 use holdfast_host::{Disk, OpenMode, write_durably};

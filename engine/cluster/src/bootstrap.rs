@@ -1,45 +1,20 @@
 //! Opens the data directory, once the other members have confirmed that it belongs to their cluster.
 
+pub use crate::join_error::JoinError;
 pub use crate::lineage::{Start, persist_data_id, same_cluster_check};
 use crate::{
     config::Config,
-    data_dir::{DataDir, DataDirError, Identity},
-    lineage::{Lineage, confirm, lineage},
+    data_dir::{DataDir, DataDirError, Identity, Lineage},
+    lineage::{confirm, lineage},
 };
 use holdfast_host::Host;
-use holdfast_replica::{Mutant, RecoveryId, StartError};
+use holdfast_replica::{Mutant, RecoveryId};
 use rand_chacha::rand_core::RngCore;
 use std::time::Duration;
 
 /// The number of retries when another process holds the directory lock, and the interval between them.
 const LOCK_RETRIES: u32 = 20;
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(100);
-
-/// The reason a node may not join its cluster. The node's own error type has the same variants, with advice for the
-/// operator.
-#[derive(Debug, thiserror::Error)]
-pub enum JoinError {
-    #[error(transparent)]
-    Folder(#[from] DataDirError),
-    #[error(transparent)]
-    Replica(#[from] StartError),
-    #[error("{}", holdfast_replica::left_behind(others))]
-    LeftBehind { others: Vec<u64> },
-    #[error("nodes {others:?} have the data of another cluster")]
-    OtherData { others: Vec<u64> },
-    #[error("this node bootstrapped its own cluster, separate from nodes {others:?}")]
-    BeganAnew { others: Vec<u64> },
-    #[error("this node has no data, but node {by} lists it as a member")]
-    Called { by: u64 },
-    #[error("this node was recovered, but nodes {others:?} still have a leader")]
-    StillThere { others: Vec<u64> },
-    #[error("nodes {others:?} were also recovered")]
-    RecoveredToo { others: Vec<u64> },
-    #[error("this node was recovered, but nodes {others:?} have newer data")]
-    NewerData { others: Vec<u64> },
-    #[error("this node's recovery was rejected at an earlier start")]
-    RecoveryRefused,
-}
 
 /// Locks the data directory of a member. `among_peers` is the host that connects to other members.
 pub async fn open(

@@ -18,7 +18,7 @@
 //! <data>/restoring   exists while `engine restore` writes the directory
 //! ```
 
-use crate::{config::group_of, lineage::Lineage, replica::store_options};
+use crate::{config::group_of, replica::store_options};
 use holdfast_host::{Disk, FileId, read_file, write_durably};
 use holdfast_replica::{RecoveryId, StoreError, StoreOptions, check_files};
 use serde::{Deserialize, Serialize};
@@ -38,6 +38,16 @@ const SEALED: u32 = 3;
 const CHECKSUMMED: u32 = 4;
 /// Held while a running node changes its identity file, which two tasks can do.
 static IDENTITY_WRITE_LOCK: std::sync::Mutex<()> = std::sync::Mutex::new(());
+
+/// The initial members and the last recovery of a cluster. Nodes with different lineages have different data.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Lineage {
+    /// The IDs of the initial members, in ascending order.
+    pub initial_members: Vec<u64>,
+    /// The last recovery.
+    pub recovery: RecoveryId,
+}
+
 /// Maximum size of the identity file.
 const MAX_IDENTITY_BYTES: u64 = 64 << 10;
 /// The name of the tables file.

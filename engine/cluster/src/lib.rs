@@ -25,6 +25,7 @@ mod disk_start;
 mod group_bootstrap;
 #[doc(hidden)]
 pub mod groups;
+mod join_error;
 #[doc(hidden)]
 pub mod known_peers;
 mod lineage;
@@ -38,6 +39,7 @@ pub mod recover;
 pub mod repair;
 #[doc(hidden)]
 pub mod replica;
+mod summary;
 #[doc(hidden)]
 pub mod supervision;
 #[doc(hidden)]

@@ -3,9 +3,9 @@
 //! not start if a recovery has separated its data from the running cluster.
 
 use crate::{
-    bootstrap::JoinError,
     config::{Config, group_of},
-    data_dir::{self, DataDir, Identity, Recovered},
+    data_dir::{self, DataDir, Identity, Lineage, Recovered},
+    join_error::JoinError,
     recover::reach_in,
 };
 use holdfast_host::{
@@ -29,15 +29,6 @@ const RECOVERY_WAIT_TIMEOUTS: u32 = 5;
 /// without a leader connects less often: it must first detect the leader's absence, and it backs off after each failed
 /// attempt.
 const BOOTSTRAP_WAIT_TIMEOUTS: u32 = 10;
-
-/// The initial members and the last recovery of a cluster. Nodes with different lineages have different data.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Lineage {
-    /// The IDs of the initial members, in ascending order.
-    pub initial_members: Vec<u64>,
-    /// The last recovery.
-    pub recovery: RecoveryId,
-}
 
 impl Lineage {
     fn group(&self, config: &Config) -> u64 {

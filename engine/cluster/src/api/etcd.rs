@@ -1,7 +1,6 @@
 //! Connects the etcd API to the node's components.
 
-use super::backup::Backups;
-use crate::config::Config;
+use crate::{backup::Backups, config::Config};
 use holdfast_api::{Backend, Planted, auth::Actor};
 use holdfast_kv::etcd::{Etcd, EtcdParts, Pulse};
 use std::{net::SocketAddr, sync::Arc};

@@ -9,11 +9,11 @@ mod health;
 mod metrics;
 mod table;
 
-pub(crate) use backup::Backups;
 pub use backup::blobs_disabled;
 pub use table::{MANIFEST, SERVICE};
 
 use crate::{
+    backup::Backups,
     config::{BackupSection, Config, S3Section},
     data_dir::PENDING_AUDIT,
     groups::Groups,

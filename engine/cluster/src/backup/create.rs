@@ -5,7 +5,7 @@ use super::{
     cut::{Captured, Cut},
     format::{Encoder, FRAME_BYTES},
 };
-use crate::{Mutant, data_dir::replica_of, maintenance::Maintenance};
+use crate::{Mutant, maintenance::Maintenance};
 use bytes::Bytes;
 use holdfast_api::{BrokenOff, Problem, ProblemKind, backend::unread, rfc3339};
 use holdfast_blobs::{BlobId, BlobInfo, Blobs, StoreError};
@@ -45,7 +45,8 @@ pub(crate) struct Backup {
 }
 
 impl Backup {
-    /// Captures the data of all groups. Take one backup at a time, and call [`clean_up`](Backup::clean_up) after each.
+    /// Captures the data of all groups. Take one backup at a time, and call
+    /// [`clean_up`](super::temp_files::clean_up) after each.
     pub async fn take(
         node: &Maintenance,
         origin: Origin,
@@ -115,15 +116,6 @@ impl Backup {
         })
     }
 
-    /// Removes the temporary copies of tables.
-    pub async fn clean_up(node: &Maintenance) {
-        for part in [TABLES].into_iter().chain(node.catalog.table_groups()) {
-            let path = temp_path_of(node, part);
-            // If removal fails, the next backup reports it.
-            let _ = node.host.blocking(move |disk| disk.remove(&path)).await;
-        }
-    }
-
     /// Sends the whole backup, subject to backpressure from the receiver. Returns the number of bytes sent.
     pub async fn send(self, chunks: &mpsc::Sender<Result<Bytes, BrokenOff>>) -> io::Result<u64> {
         let mut out = Out {
@@ -149,12 +141,6 @@ impl Backup {
         out.send(Frame::End).await?;
         Ok(out.sent)
     }
-}
-
-/// Returns the path for a temporary copy of a part. Only tables are copied. Files ending in `.tmp` are removed at
-/// startup.
-pub(super) fn temp_path_of(node: &Maintenance, part: &str) -> PathBuf {
-    replica_of(&node.data).join(format!("backup-{part}.tmp"))
 }
 
 struct Out<'a> {

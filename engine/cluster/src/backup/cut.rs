@@ -4,7 +4,10 @@
 //! If every read finds the noted index, the cluster had exactly these states between the two rounds. No clock is
 //! involved. Pausing the members' proposals only makes that outcome likely.
 
-use super::{Backup, GroupPosition, TABLES, create::temp_path_of};
+use super::{
+    GroupPosition, TABLES,
+    temp_files::{clean_up, temp_path_of},
+};
 use crate::{groups::Group, maintenance::Maintenance, replica::VERSION_TIMEOUT};
 use holdfast_api::{Problem, ProblemKind, backend::unread};
 use holdfast_host::BoxFuture;
@@ -71,7 +74,7 @@ impl Cut {
                 if let Some(cut) = Cut::take_while_paused(node).await? {
                     return Ok(cut);
                 }
-                Backup::clean_up(node).await;
+                clean_up(node).await;
             }
             if !has_old_member(node).await {
                 let detail = "the cluster's writes did not pause long enough for a consistent backup: try again";

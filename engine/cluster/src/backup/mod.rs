@@ -25,6 +25,8 @@ mod name;
 mod reset_time;
 mod restore;
 pub(crate) mod schedule;
+mod stream;
+mod temp_files;
 
 pub use crate::compat::backup_aliases::*;
 #[doc(hidden)]
@@ -40,6 +42,7 @@ pub use name::BackupName;
 #[doc(hidden)]
 pub use reset_time::{Redated, ResetError, future_time};
 pub use restore::{Target, check, check_with, restore, restore_and_reset_time};
+pub(crate) use stream::Backups;
 
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, io, path::PathBuf};

@@ -3,8 +3,8 @@
 //! A node removes only the backups of its own cluster's history. The others may be all that is left of a cluster that has
 //! lost its disks, or may belong to the production cluster that this one was restored from.
 
-use super::{BackupName, Recipients, name};
-use crate::{api::Backups, config::BackupSection};
+use super::{BackupName, Backups, Recipients, name};
+use crate::config::BackupSection;
 use holdfast_api::auth::Actor;
 use holdfast_objects::{S3Section, Store, Upload};
 use holdfast_planted::{minority::Mutant, planted};

@@ -1,7 +1,9 @@
 //! The recent load of the cluster, computed from the counters in the members' summaries.
 
-use super::overview::Summary;
-use crate::wire::overview::{LoadSample, ServiceLoad};
+use crate::{
+    summary::Summary,
+    wire::overview::{LoadSample, ServiceLoad},
+};
 use holdfast_api::metrics::Latencies;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -119,7 +121,7 @@ impl Rates {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::maintenance::overview::Requests;
+    use crate::summary::Requests;
 
     /// A node whose requests all took between 1 and 2.5 ms.
     fn summary(uptime_ms: u64, count: u64, errors: u64) -> Summary {

@@ -12,7 +12,6 @@ mod space;
 mod split_brain;
 
 pub(crate) use alarms::Reading;
-pub(crate) use overview::Summary;
 
 use crate::{
     Catalog, Mutant,

@@ -3,6 +3,7 @@
 use super::{Maintenance, Reading};
 use crate::{
     process,
+    summary::{Requests, Summary},
     wire::{
         Alarm,
         cluster::ClusterMember,
@@ -12,30 +13,11 @@ use crate::{
 use holdfast_api::rfc3339;
 use holdfast_host::UnixTime;
 use holdfast_replica::Status;
-use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, sync::atomic::Ordering::Relaxed};
 
 /// The limits that keep a summary well below the size of a report.
 const MAX_ALARMS: usize = 20;
 const MAX_ALARM_BYTES: usize = 400;
-
-/// The part of a member's report from which overviews are made.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Summary {
-    pub health: MemberHealth,
-    pub groups: Vec<GroupOverview>,
-    pub requests: BTreeMap<String, Requests>,
-}
-
-/// The requests to one service since a node started.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Requests {
-    /// The cumulative counts of the latency histogram.
-    pub buckets: Vec<u64>,
-    pub errors: u64,
-}
 
 /// The results of background work that a summary reports.
 #[derive(Default)]

@@ -7,15 +7,15 @@ use std::collections::BTreeMap;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `GroupRecord`")]
-pub use crate::members::GroupRecord as Founding;
+pub use crate::GroupRecord as Founding;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `MembershipError`")]
-pub use crate::members::MembershipError as GroupRefusal;
+pub use crate::MembershipError as GroupRefusal;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `SameClusterCheck`")]
-pub use crate::start::SameClusterCheck as Kin;
+pub use crate::SameClusterCheck as Kin;
 
 impl Members {
     #[doc(hidden)]

@@ -9,88 +9,74 @@
 //! - The stored term never decreases, the stored vote never changes within its term, and the stored log has no gaps.
 //! - Entries are applied exactly once and in log order, both in memory and on disk.
 //! - An installed snapshot holds the state at its index, and only advances the applied index.
+//!
+//! The modules, from the top down:
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | [`tasks`] | Background work of services |
+//! | `driver` | The handles, and the tasks that run a replica on a host |
+//! | `transport` | Connections between replicas |
+//! | `node` | What the replicas of one node share |
+//! | `status` | What a replica reports |
+//! | `core` | [`Replica`] |
+//! | `storage` | [`Store`], and the other files in a replica's directory |
+//! | `snapshot` | Writing, sending and receiving snapshot files |
+//! | `state` | The replicated [`State`], sessions and the format of entries |
+//! | `membership` | Members, groups and recovery ids |
+//! | `machine` | The traits that a service implements |
 
-mod backup;
-mod clock;
 mod compat;
-mod control;
 mod core;
-mod disk_machine;
-mod disk_task;
 mod driver;
-mod envelope;
-mod epochs;
-mod exclusion;
-mod groups;
-mod hints;
-mod marks;
-mod members;
-mod message;
+mod error;
+mod machine;
+mod membership;
 mod mutant;
-mod node_state;
-mod observer;
-mod recovery;
-mod segment_files;
-mod segment_machine;
-mod sessions;
-mod settings;
+mod node;
 mod snapshot;
-mod stall;
-mod start;
 mod state;
-mod state_files;
-mod state_machine;
 mod status;
 mod storage;
-mod store;
 pub mod tasks;
-mod timings;
-mod transfer;
 mod transport;
-mod verify;
-#[doc(hidden)]
-pub mod wire;
 
-pub use crate::core::{Event, Output, Replica};
-pub use backup::{Captured, PendingCapture, Restored};
-#[doc(hidden)]
-pub use clock::{ClusterClock, MAX_CLOCK_OFFSET};
+pub use crate::core::{
+    Consistency, DiskApplied, Event, Message, Output, Rejection, Replica, Settings,
+};
 pub use compat::*;
-pub use disk_machine::{
-    DiskApplied, DiskCommand, DiskMachine, DiskMachineError, KnownParts, PinnedFile, PinnedPart,
-    SharedFiles,
+pub use driver::{
+    Captured, DiskHandle, Extras, GroupConfig, GroupReaches, Observer, PendingCapture,
+    ReplicaConfig, ReplicaHandle, StartError, reach_of_groups, verify_replica,
 };
-pub use disk_task::{DiskAccess, DiskHandle, Standing};
-pub use driver::{Cluster, ReplicaHandle};
-pub use envelope::{ENVELOPE_BYTES, Envelope, RequestId, Session, Target};
-pub use epochs::EPOCHS_FILE;
-pub use exclusion::mark_unusable;
-pub use groups::{GroupConfig, GroupReaches, reach_of_groups};
-pub use marks::Mark;
-pub use members::{GroupCommand, GroupRecord, Members, MembershipError};
-pub use message::Message;
+pub use error::StoreError;
+pub use machine::{
+    Command, CorruptSnapshot, DiskAccess, DiskCommand, DiskMachine, DiskMachineError,
+    FIRST_MACHINE, KnownParts, PinnedFile, PinnedPart, ReadError, SegmentFiles, SegmentMachine,
+    SharedFiles, SnapshotSource, StateFiles, StateMachine, state_directory,
+};
+pub use membership::{
+    Cluster, GroupCommand, GroupRecord, Members, MembershipError, RecoveryId, left_behind,
+};
 pub use mutant::Mutant;
-pub use observer::Observer;
-pub use recovery::{
-    Reach, RecoveryId, force_new_cluster, left_behind, reach, recover_with_commands,
-};
-pub use segment_files::SegmentFiles;
-pub use segment_machine::SegmentMachine;
-pub use sessions::{MAX_CACHED_OUTCOME, MAX_SESSION_BYTES, MAX_SESSIONS, Sessions, Verdict};
-pub use settings::{Consistency, Rejection, Settings};
+pub use node::EPOCHS_FILE;
+#[doc(hidden)]
+pub use node::{ClusterClock, MAX_CLOCK_OFFSET};
 pub use snapshot::{MAX_SNAPSHOT_BYTES, SnapshotFile};
-pub use start::{Extras, ReplicaConfig, SameClusterCheck, StartError};
-pub use state::{Applied, Outcome, State};
-pub use state_files::{ReadError, SnapshotSource, StateFiles, state_directory};
-pub use state_machine::{Command, CorruptSnapshot, FIRST_MACHINE, StateMachine};
-pub use status::{MemberRole, MemberStatus, RequestError, Status, StorageStatus};
-pub use store::{
-    Recovered, SNAPSHOT_CHUNK_BYTES, Store, StoreCommand, StoreDone, StoreError, StoreOptions,
-    check_files,
+pub use state::{
+    Applied, ENVELOPE_BYTES, Envelope, MAX_CACHED_OUTCOME, MAX_SESSION_BYTES, MAX_SESSIONS,
+    Outcome, RequestId, Restored, Session, Sessions, State, Target, Verdict,
 };
-pub use timings::{Latencies, Timings};
+pub use status::{
+    Latencies, MemberRole, MemberStatus, RequestError, Standing, Status, StorageStatus, Timings,
+};
+pub use storage::{
+    Mark, Reach, Recovered, SNAPSHOT_CHUNK_BYTES, Store, StoreCommand, StoreDone, StoreOptions,
+    check_files, force_new_cluster, mark_unusable, reach, recover_with_commands,
+};
+#[doc(hidden)]
+pub use transport::wire;
 pub use transport::{
-    DATA_VERSION, Fetched, Gossip, MAX_GOSSIP_BYTES, Met, await_members, lowest_version, meet,
-    meet_group, query_report,
+    DATA_VERSION, Fetched, Gossip, MAX_GOSSIP_BYTES, Met, SameClusterCheck, await_members,
+    lowest_version, meet, meet_group, query_report,
 };
-pub use verify::verify_replica;

@@ -1,3 +1,5 @@
+//! The bugs that the simulator can plant in a replica.
+
 use serde::{Deserialize, Serialize};
 
 /// A planted bug in the replica or one of the crates below it. Has an effect only in builds with debug assertions.

@@ -2,8 +2,8 @@
 
 use super::{Output, Replica};
 use crate::{
-    GroupCommand, Mutant, Rejection, RequestId, State, StateMachine, Target, control::Control,
-    members::Step,
+    GroupCommand, Mutant, Rejection, RequestId, State, StateMachine, Target, membership::Step,
+    state::control::Control,
 };
 use bytes::Bytes;
 use holdfast_planted::planted;

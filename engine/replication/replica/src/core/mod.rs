@@ -1,15 +1,24 @@
+//! The deterministic core of a replica: Raft, the applied [`State`], pending requests and snapshot transfers.
+//!
+//! It performs no I/O and reads no clock. Each input is a method of [`Replica`], and each effect is an [`Output`].
+
 mod catch_up;
 mod compaction;
 mod group;
+mod message;
 mod output;
+mod settings;
 mod snapshots;
+mod transfer;
 
-pub use output::{Event, Output};
+pub use message::Message;
+pub use output::{DiskApplied, Event, Output};
+pub use settings::{Consistency, Rejection, Settings};
 
 use crate::{
-    Applied, Consistency, DiskApplied, DiskCommand, Envelope, Message, Mutant, Outcome, Recovered,
-    Rejection, RequestId, Settings, SnapshotFile, State, StateMachine, StoreCommand, StoreDone,
-    Target, control::Control, envelope::ENVELOPE_BYTES, transfer::Transfers,
+    Applied, DiskCommand, Envelope, Mutant, Outcome, Recovered, RequestId, SnapshotFile, State,
+    StateMachine, StoreCommand, StoreDone, Target,
+    state::{control::Control, envelope::ENVELOPE_BYTES},
 };
 use bytes::Bytes;
 use holdfast_planted::planted;
@@ -22,6 +31,7 @@ use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     ops::Range,
 };
+use transfer::Transfers;
 
 /// Maximum unapplied payload bytes queued for the disk state machine. Above this limit, no further log entries are
 /// applied.

@@ -5,6 +5,7 @@ use crate::Replica;
 use crate::{
     DiskCommand, Message, Outcome, Rejection, RequestId, SnapshotFile, State, StoreCommand,
 };
+use bytes::Bytes;
 use holdfast_raft::{Index, NodeId, SnapshotMeta};
 
 /// An action for the host to perform. Drain the outputs in order with [`Replica::poll_output`] after every input.
@@ -94,4 +95,17 @@ pub enum Event {
         /// The index of the suppressed entry.
         index: Index,
     },
+}
+
+/// The result of applying a [`DiskCommand`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DiskApplied {
+    /// The command's log index.
+    pub index: Index,
+    /// The request that proposed the command.
+    pub request: RequestId,
+    /// The payload size in bytes.
+    pub bytes: usize,
+    /// The response for the proposer, or `None` if the command was already applied before a restart.
+    pub outcome: Option<Bytes>,
 }

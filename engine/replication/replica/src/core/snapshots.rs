@@ -1,10 +1,7 @@
 //! Taking, sending, receiving and installing snapshots.
 
-use super::{Event, Output, Replica};
-use crate::{
-    Message, Mutant, SnapshotFile, State, StateFiles, StateMachine, StoreCommand,
-    transfer::ChunkRead,
-};
+use super::{Event, Output, Replica, transfer::ChunkRead};
+use crate::{Message, Mutant, SnapshotFile, State, StateFiles, StateMachine, StoreCommand};
 use bytes::Bytes;
 use holdfast_planted::planted;
 use holdfast_raft::{Body, Configuration, Index, Nanos, NodeId, Role, Term};

@@ -2,25 +2,14 @@
 
 use super::Driver;
 use crate::{
-    GroupCommand, GroupRecord, Members, StateMachine,
+    Cluster, GroupCommand, Members, StateMachine,
     transport::{Arrival, Introduction},
 };
 use holdfast_host::{Host, Moment};
 use holdfast_planted::{minority::Mutant, planted};
-use holdfast_raft::{Configuration, Index, NodeId, Role};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use holdfast_raft::{Configuration, NodeId, Role};
+use std::{sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
-
-/// The members and groups of a cluster, as recorded in the first group.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Cluster {
-    /// The index of the last entry in the first group's log that changed these values.
-    pub since: Index,
-    /// The voters that are not leaving, with their peer addresses.
-    pub members: BTreeMap<NodeId, String>,
-    /// The additional groups, by name.
-    pub groups: BTreeMap<String, GroupRecord>,
-}
 
 /// An additional group's view of the cluster state.
 pub(super) struct Followed {

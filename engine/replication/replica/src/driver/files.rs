@@ -1,11 +1,10 @@
 //! Background maintenance of the [state machine's files](crate::StateFiles). It has no cost for a state machine without
 //! files.
 
-use super::Driver;
+use super::{Driver, completion::Done};
 use crate::{
     SnapshotFile, StateFiles, StateMachine, StoreDone,
-    state_files::{read_error, state_directory},
-    storage::Done,
+    machine::files::{read_error, state_directory},
 };
 use holdfast_host::{Host, TaskHandle, contained};
 use holdfast_raft::Index;
@@ -62,7 +61,7 @@ impl<S: StateMachine> Driver<S> {
                 }
                 durable.send_replace(index);
             }
-            None if crate::state_machine::has_files(&machine) => {
+            None if crate::machine::memory::has_files(&machine) => {
                 let (sender, durable) = watch::channel(index);
                 let compactor = Compactor {
                     host: self.host.clone(),

@@ -1,16 +1,20 @@
 //! Requests to a running replica: proposals, reads, status and membership changes.
 
-use super::{ReplicaHandle, Request};
+use super::{
+    ReplicaHandle, Request,
+    disk_handle::CallWork,
+    request::{after_read, propose, try_send},
+};
 use crate::{
     Captured, Consistency, DiskHandle, DiskMachineError, Gossip, GroupCommand, MembershipError,
-    Outcome, PendingCapture, Rejection, RequestError, Session, State, StateMachine, Status,
-    control::Control, disk_task::CallWork,
+    Outcome, PendingCapture, RequestError, Session, State, StateMachine, Status,
+    state::control::Control,
 };
 use bytes::Bytes;
 use holdfast_host::Host;
 use holdfast_raft::{Index, NodeId};
 use std::{net::SocketAddr, path::PathBuf, sync::atomic::Ordering, time::Duration};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{oneshot, watch};
 
 impl<S: StateMachine> ReplicaHandle<S> {
     /// Returns the address on which this replica listens for peers.
@@ -193,40 +197,5 @@ impl<S: StateMachine> ReplicaHandle<S> {
 
     fn request(&self, request: Request<S>) -> Result<(), RequestError> {
         try_send(&self.requests, request)
-    }
-}
-
-/// Queues a request for the driver, or fails if the queue is full or closed.
-pub(crate) fn try_send<T>(requests: &mpsc::Sender<T>, request: T) -> Result<(), RequestError> {
-    requests.try_send(request).map_err(|error| match error {
-        mpsc::error::TrySendError::Full(_) => Rejection::Overloaded.into(),
-        mpsc::error::TrySendError::Closed(_) => RequestError::Stopped,
-    })
-}
-
-/// Queues the proposal that `request` builds, and waits for its outcome.
-pub(crate) async fn propose<T>(
-    host: &Host,
-    requests: &mpsc::Sender<T>,
-    request: impl FnOnce(oneshot::Sender<Result<(Index, Outcome), RequestError>>) -> T,
-) -> Result<(Index, Outcome), RequestError> {
-    let injected = host.fault_point("propose").await;
-    injected.map_err(|_| Rejection::LeaderChanged)?;
-
-    let (reply, outcome) = oneshot::channel();
-    try_send(requests, request(reply))?;
-    let outcome = outcome.await.unwrap_or(Err(RequestError::Stopped))?;
-
-    let injected = host.fault_point("commit").await;
-    injected.map_err(|_| Rejection::TimedOut)?;
-    Ok(outcome)
-}
-
-/// The fault point after a read. A delay lets the state change before the caller acts on the result.
-pub(crate) async fn after_read(host: &Host, consistency: Consistency) -> Result<(), RequestError> {
-    match host.fault_point("read").await {
-        Err(_) if consistency == Consistency::Linearizable => Err(Rejection::TimedOut.into()),
-        // A local read cannot time out.
-        _ => Ok(()),
     }
 }

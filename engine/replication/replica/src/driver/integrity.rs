@@ -1,42 +1,17 @@
 //! A replica's reactions to corruption, to control entries, and to members that are too old to be admitted.
 
-use super::Driver;
+use super::{Driver, completion::Done, disk_task::Work};
 use crate::{
-    Message, StateFiles, StateMachine, StoreError, Target,
-    control::{Agreement, Comparison, Control},
-    disk_task::Work,
-    meet, snapshot,
-    storage::Done,
+    Message, StateFiles, StateMachine, StoreError, Target, meet, snapshot,
+    state::control::{Agreement, Comparison, Control},
 };
 use holdfast_raft::{Body, Index, NodeId, Role};
-use std::{
-    sync::{
-        Mutex, OnceLock,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{sync::atomic::Ordering, time::Duration};
 
 /// The timeout for a joining member to report its data version.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(1);
 /// The interval between version checks of a member that was rejected.
 const VERSION_RETRY_INTERVAL: Duration = Duration::from_secs(10);
-
-/// The findings about a replica's data that do not stop it.
-#[derive(Debug, Default)]
-pub(crate) struct Findings {
-    /// The first corruption that was found.
-    pub corruption: OnceLock<String>,
-    pub is_contradicted: AtomicBool,
-    /// The index of the last comparison, if no majority has this replica's state.
-    pub split_at: Mutex<Option<Index>>,
-}
-
-impl Findings {
-    pub fn note_corruption(&self, description: impl ToString) {
-        self.corruption.get_or_init(|| description.to_string());
-    }
-}
 
 /// The state of a joining member's version check.
 #[derive(Clone, Copy, PartialEq, Eq)]

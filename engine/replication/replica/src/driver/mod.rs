@@ -1,36 +1,58 @@
+//! Runs the [core](crate::core) on a [`Host`]. One task per replica feeds it inputs in batches, and routes its outputs.
+//!
+//! The driver's loop never waits for the disk. [`storage_task`] writes the log, and [`disk_task`] runs the disk state
+//! machine; both report a [`completion`]. Services reach the driver through a [`ReplicaHandle`] or a [`DiskHandle`].
+
 mod acks;
+mod capture;
 mod cluster;
+mod completion;
+mod config;
+mod disk_handle;
+mod disk_task;
 mod files;
+mod findings;
+mod groups;
 mod handle;
 mod integrity;
+mod node;
+mod observer;
 mod outputs;
 mod propose;
 mod recover;
 mod report;
+mod request;
 mod snapshots;
 mod start;
 mod stop;
+mod storage_task;
+mod verify;
+
+pub use capture::{Captured, PendingCapture};
+pub use config::{Extras, ReplicaConfig, StartError};
+pub use disk_handle::DiskHandle;
+pub use groups::{GroupConfig, GroupReaches, reach_of_groups};
+pub use observer::Observer;
+pub use verify::verify_replica;
 
 use crate::{
-    Consistency, DiskHandle, GroupCommand, Members, Message, Observer, Outcome, Replica,
-    RequestError, Session, Standing, StateMachine, Status, StorageStatus, StoreOptions, Timings,
-    control::{Comparison, Control},
-    disk_task::{CallWork, DiskRequest, Work},
-    hints::PeerHints,
+    Cluster, Consistency, GroupCommand, Members, Message, Outcome, Replica, RequestError, Session,
+    Standing, StateMachine, Status, StorageStatus, StoreOptions, Timings,
+    node::{hints::PeerHints, writes::Writes},
     snapshot::WholeSnapshot,
-    stall::Writes,
-    storage::{Done, Stored},
+    state::control::{Comparison, Control},
     transport::{Arrival, Gossip, Last, Outboxes, PeerPort},
 };
 use acks::AckFilter;
 use bytes::Bytes;
-pub use cluster::Cluster;
 use cluster::Followed;
+use completion::Done;
+use disk_handle::{CallWork, DiskRequest};
+use disk_task::Work;
 use files::FileWork;
-pub(crate) use handle::{after_read, propose, try_send};
+use findings::Findings;
 use holdfast_host::{Execution, Host, Moment, Sleep, TaskHandle, race::yield_now};
 use holdfast_raft::{Configuration, Index, NodeId};
-pub(crate) use integrity::Findings;
 use integrity::VersionCheck;
 use propose::Proposed;
 use std::{
@@ -44,6 +66,7 @@ use std::{
     task::Poll,
 };
 use stop::{Failure, Stopping};
+use storage_task::Stored;
 use tokio::sync::{mpsc, oneshot, watch};
 
 /// Maximum number of inputs handled before their outputs are processed. A batch shares one log fsync and one append

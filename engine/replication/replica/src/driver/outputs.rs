@@ -1,10 +1,13 @@
 //! Processing of the core's outputs.
 
-use super::{Driver, Waiter};
+use super::{
+    Driver, Waiter,
+    completion::{Due, OnDisk},
+    disk_task::Work,
+    storage_task::Stored,
+};
 use crate::{
     Event, FIRST_MACHINE, Message, Output, RequestError, RequestId, StateMachine, StoreCommand,
-    disk_task::{Due, OnDisk, Work},
-    storage::Stored,
 };
 use holdfast_planted::{minority::Mutant, planted};
 use holdfast_raft::{Body, Index, NodeId};

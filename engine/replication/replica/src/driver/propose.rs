@@ -1,14 +1,14 @@
 //! Batching of proposals from local clients.
 
-use super::{Driver, Waiter};
-use crate::{Outcome, Rejection, RequestError, StateMachine, Target, disk_task::DiskRequest};
+use super::{Driver, Waiter, disk_handle::DiskRequest};
+use crate::{Outcome, Rejection, RequestError, StateMachine, Target};
 use bytes::Bytes;
 use holdfast_host::Moment;
 use holdfast_raft::Index;
 use tokio::sync::oneshot;
 
 /// Payload bytes at which a new batch is started. A batch is forwarded to the leader as one frame, and frames are
-/// limited to [`MAX_BODY_BYTES`](crate::wire::MAX_BODY_BYTES).
+/// limited to [`MAX_BODY_BYTES`](crate::transport::wire::MAX_BODY_BYTES).
 const PROPOSAL_BYTES: usize = 4 << 20;
 
 /// A command's target, payload and reply channel.

@@ -1,8 +1,9 @@
 //! Opening a replica's files at startup.
 
+use super::disk_task;
 use crate::{
-    DiskMachine, Mark, Mutant, Recovered, StateMachine, Store, StoreError, StoreOptions, disk_task,
-    exclusion, snapshot,
+    DiskMachine, Mark, Mutant, Recovered, StateMachine, Store, StoreError, StoreOptions, snapshot,
+    storage::exclusion,
 };
 use holdfast_host::{Disk, UnixTime};
 use holdfast_planted::planted;

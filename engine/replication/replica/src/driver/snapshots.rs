@@ -1,11 +1,12 @@
 //! Snapshot I/O, which runs outside the log's queue so that a large snapshot does not delay commits.
 
-use super::Driver;
+use super::{
+    Driver,
+    completion::{Done, Due, OnDisk},
+};
 use crate::{
     StateMachine, StoreDone, StoreError,
-    disk_task::{Due, OnDisk},
     snapshot::{self, WholeSnapshot},
-    storage::Done,
 };
 use holdfast_host::Disk;
 use holdfast_raft::NodeId;

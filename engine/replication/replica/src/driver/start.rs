@@ -1,17 +1,14 @@
 //! Starts a replica: its driver, its storage tasks and its connections.
 
 use super::{
-    Driver, FileWork, Findings, Followed, ReplicaHandle, cluster::wake_on_cluster_change, recover,
+    Driver, FileWork, Findings, Followed, ReplicaHandle, cluster::wake_on_cluster_change,
+    disk_task::DiskTask, groups::ExtraGroup, recover, storage_task::Storage,
 };
 use crate::{
     DiskHandle, Extras, Mutant, Replica, ReplicaConfig, Standing, StartError, StateMachine,
     StorageStatus, StoreOptions,
-    control::Comparison,
-    disk_task::DiskTask,
-    groups::ExtraGroup,
-    hints::PeerHints,
-    stall::Writes,
-    storage::Storage,
+    node::{hints::PeerHints, writes::Writes},
+    state::control::Comparison,
     transport::{
         Callable, Callers, DirectoryIds, Gossip, GroupEndpoint, Last, Link, Outboxes, PeerPort,
         announce_epochs,

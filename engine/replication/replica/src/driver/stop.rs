@@ -1,7 +1,7 @@
 //! Leadership transfer, shutdown and fatal errors.
 
-use super::Driver;
-use crate::{Mark, Mutant, StateMachine, StoreError, disk_task::Work, exclusion, storage::Stored};
+use super::{Driver, disk_task::Work, storage_task::Stored};
+use crate::{Mark, Mutant, StateMachine, StoreError, storage::exclusion};
 use holdfast_host::{Disk, Moment};
 use holdfast_planted::planted;
 use holdfast_raft::{Index, NodeId, Role};

@@ -30,18 +30,17 @@ mod local_parts;
 mod machine_file;
 mod serialized;
 
-pub use full::WholeSnapshot;
-use head::Head;
-pub use incoming::Incoming;
-pub use machine_file::{file_checksum, publish_machine_file, verify_machine_file};
-
 use crate::{
     CorruptSnapshot, Mutant, ReadError, SnapshotSource, StateMachine, StoreError,
+    machine::files::{STATE_DIRECTORY, read_error, state_directory},
     state::State,
-    state_files::{STATE_DIRECTORY, read_error, state_directory},
 };
+pub use full::WholeSnapshot;
+use head::Head;
 use holdfast_host::{Disk, FileId, OpenMode, contained, read_exact_at, write_all_at};
 use holdfast_raft::{Index, SnapshotMeta};
+pub use incoming::Incoming;
+pub use machine_file::{file_checksum, publish_machine_file, verify_machine_file};
 use std::{
     io::{self, BufRead, Read, Write},
     ops::Range,

@@ -1,6 +1,6 @@
 //! The serialized form of a file-backed state. It is regenerated on every read, so sending it needs no disk space.
 
-use crate::{StateMachine, state_files::read_error};
+use crate::{StateMachine, machine::files::read_error};
 use holdfast_host::contained;
 use std::{
     fmt, io,

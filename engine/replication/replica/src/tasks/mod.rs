@@ -24,11 +24,10 @@
 //! }
 //! ```
 
-mod registry;
+pub(crate) mod registry;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use registry::Registry;
 pub use registry::{TaskState, TaskStatus};
 
 use crate::{DiskHandle, Standing};
@@ -36,7 +35,7 @@ use holdfast_host::{
     BoxFuture, Host, TaskHandle,
     race::{First, first},
 };
-use registry::Entry;
+use registry::{Entry, Registry};
 use std::{fmt::Display, future::pending, time::Duration};
 use tokio::sync::watch;
 

@@ -1,3 +1,5 @@
+//! Tests of the task driver.
+
 use super::*;
 use holdfast_host::{Clock, Moment, Sleep, UnixTime, tokio_host};
 use std::{

@@ -1,14 +1,18 @@
-//! The exchange of [epochs](crate::epochs) between members.
+//! The exchange of [epochs](crate::node::epochs) between members.
 //!
 //! The caller first receives and checks its last epoch that the peer has seen, and only then announces the current one.
 //! An older copy of a directory therefore never overwrites the evidence against it.
 
-use super::{Arrival, Link, PeerPort, call, read_frame};
+use super::{
+    Arrival, Link, PeerPort, call, read_frame,
+    wire::{self, Hello},
+};
 use crate::{
     Cluster,
-    epochs::{Epoch, Finding},
-    hints::PeerHints,
-    wire::{self, Hello},
+    node::{
+        epochs::{Epoch, Finding},
+        hints::PeerHints,
+    },
 };
 use holdfast_host::Stream;
 use holdfast_raft::NodeId;

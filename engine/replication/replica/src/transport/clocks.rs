@@ -1,72 +1,16 @@
-//! Reads the other members' wall clocks for the [`ClusterClock`]. Each response also has the member's data version.
+//! Reads the other members' wall clocks for the [`ClusterClock`](crate::ClusterClock). Each response also has the
+//! member's data version.
 
-use super::{Link, call, discovery::own_version};
-use crate::{ClusterClock, ReplicaHandle, wire::Hello};
+use super::{Link, call, discovery::own_version, wire::Hello};
 use holdfast_host::Stream;
 use holdfast_raft::NodeId;
-use std::{
-    io,
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::{io, sync::atomic::Ordering, time::Duration};
 use tokio::io::AsyncReadExt;
 
 /// The group number in the [`Hello`] of a request for the time. Older versions close the connection, and so have no say.
 pub(super) const READING_CLOCK: u64 = u64::MAX - 1;
-const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The maximum duration of a request, which bounds the error of its reading.
 const TIMEOUT: Duration = Duration::from_secs(2);
-
-impl<S> ReplicaHandle<S> {
-    /// Keeps `clock` supplied with the other members' times until this replica of the first group stops.
-    #[doc(hidden)]
-    pub fn set_clock(&self, clock: Arc<ClusterClock>) {
-        let link = self.port.link().clone();
-        let is_first = link.node.clock.set(clock.clone()).is_ok();
-        assert!(is_first, "a node has one clock");
-
-        let cluster = self.cluster.clone();
-        let configured = self.configured.clone();
-        let hints = self.hints.clone();
-        self.host.spawn("replica-clocks", async move {
-            while cluster.has_changed().is_ok() {
-                let mut peers = cluster.borrow().members.clone();
-                if peers.is_empty() {
-                    peers = (*configured).clone();
-                }
-                peers.remove(&link.id);
-                clock.retain(|peer| peers.contains_key(peer));
-
-                for (peer, address) in peers {
-                    for address in hints.candidates(peer, configured.get(&peer), address) {
-                        if link.read_clock(peer, &address).await.is_ok() {
-                            break;
-                        }
-                    }
-                }
-                link.host.sleep(POLL_INTERVAL).await;
-            }
-        });
-    }
-
-    /// Returns the lowest data version that the members reported before the cluster had a data id, or 0 if one did not. A
-    /// bootstrap needs a response from every member, so this holds even for one that stops right afterwards.
-    #[doc(hidden)]
-    pub fn bootstrap_version(&self) -> u32 {
-        let link = self.port.link();
-        let cluster = self.cluster.borrow();
-        let versions = link.node.bootstrap_versions.borrow();
-        let peers = cluster.members.keys().filter(|peer| **peer != link.id);
-        let lowest = peers.map(|peer| versions.get(peer).copied().unwrap_or(0));
-        lowest.min().unwrap_or(0).min(own_version(&self.host))
-    }
-
-    /// Returns the clock of [`set_clock`](Self::set_clock).
-    #[doc(hidden)]
-    pub fn clock(&self) -> Option<&ClusterClock> {
-        self.port.link().node.clock.get().map(|clock| &**clock)
-    }
-}
 
 impl Link {
     /// Reads a peer's clock unless that has been done. Called before connecting, it ensures that a new leader knows the
@@ -79,7 +23,7 @@ impl Link {
         }
     }
 
-    async fn read_clock(&self, peer: NodeId, address: &str) -> io::Result<()> {
+    pub(crate) async fn read_clock(&self, peer: NodeId, address: &str) -> io::Result<()> {
         let hello = Hello {
             group: READING_CLOCK,
             ..self.hello(self.cluster, peer)

@@ -1,7 +1,10 @@
 //! Discovery: replicas that may belong to different groups exchange descriptions of their groups.
 
-use super::{MAX_INBOUND, OTHER_GROUP, call, read_frame, read_hello};
-use crate::{Message, RecoveryId, wire, wire::Hello};
+use super::{
+    MAX_INBOUND, OTHER_GROUP, call, read_frame, read_hello,
+    wire::{self, Hello},
+};
+use crate::{Message, RecoveryId};
 use holdfast_host::{Host, Moment, Stream};
 use holdfast_raft::{Body, Index, NodeId, Term};
 use std::{
@@ -10,7 +13,10 @@ use std::{
     io,
     net::SocketAddr,
     pin::pin,
-    sync::{Arc, atomic::AtomicUsize, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
     task::Poll,
     time::Duration,
 };
@@ -173,7 +179,7 @@ async fn open_handshake(
 }
 
 /// Returns the data version that this process reports. In a simulated rolling upgrade, it may be an older one.
-pub(super) fn own_version(host: &Host) -> u32 {
+pub(crate) fn own_version(host: &Host) -> u32 {
     let simulated = host.probe().and_then(|probe| probe.data_version());
     simulated.unwrap_or(DATA_VERSION)
 }
@@ -292,3 +298,6 @@ async fn handle_caller(mut stream: Stream, id: NodeId, own: &Met) -> io::Result<
     };
     Ok(counts.then_some(hello.from))
 }
+
+/// A predicate that returns true if a group belongs to this node's cluster.
+pub type SameClusterCheck = Arc<dyn Fn(&Met) -> bool + Send + Sync>;

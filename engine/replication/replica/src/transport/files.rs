@@ -1,8 +1,11 @@
 //! Fetching a disk state machine's immutable files from other members, to replace corrupt ones.
 
-use super::{Link, call, read_frame};
-use crate::{ReplicaHandle, StateMachine, wire, wire::Hello};
-use holdfast_host::{Disk, OpenMode, Stream, read_exact_at, write_all_at};
+use super::{
+    Link, PeerPort, call, read_frame,
+    wire::{self, Hello},
+};
+use crate::{Cluster, node::hints::PeerHints};
+use holdfast_host::{Disk, Host, OpenMode, Stream, read_exact_at, write_all_at};
 use serde::{Deserialize, Serialize};
 use std::{io, path::Path, time::Duration};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -27,7 +30,7 @@ struct FileRequest {
     name: String,
 }
 
-/// The result of [`ReplicaHandle::fetch_file`].
+/// The result of [`ReplicaHandle::fetch_file`](crate::ReplicaHandle::fetch_file).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fetched {
     /// The file was fetched.
@@ -87,11 +90,22 @@ fn read_chunk(disk: &mut dyn Disk, path: &Path, at: u64) -> io::Result<(u64, Vec
     read
 }
 
-impl<S: StateMachine> ReplicaHandle<S> {
-    /// Fetches a file of a group's disk state machine from another member and writes it to `target`. The group need not
-    /// be running on this node. The caller must verify the content against the file name.
-    pub async fn fetch_file(&self, group: &str, name: &str, target: &Path) -> Fetched {
-        let cluster = self.cluster().borrow().clone();
+/// The client side of file requests.
+pub(crate) struct FileFetcher<'a> {
+    pub host: &'a Host,
+    pub port: &'a PeerPort,
+    pub hints: &'a PeerHints,
+}
+
+impl FileFetcher<'_> {
+    /// Queries the other members in turn until one sends the file.
+    pub async fn fetch(
+        &self,
+        cluster: &Cluster,
+        group: &str,
+        name: &str,
+        target: &Path,
+    ) -> Fetched {
         let own = self.port.link().id;
         let (Some(record), true) = (
             cluster.groups.get(group),
@@ -126,7 +140,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         name: &str,
         target: &Path,
     ) -> io::Result<bool> {
-        let host = &self.host;
+        let host = self.host;
         let (mut stream, length) = host
             .timeout(TIMEOUT, async {
                 let mut stream = call(host, address, hello).await?;

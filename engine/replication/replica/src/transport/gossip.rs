@@ -1,8 +1,11 @@
 //! Gossip: short, unlogged messages between members, such as presence updates. They use separate connections so that
 //! they never delay Raft, and are dropped if a peer is down or slow.
 
-use super::{ACKNOWLEDGED, Callable, Link, call, read_frame};
-use crate::{hints::PeerHints, wire, wire::Hello};
+use super::{
+    ACKNOWLEDGED, Callable, Link, call, read_frame,
+    wire::{self, Hello},
+};
+use crate::node::hints::PeerHints;
 use bytes::Bytes;
 use holdfast_host::{Moment, Stream};
 use holdfast_raft::NodeId;

@@ -2,12 +2,13 @@
 
 use super::{
     ACKNOWLEDGED, Arrival, GroupEndpoint, Link, NO_MEMBER, PeerPort, READ_AHEAD, SILENT_BYTES,
-    announce::ANNOUNCING, clocks::READING_CLOCK, discovery, files, introduction::INTRODUCING,
-};
-use crate::{
-    Message,
+    announce::ANNOUNCING,
+    clocks::READING_CLOCK,
+    discovery, files,
+    introduction::INTRODUCING,
     wire::{self, Hello},
 };
+use crate::Message;
 use holdfast_host::{
     Moment, Sleep, Stream,
     race::{First, first as first_of},

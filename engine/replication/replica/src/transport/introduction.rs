@@ -2,8 +2,7 @@
 //!
 //! Their addresses are in the log. If one of them leads, the returning member needs its address to receive that log.
 
-use super::{Arrival, Link, call, read_frame};
-use crate::wire::Hello;
+use super::{Arrival, Link, call, read_frame, wire::Hello};
 use holdfast_host::Stream;
 use holdfast_raft::{Index, NodeId};
 use serde::{Deserialize, Serialize};

@@ -5,16 +5,15 @@
 //! because TCP alone can take minutes to recover after a partition heals.
 
 use crate::{
-    Message, RecoveryId, SameClusterCheck, SharedFiles, Standing,
-    hints::PeerHints,
-    node_state::NodeState,
-    wire::{self, Hello},
+    Message, RecoveryId, SharedFiles, Standing,
+    node::{NodeState, hints::PeerHints},
 };
 use holdfast_host::{
     Host, Moment, Stream, TaskHandle,
     race::{First, first},
 };
 use holdfast_raft::{Index, NodeId, Term};
+use inbound::{read_frame, read_hello, receive};
 use std::{
     collections::{BTreeMap, BTreeSet},
     future::{Future, poll_fn},
@@ -31,6 +30,7 @@ use tokio::{
     io::{AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf},
     sync::{mpsc, watch},
 };
+use wire::Hello;
 
 mod announce;
 mod clocks;
@@ -42,14 +42,18 @@ mod introduction;
 mod port;
 #[cfg(test)]
 mod tests;
+#[doc(hidden)]
+pub mod wire;
 
 pub(crate) use announce::announce_epochs;
+pub(crate) use discovery::own_version;
 pub use discovery::{
-    DATA_VERSION, Met, await_members, lowest_version, meet, meet_group, query_report,
+    DATA_VERSION, Met, SameClusterCheck, await_members, lowest_version, meet, meet_group,
+    query_report,
 };
 pub use files::Fetched;
+pub(crate) use files::FileFetcher;
 pub use gossip::{Gossip, MAX_GOSSIP_BYTES};
-use inbound::{read_frame, read_hello, receive};
 pub(crate) use introduction::Introduction;
 pub(crate) use port::{Callers, GroupEndpoint, PeerPort};
 

@@ -1,8 +1,8 @@
 //! The node's peer port, shared by all its groups. Each group has its own endpoint, selected by the first frame of a
 //! connection.
 
-use super::{Callable, Gossip, Link, MAX_INBOUND, receive};
-use crate::{Mutant, wire::Hello};
+use super::{Callable, Gossip, Link, MAX_INBOUND, receive, wire::Hello};
+use crate::Mutant;
 use holdfast_host::Listener;
 use holdfast_planted::planted;
 use holdfast_raft::NodeId;

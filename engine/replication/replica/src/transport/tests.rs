@@ -1,3 +1,5 @@
+//! Tests of the connections between replicas.
+
 use super::*;
 use bytes::Bytes;
 use holdfast_host::tokio_host;

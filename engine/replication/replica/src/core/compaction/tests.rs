@@ -1,3 +1,5 @@
+//! Tests of log compaction.
+
 use super::*;
 use crate::{Message, Recovered, Settings, State, StoreDone};
 use bytes::Bytes;

@@ -1,14 +1,17 @@
-use crate::{
-    Consistency, DiskApplied, DiskCommand, DiskMachine, DiskMachineError, PinnedFile, RequestError,
-    RequestId, SnapshotFile, State, StateMachine, StoreError,
-    driver::{Findings, after_read, propose, try_send},
-    node_state::NodeState,
-    snapshot::{self, MachineFile},
-    storage::Done,
+//! The task that owns the disk state machine, and applies its commands in batches.
+
+use super::{
+    completion::{Done, Due, OnDisk},
+    disk_handle::CallWork,
+    findings::Findings,
 };
-use bytes::Bytes;
-use holdfast_host::{Disk, Execution, Host, UnixTime, contained, resume_panic};
-use holdfast_raft::{Index, NodeId, SnapshotMeta, Term};
+use crate::{
+    DiskAccess, DiskApplied, DiskCommand, DiskMachine, DiskMachineError, RequestId, SnapshotFile,
+    StateMachine, StoreError,
+    snapshot::{self, MachineFile},
+};
+use holdfast_host::{Disk, Execution, Host, UnixTime};
+use holdfast_raft::Index;
 use std::{
     path::{Path, PathBuf},
     sync::{
@@ -16,127 +19,13 @@ use std::{
         atomic::{AtomicBool, Ordering},
     },
 };
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::mpsc;
 
 /// Maximum number of work items that the disk state machine handles in one batch. The commands in a batch share one
 /// fsync.
 const BATCH: usize = 512;
 /// The file name of the copy held for other replicas, used if the state machine cannot share its own files.
 const COPY_NAME: &str = "disk-machine.copy";
-
-/// A replica's role status in its group. See [`DiskHandle::standing`].
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Standing {
-    /// The id of this replica.
-    pub id: NodeId,
-    /// The current term.
-    pub term: Term,
-    /// Whether this replica is the leader of that term and has applied all entries committed by earlier leaders.
-    pub leads: bool,
-    /// The leader, if known.
-    pub leader: Option<NodeId>,
-    /// Whether all members are known to run a version later than 1. Version 1 ignores command types that were added
-    /// later.
-    pub is_upgraded: bool,
-    /// Whether this replica is the only member.
-    pub is_alone: bool,
-    /// The [data id](crate::Members::data_id), or zero while it is unknown.
-    pub birth: u64,
-}
-
-/// A callback that receives either access to the disk state machine or the error that prevented it.
-pub(crate) type CallWork = Box<dyn FnOnce(Result<DiskAccess<'_>, RequestError>) + Send + 'static>;
-
-/// Access to the disk state machine and its environment for the duration of a call.
-pub struct DiskAccess<'a> {
-    /// The state machine.
-    pub machine: &'a mut dyn DiskMachine,
-    /// The disk that holds its data.
-    pub disk: &'a mut dyn Disk,
-    /// The current wall-clock time.
-    pub now: UnixTime,
-}
-
-/// A request to the driver from a client of the disk state machine.
-pub(crate) enum DiskRequest {
-    Propose {
-        payload: Bytes,
-        reply: oneshot::Sender<Result<(Index, crate::Outcome), RequestError>>,
-    },
-    Call {
-        consistency: Consistency,
-        execution: Execution,
-        work: CallWork,
-    },
-}
-
-/// A handle to the [`DiskMachine`] of a running replica. Clones refer to the same state machine.
-#[derive(Clone)]
-pub struct DiskHandle {
-    pub(crate) host: Host,
-    pub(crate) requests: mpsc::Sender<DiskRequest>,
-    pub(crate) standing: watch::Receiver<Standing>,
-    /// Whether a panic in a call resumes in the caller instead of in the state machine's task.
-    pub(crate) contains_panics: bool,
-    pub(crate) tasks: crate::tasks::Registry,
-    pub(crate) node: Arc<NodeState>,
-}
-
-impl DiskHandle {
-    /// Replicates a command, waits until the local state machine has applied it, and returns its log index and result.
-    /// If no result is received, the command may still have been applied, so the state machine must detect retries.
-    pub async fn propose(&self, payload: Bytes) -> Result<(Index, Bytes), RequestError> {
-        let request = |reply| DiskRequest::Propose { payload, reply };
-        self.node.unpaused(&self.host).await;
-        match propose(&self.host, &self.requests, request).await? {
-            (index, crate::Outcome::Applied(outcome)) => Ok((index, outcome)),
-            (_, other) => unreachable!("only the in-memory state machine returns {other:?}"),
-        }
-    }
-
-    /// Runs `call` with exclusive access to the state machine, once its state satisfies `consistency`.
-    pub async fn call<T: Send + 'static>(
-        &self,
-        consistency: Consistency,
-        call: impl FnOnce(DiskAccess<'_>) -> T + Send + 'static,
-    ) -> Result<T, RequestError> {
-        self.call_as(Execution::Blocking, consistency, call).await
-    }
-
-    /// Like [`call`](Self::call), but may run inline if `execution` allows it.
-    pub async fn call_as<T: Send + 'static>(
-        &self,
-        execution: Execution,
-        consistency: Consistency,
-        call: impl FnOnce(DiskAccess<'_>) -> T + Send + 'static,
-    ) -> Result<T, RequestError> {
-        let (reply, response) = oneshot::channel();
-        let contains_panics = self.contains_panics;
-        let work: CallWork = Box::new(move |access| {
-            let run = || access.map(call);
-            let _ = reply.send(if contains_panics {
-                contained(run)
-            } else {
-                Ok(run())
-            });
-        });
-        let request = DiskRequest::Call {
-            consistency,
-            execution,
-            work,
-        };
-        try_send(&self.requests, request)?;
-        let result = response.await.map_err(|_| RequestError::Stopped)?;
-        let result = result.unwrap_or_else(|panic| resume_panic(panic))?;
-        after_read(&self.host, consistency).await?;
-        Ok(result)
-    }
-
-    /// Returns a watch on this replica's role status.
-    pub fn standing(&self) -> watch::Receiver<Standing> {
-        self.standing.clone()
-    }
-}
 
 /// A work item for the disk state machine's task. Items are processed in order.
 pub(crate) enum Work<S> {
@@ -156,31 +45,6 @@ pub(crate) enum Work<S> {
     /// A call that must see exactly the commands before it.
     Capture(CallWork),
     Close,
-}
-
-/// A snapshot waiting to be written.
-pub(crate) struct Due<S> {
-    pub meta: SnapshotMeta,
-    pub state: Box<State<S>>,
-}
-
-/// The disk state machine's part of a snapshot.
-#[derive(Default)]
-pub(crate) struct OnDisk {
-    /// The state machine's last durably applied index, or 0 if there is no disk state machine.
-    pub applied: Index,
-    /// The file with all data up to that index, if the snapshot will be sent.
-    pub pinned: Option<PinnedFile>,
-}
-
-impl OnDisk {
-    /// Returns the empty part used to send a snapshot from a replica without a disk state machine.
-    pub fn pinned_without_machine() -> Self {
-        OnDisk {
-            applied: 0,
-            pinned: Some(PinnedFile::joined(Vec::new())),
-        }
-    }
 }
 
 /// The task that owns the disk state machine and runs its work items.
@@ -269,7 +133,7 @@ impl<S: StateMachine> DiskTask<S> {
             .blocking(move |disk| machine.close(disk, now))
             .await
         {
-            tracing::warn!(%error, "failed to close the disk state machine cleanly");
+            tracing::warn!(target: "holdfast_replica::disk_task", %error, "failed to close the disk state machine cleanly");
         }
     }
 
@@ -443,6 +307,7 @@ fn remove_if_there(disk: &mut dyn Disk, path: &Path) -> Result<(), DiskMachineEr
 #[cfg(test)]
 mod tests {
     use super::*;
+    use bytes::Bytes;
 
     #[test]
     fn calls_move_behind_commands_but_never_across_a_capture() {

@@ -4,12 +4,19 @@
 use crate::{
     Cluster, Consistency, Extras, GroupCommand, GroupRecord, MemberRole, Reach, RecoveryId,
     Replica, ReplicaConfig, ReplicaHandle, RequestError, Settings, StartError, StateMachine, Store,
-    StoreError, StoreOptions, force_new_cluster, hints::PeerHints, reach, stall::Writes,
+    StoreError, StoreOptions, force_new_cluster,
+    node::{hints::PeerHints, writes::Writes},
+    reach,
     transport::PeerPort,
 };
 use holdfast_host::{Disk, OpenMode};
 use holdfast_raft::{Configuration, Membership, NodeId};
-use std::{io, path::Path, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    io,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 use tokio::sync::watch;
 
 /// The name prefix of an empty marker file in a group's directory. It is followed by the [`RecoveryId`] of the group's

@@ -1,6 +1,5 @@
 //! Unverified hints about peer addresses.
 
-use crate::driver::ReplicaHandle;
 use holdfast_raft::NodeId;
 use std::{
     collections::BTreeMap,
@@ -34,13 +33,5 @@ impl PeerHints {
         let mut addresses = Vec::from_iter(addresses.into_iter().flatten());
         addresses.dedup();
         addresses
-    }
-}
-
-impl<S> ReplicaHandle<S> {
-    /// Adds an alternative address (`host:port`) for a peer. A wrong hint is harmless: it is tried alternately with the
-    /// configured address, starting with the one that last worked, and it does not affect membership.
-    pub fn hint(&self, peer: NodeId, address: String) {
-        self.hints.set(peer, address);
     }
 }

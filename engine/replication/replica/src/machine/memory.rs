@@ -1,4 +1,6 @@
-use crate::{ReadError, SnapshotSource, StateFiles};
+//! The trait of a state machine in memory.
+
+use crate::{CorruptSnapshot, ReadError, SnapshotSource, StateFiles};
 use bytes::Bytes;
 use std::{io, path::Path};
 
@@ -17,11 +19,6 @@ pub struct Command<'a> {
     /// The command as encoded by the service's client.
     pub payload: &'a Bytes,
 }
-
-/// A snapshot that cannot be read.
-#[derive(Debug, thiserror::Error)]
-#[error("snapshot is corrupt: {0}")]
-pub struct CorruptSnapshot(pub String);
 
 /// An in-memory state machine that applies the commands in the log.
 ///

@@ -1,3 +1,5 @@
+//! The sender's flow control for snapshot transfers.
+
 use crate::SnapshotFile;
 use holdfast_raft::{Index, Nanos, NodeId};
 use std::collections::BTreeMap;

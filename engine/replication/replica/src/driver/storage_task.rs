@@ -1,12 +1,10 @@
-use crate::{
-    DiskApplied, SnapshotFile, StateMachine, Store, StoreCommand, StoreDone, StoreError,
-    disk_task::{Due, OnDisk},
-    snapshot::WholeSnapshot,
-    stall::Writes,
-};
+//! The task that owns the store, and performs group commit.
+
+use super::completion::Done;
+use crate::{StateMachine, Store, StoreCommand, StoreDone, StoreError, node::writes::Writes};
 use holdfast_host::{Disk, Host};
-use holdfast_raft::{Entry, Index, LogRead, NodeId};
-use std::{sync::Arc, time::Duration};
+use holdfast_raft::{Index, LogRead};
+use std::time::Duration;
 use tokio::sync::mpsc;
 
 /// Maximum number of store commands in one group commit.
@@ -50,35 +48,6 @@ impl<S> Stored<S> {
     }
 }
 
-/// A completion reported to the driver.
-pub(crate) enum Done<S> {
-    Batch {
-        done: Vec<StoreDone<S>>,
-        commands: u64,
-        elapsed: Duration,
-    },
-    /// Evicted entries, or none if they cannot be read.
-    Read(LogRead, Vec<Entry>),
-    /// Snapshot work that ran outside the log's queue.
-    Beside(StoreDone<S>),
-    OnDisk(Vec<DiskApplied>),
-    /// The disk state machine has applied all commands that a snapshot covers.
-    Covered(Due<S>, OnDisk),
-    /// A full snapshot is ready to send.
-    Whole(Arc<WholeSnapshot>),
-    /// A local snapshot of a file-backed state is durable.
-    Sealed(SnapshotFile, S),
-    /// A snapshot of a file-backed state could not be prepared for transfer.
-    NotWhole,
-    /// The state machine's files have changed.
-    Tidied,
-    /// The state at the index of a comparison has this hash.
-    Hashed(Index, u64),
-    /// A joining member's version was checked. If it is new enough, this has the member's incarnation.
-    VersionChecked(NodeId, Option<u64>),
-    Failed(StoreError),
-}
-
 impl<S: StateMachine> Storage<S> {
     /// Processes commands until it receives `Close`, an error occurs, or the queue is closed.
     pub async fn run(mut self) {
@@ -89,7 +58,7 @@ impl<S: StateMachine> Storage<S> {
             let started = self.host.now();
             let is_reading = batch.iter().any(Stored::ends_large_snapshot);
             if is_reading {
-                tracing::info!("loading the snapshot received from the leader");
+                tracing::info!(target: "holdfast_replica::storage", "loading the snapshot received from the leader");
             } else {
                 self.writes.begin(self.number, started);
             }

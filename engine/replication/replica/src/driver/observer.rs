@@ -1,3 +1,5 @@
+//! The hook through which the simulator checks a running replica.
+
 use crate::{Output, Replica};
 
 /// A read-only hook into a running replica. The simulator uses it to check Raft inside a complete node.

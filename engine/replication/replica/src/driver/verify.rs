@@ -2,10 +2,9 @@
 
 use crate::{
     Consistency, Mark, ReplicaHandle, RequestError, StateMachine, StoreError, StoreOptions,
-    check_files,
-    control::Control,
-    snapshot,
-    store::{log_options, peek_hard_state},
+    check_files, snapshot,
+    state::control::Control,
+    storage::store::{log_options, peek_hard_state},
 };
 use holdfast_host::Disk;
 use holdfast_log::{LogError, RegisterError, Verifier};
@@ -186,7 +185,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         if error.is_corruption() {
             self.findings.note_corruption(error)
         } else {
-            tracing::warn!(%error, "the scrub cannot verify a file")
+            tracing::warn!(target: "holdfast_replica::verify", %error, "the scrub cannot verify a file")
         }
     }
 

@@ -1,3 +1,5 @@
+//! The core's timeouts and limits, the consistency of reads, and the reasons for rejecting a request.
+
 use crate::Mutant;
 use holdfast_raft::{Config, Nanos};
 

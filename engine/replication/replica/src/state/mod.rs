@@ -1,8 +1,18 @@
+//! The replicated state, and the log entries that change it.
+//!
+//! [`State`] holds the service's state machine, the [`sessions`] and the members. Each command is wrapped in an
+//! [`envelope`], which names its target.
+
+pub(crate) mod control;
+pub(crate) mod envelope;
+mod sessions;
+
+pub use envelope::{ENVELOPE_BYTES, Envelope, RequestId, Session, Target};
+pub use sessions::{MAX_CACHED_OUTCOME, MAX_SESSION_BYTES, MAX_SESSIONS, Sessions, Verdict};
+
 use crate::{
-    Command, CorruptSnapshot, DiskCommand, Envelope, Members, MembershipError, Mutant, ReadError,
-    RequestId, Restored, SnapshotSource, StateFiles, StateMachine, Target,
-    recovery::SOLE_MEMBER,
-    sessions::{MAX_CACHED_OUTCOME, Sessions, Verdict},
+    Command, CorruptSnapshot, DiskCommand, GroupRecord, Members, MembershipError, Mutant,
+    ReadError, SnapshotSource, StateFiles, StateMachine, membership::SOLE_MEMBER,
 };
 use bytes::Bytes;
 use holdfast_host::contained;
@@ -12,6 +22,7 @@ use holdfast_raft::{
 };
 use serde::{Deserialize, Serialize};
 use std::{
+    collections::BTreeMap,
     io::{self, Read, Write},
     path::Path,
     sync::Arc,
@@ -436,6 +447,25 @@ impl<S: StateMachine> State<S> {
         self.applied_term = term;
         self
     }
+}
+
+/// The data from which a single-member group is bootstrapped.
+#[derive(Debug)]
+pub struct Restored<S> {
+    /// The state machine in memory.
+    pub machine: S,
+    /// The index of the last entry included in the data. The log continues after it.
+    pub index: Index,
+    /// That entry's term.
+    pub term: Term,
+    /// The timestamp of the last command, in nanoseconds since the epoch.
+    pub time: u64,
+    /// The index of the last entry for the disk state machine.
+    pub on_disk: Index,
+    /// A new [data id](crate::Members::data_id), which keeps members of the source cluster from connecting.
+    pub birth: u64,
+    /// The additional groups, if this is the first group.
+    pub groups: BTreeMap<String, GroupRecord>,
 }
 
 #[cfg(test)]

@@ -1,3 +1,5 @@
+//! The messages between the replicas of a group.
+
 use crate::snapshot::SnapshotFile;
 use bytes::Bytes;
 use holdfast_raft::{NodeId, SnapshotMeta};

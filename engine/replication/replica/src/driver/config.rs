@@ -1,6 +1,6 @@
 //! Startup configuration and errors of a replica.
 
-use crate::{DiskMachine, Met, Observer, RecoveryId, Settings, StoreError};
+use crate::{DiskMachine, Observer, RecoveryId, SameClusterCheck, Settings, StoreError};
 use holdfast_raft::{ConfigError, NodeId};
 use std::{collections::BTreeMap, io, net::SocketAddr, path::PathBuf, sync::Arc};
 
@@ -46,9 +46,6 @@ pub enum StartError {
         error: io::Error,
     },
 }
-
-/// A predicate that returns true if a group belongs to this node's cluster.
-pub type SameClusterCheck = Arc<dyn Fn(&Met) -> bool + Send + Sync>;
 
 /// Optional components and settings for starting a replica.
 pub struct Extras<S> {

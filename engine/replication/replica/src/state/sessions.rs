@@ -1,3 +1,5 @@
+//! Client sessions, which make retries idempotent.
+
 use crate::Session;
 use bytes::Bytes;
 use imbl::OrdMap;

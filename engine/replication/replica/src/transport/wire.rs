@@ -7,7 +7,7 @@
 //!      9..     body: postcard, a Hello first, then Messages
 //! ```
 
-use crate::epochs::Epoch;
+use crate::node::epochs::Epoch;
 use holdfast_raft::NodeId;
 use serde::{Serialize, de::DeserializeOwned};
 

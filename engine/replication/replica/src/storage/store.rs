@@ -1,10 +1,13 @@
+//! The log, the hard state and the snapshots of one replica: recovery at startup, and the commands of the core.
+
+use super::exclusion;
 use crate::{
-    CorruptSnapshot, Mutant, SharedFiles, StateMachine, exclusion,
+    Mutant, SharedFiles, StateMachine, StoreError,
     snapshot::{self, Incoming, SnapshotFile},
     state::State,
 };
 use holdfast_host::Disk;
-use holdfast_log::{Log, LogError, Register, RegisterError, oldest_segment};
+use holdfast_log::{Log, LogError, Register, oldest_segment};
 use holdfast_planted::planted;
 use holdfast_raft::{Entry, HardState, Index, LogRead, NodeId, SnapshotMeta};
 use std::{
@@ -44,51 +47,6 @@ pub struct StoreOptions {
 impl StoreOptions {
     fn identity(&self) -> u64 {
         self.group ^ self.node.wrapping_mul(0x9e37_79b9_7f4a_7c15)
-    }
-}
-
-/// A storage error. All variants are fatal: the node stops, without losing any acknowledged write.
-#[derive(Debug, thiserror::Error)]
-pub enum StoreError {
-    /// A log operation failed.
-    #[error(transparent)]
-    Log(#[from] LogError),
-    /// An operation on the hard state file failed.
-    #[error("hard state: {0}")]
-    Register(#[from] RegisterError),
-    /// A disk operation failed.
-    #[error("disk: {0}")]
-    Disk(#[from] io::Error),
-    /// A snapshot file is corrupt.
-    #[error("{file}: {error}")]
-    Snapshot {
-        /// The file name.
-        file: String,
-        /// The underlying error.
-        error: CorruptSnapshot,
-    },
-    /// The disk state machine failed.
-    #[error("disk state machine: {0}")]
-    DiskMachine(#[from] crate::DiskMachineError),
-    /// The files are individually valid but inconsistent with each other.
-    #[error("{0}")]
-    Inconsistent(String),
-    /// The cluster has continued without this data. It is [marked](crate::mark_unusable) as unusable, and the replica does not
-    /// start with it.
-    #[error("{0}")]
-    Refused(String),
-}
-
-impl StoreError {
-    /// Returns whether files are corrupt or missing, so that reopening them would not help.
-    pub fn is_corruption(&self) -> bool {
-        match self {
-            StoreError::Log(error) => error.is_corruption(),
-            StoreError::Register(error) => error.is_corruption(),
-            StoreError::Disk(error) => holdfast_host::is_corruption(error),
-            StoreError::Snapshot { .. } | StoreError::Inconsistent(_) => true,
-            StoreError::DiskMachine(_) | StoreError::Refused(_) => false,
-        }
     }
 }
 
@@ -467,7 +425,7 @@ impl<S: StateMachine> Store<S> {
                 }
             });
         if let Err(error) = result {
-            tracing::warn!(%error, member = read.to, "cannot read the log entries that a member needs");
+            tracing::warn!(target: "holdfast_replica::store", %error, member = read.to, "cannot read the log entries that a member needs");
             entries.clear();
         }
         entries

@@ -1,6 +1,10 @@
-//! Replica status and request errors.
+//! What a replica reports to its callers: its role, status, latencies and request errors.
 
-use crate::{Rejection, Timings};
+mod timings;
+
+pub use timings::{Latencies, Timings};
+
+use crate::Rejection;
 use holdfast_host::Moment;
 use holdfast_raft::{Index, NodeId, Role, Term, Waiting};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -109,4 +113,24 @@ pub struct StorageStatus {
     pub slowest_sync: Duration,
     /// The end time and duration of the last fsync that was slow enough to delay clients and elections.
     pub last_slow: Option<(Moment, Duration)>,
+}
+
+/// A replica's role status in its group. See [`DiskHandle::standing`](crate::DiskHandle::standing).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Standing {
+    /// The id of this replica.
+    pub id: NodeId,
+    /// The current term.
+    pub term: Term,
+    /// Whether this replica is the leader of that term and has applied all entries committed by earlier leaders.
+    pub leads: bool,
+    /// The leader, if known.
+    pub leader: Option<NodeId>,
+    /// Whether all members are known to run a version later than 1. Version 1 ignores command types that were added
+    /// later.
+    pub is_upgraded: bool,
+    /// Whether this replica is the only member.
+    pub is_alone: bool,
+    /// The [data id](crate::Members::data_id), or zero while it is unknown.
+    pub birth: u64,
 }

@@ -1,3 +1,5 @@
+//! The trait of a state machine on disk, and the files with which its state is transferred.
+
 use bytes::Bytes;
 use holdfast_host::{Disk, UnixTime};
 use holdfast_raft::Index;
@@ -12,8 +14,6 @@ use std::{
     },
 };
 
-use crate::RequestId;
-
 /// One committed command for the [`DiskMachine`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskCommand {
@@ -24,19 +24,6 @@ pub struct DiskCommand {
     pub time: u64,
     /// The command as encoded by the service's client.
     pub payload: Bytes,
-}
-
-/// The result of applying a [`DiskCommand`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DiskApplied {
-    /// The command's log index.
-    pub index: Index,
-    /// The request that proposed the command.
-    pub request: RequestId,
-    /// The payload size in bytes.
-    pub bytes: usize,
-    /// The response for the proposer, or `None` if the command was already applied before a restart.
-    pub outcome: Option<Bytes>,
 }
 
 /// A fatal error in the disk state machine: its storage failed or its data is unusable.
@@ -261,4 +248,14 @@ pub trait DiskMachine: Any + Send {
 
     /// Closes the state machine's files cleanly.
     fn close(self: Box<Self>, disk: &mut dyn Disk, now: UnixTime) -> Result<(), DiskMachineError>;
+}
+
+/// Access to the disk state machine and its environment for the duration of a call.
+pub struct DiskAccess<'a> {
+    /// The state machine.
+    pub machine: &'a mut dyn DiskMachine,
+    /// The disk that holds its data.
+    pub disk: &'a mut dyn Disk,
+    /// The current wall-clock time.
+    pub now: UnixTime,
 }
