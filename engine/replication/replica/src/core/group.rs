@@ -257,6 +257,7 @@ impl<S: StateMachine> Replica<S> {
             self.raft.wake(now);
         }
         let members = self.state.members();
+        // A voter counts towards the quorum at once, so promoting a learner that lags could stall commits.
         let is_ready = |node| {
             self.state.machine().may_promote(node) && self.is_known(node) && self.is_caught_up(node)
         };

@@ -188,6 +188,7 @@ impl<S: StateMachine> Replica<S> {
             controls: VecDeque::new(),
         };
         let group = replica.raft.configuration().clone();
+        // Without a snapshot, only Raft knows the initial members.
         replica.state.set_group(group.clone());
         replica.state.plant(replica.settings.mutant);
         replica.update_sendable();
@@ -217,6 +218,7 @@ impl<S: StateMachine> Replica<S> {
     pub fn handle_message(&mut self, now: Nanos, wall: u64, message: Message) {
         match message {
             Message::Raft(mut message) => {
+                // The leader replaces the follower's timestamp, so that a follower's clock cannot move the log's time.
                 if let Body::Propose { payloads, .. } = &mut message.body
                     && self.raft.role() == Role::Leader
                 {
@@ -285,6 +287,8 @@ impl<S: StateMachine> Replica<S> {
                 let (expected, promises) = self.withheld.pop_front().expect("one per persist");
                 assert_eq!(expected, id, "writes must complete in order");
                 self.raft.handle_persisted(now, id);
+                // These messages depend on the write. Had a vote or an acknowledgement been sent earlier, a crash could
+                // make this replica forget what its peer has already counted.
                 for message in promises {
                     self.send_raft(now, message);
                 }
@@ -296,6 +300,7 @@ impl<S: StateMachine> Replica<S> {
                 offset,
                 bytes,
             } => {
+                // The transfer or the leadership may have ended while the chunk was being read.
                 let is_needed = self
                     .transfers
                     .was_read(to, &file, offset, bytes.len() as u64);
@@ -307,6 +312,7 @@ impl<S: StateMachine> Replica<S> {
                     }
                 }
             }
+            // Retrying the read cannot succeed. After the failure, Raft probes the follower again.
             StoreDone::ChunkGone { to } => {
                 self.transfers.end(to);
                 self.take_back();
@@ -345,10 +351,12 @@ impl<S: StateMachine> Replica<S> {
     /// applied before a restart are skipped and have no outcome.
     pub fn handle_disk_applied(&mut self, now: Nanos, done: Vec<DiskApplied>) {
         for done in done {
+            // A skipped command was counted in the backlog too.
             self.disk_backlog -= done.bytes;
             let Some(outcome) = done.outcome else {
                 continue;
             };
+            // Request numbers are unique only within an incarnation, and the log has those of all replicas.
             if done.request.origin == self.origin
                 && self.pending.remove(&done.request.number).is_some()
             {
@@ -416,6 +424,8 @@ impl<S: StateMachine> Replica<S> {
         let rejected = match self.raft.propose(now, payloads) {
             Ok(Proposal::Appended { .. }) => None,
             Ok(Proposal::Forwarded { number, .. }) => {
+                // The leader rejects a forwarded proposal as a whole. Only accepted commands were numbered, so their
+                // numbers are consecutive.
                 let requests = self.next_request - count..self.next_request;
                 self.forwarded.push_back((number, requests));
                 None
@@ -540,6 +550,7 @@ impl<S: StateMachine> Replica<S> {
             },
         );
         let deadline = now.saturating_add(self.settings.request_timeout);
+        // All requests have the same timeout and the clock is monotonic, so appending keeps the queue sorted.
         self.deadlines.push_back((deadline, number));
         assert!(self.pending.len() <= self.settings.max_pending);
     }
@@ -584,6 +595,7 @@ impl<S: StateMachine> Replica<S> {
     /// Rejects requests made before `term`, whose first entry is about to be applied. No entry of an older term can
     /// follow it, and a forwarded proposal is accepted only in its own term, so these requests will never be applied.
     fn reject_older_than(&mut self, term: Term) {
+        // A read that already has its index was confirmed by a leader, and stays valid in later terms.
         let ready: BTreeSet<u64> = self.ready_reads.iter().map(|(_, number)| *number).collect();
         let is_lost = |(number, waiting): &(&u64, &Waiting)| {
             waiting.term.is_some_and(|sent_in| sent_in < term) && !ready.contains(number)
@@ -636,6 +648,7 @@ impl<S: StateMachine> Replica<S> {
                 }
                 holdfast_raft::Output::Apply(entries) => self.apply(now, &entries),
                 holdfast_raft::Output::ReadReady { context, index } => {
+                    // The index is committed, but may not be applied here yet. Serving the read now could miss a write.
                     self.ready_reads.insert((index, context));
                 }
                 holdfast_raft::Output::ProposalRefused { number } => self.reject_forwarded(number),
@@ -655,10 +668,13 @@ impl<S: StateMachine> Replica<S> {
         if matches!(message.body, Body::Admit { .. }) && !self.may_admit(now, to) {
             return;
         }
+        // Raft's snapshot message has no data, so a chunked transfer replaces it. Term 0 marks one for a peer without a
+        // leader.
         if matches!(message.body, Body::Snapshot { .. }) {
             if message.term == 0 {
                 return self.send_snapshot_to_peer(now, to);
             }
+            // From now on the chunks must carry this leader's term, which `chunk_term` omits for a peer transfer.
             self.peer_transfers.remove(&to);
             match self.sendable() {
                 Some(file) => {
@@ -705,12 +721,15 @@ impl<S: StateMachine> Replica<S> {
             self.take_snapshot_if_due();
         }
         if self.state.members().changed() != changed {
+            // The members and their addresses must be known again after a restart, without waiting for a leader.
             self.raft.keep_commit();
             self.forget_directory_ids();
         }
         if let Some(last) = entries.last() {
             let event = Event::Applied { index: last.index };
             self.outputs.push_back(Output::Event(event));
+            // Raft limits the entries that are not reported as applied, so withholding the index bounds the disk state
+            // machine's queue.
             if self.disk_backlog > MAX_DISK_BACKLOG {
                 self.deferred_applied = Some(last.index);
             } else {

@@ -32,6 +32,8 @@ impl<S: StateMachine> Replica<S> {
                 .applied()
                 .is_multiple_of(self.settings.snapshot_entries)
             || self.bytes_since_snapshot >= enough;
+        // A snapshot of a halted state would let compaction remove the command that halted it, which a fixed program
+        // must still apply.
         let is_halted = self.state.halted().is_some();
         if !due || is_halted || self.taking_snapshot || self.state.applied() <= last {
             return;
@@ -66,6 +68,7 @@ impl<S: StateMachine> Replica<S> {
         // Raft may not have been given this applied index yet; see `deferred_applied`.
         self.raft.handle_applied(now, file.meta.index);
         self.adopt_snapshot(file);
+        // The state machine may have filled up during the write, and no further entry may come to trigger the check.
         if self.machine_wants_snapshot() {
             self.take_snapshot_if_due();
         }
@@ -81,6 +84,7 @@ impl<S: StateMachine> Replica<S> {
         if self.state.halted().is_some() {
             return;
         }
+        // A local snapshot that contains the full state can be sent as it is, so no second file is needed.
         if self.snapshot.as_ref().is_none_or(|own| own.is_whole) {
             self.wants_snapshot = true;
             return self.take_snapshot_if_due();
@@ -140,6 +144,8 @@ impl<S: StateMachine> Replica<S> {
     pub(super) fn update_sendable(&mut self) {
         let is_partial = self.snapshot.as_ref().is_some_and(|own| !own.is_whole);
         let lent = || self.lent.as_ref().map(|lent| lent.file.meta.clone());
+        // A partial local snapshot must never be offered. Index 0 makes Raft request a full one when a follower needs
+        // it.
         let other = is_partial.then(|| lent().unwrap_or_default());
         self.raft.send_other_snapshot(other);
     }
@@ -183,6 +189,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// Records a durable snapshot and compacts the log.
     pub(super) fn adopt_snapshot(&mut self, file: SnapshotFile) {
+        // A newer snapshot from the leader may have been installed while this one was being written.
         let index = file.meta.index;
         if self
             .snapshot
@@ -191,6 +198,8 @@ impl<S: StateMachine> Replica<S> {
         {
             return;
         }
+        // Compaction starts only now that the snapshot is durable. Until then, a restart needs the entries that it
+        // covers.
         self.raft.handle_snapshot_durable(file.meta.clone());
         let before = self.compact_log(&file);
         self.snapshot = Some(file);
@@ -258,6 +267,8 @@ impl<S: StateMachine> Replica<S> {
             && file.meta.index > self.raft.commit()
             && file.bytes <= crate::snapshot::MAX_SNAPSHOT_BYTES;
         if !is_expected {
+            // This replica already has everything in the snapshot. Report it as complete, or the sender would keep
+            // retrying.
             if is_from_source && file.meta.index <= self.raft.commit() {
                 let message = Message::SnapshotReceived {
                     from: self.raft.id(),
@@ -280,6 +291,8 @@ impl<S: StateMachine> Replica<S> {
 
     /// Passes a verified snapshot to the Raft core, and installs its state if the core accepts it.
     pub(super) fn install(&mut self, file: SnapshotFile, state: State<S>) {
+        // The log may have caught up while the last chunk was being stored. Installing would then move the state
+        // backwards.
         if file.meta.index <= self.raft.commit() {
             return;
         }
@@ -290,6 +303,7 @@ impl<S: StateMachine> Replica<S> {
             "a snapshot's state must match its index"
         );
         self.raft.handle_snapshot_received(file.meta.clone());
+        // Raft can decline the snapshot, for example if this replica has become the leader.
         if self.raft.snapshot_index() != index {
             return;
         }

@@ -88,6 +88,7 @@ impl<S: StateMachine> DiskTask<S> {
             let host = self.host.clone();
             host.delay_point("apply").await;
             let is_inline = |work: &Work<S>| matches!(work, Work::Call(Execution::Inline, _));
+            // Any other item may take long or sync, which on the runtime's thread would delay Raft.
             let execution = if work.iter().all(is_inline) {
                 Execution::Inline
             } else {
@@ -147,10 +148,13 @@ impl<S: StateMachine> DiskTask<S> {
                     commands.push((command, request));
                     continue;
                 }
+                // Every other item must observe the commands that were queued before it.
                 self.apply(disk, std::mem::take(&mut commands))?;
                 match work {
                     Work::Apply { .. } => unreachable!("collected above"),
                     Work::Snapshot(due) => {
+                        // Applied commands need not be durable yet. Once the snapshot exists, the log can no longer
+                        // replay them after a crash.
                         self.machine.persist(disk, self.host.unix_time())?;
                         let applied = self.machine.applied();
                         let on_disk = OnDisk {
@@ -214,6 +218,7 @@ impl<S: StateMachine> DiskTask<S> {
     fn hold(&mut self, disk: &mut dyn Disk) -> Result<OnDisk, DiskMachineError> {
         let now = self.host.unix_time();
         let spare = self.directory.join(COPY_NAME);
+        // A crash may have left an earlier copy.
         remove_if_there(disk, &spare)?;
         let pinned = self.machine.hold(disk, now, &spare)?;
         Ok(OnDisk {
@@ -243,6 +248,7 @@ fn with_commands_together<S>(mut work: Vec<Work<S>>) -> Vec<Work<S>> {
     let is_call = |work: &Work<S>| matches!(work, Work::Call(..));
     for run in work.split_mut(|work| !matches!(work, Work::Call(..) | Work::Apply { .. })) {
         let leading_calls = run.iter().take_while(|work| is_call(work)).count();
+        // The sort is stable, which keeps the commands in log order.
         run[leading_calls..].sort_by_key(is_call);
     }
     work
@@ -275,6 +281,7 @@ pub(crate) fn install(
     let received = directory.join(snapshot::machine_name(&file.meta));
     let applied = machine.applied();
     match snapshot::find_machine_file(disk, directory, file, applied)? {
+        // This also runs at every start, so the file may have been adopted already.
         MachineFile::Known => Ok(remove_if_there(disk, &received)?),
         MachineFile::There(expected) => {
             machine.replace(disk, now, &received)?;

@@ -86,6 +86,7 @@ impl<S: StateMachine> Driver<S> {
             StoreDone::Received { complete, .. } => complete.as_deref(),
             _ => None,
         };
+        // The core consumes the state and may decline it, so clone it first and check afterwards.
         let received = received
             .filter(|state| state.applied() > self.replica.raft().snapshot_index())
             .map(|state| (state.applied(), state.machine().clone()));

@@ -260,6 +260,7 @@ impl<S: StateMachine> Driver<S> {
             self.publish_cluster();
         }
         let fatal = loop {
+            // Processing the outputs can reveal a contradiction, so it precedes the checks.
             self.drain_outputs();
             if let Some(index) = self.contradicted {
                 break Some(Failure::Contradicted(index));
@@ -281,6 +282,7 @@ impl<S: StateMachine> Driver<S> {
                 break Some(error);
             }
         };
+        // The first group owns the listener. An additional group only leaves the port, which the others still use.
         match &self.acceptor {
             Some(acceptor) => acceptor.abort(),
             None => self.port.close(self.number),
@@ -291,6 +293,7 @@ impl<S: StateMachine> Driver<S> {
             Some(error) => self.fail(error).await,
             None => self.close().await,
         }
+        // Reply last, because a caller of `shutdown` may reopen the directory immediately.
         for reply in self.stopping.into_iter().flat_map(|s| s.replies) {
             let _ = reply.send(());
         }
@@ -301,6 +304,7 @@ impl<S: StateMachine> Driver<S> {
     async fn next_input(&mut self) -> Input<S> {
         let mut deadline = self.replica.timeout().map(Moment::from_nanos);
         if let Some(stopping) = &self.stopping {
+            // `None` is less than any `Some`, so `min` alone would lose the deadline when the core has no timeout.
             deadline = deadline
                 .min(Some(stopping.deadline))
                 .or(Some(stopping.deadline));
@@ -361,6 +365,8 @@ impl<S: StateMachine> Driver<S> {
             .into_iter()
             .for_each(|peer| self.port.request_directory_id(peer));
         let now = self.now();
+        // The timer has the lowest priority in `next_input`. Without this check, constant load would starve heartbeats
+        // and timeouts.
         if self.replica.timeout().is_some_and(|at| at <= now) {
             self.replica.handle_timeout(now);
         }
@@ -376,6 +382,8 @@ impl<S: StateMachine> Driver<S> {
         match input {
             Input::Timer => self.replica.handle_timeout(now),
             Input::Arrival(Arrival::Message(message)) => {
+                // A follower starts again from zero when the checksum fails. If the local file is the cause, resending
+                // it would never succeed.
                 if matches!(message, Message::SnapshotReceived { received: 0, .. }) {
                     self.verify_sent_snapshot(now);
                 }
@@ -495,6 +503,7 @@ impl<S: StateMachine> Driver<S> {
             }
             Request::Shutdown { reply } => self.begin_shutdown(now, reply),
         }
+        // A `ReadReady` refers to the current state, so it is served before the batch's next input can change that.
         self.drain_outputs();
     }
 }

@@ -28,6 +28,8 @@ impl<S: StateMachine> Driver<S> {
             }
             match output {
                 Output::Send { to, message } => self.send(to, message),
+                // The snapshot lets the log be compacted, so the disk state machine must first make the commands that
+                // it covers durable. Its queue is in log order.
                 Output::Store(StoreCommand::TakeSnapshot { meta, state }) => {
                     let due = Due { meta, state };
                     match self.disk_task {
@@ -47,6 +49,7 @@ impl<S: StateMachine> Driver<S> {
                     self.full_snapshot = None;
                     self.on_disk(Work::Release);
                 }
+                // The store can read only local snapshot files, and a full snapshot is not one.
                 Output::Store(StoreCommand::ReadChunk { to, file, offset })
                     if self
                         .full_snapshot
@@ -56,6 +59,8 @@ impl<S: StateMachine> Driver<S> {
                     self.read_chunk(to, offset);
                 }
                 Output::ApplyOnDisk { command, request } => {
+                    // Earlier control entries are handled first, so that a comparison sees the disk state machine at
+                    // exactly its own index.
                     self.handle_controls(command.index);
                     self.on_disk(Work::Apply { command, request });
                 }
@@ -77,6 +82,7 @@ impl<S: StateMachine> Driver<S> {
                     }
                 }
                 Output::ReadReady { request } => match self.waiter(request) {
+                    // A halted state lacks committed commands, so it must not be read or backed up.
                     Some(Waiter::Read(reply)) if self.replica.state().halted().is_some() => {
                         let _ = reply.send(Err(RequestError::Stopped));
                     }
@@ -90,6 +96,8 @@ impl<S: StateMachine> Driver<S> {
                     Some(Waiter::Call(execution, call)) => {
                         self.on_disk(Work::Call(execution, call))
                     }
+                    // The state in memory is cloned now, and the disk's part is queued behind the commands output so
+                    // far.
                     Some(Waiter::Capture(capture)) => {
                         self.on_disk(Work::Capture(capture(self.replica.state())));
                     }

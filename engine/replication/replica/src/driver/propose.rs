@@ -71,6 +71,7 @@ impl<S: StateMachine> Driver<S> {
             // There is no disk state machine. Dropping the request makes it fail for the caller.
             _ if self.disk_task.is_none() => {}
             DiskRequest::Propose { payload, reply } => {
+                // A committed command cannot be rejected, so backpressure must act before the proposal.
                 if self.replica.is_disk_behind() {
                     let _ = reply.send(Err(Rejection::Overloaded.into()));
                 } else if !reply.is_closed() {

@@ -49,6 +49,8 @@ fn reconcile<S>(
     let mut last = 0;
     if let Some(file) = &recovered.snapshot {
         snapshot::verify_machine_file(disk, directory, &file.meta)?;
+        // A crash can occur after a received snapshot is durable and before the state machine adopts its file. This
+        // completes the installation.
         disk_task::install(machine, disk, now, directory, file)?;
         last = file.meta.index;
     }

@@ -146,6 +146,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 "recovered from disk"
             );
         }
+        // The first group listens for all groups.
         let listener = match &extra_group {
             Some(_) => None,
             None => {
@@ -197,6 +198,8 @@ impl<S: StateMachine> ReplicaHandle<S> {
             cluster: if planted!(config.settings.mutant, RecoveryNotTold) {
                 config.cluster
             } else {
+                // The logs before and after a recovery have diverged, so their members must see each other as different
+                // clusters.
                 config.cluster ^ recovery.0
             },
             id: config.settings.raft.id,

@@ -55,6 +55,7 @@ impl<S: StateMachine> Driver<S> {
             return;
         }
         let raft = self.replica.raft();
+        // Only a leader with a successor waits. The transfer spares the group an election timeout without a leader.
         let mut deadline = Moment::from_nanos(now);
         if raft.role() == Role::Leader
             && let Some(successor) = raft.best_successor()
@@ -123,6 +124,7 @@ impl<S: StateMachine> Driver<S> {
                     self.findings.is_contradicted.store(true, Ordering::Relaxed);
                     link.announce_divergence().await;
                 }
+                // Without a durable marker, a restart would let this data vote again.
                 let forgets = planted!(self.replica.settings().mutant, RefusalForgotten);
                 let mark_unusable = move |disk: &mut dyn Disk| {
                     if forgets {
@@ -134,6 +136,7 @@ impl<S: StateMachine> Driver<S> {
                 self.host.blocking(mark_unusable).await
             }
             Failure::Storage(_) | Failure::Decision(_) => Ok(()),
+            // No other voter has a copy to replace the data with, so it is not marked.
             Failure::Corrupt(_) if is_sole_voter => {
                 self.findings.note_corruption(&error);
                 Ok(())
@@ -151,6 +154,7 @@ impl<S: StateMachine> Driver<S> {
         if let Err(error) = marked {
             tracing::error!(%error, "failed to mark the data as unusable");
         }
+        // Report the failure last, so that a restart that it triggers finds the marker.
         self.failed.send_replace(Some(error));
     }
 
@@ -162,6 +166,7 @@ impl<S: StateMachine> Driver<S> {
         async move {
             host.blocking(move |disk| mark.set(disk, &directory, &reason))
                 .await?;
+            // Only after the marker is durable: a restart without it would reopen the same data.
             starts_again.store(true, Ordering::Relaxed);
             Ok(())
         }

@@ -56,6 +56,8 @@ impl<S: StateMachine> Storage<S> {
             let batch = std::mem::take(&mut commands);
             self.host.delay_point("log-write").await;
             let started = self.host.now();
+            // The last chunk makes the store verify and load the whole snapshot. That time must not count as a stalled
+            // or slow disk.
             let is_reading = batch.iter().any(Stored::ends_large_snapshot);
             if is_reading {
                 tracing::info!(target: "holdfast_replica::storage", "loading the snapshot received from the leader");
@@ -87,6 +89,7 @@ impl<S: StateMachine> Storage<S> {
                 Err(error) => Done::Failed(error),
             };
             let failed = matches!(message, Done::Failed(_));
+            // After a failed write or fsync the contents of the files are unknown, so nothing is retried.
             if self.done.send(message).is_err() || failed || closing {
                 return;
             }
@@ -105,6 +108,7 @@ fn execute<S: StateMachine>(
         match request {
             Stored::Command(command) => store.stage(disk, command)?,
             Stored::Read(read) => {
+                // A read promises nothing about durability, so its result need not wait for the fsync.
                 let _ = done.send(Done::Read(read, store.read_entries(disk, read)));
             }
             Stored::Close { commit } => store.close(disk, commit)?,

@@ -85,6 +85,8 @@ impl Incoming {
         own_files: Option<Arc<dyn SharedFiles>>,
     ) -> io::Result<Self> {
         let final_name = file_name(&file.meta);
+        // Two snapshots at the same index can differ in their bytes. With the length and checksum in the name, only the
+        // same file is resumed.
         let name = format!(
             "{final_name}-{:016x}-{:08x}.part",
             file.bytes, file.checksum
@@ -121,6 +123,7 @@ impl Incoming {
             Err(ReadError::Corrupt(_)) => return disk.set_len(self.handle, 0),
         };
         let available = disk.len(self.handle)?.min(self.file.bytes);
+        // Bytes after the last multiple of the stride were not synced, and a crash may have left anything there.
         let synced = |available: u64| available - available % self.stride;
         let Some(machine) = self.open_machine(disk, &head)? else {
             self.received = synced(available);
@@ -211,6 +214,7 @@ impl Incoming {
             && *first.key() <= self.received
         {
             let (offset, bytes) = first.remove_entry();
+            // A chunk can overlap what is stored, because resuming and local copies need not end at a chunk boundary.
             let known = (self.received - offset) as usize;
             if let Some(new_bytes) = bytes.get(known..) {
                 self.append(disk, new_bytes)?;
@@ -221,6 +225,7 @@ impl Incoming {
 
     fn append(&mut self, disk: &mut dyn Disk, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
+            // Split at the stride, so that each sync happens at exactly the offset that `resume` assumes.
             let remaining = self.stride - self.received % self.stride;
             let (now, later) = bytes.split_at(bytes.len().min(remaining as usize));
             self.learn(disk, now)?;
@@ -301,6 +306,7 @@ impl Incoming {
         mutant: Option<Mutant>,
     ) -> Result<(SnapshotFile, State<S>), StoreError> {
         assert!(self.is_complete());
+        // `append` does not sync the last bytes, and a file must be durable before it gets its final name.
         self.sync(disk)?;
         let result = match &self.machine {
             None => read(
@@ -348,6 +354,8 @@ impl Incoming {
         }
         let checksum = checksum_of(disk, machine.handle, machine.bytes())?;
         let of_head = crc32c::crc32c(&self.head);
+        // The announced checksum covers the bytes in the order sent: header, disk state machine's file, state.
+        // Combining avoids a second pass over that file.
         let mut combined = crc32c::crc32c_combine(of_head, checksum, machine.bytes() as usize);
         Source::new(disk, self.handle, state_at..end).pass_on(|_, chunk| {
             combined = crc32c::crc32c_append(combined, chunk);
@@ -387,6 +395,8 @@ impl Incoming {
             publish(disk, directory, &self.path, meta)?;
             return Ok(self.file.clone());
         }
+        // The received file does not have the layout of a local snapshot, which only references the state machines'
+        // files. Write one before removing it.
         let file = write(
             disk,
             directory,

@@ -29,6 +29,7 @@ pub fn publish_machine_file(
     directory: &Path,
     meta: &SnapshotMeta,
 ) -> io::Result<()> {
+    // The checksum comes first. A file without one is taken to be from an older version, and is not verified.
     write_durably(
         disk,
         directory,

@@ -128,10 +128,12 @@ pub fn write<S: StateMachine>(
         contained(|| files.write_files(disk, &state_directory(directory)))
             .unwrap_or_else(|panic| Err(read_error(files, panic)))
     };
+    // The state machine's files come first, because the snapshot references them.
     let in_files = state.files().map(write_files).transpose()?;
     let temporary = directory.join(format!("{}.tmp", file_name(meta)));
     let file = disk.open(&temporary, OpenMode::Create)?;
     let result = (|| {
+        // Opening does not truncate a file that an earlier attempt left.
         disk.set_len(file, 0)?;
         let head = Head {
             identity,
@@ -156,6 +158,8 @@ pub fn write<S: StateMachine>(
         sink.write_all(&checksum.to_le_bytes())?;
         sink.flush()?;
         let bytes = sink.offset;
+        // Sync before the rename. Otherwise a crash could leave an incomplete file under a final name, which recovery
+        // treats as corruption.
         disk.sync(file)?;
         Ok::<_, io::Error>(SnapshotFile {
             meta: meta.clone(),
@@ -269,6 +273,7 @@ fn publish(
     meta: &SnapshotMeta,
 ) -> io::Result<()> {
     disk.rename(from, &directory.join(file_name(meta)))?;
+    // The caller goes on to discard the log that the snapshot covers, so the new name must survive a crash.
     disk.sync_dir(directory)
 }
 
@@ -366,6 +371,7 @@ fn read<S: StateMachine>(
     (template, directory): (&S, &Path),
     is_expected: impl FnOnce(&SnapshotFile) -> Result<(), CorruptSnapshot>,
 ) -> Result<(SnapshotFile, State<S>), ReadError> {
+    // The checksum is verified first, so that the state machine never decodes corrupt bytes.
     let (mut found, body) = verify(disk, file, identity)?;
     is_expected(&found)?;
     let state = read_state(disk, file, (template, directory), body)?;
@@ -400,6 +406,7 @@ fn verify(
     let content = bytes - 4;
     let mut begin = [0; 8];
     read_exact_at(disk, file, 0, &mut begin)?;
+    // Check the format before the checksum, so that a file of an unknown version is reported as such.
     head::check_format(&begin).map_err(ReadError::Corrupt)?;
     let mut checksum = [0; 4];
     read_exact_at(disk, file, content, &mut checksum)?;

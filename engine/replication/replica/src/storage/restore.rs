@@ -28,6 +28,7 @@ impl<S: StateMachine> Restored<S> {
         state.seal();
         let meta = state.meta();
         let checksum = snapshot::file_checksum(disk, file)?;
+        // The same order as for a received snapshot: each step makes durable what the next one refers to.
         snapshot::publish_machine_file(disk, file, checksum, directory, &meta)?;
         snapshot::write(disk, directory, group, &meta, &state, on_disk, None)?;
         let hard_state = HardState {

@@ -188,6 +188,7 @@ impl<S: StateMachine> Store<S> {
         options: StoreOptions,
         template: S,
     ) -> Result<(Self, Recovered<S>), StoreError> {
+        // Check before the register is opened, because that creates the missing file.
         if !planted!(options.mutant, LostVoteForgiven) {
             check_vote_not_lost(disk, directory)?;
         }
@@ -241,6 +242,7 @@ impl<S: StateMachine> Store<S> {
                 None => strange = strange.or(Some((record.position, record.kind))),
             },
         )?;
+        // An unknown record is an error, because skipping it would leave a gap in the entries.
         let fitted = match (strange, &snapshot) {
             (Some((position, kind)), _) => Err(StoreError::Inconsistent(format!(
                 "log record {position} has unknown kind {kind}"
@@ -308,6 +310,7 @@ impl<S: StateMachine> Store<S> {
                 entries,
             } => {
                 self.persist(disk, hard_state, install, entries)?;
+                // Only `sync` hands this to the core, so nothing is acknowledged before it is durable.
                 self.done.push(StoreDone::Persisted { id });
             }
             StoreCommand::TakeSnapshot { meta, state } => {
@@ -321,6 +324,8 @@ impl<S: StateMachine> Store<S> {
                 snapshots_before,
             } => {
                 self.log.truncate_prefix(disk, before)?;
+                // `remove_before` also deletes old partial snapshots, so a transfer that is writing to one must end
+                // first.
                 let is_old = |i: &mut Incoming| i.file.meta.index < snapshots_before;
                 if let Some(old) = self.incoming.take_if(is_old) {
                     old.abandon(disk)?;
@@ -391,6 +396,7 @@ impl<S: StateMachine> Store<S> {
             self.log.reset(disk, meta.index + 1)?;
         }
         if let Some(first) = entries.first() {
+            // The leader's entries replace a conflicting suffix, which was never committed.
             if first.index < self.log.next() {
                 self.log.truncate_suffix(disk, first.index)?;
             }
@@ -440,6 +446,7 @@ impl<S: StateMachine> Store<S> {
         bytes: bytes::Bytes,
     ) -> Result<StoreDone<S>, StoreError> {
         let mut resumed = false;
+        // A transfer is identified by its file, not by its sender, so a new leader with the same snapshot continues it.
         if self.incoming.as_ref().is_none_or(|i| i.file != file) {
             if let Some(old) = self.incoming.take() {
                 old.abandon(disk)?;
@@ -510,6 +517,8 @@ impl<S: StateMachine> Store<S> {
     /// hint.
     pub fn close(&mut self, disk: &mut dyn Disk, commit: Index) -> Result<(), StoreError> {
         self.sync(disk)?;
+        // A majority can commit entries that this log lacks. Recovery would take a stored commit index beyond the log's
+        // end for lost data.
         let commit = commit.min(self.log.durable());
         let last = HardState {
             commit: commit.max(self.durable.commit),
@@ -667,6 +676,8 @@ fn fit_log_to_snapshot(
         .iter()
         .find(|entry| entry.index == meta.index)
         .map(|entry| entry.term);
+    // If the log has another term at the snapshot's index, the entries after it belong to a history that was
+    // overwritten.
     let continues = log.first() == meta.index + 1 || at_snapshot == Some(meta.term);
     if log.next() <= meta.index || !continues {
         log.reset(disk, meta.index + 1)?;

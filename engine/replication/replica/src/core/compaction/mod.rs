@@ -48,6 +48,8 @@ impl<S: StateMachine> Replica<S> {
         } else {
             self.raft.log_bytes() <= self.settings.hold_bytes
         };
+        // Past the limit, lagging followers get a snapshot instead, so that one of them cannot make the log grow
+        // without bound.
         let last_removed = if is_affordable { needed } else { unneeded };
         self.raft.compact(last_removed);
         self.raft.first_retained().min(last_removed + 1)
