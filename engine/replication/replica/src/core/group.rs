@@ -2,8 +2,8 @@
 
 use super::{Output, Replica};
 use crate::{
-    GroupCommand, Mutant, Rejection, RequestId, State, StateMachine, Target, control::Control,
-    members::Step,
+    GroupCommand, Mutant, Rejection, RequestId, State, StateMachine, Target, membership::Step,
+    state::control::Control,
 };
 use bytes::Bytes;
 use holdfast_planted::planted;
@@ -257,6 +257,7 @@ impl<S: StateMachine> Replica<S> {
             self.raft.wake(now);
         }
         let members = self.state.members();
+        // A voter counts towards the quorum at once, so promoting a learner that lags could stall commits.
         let is_ready = |node| {
             self.state.machine().may_promote(node) && self.is_known(node) && self.is_caught_up(node)
         };

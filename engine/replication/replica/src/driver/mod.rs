@@ -1,36 +1,58 @@
+//! Runs the [core](crate::core) on a [`Host`]. One task per replica feeds it inputs in batches, and routes its outputs.
+//!
+//! The driver's loop never waits for the disk. [`storage_task`] writes the log, and [`disk_task`] runs the disk state
+//! machine; both report a [`completion`]. Services reach the driver through a [`ReplicaHandle`] or a [`DiskHandle`].
+
 mod acks;
+mod capture;
 mod cluster;
+mod completion;
+mod config;
+mod disk_handle;
+mod disk_task;
 mod files;
+mod findings;
+mod groups;
 mod handle;
 mod integrity;
+mod node;
+mod observer;
 mod outputs;
 mod propose;
 mod recover;
 mod report;
+mod request;
 mod snapshots;
 mod start;
 mod stop;
+mod storage_task;
+mod verify;
+
+pub use capture::{Captured, PendingCapture};
+pub use config::{Extras, ReplicaConfig, StartError};
+pub use disk_handle::DiskHandle;
+pub use groups::{GroupConfig, GroupReaches, reach_of_groups};
+pub use observer::Observer;
+pub use verify::verify_replica;
 
 use crate::{
-    Consistency, DiskHandle, GroupCommand, Members, Message, Observer, Outcome, Replica,
-    RequestError, Session, Standing, StateMachine, Status, StorageStatus, StoreOptions, Timings,
-    control::{Comparison, Control},
-    disk_task::{CallWork, DiskRequest, Work},
-    hints::PeerHints,
+    Cluster, Consistency, GroupCommand, Members, Message, Outcome, Replica, RequestError, Session,
+    Standing, StateMachine, Status, StorageStatus, StoreOptions, Timings,
+    node::{hints::PeerHints, writes::Writes},
     snapshot::WholeSnapshot,
-    stall::Writes,
-    storage::{Done, Stored},
+    state::control::{Comparison, Control},
     transport::{Arrival, Gossip, Last, Outboxes, PeerPort},
 };
 use acks::AckFilter;
 use bytes::Bytes;
-pub use cluster::Cluster;
 use cluster::Followed;
+use completion::Done;
+use disk_handle::{CallWork, DiskRequest};
+use disk_task::Work;
 use files::FileWork;
-pub(crate) use handle::{after_read, propose, try_send};
+use findings::Findings;
 use holdfast_host::{Execution, Host, Moment, Sleep, TaskHandle, race::yield_now};
 use holdfast_raft::{Configuration, Index, NodeId};
-pub(crate) use integrity::Findings;
 use integrity::VersionCheck;
 use propose::Proposed;
 use std::{
@@ -44,6 +66,7 @@ use std::{
     task::Poll,
 };
 use stop::{Failure, Stopping};
+use storage_task::Stored;
 use tokio::sync::{mpsc, oneshot, watch};
 
 /// Maximum number of inputs handled before their outputs are processed. A batch shares one log fsync and one append
@@ -237,6 +260,7 @@ impl<S: StateMachine> Driver<S> {
             self.publish_cluster();
         }
         let fatal = loop {
+            // Processing the outputs can reveal a contradiction, so it precedes the checks.
             self.drain_outputs();
             if let Some(index) = self.contradicted {
                 break Some(Failure::Contradicted(index));
@@ -258,6 +282,7 @@ impl<S: StateMachine> Driver<S> {
                 break Some(error);
             }
         };
+        // The first group owns the listener. An additional group only leaves the port, which the others still use.
         match &self.acceptor {
             Some(acceptor) => acceptor.abort(),
             None => self.port.close(self.number),
@@ -268,6 +293,7 @@ impl<S: StateMachine> Driver<S> {
             Some(error) => self.fail(error).await,
             None => self.close().await,
         }
+        // Reply last, because a caller of `shutdown` may reopen the directory immediately.
         for reply in self.stopping.into_iter().flat_map(|s| s.replies) {
             let _ = reply.send(());
         }
@@ -278,6 +304,7 @@ impl<S: StateMachine> Driver<S> {
     async fn next_input(&mut self) -> Input<S> {
         let mut deadline = self.replica.timeout().map(Moment::from_nanos);
         if let Some(stopping) = &self.stopping {
+            // `None` is less than any `Some`, so `min` alone would lose the deadline when the core has no timeout.
             deadline = deadline
                 .min(Some(stopping.deadline))
                 .or(Some(stopping.deadline));
@@ -338,6 +365,8 @@ impl<S: StateMachine> Driver<S> {
             .into_iter()
             .for_each(|peer| self.port.request_directory_id(peer));
         let now = self.now();
+        // The timer has the lowest priority in `next_input`. Without this check, constant load would starve heartbeats
+        // and timeouts.
         if self.replica.timeout().is_some_and(|at| at <= now) {
             self.replica.handle_timeout(now);
         }
@@ -353,6 +382,8 @@ impl<S: StateMachine> Driver<S> {
         match input {
             Input::Timer => self.replica.handle_timeout(now),
             Input::Arrival(Arrival::Message(message)) => {
+                // A follower starts again from zero when the checksum fails. If the local file is the cause, resending
+                // it would never succeed.
                 if matches!(message, Message::SnapshotReceived { received: 0, .. }) {
                     self.verify_sent_snapshot(now);
                 }
@@ -472,6 +503,7 @@ impl<S: StateMachine> Driver<S> {
             }
             Request::Shutdown { reply } => self.begin_shutdown(now, reply),
         }
+        // A `ReadReady` refers to the current state, so it is served before the batch's next input can change that.
         self.drain_outputs();
     }
 }

@@ -1,14 +1,14 @@
 //! Batching of proposals from local clients.
 
-use super::{Driver, Waiter};
-use crate::{Outcome, Rejection, RequestError, StateMachine, Target, disk_task::DiskRequest};
+use super::{Driver, Waiter, disk_handle::DiskRequest};
+use crate::{Outcome, Rejection, RequestError, StateMachine, Target};
 use bytes::Bytes;
 use holdfast_host::Moment;
 use holdfast_raft::Index;
 use tokio::sync::oneshot;
 
 /// Payload bytes at which a new batch is started. A batch is forwarded to the leader as one frame, and frames are
-/// limited to [`MAX_BODY_BYTES`](crate::wire::MAX_BODY_BYTES).
+/// limited to [`MAX_BODY_BYTES`](crate::transport::wire::MAX_BODY_BYTES).
 const PROPOSAL_BYTES: usize = 4 << 20;
 
 /// A command's target, payload and reply channel.
@@ -71,6 +71,7 @@ impl<S: StateMachine> Driver<S> {
             // There is no disk state machine. Dropping the request makes it fail for the caller.
             _ if self.disk_task.is_none() => {}
             DiskRequest::Propose { payload, reply } => {
+                // A committed command cannot be rejected, so backpressure must act before the proposal.
                 if self.replica.is_disk_behind() {
                     let _ = reply.send(Err(Rejection::Overloaded.into()));
                 } else if !reply.is_closed() {

@@ -1,8 +1,9 @@
 //! Opening a replica's files at startup.
 
+use super::disk_task;
 use crate::{
-    DiskMachine, Mark, Mutant, Recovered, StateMachine, Store, StoreError, StoreOptions, disk_task,
-    exclusion, snapshot,
+    DiskMachine, Mark, Mutant, Recovered, StateMachine, Store, StoreError, StoreOptions, snapshot,
+    storage::exclusion,
 };
 use holdfast_host::{Disk, UnixTime};
 use holdfast_planted::planted;
@@ -48,6 +49,8 @@ fn reconcile<S>(
     let mut last = 0;
     if let Some(file) = &recovered.snapshot {
         snapshot::verify_machine_file(disk, directory, &file.meta)?;
+        // A crash can occur after a received snapshot is durable and before the state machine adopts its file. This
+        // completes the installation.
         disk_task::install(machine, disk, now, directory, file)?;
         last = file.meta.index;
     }

@@ -30,18 +30,17 @@ mod local_parts;
 mod machine_file;
 mod serialized;
 
-pub use full::WholeSnapshot;
-use head::Head;
-pub use incoming::Incoming;
-pub use machine_file::{file_checksum, publish_machine_file, verify_machine_file};
-
 use crate::{
     CorruptSnapshot, Mutant, ReadError, SnapshotSource, StateMachine, StoreError,
+    machine::files::{STATE_DIRECTORY, read_error, state_directory},
     state::State,
-    state_files::{STATE_DIRECTORY, read_error, state_directory},
 };
+pub use full::WholeSnapshot;
+use head::Head;
 use holdfast_host::{Disk, FileId, OpenMode, contained, read_exact_at, write_all_at};
 use holdfast_raft::{Index, SnapshotMeta};
+pub use incoming::Incoming;
+pub use machine_file::{file_checksum, publish_machine_file, verify_machine_file};
 use std::{
     io::{self, BufRead, Read, Write},
     ops::Range,
@@ -129,10 +128,12 @@ pub fn write<S: StateMachine>(
         contained(|| files.write_files(disk, &state_directory(directory)))
             .unwrap_or_else(|panic| Err(read_error(files, panic)))
     };
+    // The state machine's files come first, because the snapshot references them.
     let in_files = state.files().map(write_files).transpose()?;
     let temporary = directory.join(format!("{}.tmp", file_name(meta)));
     let file = disk.open(&temporary, OpenMode::Create)?;
     let result = (|| {
+        // Opening does not truncate a file that an earlier attempt left.
         disk.set_len(file, 0)?;
         let head = Head {
             identity,
@@ -157,6 +158,8 @@ pub fn write<S: StateMachine>(
         sink.write_all(&checksum.to_le_bytes())?;
         sink.flush()?;
         let bytes = sink.offset;
+        // Sync before the rename. Otherwise a crash could leave an incomplete file under a final name, which recovery
+        // treats as corruption.
         disk.sync(file)?;
         Ok::<_, io::Error>(SnapshotFile {
             meta: meta.clone(),
@@ -270,6 +273,7 @@ fn publish(
     meta: &SnapshotMeta,
 ) -> io::Result<()> {
     disk.rename(from, &directory.join(file_name(meta)))?;
+    // The caller goes on to discard the log that the snapshot covers, so the new name must survive a crash.
     disk.sync_dir(directory)
 }
 
@@ -367,6 +371,7 @@ fn read<S: StateMachine>(
     (template, directory): (&S, &Path),
     is_expected: impl FnOnce(&SnapshotFile) -> Result<(), CorruptSnapshot>,
 ) -> Result<(SnapshotFile, State<S>), ReadError> {
+    // The checksum is verified first, so that the state machine never decodes corrupt bytes.
     let (mut found, body) = verify(disk, file, identity)?;
     is_expected(&found)?;
     let state = read_state(disk, file, (template, directory), body)?;
@@ -401,6 +406,7 @@ fn verify(
     let content = bytes - 4;
     let mut begin = [0; 8];
     read_exact_at(disk, file, 0, &mut begin)?;
+    // Check the format before the checksum, so that a file of an unknown version is reported as such.
     head::check_format(&begin).map_err(ReadError::Corrupt)?;
     let mut checksum = [0; 4];
     read_exact_at(disk, file, content, &mut checksum)?;

@@ -1,10 +1,13 @@
+//! The log, the hard state and the snapshots of one replica: recovery at startup, and the commands of the core.
+
+use super::exclusion;
 use crate::{
-    CorruptSnapshot, Mutant, SharedFiles, StateMachine, exclusion,
+    Mutant, SharedFiles, StateMachine, StoreError,
     snapshot::{self, Incoming, SnapshotFile},
     state::State,
 };
 use holdfast_host::Disk;
-use holdfast_log::{Log, LogError, Register, RegisterError, oldest_segment};
+use holdfast_log::{Log, LogError, Register, oldest_segment};
 use holdfast_planted::planted;
 use holdfast_raft::{Entry, HardState, Index, LogRead, NodeId, SnapshotMeta};
 use std::{
@@ -44,51 +47,6 @@ pub struct StoreOptions {
 impl StoreOptions {
     fn identity(&self) -> u64 {
         self.group ^ self.node.wrapping_mul(0x9e37_79b9_7f4a_7c15)
-    }
-}
-
-/// A storage error. All variants are fatal: the node stops, without losing any acknowledged write.
-#[derive(Debug, thiserror::Error)]
-pub enum StoreError {
-    /// A log operation failed.
-    #[error(transparent)]
-    Log(#[from] LogError),
-    /// An operation on the hard state file failed.
-    #[error("hard state: {0}")]
-    Register(#[from] RegisterError),
-    /// A disk operation failed.
-    #[error("disk: {0}")]
-    Disk(#[from] io::Error),
-    /// A snapshot file is corrupt.
-    #[error("{file}: {error}")]
-    Snapshot {
-        /// The file name.
-        file: String,
-        /// The underlying error.
-        error: CorruptSnapshot,
-    },
-    /// The disk state machine failed.
-    #[error("disk state machine: {0}")]
-    DiskMachine(#[from] crate::DiskMachineError),
-    /// The files are individually valid but inconsistent with each other.
-    #[error("{0}")]
-    Inconsistent(String),
-    /// The cluster has continued without this data. It is [marked](crate::mark_unusable) as unusable, and the replica does not
-    /// start with it.
-    #[error("{0}")]
-    Refused(String),
-}
-
-impl StoreError {
-    /// Returns whether files are corrupt or missing, so that reopening them would not help.
-    pub fn is_corruption(&self) -> bool {
-        match self {
-            StoreError::Log(error) => error.is_corruption(),
-            StoreError::Register(error) => error.is_corruption(),
-            StoreError::Disk(error) => holdfast_host::is_corruption(error),
-            StoreError::Snapshot { .. } | StoreError::Inconsistent(_) => true,
-            StoreError::DiskMachine(_) | StoreError::Refused(_) => false,
-        }
     }
 }
 
@@ -230,6 +188,7 @@ impl<S: StateMachine> Store<S> {
         options: StoreOptions,
         template: S,
     ) -> Result<(Self, Recovered<S>), StoreError> {
+        // Check before the register is opened, because that creates the missing file.
         if !planted!(options.mutant, LostVoteForgiven) {
             check_vote_not_lost(disk, directory)?;
         }
@@ -283,6 +242,7 @@ impl<S: StateMachine> Store<S> {
                 None => strange = strange.or(Some((record.position, record.kind))),
             },
         )?;
+        // An unknown record is an error, because skipping it would leave a gap in the entries.
         let fitted = match (strange, &snapshot) {
             (Some((position, kind)), _) => Err(StoreError::Inconsistent(format!(
                 "log record {position} has unknown kind {kind}"
@@ -350,6 +310,7 @@ impl<S: StateMachine> Store<S> {
                 entries,
             } => {
                 self.persist(disk, hard_state, install, entries)?;
+                // Only `sync` hands this to the core, so nothing is acknowledged before it is durable.
                 self.done.push(StoreDone::Persisted { id });
             }
             StoreCommand::TakeSnapshot { meta, state } => {
@@ -363,6 +324,8 @@ impl<S: StateMachine> Store<S> {
                 snapshots_before,
             } => {
                 self.log.truncate_prefix(disk, before)?;
+                // `remove_before` also deletes old partial snapshots, so a transfer that is writing to one must end
+                // first.
                 let is_old = |i: &mut Incoming| i.file.meta.index < snapshots_before;
                 if let Some(old) = self.incoming.take_if(is_old) {
                     old.abandon(disk)?;
@@ -433,6 +396,7 @@ impl<S: StateMachine> Store<S> {
             self.log.reset(disk, meta.index + 1)?;
         }
         if let Some(first) = entries.first() {
+            // The leader's entries replace a conflicting suffix, which was never committed.
             if first.index < self.log.next() {
                 self.log.truncate_suffix(disk, first.index)?;
             }
@@ -467,7 +431,7 @@ impl<S: StateMachine> Store<S> {
                 }
             });
         if let Err(error) = result {
-            tracing::warn!(%error, member = read.to, "cannot read the log entries that a member needs");
+            tracing::warn!(target: "holdfast_replica::store", %error, member = read.to, "cannot read the log entries that a member needs");
             entries.clear();
         }
         entries
@@ -482,6 +446,7 @@ impl<S: StateMachine> Store<S> {
         bytes: bytes::Bytes,
     ) -> Result<StoreDone<S>, StoreError> {
         let mut resumed = false;
+        // A transfer is identified by its file, not by its sender, so a new leader with the same snapshot continues it.
         if self.incoming.as_ref().is_none_or(|i| i.file != file) {
             if let Some(old) = self.incoming.take() {
                 old.abandon(disk)?;
@@ -552,6 +517,8 @@ impl<S: StateMachine> Store<S> {
     /// hint.
     pub fn close(&mut self, disk: &mut dyn Disk, commit: Index) -> Result<(), StoreError> {
         self.sync(disk)?;
+        // A majority can commit entries that this log lacks. Recovery would take a stored commit index beyond the log's
+        // end for lost data.
         let commit = commit.min(self.log.durable());
         let last = HardState {
             commit: commit.max(self.durable.commit),
@@ -709,6 +676,8 @@ fn fit_log_to_snapshot(
         .iter()
         .find(|entry| entry.index == meta.index)
         .map(|entry| entry.term);
+    // If the log has another term at the snapshot's index, the entries after it belong to a history that was
+    // overwritten.
     let continues = log.first() == meta.index + 1 || at_snapshot == Some(meta.term);
     if log.next() <= meta.index || !continues {
         log.reset(disk, meta.index + 1)?;
