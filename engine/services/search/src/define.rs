@@ -5,11 +5,11 @@ use crate::{
     handle::{Reach, SearchError},
     upgrade::Level,
 };
-use holdfast_fulltext::{Absent, Command, Definition, ExtendedCommand, options::Options};
+use holdfast_fulltext::{Absent, Command, Definition, Error, ExtendedCommand, options::Options};
 use serde_json::Value;
 
 /// Validates the definition of a new index. Returns the level that it needs.
-pub(crate) fn validate_new(definition: &Value) -> Result<Level, String> {
+pub(crate) fn validate_new(definition: &Value) -> Result<Level, Error> {
     let options = Options::of("index definition", definition)?;
     let settings = options.value("settings");
     let mappings = options.value("mappings");

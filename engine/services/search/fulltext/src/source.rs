@@ -108,7 +108,22 @@ pub fn object<N: AsRef<str>, V: AsRef<str>>(members: impl IntoIterator<Item = (N
 
 /// Returns all scalars of a document, in their order.
 pub fn scalars(source: &str) -> Result<Vec<Scalar<'_>>, String> {
-    Ok(Flattened::new(source, &|_| Shape::Plain)?.scalars)
+    let flattened = Flattened::new(source, &|_| Shape::Plain).map_err(|error| error.to_string())?;
+    Ok(flattened.scalars)
+}
+
+/// The reason why a document cannot be flattened.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum FlattenError {
+    /// A message from [`members`].
+    #[error("{0}")]
+    Syntax(String),
+    #[error("field [{path}] is nested more than {MAX_NESTING} levels deep")]
+    TooDeep { path: String },
+    #[error("a field name exceeds the limit of {MAX_PATH_BYTES} bytes")]
+    NameTooLong,
+    #[error("the document exceeds the limit of {MAX_NESTED_OBJECTS} nested objects")]
+    TooManyObjects,
 }
 
 /// The treatment of the objects and arrays at a path.
@@ -147,8 +162,11 @@ pub(crate) struct Flattened<'a> {
 }
 
 impl<'a> Flattened<'a> {
-    pub fn new(source: &'a str, shape: &dyn Fn(&str) -> Shape) -> Result<Flattened<'a>, String> {
-        let members = members(source)?;
+    pub fn new(
+        source: &'a str,
+        shape: &dyn Fn(&str) -> Shape,
+    ) -> Result<Flattened<'a>, FlattenError> {
+        let members = members(source).map_err(FlattenError::Syntax)?;
         let mut flattened = Flattened {
             scalars: Vec::with_capacity(members.len()),
             owners: Vec::with_capacity(members.len()),
@@ -173,17 +191,15 @@ impl<'a> Flattened<'a> {
         owner: usize,
         depth: usize,
         shape: &dyn Fn(&str) -> Shape,
-    ) -> Result<(), String> {
+    ) -> Result<(), FlattenError> {
         let path = &value.path;
         if depth > MAX_NESTING {
-            return Err(format!(
-                "field [{path}] is nested more than {MAX_NESTING} levels deep"
-            ));
+            return Err(FlattenError::TooDeep {
+                path: path.to_string(),
+            });
         }
         if path.len() > MAX_PATH_BYTES {
-            return Err(format!(
-                "a field name exceeds the limit of {MAX_PATH_BYTES} bytes"
-            ));
+            return Err(FlattenError::NameTooLong);
         }
 
         let first = value.json.as_bytes()[0];
@@ -200,7 +216,7 @@ impl<'a> Flattened<'a> {
                     Shape::Nested(level) => self.open(level, owner, value.json)?,
                     _ => owner,
                 };
-                for (name, json) in members(value.json)? {
+                for (name, json) in members(value.json).map_err(FlattenError::Syntax)? {
                     self.gather(
                         Scalar {
                             path: format!("{path}.{name}").into(),
@@ -229,11 +245,9 @@ impl<'a> Flattened<'a> {
     }
 
     /// Begins a nested object, and returns its index.
-    fn open(&mut self, level: usize, parent: usize, json: &'a str) -> Result<usize, String> {
+    fn open(&mut self, level: usize, parent: usize, json: &'a str) -> Result<usize, FlattenError> {
         if self.objects.len() > MAX_NESTED_OBJECTS {
-            return Err(format!(
-                "the document exceeds the limit of {MAX_NESTED_OBJECTS} nested objects"
-            ));
+            return Err(FlattenError::TooManyObjects);
         }
         let count = self.counts.entry((parent, level)).or_default();
         self.objects.push(Object {

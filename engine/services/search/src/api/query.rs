@@ -223,7 +223,8 @@ pub(super) async fn search(
         return Err(foreign());
     }
 
-    let ranking = Ranking::of(&view.definition).map_err(Problem::bad_request)?;
+    let ranking =
+        Ranking::of(&view.definition).map_err(|error| Problem::bad_request(error.message))?;
     let mut note = None;
     if let Some(embedding) = ranking
         .as_ref()
@@ -331,7 +332,7 @@ fn plain(html: &str) -> String {
 }
 
 /// Returns the field that holds the untokenized values of a field: for a text field, its keyword subfield.
-fn keyword_field<'a>(definition: &'a Definition, name: &str) -> Result<&'a Field, String> {
+fn keyword_field<'a>(definition: &'a Definition, name: &str) -> Result<&'a Field, Error> {
     let field = definition.known(name)?;
     let keyword = definition
         .fields()
@@ -342,7 +343,7 @@ fn keyword_field<'a>(definition: &'a Definition, name: &str) -> Result<&'a Field
         .unwrap_or(field))
 }
 
-fn sort(definition: &Definition, level: &str) -> Result<Sort, String> {
+fn sort(definition: &Definition, level: &str) -> Result<Sort, Error> {
     let descending = level.strip_suffix(":desc").or(level.strip_prefix('-'));
     let name = descending.or(level.strip_suffix(":asc")).unwrap_or(level);
     let by = match name {

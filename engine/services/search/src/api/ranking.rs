@@ -57,9 +57,9 @@ pub(super) fn is_plain(text: &str) -> bool {
 }
 
 impl Ranking {
-    pub fn of(definition: &Definition) -> Result<Option<Ranking>, String> {
+    pub fn of(definition: &Definition) -> Result<Option<Ranking>, Error> {
         Option::deserialize(&definition.meta()["holdfast"])
-            .map_err(|error| format!("the index's [_meta.holdfast] is invalid: {error}"))
+            .map_err(|error| format!("the index's [_meta.holdfast] is invalid: {error}").into())
     }
 
     /// Scores the matches of a query. With `adds_neighbours`, documents may match by meaning alone.

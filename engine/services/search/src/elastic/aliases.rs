@@ -101,7 +101,7 @@ enum Action {
     RemoveIndex(String),
 }
 
-fn read_actions(body: &Value) -> Result<Vec<Action>, String> {
+fn read_actions(body: &Value) -> Result<Vec<Action>, Error> {
     let body = Options::of("request", body)?;
     let mut actions = Vec::new();
     for action in body.list("actions") {
@@ -123,11 +123,12 @@ fn read_actions(body: &Value) -> Result<Vec<Action>, String> {
                 actions.extend(aliases.map(|alias| Action::Remove(indexes.join(","), if alias == "_all" { "*".to_owned() } else { alias }, must_exist)));
             }
             ("remove_index", false, 0) => actions.extend(indexes.into_iter().map(Action::RemoveIndex)),
-            _ => return Err("an action must be [add] or [remove] with [index] and [alias], or [remove_index] with [index]".to_owned()),
+            _ => return Err(ErrorKind::Invalid.because("an action must be [add] or [remove] with [index] and [alias], or [remove_index] with [index]")),
         }
         options.finish()?;
     }
-    body.finish().map(|()| actions)
+    body.finish()?;
+    Ok(actions)
 }
 
 impl Action {
@@ -240,7 +241,7 @@ fn check_conditions(
     index: &IndexInfo,
     conditions: &Value,
     now: i64,
-) -> Result<Map<String, Value>, String> {
+) -> Result<Map<String, Value>, Error> {
     let options = Options::of("conditions", conditions)?;
     let mut results = Map::new();
     if let Some(count) = options.parsed::<u64>("max_docs", "a number")? {
@@ -275,17 +276,18 @@ fn check_conditions(
             (index.bytes as f64 >= bytes).into(),
         );
     }
-    options.finish().map(|()| results)
+    options.finish()?;
+    Ok(results)
 }
 
-fn next_name(index: &str) -> Result<String, String> {
+fn next_name(index: &str) -> Result<String, Error> {
     let numbered = index.rsplit_once('-').and_then(|(prefix, number)| {
         Some(format!(
             "{prefix}-{:06}",
             u64::from(number.parse::<u32>().ok()?) + 1
         ))
     });
-    numbered.ok_or_else(|| format!("index name [{index}] does not end with - and a number; specify the name of the new index"))
+    numbered.ok_or_else(|| format!("index name [{index}] does not end with - and a number; specify the name of the new index").into())
 }
 
 /// Returns the actions that make a new index the write index of an alias.

@@ -7,7 +7,7 @@ use super::{
     writes::{self, Change},
 };
 use crate::handle::SearchError;
-use holdfast_fulltext::{Error, Written, options::Options};
+use holdfast_fulltext::{Error, ErrorKind, Written, options::Options};
 use serde_json::{Map, Value};
 
 const VERBS: [&str; 4] = ["index", "create", "update", "delete"];
@@ -23,7 +23,7 @@ struct Item {
     /// The 1-based line of the action's document.
     line: usize,
     /// The parse error that prevents the action from being attempted.
-    fault: Option<String>,
+    error: Option<Error>,
 }
 
 /// Parses an action line. `defaults` has the request's parameters.
@@ -32,7 +32,7 @@ fn read_action(
     line: usize,
     index: Option<&str>,
     defaults: &Value,
-) -> Result<(Item, Change), String> {
+) -> Result<(Item, Change), Error> {
     let expected = || r#"expected an action on one line, such as {"index":{"_id":"1"}}"#.to_owned();
     let mut action: Map<String, Value> = serde_json::from_str(text).map_err(|_| expected())?;
     let is_single = action.len() == 1;
@@ -52,7 +52,7 @@ fn read_action(
     let index = options
         .text("_index")?
         .or_else(|| index.map(str::to_owned))
-        .ok_or("[_index] is missing")?;
+        .ok_or_else(|| ErrorKind::Invalid.because("[_index] is missing"))?;
     let id = if matches!(verb, "update" | "delete") {
         Some(options.required("_id")?)
     } else {
@@ -61,27 +61,25 @@ fn read_action(
     let change = Change::new(verb, index.clone(), id.clone(), &options)?;
     // Ignored: conflicts are always retried, and mapping types no longer exist.
     options.ignore(&["retry_on_conflict", "_type"]);
-    options.finish().map(|()| {
-        (
-            Item {
-                verb,
-                index,
-                id,
-                line,
-                fault: None,
-            },
-            change,
-        )
-    })
+    options.finish()?;
+    Ok((
+        Item {
+            verb,
+            index,
+            id,
+            line,
+            error: None,
+        },
+        change,
+    ))
 }
 
 /// Adds the line after an action.
-fn read_body(change: Change, text: &str) -> Result<Change, String> {
+fn read_body(change: Change, text: &str) -> Result<Change, Error> {
     let change = change.with_body(text)?;
     if !matches!(change.source, Value::Null | Value::Bool(false)) {
-        return Err(
-            "[update] does not support [_source] in a bulk request; use [_mget]".to_owned(),
-        );
+        return Err(ErrorKind::Invalid
+            .because("[update] does not support [_source] in a bulk request; use [_mget]"));
     }
     Ok(change)
 }
@@ -91,7 +89,7 @@ fn read(
     body: &str,
     index: Option<&str>,
     defaults: &Value,
-) -> Result<(Vec<Item>, Vec<Change>), String> {
+) -> Result<(Vec<Item>, Vec<Change>), Error> {
     let mut lines = (1..)
         .zip(body.lines())
         .filter(|(_, text)| !text.trim().is_empty());
@@ -107,17 +105,15 @@ fn read(
         }
         match read_body(change, text) {
             Ok(write) => writes.push(write),
-            Err(fault) => item.fault = Some(fault),
+            Err(error) => item.error = Some(error),
         }
         if items.len() == MAX_ACTIONS {
-            return Err(format!(
-                "the request exceeds the limit of {MAX_ACTIONS} actions"
-            ));
+            return Err(format!("the request exceeds the limit of {MAX_ACTIONS} actions").into());
         }
         items.push(item);
     }
     if items.is_empty() {
-        Err("the request has no actions".to_owned())
+        Err(ErrorKind::Invalid.because("the request has no actions"))
     } else {
         Ok((items, writes))
     }
@@ -128,9 +124,9 @@ fn build_response(items: Vec<Item>, results: Vec<Result<Written, SearchError>>) 
     let mut responses = Vec::new();
     let mut has_errors = false;
     for item in items {
-        let result = item.fault.map_or_else(
+        let result = item.error.map_or_else(
             || results.next().expect("each write has a result"),
-            |fault| Err(fault.into()),
+            |error| Err(error.into()),
         );
         has_errors |= result.is_err();
         let response = match result.map(|written| describe(&written)) {

@@ -54,7 +54,7 @@ pub(super) struct Work {
 }
 
 impl Job {
-    fn new(names: String, query: Value, change: Change, body: &Options<'_>) -> Result<Job, String> {
+    fn new(names: String, query: Value, change: Change, body: &Options<'_>) -> Result<Job, Error> {
         let script = (!matches!(change, Change::Delete))
             .then(|| body.get("script"))
             .flatten();
@@ -69,7 +69,8 @@ impl Job {
                 .unwrap_or(false),
             is_in_background: body.flag("wait_for_completion")? == Some(false),
         };
-        body.finish().map(|()| job)
+        body.finish()?;
+        Ok(job)
     }
 
     async fn start(mut self, request: &Request<'_>) -> HandlerResult {
@@ -263,7 +264,7 @@ impl Tally {
 }
 
 /// Returns the body, merged with the equivalent URL parameters.
-fn read_body(request: &Request<'_>) -> Result<Value, String> {
+fn read_body(request: &Request<'_>) -> Result<Value, Error> {
     let mut body = request.json_with(&["conflicts", "wait_for_completion"])?;
     // `size` is the older name.
     for limit in ["max_docs", "size"]
@@ -273,19 +274,21 @@ fn read_body(request: &Request<'_>) -> Result<Value, String> {
         if let Some(other) = text_of(&body["max_docs"]).filter(|other| other != limit) {
             return Err(format!(
                 "[max_docs] is set to both [{other}] and [{limit}]; specify only one"
-            ));
+            )
+            .into());
         }
         body["max_docs"] = limit.into();
     }
     Ok(body)
 }
 
-fn read_change(request: &Request<'_>, change: Change) -> Result<Job, String> {
+fn read_change(request: &Request<'_>, change: Change) -> Result<Job, Error> {
     let body = read_body(request)?;
     let body = Options::of("request", &body)?;
     let query = request.query_of(&body)?;
     if matches!(change, Change::Delete) && query.is_null() {
-        return Err("[query] is missing; use [match_all] to delete all documents".to_owned());
+        return Err(ErrorKind::Invalid
+            .because("[query] is missing; use [match_all] to delete all documents"));
     }
     Job::new(request.names().to_owned(), query, change, &body)
 }
@@ -294,7 +297,7 @@ pub(super) async fn change(request: &Request<'_>, change: Change) -> HandlerResu
     read_change(request, change)?.start(request).await
 }
 
-fn read_reindex(body: &Value) -> Result<Job, String> {
+fn read_reindex(body: &Value) -> Result<Job, Error> {
     let body = Options::of("reindex", body)?;
     let source = Options::of("source", body.value("source"))?;
     let target = Options::of("dest", body.value("dest"))?;
@@ -307,7 +310,8 @@ fn read_reindex(body: &Value) -> Result<Job, String> {
         versioning: read_versioning(&target)?,
     };
     if destination.only_creates && destination.versioning.is_some() {
-        return Err("[op_type] [create] does not support an external [version_type]".to_owned());
+        return Err(ErrorKind::Invalid
+            .because("[op_type] [create] does not support an external [version_type]"));
     }
     let job = Job::new(
         source.texts("index")?.join(","),
@@ -317,7 +321,9 @@ fn read_reindex(body: &Value) -> Result<Job, String> {
     )?;
     // The batch size is ignored.
     source.ignore(&["size"]);
-    source.finish().and(target.finish()).map(|()| job)
+    source.finish()?;
+    target.finish()?;
+    Ok(job)
 }
 
 pub(super) async fn reindex(request: &Request<'_>) -> HandlerResult {

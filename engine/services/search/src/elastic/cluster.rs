@@ -5,7 +5,7 @@ use super::{
     reply::{Object, SHARDS},
 };
 use holdfast_fulltext::{
-    Absent, IndexInfo,
+    Absent, Error, IndexInfo,
     options::{fits, instead},
 };
 use serde_json::{Value, json};
@@ -153,7 +153,7 @@ fn tabulate<'a>(
     request: &Request<'_>,
     header: &[&'a str],
     mut rows: Vec<Vec<&'a str>>,
-) -> Result<Reply, String> {
+) -> Result<Reply, Error> {
     let column = |name: &str| {
         header
             .iter()
@@ -181,9 +181,7 @@ fn tabulate<'a>(
     let has_header = request.flag("v");
     let format = request.parameter("format").unwrap_or("text");
     if !matches!(format, "json" | "text" | "txt") {
-        return Err(format!(
-            "parameter [format] must be [json] or [text], not [{format}]"
-        ));
+        return Err(format!("parameter [format] must be [json] or [text], not [{format}]").into());
     }
     if format == "json" {
         return Ok(rows

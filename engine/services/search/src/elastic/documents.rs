@@ -85,12 +85,12 @@ pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -
             )
             .await?;
         let got = request.reach.search(move || {
-            Ok(shown.describe(
+            shown.describe(
                 &view.name,
                 &view.definition,
                 &written.id,
                 view.get(&written.id)?.as_ref(),
-            )?)
+            )
         });
         response = response.raw("get", got.await?.json());
     }
@@ -107,7 +107,7 @@ struct Shown {
 }
 
 impl Shown {
-    fn read(source: &Value, stored_fields: &[Value]) -> Result<Shown, String> {
+    fn read(source: &Value, stored_fields: &[Value]) -> Result<Shown, Error> {
         let mut fields = Fields::default();
         fields.add(stored_fields)?;
         let has_source = stored_fields.is_empty()
@@ -125,7 +125,7 @@ impl Shown {
         definition: &Definition,
         id: &str,
         document: Option<&Document>,
-    ) -> Result<Object, String> {
+    ) -> Result<Object, Error> {
         let named = Object::naming(index, id).with("found", document.is_some());
         let Some(document) = document else {
             return Ok(named);
@@ -232,7 +232,7 @@ pub(super) async fn source(request: &Request<'_>, id: &str) -> HandlerResult {
 fn read_requested(
     request: &Request<'_>,
     body: &Value,
-) -> Result<Vec<(String, String, Shown)>, String> {
+) -> Result<Vec<(String, String, Shown)>, Error> {
     let body = Options::of("mget", body)?;
     let source = request.source();
     let stored = stored_fields(request);
@@ -246,7 +246,7 @@ fn read_requested(
         let index = entry
             .text("_index")?
             .or(request.indexes.clone())
-            .ok_or("[docs] requires [_index]")?;
+            .ok_or_else(|| ErrorKind::Invalid.because("[docs] requires [_index]"))?;
         let stored = entry
             .get("stored_fields")
             .map_or(&stored[..], holdfast_fulltext::options::listed);
@@ -257,16 +257,20 @@ fn read_requested(
         );
         // Routing is ignored, because there is only one shard.
         entry.ignore(&["routing"]);
-        entry.finish().map(|()| requested)
+        entry.finish()?;
+        Ok(requested)
     };
     let requested: Vec<_> = ids
         .iter()
         .chain(body.list("docs"))
         .map(read)
-        .collect::<Result<_, String>>()?;
+        .collect::<Result<_, Error>>()?;
     match requested.len() {
-        0..=MAX_HITS => body.finish().map(|()| requested),
-        _ => Err(format!("[mget] exceeds the limit of {MAX_HITS} documents")),
+        0..=MAX_HITS => {
+            body.finish()?;
+            Ok(requested)
+        }
+        _ => Err(format!("[mget] exceeds the limit of {MAX_HITS} documents").into()),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::sort::key_json;
 use holdfast_fulltext::{
-    Definition, Encoding, Field, Key, Kind,
+    Definition, Encoding, Error, Field, Key, Kind,
     date::{DateFormat, Zone},
     geo::Point,
     options::{Options, fits, listed, text_of},
@@ -19,7 +19,7 @@ pub(super) struct SourceFilter {
 
 impl SourceFilter {
     /// Parses `_source`. Returns `None` if the source is disabled.
-    pub fn read(source: &Value) -> Result<Option<SourceFilter>, String> {
+    pub fn read(source: &Value) -> Result<Option<SourceFilter>, Error> {
         let Value::Object(_) = source else {
             let includes = listed(source)
                 .iter()
@@ -40,12 +40,11 @@ impl SourceFilter {
             excludes: [options.texts("excludes")?, options.texts("exclude")?].concat(),
         };
         let excludes_vectors = options.flag("exclude_vectors")? == Some(true);
-        options.finish().map(|()| {
-            Some(SourceFilter {
-                selection,
-                excludes_vectors,
-            })
-        })
+        options.finish()?;
+        Ok(Some(SourceFilter {
+            selection,
+            excludes_vectors,
+        }))
     }
 
     pub fn apply(&self, definition: &Definition, source: &str) -> String {
@@ -92,7 +91,7 @@ pub(super) struct Fields(Vec<(String, Option<DateFormat>)>);
 
 impl Fields {
     /// Adds names, or objects with `field` and `format`.
-    pub fn add(&mut self, fields: &[Value]) -> Result<(), String> {
+    pub fn add(&mut self, fields: &[Value]) -> Result<(), Error> {
         for field in fields {
             if let Some(name) = text_of(field) {
                 self.0.push((name, None));
@@ -116,7 +115,7 @@ impl Fields {
     }
 
     /// Returns the values in a source, by field.
-    pub fn of(&self, definition: &Definition, source: &str) -> Result<Map<String, Value>, String> {
+    pub fn of(&self, definition: &Definition, source: &str) -> Result<Map<String, Value>, Error> {
         let mut values = Map::new();
         for (pattern, format) in &self.0 {
             let matching = definition
@@ -130,7 +129,7 @@ impl Fields {
                 .map(|field| (pattern, field));
             for (name, field) in named.chain(aliased) {
                 if format.is_some() && field.kind != Kind::Date && !pattern.contains('*') {
-                    return Err(field.rejects("[format] is supported only for dates"));
+                    return Err(field.rejects("[format] is supported only for dates").into());
                 }
                 let texts = definition.texts(field, source);
                 let own: Vec<Value> = texts

@@ -2,7 +2,7 @@
 
 use super::{hits::Scope, query};
 use holdfast_fulltext::{
-    Clause, Definition, Error, Fragments, Highlighter,
+    Clause, Definition, Error, ErrorKind, Fragments, Highlighter,
     lucene::Query,
     options::{Options, fits},
 };
@@ -16,7 +16,7 @@ pub(super) struct Highlight {
     terms: Vec<Query>,
 }
 
-fn read_shape(options: &Options<'_>, usual: &Fragments) -> Result<Fragments, String> {
+fn read_shape(options: &Options<'_>, usual: &Fragments) -> Result<Fragments, Error> {
     let tag = |name, usual: &String| {
         options
             .texts(name)
@@ -44,7 +44,7 @@ fn read_shape(options: &Options<'_>, usual: &Fragments) -> Result<Fragments, Str
         fallback: options.count("no_match_size")?.unwrap_or(usual.fallback),
     };
     if shape.tags.iter().any(|tag| tag.len() > 256) {
-        return Err("a highlight tag exceeds the limit of 256 bytes".to_owned());
+        return Err(ErrorKind::Invalid.because("a highlight tag exceeds the limit of 256 bytes"));
     }
     // These two types mark the same words, whereas `fvh` marks a phrase as a whole. The highlighter analyses the whole text,
     // and splits at sentences and words regardless of language.
@@ -55,7 +55,8 @@ fn read_shape(options: &Options<'_>, usual: &Fragments) -> Result<Fragments, Str
         "boundary_scanner_locale",
         "max_analyzed_offset",
     ]);
-    options.finish().map(|()| shape)
+    options.finish()?;
+    Ok(shape)
 }
 
 pub(super) fn read(scope: Scope<'_>, highlight: &Value) -> Result<Vec<Highlight>, Error> {

@@ -28,7 +28,7 @@ impl Budget {
     /// Parses a part of the response.
     pub(super) fn parse(&self, object: &Object) -> Result<Value, Error> {
         self.spend_tree(object.json())?;
-        Ok(object.value()?)
+        object.value()
     }
 }
 
@@ -71,30 +71,31 @@ impl Scope<'_> {
             .unwrap_or(MAX_HITS)
     }
 
-    pub fn check_limit(&self, label: &str, count: usize, setting: &str) -> Result<(), String> {
+    pub fn check_limit(&self, label: &str, count: usize, setting: &str) -> Result<(), Error> {
         match self.limit(setting) {
             limit if count > limit => Err(format!(
                 "{label} is [{count}], but the limit is [{limit}] (index.{setting})"
-            )),
+            )
+            .into()),
             _ => Ok(()),
         }
     }
 
     /// Fails unless a path is inside the current one, and nested wherever it is mapped.
-    pub fn check_nested(&self, path: &str) -> Result<(), String> {
+    pub fn check_nested(&self, path: &str) -> Result<(), Error> {
         let mut mappings = self
             .search
             .0
             .iter()
             .flat_map(|view| view.definition.flat_mappings());
         if mappings.any(|(name, mapping)| name == path && mapping["type"] != "nested") {
-            return Err(format!("[nested] path [{path}] is not nested"));
+            return Err(format!("[nested] path [{path}] is not nested").into());
         }
         match self
             .path
             .filter(|outer| !format!("{path}.").starts_with(&format!("{outer}.")))
         {
-            Some(outer) => Err(format!("[nested] path [{path}] is not inside [{outer}]")),
+            Some(outer) => Err(format!("[nested] path [{path}] is not inside [{outer}]").into()),
             None => Ok(()),
         }
     }
@@ -124,11 +125,12 @@ pub(super) struct HitsRequest<'a> {
     explains: bool,
 }
 
-fn read_scripts(scripts: &Value) -> Result<Vec<(&str, Script)>, String> {
+fn read_scripts(scripts: &Value) -> Result<Vec<(&str, Script)>, Error> {
     let read = |(name, field)| {
         let options = Options::of(name, field)?;
         let script = Script::read(options.value("script"))?;
-        options.finish().map(|()| (name, script))
+        options.finish()?;
+        Ok((name, script))
     };
     Options::of("script_fields", scripts)?
         .others()
@@ -546,7 +548,7 @@ fn scoped_source(document: Document, position: Option<Position>) -> (String, Str
 }
 
 /// Returns the object at a path of a source that [`scoped_source`] has built.
-fn unwrapped(path: &str, mut json: &str) -> Result<String, String> {
+fn unwrapped(path: &str, mut json: &str) -> Result<String, Error> {
     for _ in path.split('.').filter(|name| !name.is_empty()) {
         json = source::members(json)?
             .first()

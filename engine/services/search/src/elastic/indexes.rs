@@ -6,7 +6,7 @@ use super::{
     reply::{Object, SHARDS},
 };
 use holdfast_fulltext::{
-    Command, ExtendedCommand, IndexInfo, change_settings,
+    Command, Error, ExtendedCommand, IndexInfo, change_settings,
     options::{fits, text_of},
 };
 use serde_json::{Value, json};
@@ -94,7 +94,7 @@ pub(super) fn print_settings(
     request: &Request<'_>,
     settings: &Value,
     patterns: &str,
-) -> Result<Value, String> {
+) -> Result<Value, Error> {
     let mut normal = json!({});
     change_settings(&mut normal, settings)?;
     let mut flat = Vec::new();
@@ -112,7 +112,8 @@ pub(super) fn print_settings(
         return Ok(flat);
     }
     let mut nested = json!({});
-    change_settings(&mut nested, &flat).map(|()| json!({"index": nested}))
+    change_settings(&mut nested, &flat)?;
+    Ok(json!({"index": nested}))
 }
 
 /// Describes indexes, or one part of their definitions. `settings` is a list of patterns.
@@ -142,7 +143,7 @@ pub(super) async fn describe(
     let described = indexes
         .iter()
         .map(describe)
-        .collect::<Result<Vec<_>, String>>()?;
+        .collect::<Result<Vec<_>, Error>>()?;
     Ok(described
         .into_iter()
         .filter(|(_, found)| found["settings"] != json!({}))

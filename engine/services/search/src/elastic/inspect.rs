@@ -164,8 +164,8 @@ fn analysis(definition: &Definition, body: &Value) -> Result<Value, Error> {
 /// Returns the result of each step of a custom analyzer.
 fn stages(
     steps: &Value,
-    tokens_of: &dyn Fn(&Value) -> Result<Vec<Value>, String>,
-) -> Result<Value, String> {
+    tokens_of: &dyn Fn(&Value) -> Result<Vec<Value>, Error>,
+) -> Result<Value, Error> {
     let name = |step: &Value| {
         step.as_str().map_or_else(
             || format!("__anonymous__{}", step["type"].as_str().unwrap_or_default()),
@@ -182,22 +182,22 @@ fn stages(
         let tokens = tokens_of(
             &json!({"char_filter": characters, "tokenizer": steps["tokenizer"], "filter": filters[..count]}),
         )?;
-        Ok::<_, String>(json!({"name": name(step), "tokens": tokens}))
+        Ok::<_, Error>(json!({"name": name(step), "tokens": tokens}))
     };
     Ok(json!({
         "custom_analyzer": true,
-        "charfilters": filtered.collect::<Result<Value, String>>()?,
+        "charfilters": filtered.collect::<Result<Value, Error>>()?,
         "tokenizer": stage(&steps["tokenizer"], 0)?,
         "tokenfilters": (0..filters.len()).map(|last| stage(&filters[last], last + 1)).collect::<Result<Value, _>>()?,
     }))
 }
 
-fn tokens(analyzer: &Analyzer, text: &str, limit: usize) -> Result<Vec<Value>, String> {
+fn tokens(analyzer: &Analyzer, text: &str, limit: usize) -> Result<Vec<Value>, Error> {
     let tokens = analyzer.tokens(text);
     if tokens.iter().len() > limit {
         return Err(format!(
             "the text exceeds the limit of {limit} tokens for this request (index.analyze.max_token_count)"
-        ));
+        ).into());
     }
     let described = tokens.iter().map(|(term, token)| {
         let start = units(&text[..token.bytes().start]);

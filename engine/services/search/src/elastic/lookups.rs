@@ -1,7 +1,10 @@
 //! Replaces the references to other documents in a request by their contents, before its queries are parsed.
 
 use crate::handle::{Reach, SearchError};
-use holdfast_fulltext::options::{Options, listed};
+use holdfast_fulltext::{
+    Error,
+    options::{Options, listed},
+};
 use serde_json::Value;
 
 /// The maximum number of references in a request.
@@ -73,7 +76,7 @@ async fn source(reach: Reach<'_>, index: String, id: String) -> Result<Value, Se
 }
 
 /// Returns the index, the id and the path of a terms lookup.
-fn read_terms(lookup: &Value) -> Result<(String, String, String), String> {
+fn read_terms(lookup: &Value) -> Result<(String, String, String), Error> {
     let options = Options::of("terms lookup", lookup)?;
     let members = (
         options.required("index")?,
@@ -82,7 +85,8 @@ fn read_terms(lookup: &Value) -> Result<(String, String, String), String> {
     );
     // There is only one shard.
     options.ignore(&["routing"]);
-    options.finish().map(|()| members)
+    options.finish()?;
+    Ok(members)
 }
 
 fn values_at(value: &Value, path: &str) -> Vec<Value> {

@@ -1,6 +1,9 @@
 //! Renders search templates: Mustache variables and sections, and the functions `toJson` and `join`.
 
-use holdfast_fulltext::options::{excerpt, listed, text_of};
+use holdfast_fulltext::{
+    Error, ErrorKind,
+    options::{excerpt, listed, text_of},
+};
 use serde_json::Value;
 
 /// The maximum number of bytes that are read or written, including repetitions.
@@ -14,7 +17,28 @@ struct Renderer<'a> {
     work: usize,
 }
 
-pub(super) fn render(template: &str, parameters: &Value) -> Result<String, String> {
+/// The reason why a template cannot be rendered.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum TemplateError {
+    #[error("the tag at [{text}] is not closed")]
+    UnclosedTag { text: String },
+    #[error("the section [{name}] is not closed")]
+    UnclosedSection { name: String },
+    #[error("the tag [{name}] is not supported here")]
+    UnsupportedTag { name: String },
+    #[error("the function [{name}] is not supported")]
+    UnsupportedFunction { name: String },
+    #[error("the template exceeds the limit of {MAX_WORK} bytes or {MAX_DEPTH} levels")]
+    TooLarge,
+}
+
+impl From<TemplateError> for Error {
+    fn from(error: TemplateError) -> Error {
+        ErrorKind::Invalid.because(error)
+    }
+}
+
+pub(super) fn render(template: &str, parameters: &Value) -> Result<String, TemplateError> {
     let mut renderer = Renderer {
         contexts: vec![parameters],
         output: String::new(),
@@ -24,13 +48,15 @@ pub(super) fn render(template: &str, parameters: &Value) -> Result<String, Strin
 }
 
 /// Splits a text at its first tag, into the text before, the content of the tag and the text after.
-fn next_tag(text: &str) -> Result<Option<(&str, &str, &str)>, String> {
+fn next_tag(text: &str) -> Result<Option<(&str, &str, &str)>, TemplateError> {
     let Some((before, rest)) = text.split_once("{{") else {
         return Ok(None);
     };
     let (content, after) = rest
         .split_once("}}")
-        .ok_or_else(|| format!("the tag at [{}] is not closed", excerpt(rest)))?;
+        .ok_or_else(|| TemplateError::UnclosedTag {
+            text: excerpt(rest),
+        })?;
     Ok(Some((
         before,
         content.trim(),
@@ -42,7 +68,7 @@ fn next_tag(text: &str) -> Result<Option<(&str, &str, &str)>, String> {
 }
 
 /// Splits the text after the opening tag of a section into its body and the rest.
-fn section<'t>(name: &str, text: &'t str) -> Result<(&'t str, &'t str), String> {
+fn section<'t>(name: &str, text: &'t str) -> Result<(&'t str, &'t str), TemplateError> {
     let mut rest = text;
     let mut depth = 0_usize;
     while let Some((before, tag, after)) = next_tag(rest)? {
@@ -56,7 +82,9 @@ fn section<'t>(name: &str, text: &'t str) -> Result<(&'t str, &'t str), String> 
         }
         rest = after;
     }
-    Err(format!("the section [{}] is not closed", excerpt(name)))
+    Err(TemplateError::UnclosedSection {
+        name: excerpt(name),
+    })
 }
 
 impl<'a> Renderer<'a> {
@@ -89,7 +117,7 @@ impl<'a> Renderer<'a> {
         self.output.push_str(&quoted[1..quoted.len() - 1]);
     }
 
-    fn render(&mut self, mut text: &str) -> Result<(), String> {
+    fn render(&mut self, mut text: &str) -> Result<(), TemplateError> {
         self.work += text.len() + 1;
         while self.work + self.output.len() <= MAX_WORK && self.contexts.len() <= MAX_DEPTH {
             let Some((before, tag, after)) = next_tag(text)? else {
@@ -117,17 +145,17 @@ impl<'a> Renderer<'a> {
                     self.section(sign, name, body)?;
                 }
                 _ if name.starts_with(['/', '>', '=']) => {
-                    return Err(format!("the tag [{}] is not supported here", excerpt(name)));
+                    return Err(TemplateError::UnsupportedTag {
+                        name: excerpt(name),
+                    });
                 }
                 _ => self.push_escaped(printed()),
             }
         }
-        Err(format!(
-            "the template exceeds the limit of {MAX_WORK} bytes or {MAX_DEPTH} levels"
-        ))
+        Err(TemplateError::TooLarge)
     }
 
-    fn section(&mut self, sign: &str, name: &str, body: &str) -> Result<(), String> {
+    fn section(&mut self, sign: &str, name: &str, body: &str) -> Result<(), TemplateError> {
         let value = self.lookup(name);
         let items = if *value == false || *value == "" {
             &[]
@@ -141,7 +169,9 @@ impl<'a> Renderer<'a> {
                     .join(","),
             ),
             ("#", _) if name == "url" || name.contains(' ') => {
-                return Err(format!("the function [{}] is not supported", excerpt(name)));
+                return Err(TemplateError::UnsupportedFunction {
+                    name: excerpt(name),
+                });
             }
             _ => {
                 let once = [self.contexts[self.contexts.len() - 1]]

@@ -2,7 +2,10 @@
 //! by name.
 
 use holdfast_api::{Problem, Query};
-use holdfast_fulltext::options::{excerpt, instead};
+use holdfast_fulltext::{
+    Error, ErrorKind,
+    options::{excerpt, instead},
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Mutex, MutexGuard},
@@ -131,7 +134,7 @@ impl Parameters {
     }
 
     /// Rejects any parameter or body that was not consumed.
-    pub fn finish(&self) -> Result<(), String> {
+    pub fn finish(&self) -> Result<(), Error> {
         let usage = self.usage();
         if let Some((name, value)) = self
             .values
@@ -144,11 +147,15 @@ impl Parameters {
                 excerpt(name),
                 excerpt(value),
                 instead(name, &known)
-            ));
+            )
+            .into());
         }
         if usage.has_unread_body {
-            return Err("this request does not support a body".to_owned());
+            return Err(ErrorKind::Invalid.because("this request does not support a body"));
         }
-        usage.invalid.clone().map_or(Ok(()), Err)
+        usage
+            .invalid
+            .clone()
+            .map_or(Ok(()), |message| Err(message.into()))
     }
 }

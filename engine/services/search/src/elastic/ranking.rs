@@ -74,7 +74,7 @@ pub(super) fn read(views: &[Arc<View>], body: &Options<'_>, now: i64) -> Result<
 }
 
 /// Returns the boost of the first entry that names an index.
-fn index_boost(view: &View, boosts: &Value) -> Result<f32, String> {
+fn index_boost(view: &View, boosts: &Value) -> Result<f32, Error> {
     let mut found = None;
     for entry in listed(boosts) {
         for (pattern, boost) in Options::of("indices_boost", entry)?.others() {
@@ -136,7 +136,7 @@ impl Builder<'_> {
     }
 
     /// Splits scored documents by view.
-    fn listed(&self, description: &str, matches: &[(Address, f32)]) -> Result<Vec<Clause>, String> {
+    fn listed(&self, description: &str, matches: &[(Address, f32)]) -> Result<Vec<Clause>, Error> {
         let own = |view| {
             matches
                 .iter()
@@ -145,7 +145,7 @@ impl Builder<'_> {
                 .collect()
         };
         (0..self.views.len())
-            .map(|view| Clause::scored(description, own(view), Query::Nothing))
+            .map(|view| Ok(Clause::scored(description, own(view), Query::Nothing)?))
             .collect()
     }
 

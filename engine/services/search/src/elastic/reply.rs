@@ -2,7 +2,7 @@
 
 use crate::handle::SearchError;
 use holdfast_api::{ProblemKind, ReplyBody, call::json_response};
-use holdfast_fulltext::{ErrorKind, source::Selection};
+use holdfast_fulltext::{Error, ErrorKind, source::Selection};
 use http::{HeaderValue, Response, StatusCode, header::CONTENT_TYPE};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -79,9 +79,9 @@ impl Object {
         if self.0.is_empty() { "{}" } else { &self.0 }
     }
 
-    pub fn value(&self) -> Result<Value, String> {
+    pub fn value(&self) -> Result<Value, Error> {
         serde_json::from_str(self.json())
-            .map_err(|error| format!("cannot render a document in this response: {error}"))
+            .map_err(|error| format!("cannot render a document in this response: {error}").into())
     }
 }
 

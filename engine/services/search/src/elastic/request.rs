@@ -11,7 +11,7 @@ use holdfast_api::{
     table::Call,
 };
 use holdfast_fulltext::{
-    Absent, Error, IndexInfo,
+    Absent, Error, ErrorKind, IndexInfo,
     options::Options,
     source::{check_unique_names, members},
 };
@@ -120,7 +120,7 @@ async fn read_body(call: &mut Call<'_>, limit: usize) -> Result<String, SearchEr
 }
 
 /// Parses a JSON object. Empty text is treated as an empty object.
-pub(super) fn object(text: &str) -> Result<Value, String> {
+pub(super) fn object(text: &str) -> Result<Value, Error> {
     let members = if text.trim().is_empty() {
         Ok(Map::new())
     } else {
@@ -132,7 +132,7 @@ pub(super) fn object(text: &str) -> Result<Value, String> {
 }
 
 /// Parses the body of a search. A `sort` object with several fields becomes a list, because parsed objects lose their order.
-pub(super) fn search_body(text: &str) -> Result<Value, String> {
+pub(super) fn search_body(text: &str) -> Result<Value, Error> {
     let mut body = object(text)?;
     if body["sort"]
         .as_object()
@@ -151,7 +151,7 @@ pub(super) fn search_body(text: &str) -> Result<Value, String> {
 }
 
 /// Rejects a value of `expand_wildcards` that would exclude open indexes, which are the only ones that can be searched.
-pub(super) fn check_expansion(states: &str) -> Result<(), String> {
+pub(super) fn check_expansion(states: &str) -> Result<(), Error> {
     if states
         .split(',')
         .any(|state| matches!(state, "open" | "all"))
@@ -160,7 +160,8 @@ pub(super) fn check_expansion(states: &str) -> Result<(), String> {
     }
     Err(format!(
         "[expand_wildcards] is [{states}], but must include [open] or [all] in this request"
-    ))
+    )
+    .into())
 }
 
 fn name_list<'a>(indexes: impl Iterator<Item = &'a IndexInfo>) -> String {
@@ -346,12 +347,12 @@ impl<'a> Request<'a> {
         &self.body
     }
 
-    pub fn json(&self) -> Result<Value, String> {
+    pub fn json(&self) -> Result<Value, Error> {
         object(self.body())
     }
 
     /// Returns the body, with these parameters added as members.
-    pub fn json_with(&self, names: &[&'static str]) -> Result<Value, String> {
+    pub fn json_with(&self, names: &[&'static str]) -> Result<Value, Error> {
         Ok(self.with_parameters(self.json()?, names))
     }
 
@@ -383,21 +384,23 @@ impl<'a> Request<'a> {
     }
 
     /// Returns the query from the body or from the parameter `q`, or `null`.
-    pub fn query_of(&self, body: &Options<'_>) -> Result<Value, String> {
+    pub fn query_of(&self, body: &Options<'_>) -> Result<Value, Error> {
         match (self.query_parameter(), body.get("query")) {
-            (Some(_), Some(_)) => Err(
-                "the request has both a [q] parameter and a [query]; specify only one".to_owned(),
-            ),
+            (Some(_), Some(_)) => Err(ErrorKind::Invalid
+                .because("the request has both a [q] parameter and a [query]; specify only one")),
             (parameter, member) => Ok(parameter.or(member.cloned()).unwrap_or_default()),
         }
     }
 
     /// Returns the query of a request whose body may contain nothing else.
     pub async fn query(&self) -> Result<Value, SearchError> {
-        let mut query = Options::of("request", &self.json()?).and_then(|options| {
+        let mut query = {
+            let body = self.json()?;
+            let options = Options::of("request", &body)?;
             let query = self.query_of(&options)?;
-            options.finish().map(|()| query)
-        })?;
+            options.finish()?;
+            query
+        };
         lookups::resolve(self.reach, &mut query)
             .await
             .map(|()| query)
@@ -421,7 +424,7 @@ impl<'a> Request<'a> {
     }
 
     /// Returns the body of a search, merged with the URL parameters.
-    pub fn search(&self) -> Result<Value, String> {
+    pub fn search(&self) -> Result<Value, Error> {
         let mut body = self.with_parameters(search_body(self.body())?, &IN_BODY);
         for name in ["sort", "stored_fields", "docvalue_fields"] {
             if self.parameter(name).is_some() {

@@ -195,18 +195,16 @@ fn check_inner_hits(scope: Scope<'_>, hits_request: &HitsRequest<'_>) -> Result<
     }
 }
 
-fn keep(text: &str) -> Result<i64, String> {
+fn keep(text: &str) -> Result<i64, Error> {
     match duration(text)? {
         keep if keep <= duration(MAX_KEEP)? => Ok(keep),
-        _ => Err(format!(
-            "keep alive [{text}] exceeds the limit of [{MAX_KEEP}]"
-        )),
+        _ => Err(format!("keep alive [{text}] exceeds the limit of [{MAX_KEEP}]").into()),
     }
 }
 
-pub(super) fn pin_named(id: &str) -> Result<u64, String> {
+pub(super) fn pin_named(id: &str) -> Result<u64, Error> {
     u64::from_str_radix(id, 16)
-        .map_err(|_| format!("[{id}] is not a valid scroll or point-in-time id"))
+        .map_err(|_| format!("[{id}] is not a valid scroll or point-in-time id").into())
 }
 
 async fn pin(request: &Request<'_>, keep: i64) -> Result<u64, SearchError> {
@@ -246,7 +244,7 @@ impl Target {
     }
 
     /// Reads the header line of a search in `_msearch`.
-    fn of_header(request: &Request<'_>, header: &str) -> Result<Target, String> {
+    fn of_header(request: &Request<'_>, header: &str) -> Result<Target, Error> {
         let header = object(header)?;
         let options = Options::of("msearch header", &header)?;
         let default = Target::of(request);
@@ -321,10 +319,11 @@ async fn once(
 }
 
 /// Returns `id` and `keep_alive`.
-fn read_point(point: &Value) -> Result<(String, Option<String>), String> {
+fn read_point(point: &Value) -> Result<(String, Option<String>), Error> {
     let options = Options::of("pit", point)?;
     let members = (options.required("id")?, options.text("keep_alive")?);
-    options.finish().map(|()| members)
+    options.finish()?;
+    Ok(members)
 }
 
 pub(super) async fn search(request: &Request<'_>) -> HandlerResult {
@@ -391,7 +390,7 @@ pub(super) async fn scroll(request: &Request<'_>, id: Option<&str>) -> HandlerRe
 }
 
 /// Returns the pin and its keep-alive. The body overrides the URL.
-fn read_scroll(request: &Request<'_>, id: Option<&str>) -> Result<(u64, i64), String> {
+fn read_scroll(request: &Request<'_>, id: Option<&str>) -> Result<(u64, i64), Error> {
     let body = request.json()?;
     let options = Options::of("scroll", &body)?;
     let text = |name| {
@@ -400,7 +399,8 @@ fn read_scroll(request: &Request<'_>, id: Option<&str>) -> Result<(u64, i64), St
     };
     let pin = pin_named(text("scroll_id")?.as_deref().or(id).unwrap_or_default())?;
     let keep = keep(text("scroll")?.as_deref().unwrap_or("0"))?;
-    options.finish().map(|()| (pin, keep))
+    options.finish()?;
+    Ok((pin, keep))
 }
 
 pub(super) async fn open_point(request: &Request<'_>) -> HandlerResult {

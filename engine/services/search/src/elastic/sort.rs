@@ -214,7 +214,7 @@ impl<'a> Level<'a> {
     }
 
     /// Parses a value of `search_after`.
-    pub fn parse(&self, value: &Value) -> Result<Key, String> {
+    pub fn parse(&self, value: &Value) -> Result<Key, Error> {
         let Some(text) = text_of(value) else {
             return Ok(Key::Missing);
         };
@@ -331,7 +331,7 @@ impl<'a> Level<'a> {
     }
 }
 
-fn read_distance(scope: Scope<'_>, options: &Options<'_>) -> Result<Source, String> {
+fn read_distance(scope: Scope<'_>, options: &Options<'_>) -> Result<Source, Error> {
     let unit = distance(&format!("1{}", options.text("unit")?.unwrap_or_default()))?;
     // The exact distance is also a valid answer to a request for the faster approximation.
     options.choice("distance_type", &[("arc", ()), ("plane", ())])?;
@@ -344,9 +344,9 @@ fn read_distance(scope: Scope<'_>, options: &Options<'_>) -> Result<Source, Stri
             .iter()
             .any(|view| view.definition.field(name).is_none())
     {
-        return Err(format!(
-            "failed to find mapper for [{name}] for geo distance based sort"
-        ));
+        return Err(
+            format!("failed to find mapper for [{name}] for geo distance based sort").into(),
+        );
     }
     let origins = if origins[0].is_number() {
         std::slice::from_ref(origins)

@@ -233,7 +233,7 @@ impl Suggester<'_> {
         Ok(options)
     }
 
-    fn typed(&self) -> Result<Fuzzy, String> {
+    fn typed(&self) -> Result<Fuzzy, Error> {
         let fuzzy = match self.options.value("fuzzy") {
             Value::Null | Value::Bool(false) => {
                 return Ok(Fuzziness::Edits(0).of(self.text.clone()));
@@ -251,7 +251,8 @@ impl Suggester<'_> {
         fuzzy.choice("transpositions", &[("true", ())])?;
         // Edits are always counted in characters.
         fuzzy.ignore(&["unicode_aware"]);
-        fuzzy.finish().map(|()| Fuzzy {
+        fuzzy.finish()?;
+        Ok(Fuzzy {
             prefix,
             ..allowed.of(self.text.clone())
         })

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{define::validate_new, handle::SearchError, upgrade::Level};
 use holdfast_fulltext::{
-    ErrorKind, ExtendedCommand, TemplateKind,
+    Error, ErrorKind, ExtendedCommand, TemplateKind,
     options::{Options, fits},
 };
 use serde_json::{Value, json};
@@ -26,27 +26,34 @@ pub(super) fn kind(segment: &str) -> Option<TemplateKind> {
 }
 
 /// Accepts only the default value of each option of a data stream.
-fn check_data_stream(stream: &Value) -> Result<(), String> {
+fn check_data_stream(stream: &Value) -> Result<(), Error> {
     let options = Options::of("data_stream", stream)?;
     options.choice("hidden", &[("false", ())])?;
     options.choice("allow_custom_routing", &[("false", ())])?;
     let field = Options::of("timestamp_field", options.value("timestamp_field"))?;
     field.choice("name", &[("@timestamp", ())])?;
-    field.finish().and(options.finish())
+    field.finish()?;
+    Ok(options.finish()?)
 }
 
 /// Validates a template, and returns it in the form in which it is stored.
-fn normalized(kind: TemplateKind, body: &Value) -> Result<Value, String> {
+fn normalized(kind: TemplateKind, body: &Value) -> Result<Value, Error> {
     let options = Options::of("template", body)?;
     let mut stored = body.clone();
     if kind == TemplateKind::Script {
         let script = Options::of("script", options.value("script"))?;
         script
             .choice("lang", &[("mustache", ())])?
-            .ok_or("[script] requires [lang]")?;
-        stored["script"]["source"] =
-            template_text(script.get("source").ok_or("[script] requires [source]")?).into();
-        return script.finish().and(options.finish()).map(|()| stored);
+            .ok_or_else(|| ErrorKind::Invalid.because("[script] requires [lang]"))?;
+        stored["script"]["source"] = template_text(
+            script
+                .get("source")
+                .ok_or_else(|| ErrorKind::Invalid.because("[script] requires [source]"))?,
+        )
+        .into();
+        script.finish()?;
+        options.finish()?;
+        return Ok(stored);
     }
 
     options.parsed::<i64>("version", "an integer")?;
@@ -54,7 +61,7 @@ fn normalized(kind: TemplateKind, body: &Value) -> Result<Value, String> {
         let patterns = options.texts("index_patterns")?;
         stored["index_patterns"] = Some(patterns)
             .filter(|patterns| !patterns.is_empty())
-            .ok_or("index patterns are missing")?
+            .ok_or_else(|| ErrorKind::Invalid.because("index patterns are missing"))?
             .into();
     }
     if kind == TemplateKind::Legacy {
@@ -78,7 +85,8 @@ fn normalized(kind: TemplateKind, body: &Value) -> Result<Value, String> {
             check_data_stream(stream)?;
         }
     }
-    options.finish().map(|()| stored)
+    options.finish()?;
+    Ok(stored)
 }
 
 pub(super) async fn put(request: &Request<'_>, kind: TemplateKind, name: &str) -> HandlerResult {
@@ -119,7 +127,7 @@ pub(super) async fn put(request: &Request<'_>, kind: TemplateKind, name: &str) -
             .to_owned()
             .into());
     }
-    reach.search(move || Ok(validate_new(&definition)?)).await?;
+    reach.search(move || validate_new(&definition)).await?;
     if has_data_stream {
         reach.require(Level::Version29).await?;
     }
@@ -159,7 +167,7 @@ async fn find(
 }
 
 /// Formats the settings and aliases of a definition as those of an index.
-fn print_definition(request: &Request<'_>, definition: &mut Value) -> Result<(), String> {
+fn print_definition(request: &Request<'_>, definition: &mut Value) -> Result<(), Error> {
     if let Some(settings) = definition.get_mut("settings") {
         *settings = print_settings(request, settings, "*")?;
     }
@@ -260,7 +268,7 @@ async fn rendered(request: &Request<'_>) -> Result<Value, SearchError> {
     };
     request
         .reach
-        .search(move || Ok(search_body(&mustache::render(&source, &parameters)?)?))
+        .search(move || search_body(&mustache::render(&source, &parameters)?))
         .await
 }
 

@@ -46,11 +46,13 @@ pub(super) struct Change {
 }
 
 /// Converts `if_seq_no` and `if_primary_term` to an index version. Sequence numbers start at 0, and versions at 1.
-fn if_version(conditions: &Options<'_>) -> Result<Option<u64>, String> {
+fn if_version(conditions: &Options<'_>) -> Result<Option<u64>, Error> {
     let read = |name| conditions.parsed::<u64>(name, "a number");
     match (read("if_seq_no")?, read("if_primary_term")?) {
         (None, None) => Ok(None),
-        (None, Some(_)) => Err("[if_primary_term] requires [if_seq_no]".to_owned()),
+        (None, Some(_)) => {
+            Err(ErrorKind::Invalid.because("[if_primary_term] requires [if_seq_no]"))
+        }
         (Some(number), None | Some(1)) => Ok(Some(number.saturating_add(1))),
         // The primary term is always 1. No document has version 0, so the write conflicts.
         (Some(_), Some(_)) => Ok(Some(0)),
@@ -59,7 +61,7 @@ fn if_version(conditions: &Options<'_>) -> Result<Option<u64>, String> {
 
 pub(super) type Versioning = Option<fn(u64) -> ExternalVersion>;
 
-pub(super) fn read_versioning(options: &Options<'_>) -> Result<Versioning, String> {
+pub(super) fn read_versioning(options: &Options<'_>) -> Result<Versioning, Error> {
     let types: [(&str, Versioning); 4] = [
         ("internal", None),
         ("external", Some(ExternalVersion::Newer)),
@@ -72,16 +74,16 @@ pub(super) fn read_versioning(options: &Options<'_>) -> Result<Versioning, Strin
 fn external_version(
     verb: &str,
     conditions: &Options<'_>,
-) -> Result<Option<ExternalVersion>, String> {
+) -> Result<Option<ExternalVersion>, Error> {
     let version = conditions
         .parsed::<i64>("version", "an integer")?
         .map(u64::try_from)
         .transpose();
     match (read_versioning(conditions)?, version.map_err(|_| conditions.wrong("version", "0 or more"))?) {
         (None, None) => Ok(None),
-        (None, Some(_)) => Err("[version] requires [version_type] [external]; use [if_seq_no] and [if_primary_term] for concurrency control".to_owned()),
-        (Some(_), None) => Err("an external [version_type] requires [version]".to_owned()),
-        (Some(_), _) if matches!(verb, "create" | "update") => Err(format!("[{verb}] does not support an external [version_type]; use [index]")),
+        (None, Some(_)) => Err(ErrorKind::Invalid.because("[version] requires [version_type] [external]; use [if_seq_no] and [if_primary_term] for concurrency control")),
+        (Some(_), None) => Err(ErrorKind::Invalid.because("an external [version_type] requires [version]")),
+        (Some(_), _) if matches!(verb, "create" | "update") => Err(format!("[{verb}] does not support an external [version_type]; use [index]").into()),
         (Some(external), Some(version)) => Ok(Some(external(version))),
     }
 }
@@ -93,12 +95,12 @@ impl Change {
         index: String,
         id: Option<String>,
         conditions: &Options<'_>,
-    ) -> Result<Change, String> {
+    ) -> Result<Change, Error> {
         let verb = match (verb, conditions.text("op_type")?.as_deref()) {
             (_, None) | ("index", Some("index")) => verb,
             ("index" | "create", Some("create")) => "create",
             (_, Some(other)) => {
-                return Err(format!("[op_type] cannot be [{other}] for action [{verb}]"));
+                return Err(format!("[op_type] cannot be [{other}] for action [{verb}]").into());
             }
         };
         let action = match verb {
@@ -123,10 +125,9 @@ impl Change {
         if write.external_version.is_some()
             && (write.write.id.is_none() || write.write.if_version.is_some())
         {
-            return Err(
-                "an external [version] requires an id, and cannot be combined with [if_seq_no]"
-                    .to_owned(),
-            );
+            return Err(ErrorKind::Invalid.because(
+                "an external [version] requires an id, and cannot be combined with [if_seq_no]",
+            ));
         }
         Ok(Change {
             write,
@@ -136,7 +137,7 @@ impl Change {
     }
 
     /// Adds the document or the update.
-    pub fn with_body(mut self, body: &str) -> Result<Change, String> {
+    pub fn with_body(mut self, body: &str) -> Result<Change, Error> {
         match &mut self.write.write.action {
             Action::Put(source) | Action::Create(source) => body.clone_into(source),
             Action::Update(..) => self.read_update(body)?,
@@ -145,7 +146,7 @@ impl Change {
         Ok(self)
     }
 
-    fn read_update(&mut self, body: &str) -> Result<(), String> {
+    fn read_update(&mut self, body: &str) -> Result<(), Error> {
         // Documents are kept as text, which preserves their numbers and member order.
         let mut documents = BTreeMap::new();
         let mut others = json!({});
@@ -188,10 +189,9 @@ impl Change {
                     changes_upsert,
                 }));
             }
-            _ => return Err(
-                "[update] requires either [doc] or [script], and [doc_as_upsert] requires [doc]"
-                    .to_owned(),
-            ),
+            _ => return Err(ErrorKind::Invalid.because(
+                "[update] requires either [doc] or [script], and [doc_as_upsert] requires [doc]",
+            )),
         }
         Ok(())
     }

@@ -1,10 +1,8 @@
 //! Character filters, which transform text before tokenization. Tokens keep their offsets in the original text.
 
+use super::error::AnalysisError;
 use super::{Tokenizer, Tokens, regex};
-use crate::{
-    edition::Edition,
-    options::{Options, instead},
-};
+use crate::{edition::Edition, options::Options};
 use ::regex::Regex;
 use std::borrow::Cow;
 
@@ -30,14 +28,14 @@ impl CharacterFilter {
         kind: &str,
         options: &Options<'_>,
         edition: Edition,
-    ) -> Result<CharacterFilter, String> {
+    ) -> Result<CharacterFilter, AnalysisError> {
         let side = |text: &str| {
             serde_json::from_str(&format!("\"{}\"", text.trim()))
                 .unwrap_or_else(|_| text.trim().to_owned())
         };
         let rule = |rule: &String| match rule.split_once("=>") {
             Some((from, to)) if !from.trim().is_empty() => Ok((side(from), side(to))),
-            _ => Err(format!("mapping [{rule}] is not of the form `a => b`")),
+            _ => Err(AnalysisError::InvalidMapping { rule: rule.clone() }),
         };
         match kind {
             "html_strip" if edition.has_all_options() => {
@@ -59,9 +57,10 @@ impl CharacterFilter {
                 rules.sort_by_key(|(from, _)| std::cmp::Reverse(from.len()));
                 Ok(CharacterFilter::Mapping(rules))
             }
-            _ => Err(format!(
-                "unknown character filter [{kind}]{}",
-                instead(kind, &["html_strip", "mapping", "pattern_replace"])
+            _ => Err(AnalysisError::unknown(
+                "character filter",
+                kind,
+                &["html_strip", "mapping", "pattern_replace"],
             )),
         }
     }

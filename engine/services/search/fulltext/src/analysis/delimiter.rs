@@ -1,5 +1,6 @@
 //! The filters `word_delimiter` and `word_delimiter_graph`, which split words such as `PowerShot-500`.
 
+use super::error::AnalysisError;
 use super::{Token, Tokens};
 use crate::options::Options;
 use std::{
@@ -64,7 +65,7 @@ fn read_class(rule: &str) -> Option<(char, Class)> {
 }
 
 impl Delimiter {
-    pub fn read(kind: &str, options: &Options<'_>) -> Result<Delimiter, String> {
+    pub fn read(kind: &str, options: &Options<'_>) -> Result<Delimiter, AnalysisError> {
         let flag = |name, default| options.flag(name).map(|flag| flag.unwrap_or(default));
         let classes: Option<_> = options
             .texts("type_table")?

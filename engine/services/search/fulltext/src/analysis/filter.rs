@@ -1,5 +1,6 @@
 //! Token filters, which modify, drop and add tokens.
 
+use super::error::AnalysisError;
 use super::{
     Analyzer, Token, Tokens,
     rewrite::{self, Rewrite},
@@ -9,7 +10,7 @@ use super::{
 };
 use crate::{
     edition::Edition,
-    options::{Options, instead, text_of},
+    options::{Options, text_of},
 };
 use frostem::{Algorithm, Stemmer};
 use std::{
@@ -107,7 +108,11 @@ pub(super) fn stop_words(language: &str) -> Option<StopWordFilter> {
 
 impl Filter {
     /// Parses a filter definition. `before` holds the preceding analysis steps.
-    pub fn read(kind: &str, options: &Options<'_>, before: &Analyzer) -> Result<Filter, String> {
+    pub fn read(
+        kind: &str,
+        options: &Options<'_>,
+        before: &Analyzer,
+    ) -> Result<Filter, AnalysisError> {
         let original = || {
             let choices = [("true", Original::Preserved), ("false", Original::Dropped)];
             options
@@ -145,10 +150,7 @@ impl Filter {
             ),
             "trim" => Filter::Trim,
             _ if !edition.has_all_options() => {
-                return Err(format!(
-                    "unknown token filter [{kind}]{}",
-                    instead(kind, &KNOWN)
-                ));
+                return Err(AnalysisError::unknown("token filter", kind, &KNOWN));
             }
             _ if rewrite::KNOWN.contains(&kind) => Filter::Rewrite(Rewrite::read(kind, options)?),
             _ if sequence::KNOWN.contains(&kind) => {
@@ -158,16 +160,13 @@ impl Filter {
                 Some(language) => Filter::stemmer(language, Edition::Current)?,
                 None => {
                     let known = [&KNOWN[..], &rewrite::KNOWN, &sequence::KNOWN].concat();
-                    return Err(format!(
-                        "unknown token filter [{kind}]{}",
-                        instead(kind, &known)
-                    ));
+                    return Err(AnalysisError::unknown("token filter", kind, &known));
                 }
             },
         })
     }
 
-    fn elision(options: &Options<'_>, edition: Edition) -> Result<Filter, String> {
+    fn elision(options: &Options<'_>, edition: Edition) -> Result<Filter, AnalysisError> {
         // Despite its name, `articles_case` makes the filter ignore case.
         let has_flag = text_of(options.value("articles_case")).is_some_and(|flag| flag == "true");
         let mut articles = options.texts("articles")?;
@@ -181,7 +180,7 @@ impl Filter {
         })
     }
 
-    fn stop(options: &Options<'_>, edition: Edition) -> Result<Filter, String> {
+    fn stop(options: &Options<'_>, edition: Edition) -> Result<Filter, AnalysisError> {
         let ignores_case = options.flag("ignore_case")?.unwrap_or(false);
         let configured = match options.get("stopwords") {
             Some(_) => options.texts("stopwords")?,
@@ -198,9 +197,10 @@ impl Filter {
                 Some("czech") if edition.has_all_options() => {
                     words.extend(CZECH.split(' ').map(str::to_owned))
                 }
-                Some(name) => languages.push(stop_words(name).ok_or_else(|| {
-                    format!("unknown stop word list [{word}]; list the words explicitly")
-                })?),
+                Some(name) => languages.push(
+                    stop_words(name)
+                        .ok_or_else(|| AnalysisError::UnknownStopWords { word: word.clone() })?,
+                ),
                 None => drop(words.insert(if ignores_case { lowercase(&word) } else { word })),
             }
         }
@@ -211,7 +211,7 @@ impl Filter {
         })
     }
 
-    fn stemmer(name: &str, edition: Edition) -> Result<Filter, String> {
+    fn stemmer(name: &str, edition: Edition) -> Result<Filter, AnalysisError> {
         let name = name.to_lowercase();
         let is_current = edition >= Edition::Version22;
         let (name, folds) = match name
@@ -242,7 +242,7 @@ impl Filter {
             language => language,
         };
         let stemmer = Stemmer::try_from_name(language)
-            .map_err(|_| format!("unknown stemmer [{name}]{}", instead(name, &languages())))?;
+            .map_err(|_| AnalysisError::unknown("stemmer", name, &languages()))?;
         Ok(if folds && FOLDED.contains(&language) {
             Filter::Rewrite(Rewrite::StemAndFold(stemmer))
         } else {

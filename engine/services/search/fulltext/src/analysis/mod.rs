@@ -2,6 +2,7 @@
 
 mod characters;
 mod delimiter;
+mod error;
 mod filter;
 mod named;
 mod regex;
@@ -12,6 +13,7 @@ mod tokenizer;
 
 use crate::edition::Edition;
 use characters::CharacterFilter;
+pub(crate) use error::AnalysisError;
 use filter::Filter;
 use holdfast_lucene::{Analysis, TermSlot, Wording};
 pub(crate) use named::Analyzers;

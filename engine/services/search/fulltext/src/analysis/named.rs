@@ -1,13 +1,11 @@
 //! The built-in analyzers, and those that an index defines in `settings.analysis`.
 
+use super::error::AnalysisError;
 use super::{
     Analyzer, CharacterFilter, Filter, Tokenizer,
     filter::{FOLDED, languages, stop_words},
 };
-use crate::{
-    edition::Edition,
-    options::{Options, instead},
-};
+use crate::{edition::Edition, options::Options};
 use serde_json::{Value, json};
 use std::{
     collections::BTreeMap,
@@ -38,23 +36,27 @@ impl Analyzers {
     }
 
     /// Validates `settings.analysis`.
-    pub fn new(settings: &Value, edition: Edition) -> Result<Analyzers, String> {
+    pub fn new(settings: &Value, edition: Edition) -> Result<Analyzers, AnalysisError> {
         let analyzers = Analyzers::unchecked(settings, edition);
         let options = Options::of("analysis", settings)?;
         for (name, _) in Options::of("analyzer", options.value("analyzer"))?.others() {
             analyzers
                 .named(name)
-                .map_err(|fault| format!("in analyzer [{name}]: {fault}"))?;
+                .map_err(|cause| AnalysisError::InAnalyzer {
+                    name: name.to_owned(),
+                    cause: Box::new(cause),
+                })?;
         }
         options.ignore(&["tokenizer", "filter", "char_filter", "normalizer"]);
-        options.finish().map(|()| analyzers)
+        options.finish()?;
+        Ok(analyzers)
     }
 
     pub fn defines(&self, name: &str) -> bool {
         !self.settings["analyzer"][name].is_null()
     }
 
-    pub fn named(&self, name: &str) -> Result<Arc<Analyzer>, String> {
+    pub fn named(&self, name: &str) -> Result<Arc<Analyzer>, AnalysisError> {
         let mut built = self.built.lock().expect("no panic under this lock");
         if !built.contains_key(name) {
             let analyzer = match &self.settings["analyzer"][name] {
@@ -67,23 +69,26 @@ impl Analyzers {
     }
 
     /// Returns an analyzer that keeps a keyword as a single token.
-    pub fn normalizer(&self, name: &str) -> Result<Arc<Analyzer>, String> {
+    pub fn normalizer(&self, name: &str) -> Result<Arc<Analyzer>, AnalysisError> {
         let mut definition = match &self.settings["normalizer"][name] {
             definition @ Value::Object(_) => definition.clone(),
             _ if name == "lowercase" => json!({"filter": "lowercase"}),
-            _ => return Err(format!("unknown normalizer [{name}]")),
+            _ => {
+                return Err(AnalysisError::UnknownNormalizer {
+                    name: name.to_owned(),
+                });
+            }
         };
         definition["tokenizer"] = "keyword".into();
         self.build(&definition).map(Arc::new)
     }
 
-    pub fn build(&self, definition: &Value) -> Result<Analyzer, String> {
+    pub fn build(&self, definition: &Value) -> Result<Analyzer, AnalysisError> {
         let options = Options::of("analyzer", definition)?;
         if let Some(kind) = options.text("type")?.filter(|kind| kind != "custom") {
             let steps = self.built_in(&kind, &options)?;
-            return options
-                .finish()
-                .and_then(|()| Analyzers::unchecked(&Value::Null, self.edition).build(&steps));
+            options.finish()?;
+            return Analyzers::unchecked(&Value::Null, self.edition).build(&steps);
         }
         let mut tokenizer = options.value("tokenizer").clone();
         let mut filters = options.list("filter").to_vec();
@@ -97,9 +102,7 @@ impl Analyzers {
             filters.insert(0, std::mem::replace(&mut tokenizer, "letter".into()));
         }
         if tokenizer.is_null() || filters.len() + options.list("char_filter").len() > MAX_FILTERS {
-            return Err(format!(
-                "an analyzer requires a [tokenizer] and can have at most {MAX_FILTERS} filters"
-            ));
+            return Err(AnalysisError::InvalidSteps { limit: MAX_FILTERS });
         }
         let mut recipe = String::new();
         let tokenizer = self.step("tokenizer", &tokenizer, &mut recipe, |kind, options| {
@@ -126,7 +129,8 @@ impl Analyzers {
             })?;
             analyzer.filters.push(filter);
         }
-        options.finish().map(|()| Analyzer { recipe, ..analyzer })
+        options.finish()?;
+        Ok(Analyzer { recipe, ..analyzer })
     }
 
     /// Parses a step given by name or by definition, and appends it to the recipe.
@@ -135,8 +139,8 @@ impl Analyzers {
         section: &str,
         step: &Value,
         recipe: &mut String,
-        read: impl Fn(&str, &Options<'_>) -> Result<T, String>,
-    ) -> Result<T, String> {
+        read: impl Fn(&str, &Options<'_>) -> Result<T, AnalysisError>,
+    ) -> Result<T, AnalysisError> {
         let definition = match step.as_str() {
             Some(name) => self.settings[section]
                 .get(name)
@@ -147,11 +151,16 @@ impl Analyzers {
         recipe.push_str(&definition.to_string());
         let options = Options::of(step.as_str().unwrap_or(section), &definition)?;
         let step = read(&options.required("type")?, &options)?;
-        options.finish().map(|()| step)
+        options.finish()?;
+        Ok(step)
     }
 
     /// Returns the steps of a built-in analyzer that data version 22 added, or to which it added options.
-    fn later_built_in(&self, kind: &str, options: &Options<'_>) -> Result<Option<Value>, String> {
+    fn later_built_in(
+        &self,
+        kind: &str,
+        options: &Options<'_>,
+    ) -> Result<Option<Value>, AnalysisError> {
         let stop = |default: &str| json!({"type": "stop", "stopwords": options.get("stopwords").unwrap_or(&default.into())});
         let step = |kind: &str, keys: &[&'static str]| {
             let present = keys
@@ -193,7 +202,7 @@ impl Analyzers {
     }
 
     /// Returns the steps of a built-in analyzer.
-    fn built_in(&self, kind: &str, options: &Options<'_>) -> Result<Value, String> {
+    fn built_in(&self, kind: &str, options: &Options<'_>) -> Result<Value, AnalysisError> {
         let stop = |usual: &str| json!({"type": "stop", "stopwords": options.get("stopwords").unwrap_or(&usual.split(' ').collect())});
         if let Some(steps) = self.later_built_in(kind, options)? {
             return Ok(steps);
@@ -241,10 +250,7 @@ impl Analyzers {
                         .flatten()
                         .map(|(name, _)| name.as_str()),
                 );
-                return Err(format!(
-                    "unknown analyzer [{kind}]{}",
-                    instead(kind, &known)
-                ));
+                return Err(AnalysisError::unknown("analyzer", kind, &known));
             }
         };
         let italian = [

@@ -1,5 +1,6 @@
 //! Regular expressions in Java's syntax, for tokenizers and filters.
 
+use super::error::AnalysisError;
 use crate::options::{Options, excerpt};
 use regex::{Regex, RegexBuilder};
 
@@ -20,7 +21,7 @@ const CLASSES: [(&str, &str); 10] = [
 ];
 
 /// Compiles a pattern with the `flags` of a tokenizer or filter.
-pub(super) fn compile(pattern: &str, options: &Options<'_>) -> Result<Regex, String> {
+pub(super) fn compile(pattern: &str, options: &Options<'_>) -> Result<Regex, AnalysisError> {
     let flags = options.text("flags")?.unwrap_or_default().to_uppercase();
     let flags: Vec<&str> = flags
         .split('|')
@@ -36,7 +37,7 @@ pub(super) fn compile(pattern: &str, options: &Options<'_>) -> Result<Regex, Str
         "COMMENTS",
     ];
     if !flags.iter().all(|flag| known.contains(flag)) {
-        return Err(options.wrong("flags", &known.join(" or ")));
+        return Err(options.wrong("flags", &known.join(" or ")).into());
     }
 
     let translated = if flags.contains(&"UNICODE_CHARACTER_CLASS") {
@@ -53,11 +54,10 @@ pub(super) fn compile(pattern: &str, options: &Options<'_>) -> Result<Regex, Str
         .build()
         .map_err(|error| {
             let message = error.to_string();
-            format!(
-                "pattern [{}] is not supported: {}",
-                excerpt(pattern),
-                message.lines().last().unwrap_or_default()
-            )
+            AnalysisError::UnsupportedPattern {
+                pattern: excerpt(pattern),
+                reason: message.lines().last().unwrap_or_default().to_owned(),
+            }
         })
 }
 
@@ -81,7 +81,7 @@ fn with_ascii_classes(mut pattern: &str) -> String {
 }
 
 /// Converts a replacement, in which `$1` is a group and `\$` is a dollar sign.
-pub(super) fn replacement(options: &Options<'_>) -> Result<String, String> {
+pub(super) fn replacement(options: &Options<'_>) -> Result<String, AnalysisError> {
     let text = options.text("replacement")?.unwrap_or_default();
     let mut letters = text.chars().peekable();
     let mut converted = String::new();

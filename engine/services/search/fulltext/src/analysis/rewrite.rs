@@ -1,5 +1,6 @@
 //! Token filters that look at one term at a time. Data version 22 added them.
 
+use super::error::AnalysisError;
 use super::{
     Token, Tokens,
     filter::{Original, lowercase},
@@ -72,7 +73,7 @@ impl Words {
         options: &Options<'_>,
         list: &'static str,
         case: &'static str,
-    ) -> Result<Words, String> {
+    ) -> Result<Words, AnalysisError> {
         options
             .get(list)
             .ok_or_else(|| options.wrong(list, "a list of words"))?;
@@ -105,7 +106,7 @@ pub(super) struct Decompounder {
 }
 
 impl Decompounder {
-    fn read(options: &Options<'_>) -> Result<Decompounder, String> {
+    fn read(options: &Options<'_>) -> Result<Decompounder, AnalysisError> {
         Ok(Decompounder {
             words: Words::read(options, "word_list", "word_list_case")?,
             min_word: options.count("min_word_size")?.unwrap_or(5),
@@ -141,7 +142,7 @@ impl Decompounder {
 
 impl Rewrite {
     /// Parses a filter whose type is in [`KNOWN`].
-    pub fn read(kind: &str, options: &Options<'_>) -> Result<Rewrite, String> {
+    pub fn read(kind: &str, options: &Options<'_>) -> Result<Rewrite, AnalysisError> {
         Ok(match kind {
             "uppercase" => Rewrite::Normalize(|term| term.chars().map(uppercase).collect()),
             "arabic_normalization" => {
@@ -248,12 +249,12 @@ impl Rewrite {
     }
 }
 
-fn read_overrides(options: &Options<'_>) -> Result<BTreeMap<String, String>, String> {
+fn read_overrides(options: &Options<'_>) -> Result<BTreeMap<String, String>, AnalysisError> {
     let mut stems = BTreeMap::new();
     for rule in options.texts("rules")? {
         let (words, stem) = rule
             .split_once("=>")
-            .ok_or_else(|| format!("rule [{rule}] is not of the form `a, b => c`"))?;
+            .ok_or_else(|| AnalysisError::InvalidOverride { rule: rule.clone() })?;
         stems.extend(
             words
                 .split(',')

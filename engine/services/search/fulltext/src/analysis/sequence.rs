@@ -1,5 +1,6 @@
 //! Token filters that combine or compare several tokens. Data version 22 added them.
 
+use super::error::AnalysisError;
 use super::{Token, Tokens, delimiter::Delimiter};
 use crate::options::Options;
 use std::{collections::BTreeSet, ops::RangeInclusive};
@@ -62,7 +63,7 @@ pub(super) fn cjk_script(letter: char) -> Option<&'static str> {
 
 impl Sequence {
     /// Parses a filter whose type is in [`KNOWN`].
-    pub fn read(kind: &str, options: &Options<'_>) -> Result<Sequence, String> {
+    pub fn read(kind: &str, options: &Options<'_>) -> Result<Sequence, AnalysisError> {
         Ok(match kind {
             "shingle" => Sequence::Shingles(Shingles::read(options)?),
             "cjk_bigram" => {
@@ -71,7 +72,9 @@ impl Sequence {
                     .iter()
                     .all(|script| SCRIPTS.contains(&script.as_str()))
                 {
-                    return Err(options.wrong("ignored_scripts", &SCRIPTS.join(" or ")));
+                    return Err(options
+                        .wrong("ignored_scripts", &SCRIPTS.join(" or "))
+                        .into());
                 }
                 let scripts = SCRIPTS
                     .into_iter()
@@ -155,13 +158,11 @@ impl Sequence {
 }
 
 impl Shingles {
-    fn read(options: &Options<'_>) -> Result<Shingles, String> {
+    fn read(options: &Options<'_>) -> Result<Shingles, AnalysisError> {
         let sizes = options.count("min_shingle_size")?.unwrap_or(2)
             ..=options.count("max_shingle_size")?.unwrap_or(2);
         if sizes.is_empty() || *sizes.start() < 2 || *sizes.end() > MAX_SHINGLE {
-            return Err(format!(
-                "[shingle] requires 2 <= min_shingle_size <= max_shingle_size <= {MAX_SHINGLE}"
-            ));
+            return Err(AnalysisError::InvalidShingleSizes { limit: MAX_SHINGLE });
         }
         Ok(Shingles {
             sizes,

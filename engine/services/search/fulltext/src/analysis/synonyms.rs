@@ -3,6 +3,7 @@
 //! All alternatives start at the same position, and the next word follows the longest one. A phrase is searched once
 //! per alternative.
 
+use super::error::{AnalysisError, SynonymError};
 use super::{Analyzer, Token, Tokens};
 use crate::options::Options;
 use std::collections::BTreeMap;
@@ -20,7 +21,7 @@ pub(super) struct Synonyms(BTreeMap<String, BTreeMap<Words, Vec<Words>>>);
 
 impl Synonyms {
     /// Parses the rules. Their words are analysed by the steps in `before`, like document text.
-    pub fn read(options: &Options<'_>, before: &Analyzer) -> Result<Synonyms, String> {
+    pub fn read(options: &Options<'_>, before: &Analyzer) -> Result<Synonyms, AnalysisError> {
         options.ignore(&["updateable", "lenient"]);
         let expands = options.flag("expand")?.unwrap_or(true);
         let mut synonyms = Synonyms(BTreeMap::new());
@@ -31,7 +32,10 @@ impl Synonyms {
             .filter(|rule| !rule.trim_start().starts_with('#'))
         {
             let side = |text| {
-                wordings(text, before).map_err(|fault| format!("synonym rule [{rule}] {fault}"))
+                wordings(text, before).map_err(|cause| AnalysisError::InvalidSynonymRule {
+                    rule: rule.to_owned(),
+                    cause,
+                })
             };
             let (found, replacements) = match rule.split_once("=>") {
                 Some((left, right)) => (side(left)?, side(right)?),
@@ -106,7 +110,7 @@ fn width(words: &Words) -> u32 {
     words.last().map_or(0, |(step, _)| step + 1)
 }
 
-fn wordings(text: &str, before: &Analyzer) -> Result<Vec<Words>, String> {
+fn wordings(text: &str, before: &Analyzer) -> Result<Vec<Words>, SynonymError> {
     let analysed = |text| {
         let tokens = before.tokens(str::trim(text));
         let first = tokens.list.first()?.position;
@@ -119,12 +123,13 @@ fn wordings(text: &str, before: &Analyzer) -> Result<Vec<Words>, String> {
     };
     let wordings: Vec<Words> = text.split(',').filter_map(analysed).collect();
     if text.contains("=>") {
-        return Err("has more than one `=>`".to_owned());
+        return Err(SynonymError::SecondArrow);
     }
     if wordings.len() > MAX_WORDINGS || wordings.iter().any(|words| width(words) > MAX_WORDS) {
-        Err(format!(
-            "exceeds the limit of {MAX_WORDINGS} synonyms of {MAX_WORDS} words each"
-        ))
+        Err(SynonymError::TooLarge {
+            max_synonyms: MAX_WORDINGS,
+            max_words: MAX_WORDS,
+        })
     } else {
         Ok(wordings)
     }

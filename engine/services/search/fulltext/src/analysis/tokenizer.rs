@@ -1,10 +1,8 @@
 //! Splits text into tokens.
 
+use super::error::AnalysisError;
 use super::{Token, Tokens, regex};
-use crate::{
-    edition::Edition,
-    options::{Options, instead},
-};
+use crate::{edition::Edition, options::Options};
 use ::regex::Regex;
 use icu_segmenter::WordSegmenter;
 use std::{ops::Range, sync::LazyLock};
@@ -82,13 +80,14 @@ pub(super) struct Grams {
 }
 
 impl Grams {
-    pub fn read(kind: &str, options: &Options<'_>) -> Result<Grams, String> {
+    pub fn read(kind: &str, options: &Options<'_>) -> Result<Grams, AnalysisError> {
         let min = options.count("min_gram")?.unwrap_or(1);
         let max = options.count("max_gram")?.unwrap_or(2);
         if min == 0 || min > max || max > MAX_WORD {
-            return Err(format!(
-                "[{kind}] requires 1 <= min_gram <= max_gram <= {MAX_WORD}"
-            ));
+            return Err(AnalysisError::InvalidGramSizes {
+                kind: kind.to_owned(),
+                limit: MAX_WORD,
+            });
         }
         Ok(Grams {
             min,
@@ -111,9 +110,13 @@ impl Grams {
 }
 
 impl Tokenizer {
-    pub fn read(kind: &str, options: &Options<'_>, edition: Edition) -> Result<Tokenizer, String> {
+    pub fn read(
+        kind: &str,
+        options: &Options<'_>,
+        edition: Edition,
+    ) -> Result<Tokenizer, AnalysisError> {
         let has_all_options = edition.has_all_options();
-        let class = |name: &String| -> Result<fn(char) -> bool, String> {
+        let class = |name: &String| -> Result<fn(char) -> bool, AnalysisError> {
             match name.as_str() {
                 "letter" => Ok(char::is_alphabetic),
                 "digit" => Ok(char::is_numeric),
@@ -122,10 +125,12 @@ impl Tokenizer {
                 "punctuation" => Ok(|letter| {
                     !(letter.is_alphanumeric() || letter.is_whitespace() || is_symbol(letter))
                 }),
-                _ => Err(options.wrong(
-                    "token_chars",
-                    "letter, digit, whitespace, symbol or punctuation",
-                )),
+                _ => Err(options
+                    .wrong(
+                        "token_chars",
+                        "letter, digit, whitespace, symbol or punctuation",
+                    )
+                    .into()),
             }
         };
         Ok(match kind {
@@ -177,15 +182,12 @@ impl Tokenizer {
                 Tokenizer::Path(options.parsed("delimiter", "one character")?.unwrap_or('/'))
             }
             _ => {
-                return Err(format!(
-                    "unknown tokenizer [{kind}]{}",
-                    instead(kind, &KNOWN)
-                ));
+                return Err(AnalysisError::unknown("tokenizer", kind, &KNOWN));
             }
         })
     }
 
-    fn read_pattern(kind: &str, options: &Options<'_>) -> Result<Tokenizer, String> {
+    fn read_pattern(kind: &str, options: &Options<'_>) -> Result<Tokenizer, AnalysisError> {
         let pattern = regex::compile(&options.required("pattern")?, options)?;
         let group = match kind {
             "pattern" => options
@@ -195,7 +197,7 @@ impl Tokenizer {
         };
         match group {
             Some(group) if group >= pattern.captures_len() => {
-                Err(options.wrong("group", "a group of the pattern"))
+                Err(options.wrong("group", "a group of the pattern").into())
             }
             Some(group) => Ok(Tokenizer::Matches(pattern, group)),
             None => Ok(Tokenizer::Split(pattern)),

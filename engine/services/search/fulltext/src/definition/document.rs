@@ -1,5 +1,6 @@
 //! Validates and analyses a document, so that indexing it cannot fail.
 
+use super::error::{DocumentError, ValueError};
 use super::{Definition, Encoding, Field, Kind, TIMESTAMP};
 use crate::{
     Analyzer, Mutant,
@@ -73,7 +74,7 @@ impl Definition {
         &self,
         flat: &Flattened<'_>,
         mutant: Option<Mutant>,
-    ) -> Result<(Vec<Prepared>, Prepared), String> {
+    ) -> Result<(Vec<Prepared>, Prepared), DocumentError> {
         self.check_nested_objects(flat.inner_first.len())?;
         self.check_timestamp(flat)?;
         let mut entries = self.entries(flat)?;
@@ -98,14 +99,14 @@ impl Definition {
                     Kind::Keyword | Kind::Completion => add_keywords(field, values, &mut document),
                     _ => add_numbers(field, values, &mut document),
                 };
-                added.map_err(|fault| rejection_message(field, &fault))?;
+                added.map_err(|error| in_field(field, error))?;
             }
             if let Some(level) = flat.objects[number].level {
                 document.add_number(level, Number::Whole(flat.objects[number].offset.into()));
                 total_bytes += document.bytes;
                 check_term("", total_bytes)?;
             }
-            Ok::<_, String>(document)
+            Ok::<_, DocumentError>(document)
         };
 
         let nested = flat
@@ -119,7 +120,7 @@ impl Definition {
     }
 
     /// Requires the one timestamp that each document of a data stream has.
-    fn check_timestamp(&self, flat: &Flattened<'_>) -> Result<(), String> {
+    fn check_timestamp(&self, flat: &Flattened<'_>) -> Result<(), DocumentError> {
         let Some(stream) = self.data_stream() else {
             return Ok(());
         };
@@ -130,12 +131,12 @@ impl Definition {
         if timestamps.count() == 1 {
             return Ok(());
         }
-        Err(format!(
-            "a document of data stream [{stream}] must have exactly one value in [{TIMESTAMP}]"
-        ))
+        Err(DocumentError::Timestamp {
+            stream: stream.to_owned(),
+        })
     }
 
-    fn entries<'a>(&'a self, flat: &Flattened<'a>) -> Result<Vec<Entry<'a>>, String> {
+    fn entries<'a>(&'a self, flat: &Flattened<'a>) -> Result<Vec<Entry<'a>>, DocumentError> {
         let mut entries = Vec::with_capacity(2 * flat.scalars.len());
         let mut weighted = Vec::new();
         for (scalar, owner) in flat.scalars.iter().zip(&flat.owners) {
@@ -154,14 +155,11 @@ impl Definition {
                 ("null", None) => continue,
                 ("null", Some(text)) => text.into(),
                 (json, _) if !field.coerces && json.starts_with('"') => {
-                    return Err(rejection_message(
-                        field,
-                        "the value is a string, but [coerce] is disabled",
-                    ));
+                    return Err(in_field(field, ValueError::NotCoerced));
                 }
                 _ => scalar
                     .text()
-                    .map_err(|fault| rejection_message(field, &fault))?,
+                    .map_err(|message| in_field(field, message.into()))?,
             };
 
             let copies = field
@@ -170,12 +168,7 @@ impl Definition {
                 .filter_map(|target| self.field_at(target));
             for target in copies.chain([field]) {
                 for level in [&target.level].into_iter().chain(&target.included_in) {
-                    let outside = || {
-                        rejection_message(
-                            target,
-                            "the value is outside the nested object that contains the field",
-                        )
-                    };
+                    let outside = || in_field(target, ValueError::OutsideNested);
                     let object = flat.enclosing(*owner, *level).ok_or_else(outside)?;
                     let slots = target.subfields.iter().chain([&target.slot]);
                     entries.extend(slots.map(|slot| Entry {
@@ -191,7 +184,7 @@ impl Definition {
         for field in weighted.into_iter().map(|slot| &self.fields[slot]) {
             let first = entries.len();
             add_weighted(field, flat.objects[0].json, &mut entries)
-                .map_err(|fault| rejection_message(field, &fault))?;
+                .map_err(|error| in_field(field, error))?;
             let inputs = entries[first..].to_vec();
             for slot in field
                 .subfields
@@ -208,17 +201,22 @@ impl Definition {
     }
 }
 
-fn rejection_message(field: &Field, fault: &str) -> String {
-    format!(
-        "failed to parse field [{}] of type [{}]: {fault}",
-        field.name,
-        field.type_name()
-    )
+fn in_field(field: &Field, cause: ValueError) -> DocumentError {
+    DocumentError::InField {
+        field: field.name.clone(),
+        type_name: field.type_name().to_owned(),
+        cause,
+    }
 }
 
 /// Finds completions of the form `{"input": [...], "weight": 3}`.
-fn add_weighted(field: &Field, source: &str, entries: &mut Vec<Entry<'_>>) -> Result<(), String> {
-    let source: Value = serde_json::from_str(source).map_err(|error| error.to_string())?;
+fn add_weighted(
+    field: &Field,
+    source: &str,
+    entries: &mut Vec<Entry<'_>>,
+) -> Result<(), ValueError> {
+    let source: Value =
+        serde_json::from_str(source).map_err(|error| ValueError::Invalid(error.to_string()))?;
     let mut values = vec![&source];
     for name in field.path.split('.') {
         values = values
@@ -240,11 +238,12 @@ fn add_weighted(field: &Field, source: &str, entries: &mut Vec<Entry<'_>>) -> Re
     Ok(())
 }
 
-fn check_term(term: &str, bytes_before: usize) -> Result<(), String> {
+fn check_term(term: &str, bytes_before: usize) -> Result<(), ValueError> {
     if term.len() > MAX_TERM_BYTES || bytes_before > MAX_TERMS_BYTES {
-        Err(format!(
-            "a term is limited to {MAX_TERM_BYTES} bytes, and all terms of a document to {MAX_TERMS_BYTES} bytes"
-        ))
+        Err(ValueError::TermTooLong {
+            max_term: MAX_TERM_BYTES,
+            max_total: MAX_TERMS_BYTES,
+        })
     } else {
         Ok(())
     }
@@ -255,7 +254,7 @@ fn add_text(
     values: &[Entry<'_>],
     gap: u32,
     document: &mut Prepared,
-) -> Result<(), String> {
+) -> Result<(), ValueError> {
     let mut terms = Terms::with_room(values[0].text.len());
     let mut begin = 0_u32;
     let mut seen = BTreeSet::new();
@@ -271,7 +270,7 @@ fn add_text(
             }
         }
         if last > i32::MAX as u32 {
-            return Err("too many values".to_owned());
+            return Err(ValueError::TooManyValues);
         }
         begin = last + 1 + gap;
     }
@@ -297,7 +296,7 @@ fn add_keywords(
     field: &Field,
     values: &[Entry<'_>],
     document: &mut Prepared,
-) -> Result<(), String> {
+) -> Result<(), ValueError> {
     let short = values.iter().filter(|entry| !field.ignores(&entry.text));
     let mut terms = Vec::with_capacity(values.len());
     for Entry { text, weight, .. } in short {
@@ -320,12 +319,13 @@ fn add_keywords(
     Ok(())
 }
 
-fn add_vector(field: &Field, values: &[Entry<'_>], document: &mut Prepared) -> Result<(), String> {
+fn add_vector(
+    field: &Field,
+    values: &[Entry<'_>],
+    document: &mut Prepared,
+) -> Result<(), ValueError> {
     let [Entry { text, .. }] = values else {
-        return Err(
-            "a document can have only one vector in a field; put several in [nested] objects"
-                .to_owned(),
-        );
+        return Err(ValueError::SeveralVectors);
     };
     let vector = field.vector(text)?;
     document.bytes += size_of_val(&vector[..]);
@@ -334,12 +334,16 @@ fn add_vector(field: &Field, values: &[Entry<'_>], document: &mut Prepared) -> R
     Ok(())
 }
 
-fn add_numbers(field: &Field, values: &[Entry<'_>], document: &mut Prepared) -> Result<(), String> {
+fn add_numbers(
+    field: &Field,
+    values: &[Entry<'_>],
+    document: &mut Prepared,
+) -> Result<(), ValueError> {
     for Entry { text, .. } in values {
         match field.number(text) {
             Ok(number) => document.add_number(field.slot, number),
             Err(_) if field.ignores_malformed || text.is_empty() && field.kind != Kind::Date => {}
-            Err(fault) => return Err(fault),
+            Err(message) => return Err(message.into()),
         }
     }
     Ok(())

@@ -1,5 +1,6 @@
 //! Dynamic mapping: adds fields for unmapped values, following Elasticsearch's rules.
 
+use super::error::{DocumentError, MappingError, ValueError};
 use super::{Definition, Encoding, Kind, check_name, nested::field_type};
 use crate::{
     date::{DateFormat, Rounding, Zone},
@@ -13,7 +14,7 @@ use std::borrow::Cow;
 const SLASHED: &str = "yyyy/MM/dd HH:mm:ss||yyyy/MM/dd";
 
 /// Validates the mapping of an object.
-pub(super) fn check(options: &Options<'_>, edition: Edition) -> Result<(), String> {
+pub(super) fn check(options: &Options<'_>, edition: Edition) -> Result<(), MappingError> {
     if edition.has_all_options() && options.value("type") == "nested" {
         options.flag("include_in_parent")?;
         options.flag("include_in_root")?;
@@ -43,7 +44,7 @@ pub(super) fn check(options: &Options<'_>, edition: Edition) -> Result<(), Strin
         ]);
         Options::of("mapping", template.value("mapping")).and_then(|_| template.finish())?;
     }
-    options.finish()
+    Ok(options.finish()?)
 }
 
 /// Returns the path itself, then the paths of its enclosing objects.
@@ -56,7 +57,10 @@ pub(super) fn outwards(path: &str) -> impl Iterator<Item = &str> {
 
 impl Definition {
     /// Returns the definition with fields for all values of a document.
-    pub(crate) fn covering(&self, scalars: &[Scalar<'_>]) -> Result<Cow<'_, Definition>, String> {
+    pub(crate) fn covering(
+        &self,
+        scalars: &[Scalar<'_>],
+    ) -> Result<Cow<'_, Definition>, DocumentError> {
         let mut next = Cow::Borrowed(self);
         for scalar in scalars.iter().filter(|scalar| scalar.json != "null") {
             let Some(field) = self.field_at(&scalar.path) else {
@@ -64,7 +68,10 @@ impl Definition {
                 continue;
             };
             if field.encoding == Encoding::Vector && field.vector.dimensions.is_none() {
-                let dimensions = field.vector(scalar.json)?.len();
+                let dimensions = field
+                    .vector(scalar.json)
+                    .map_err(ValueError::Invalid)?
+                    .len();
                 next.to_mut().map(
                     &scalar.path,
                     &json!({"type": "dense_vector", "dims": dimensions}),
@@ -87,7 +94,7 @@ impl Definition {
         outwards(path).find_map(|outer| text_of(&self.mappings.get(outer)?[key]))
     }
 
-    fn guess(&self, path: &str, scalar: &Scalar<'_>) -> Result<Value, String> {
+    fn guess(&self, path: &str, scalar: &Scalar<'_>) -> Result<Value, ValueError> {
         let text = scalar.text()?;
         let is_date = |format| {
             let fits = DateFormat::new(format)
@@ -148,7 +155,7 @@ fn cover(
     definition: &mut Cow<'_, Definition>,
     path: &str,
     scalar: &Scalar<'_>,
-) -> Result<(), String> {
+) -> Result<(), DocumentError> {
     if definition
         .inherited(path, "enabled")
         .is_some_and(|enabled| enabled == "false")
@@ -160,20 +167,23 @@ fn cover(
         outwards(path).find_map(|outer| Some((outer, field_type(definition.mappings.get(outer)?))));
     match known {
         Some((outer, Some("alias"))) => {
-            return Err(format!("cannot write to the field alias [{outer}]"));
+            return Err(DocumentError::WriteToAlias {
+                field: outer.to_owned(),
+            });
         }
         Some((outer, Some(kind))) if outer == path || kind == Kind::Completion.name() => {
             return Ok(());
         }
         Some((outer, Some(kind))) => {
-            return Err(format!(
-                "field [{outer}] is of type [{kind}], but the value is an object"
-            ));
+            return Err(DocumentError::UnexpectedObject {
+                field: outer.to_owned(),
+                kind: kind.to_owned(),
+            });
         }
         Some((outer, None)) if outer == path => {
-            return Err(format!(
-                "field [{path}] is mapped as an object, but the value is a scalar"
-            ));
+            return Err(DocumentError::UnexpectedScalar {
+                path: path.to_owned(),
+            });
         }
         _ => {}
     }
@@ -183,10 +193,12 @@ fn cover(
         .as_deref()
     {
         Some("false") => Ok(()),
-        Some("strict") => Err(format!("the mapping is strict and has no field [{path}]")),
+        Some("strict") => Err(DocumentError::StrictMapping {
+            path: path.to_owned(),
+        }),
         _ => {
             let mapping = definition.guess(path, scalar)?;
-            definition.to_mut().map(path, &mapping)
+            Ok(definition.to_mut().map(path, &mapping)?)
         }
     }
 }

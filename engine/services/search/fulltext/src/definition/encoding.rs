@@ -1,5 +1,6 @@
 //! Field types that are stored as a keyword or a number in a special encoding.
 
+use super::error::ValueError;
 use super::{Context, Field, Kind, field::real};
 use crate::{
     Key,
@@ -93,11 +94,13 @@ fn parse_bounds(term: &str) -> Option<Bounds> {
     parse_hex(low).zip(parse_hex(high))
 }
 
-fn address(text: &str) -> Result<u128, String> {
+fn address(text: &str) -> Result<u128, ValueError> {
     match text.parse() {
         Ok(IpAddr::V4(address)) => Ok(address.to_ipv6_mapped().into()),
         Ok(IpAddr::V6(address)) => Ok(address.into()),
-        Err(_) => Err(format!("[{}] is not an IP address", excerpt(text))),
+        Err(_) => Err(ValueError::NotAddress {
+            text: excerpt(text),
+        }),
     }
 }
 
@@ -117,19 +120,21 @@ pub fn network(text: &str) -> Result<(Ipv6Addr, Ipv6Addr), String> {
         }
     };
     let mask = u128::MAX.checked_shr(128 - free).unwrap_or(0);
-    address(host).map(|code| ((code & !mask).into(), (code | mask).into()))
+    let code = address(host)?;
+    Ok(((code & !mask).into(), (code | mask).into()))
 }
 
-fn network_bounds(text: &str) -> Result<Bounds, String> {
-    network(text).map(|(first, last)| (first.into(), last.into()))
+fn network_bounds(text: &str) -> Result<Bounds, ValueError> {
+    let (first, last) = network(text)?;
+    Ok((first.into(), last.into()))
 }
 
 /// Converts two ends to inclusive bounds. Returns `None` if no value lies between them.
 fn between(
     lower: &End,
     upper: &End,
-    code: impl Fn(&str) -> Result<u128, String>,
-) -> Result<Option<Bounds>, String> {
+    code: impl Fn(&str) -> Result<u128, ValueError>,
+) -> Result<Option<Bounds>, ValueError> {
     let from = lower.text.as_deref().map(&code).transpose()?;
     let to = upper.text.as_deref().map(&code).transpose()?;
     let from = from.map_or(Some(0), |from| {
@@ -164,7 +169,7 @@ impl Field {
     pub fn key(&self, text: &str) -> Result<Key, String> {
         match self.encoding {
             _ if self.kind.is_numeric() => self.number(text).map(Key::from),
-            Encoding::Ip => address(text).map(|code| Key::Text(hex(code))),
+            Encoding::Ip => Ok(Key::Text(hex(address(text)?))),
             _ => Ok(Key::Text(text.to_owned())),
         }
     }
@@ -194,8 +199,10 @@ impl Field {
     }
 
     /// Parses a document's value for a numeric field with an encoding.
-    pub(super) fn encoded_number(&self, text: &str) -> Result<Number, String> {
-        let out_of_range = |_| format!("[{}] is out of range", excerpt(text));
+    pub(super) fn encoded_number(&self, text: &str) -> Result<Number, ValueError> {
+        let out_of_range = |_| ValueError::OutOfRange {
+            text: excerpt(text),
+        };
         let integer = match self.encoding {
             Encoding::Unsigned => {
                 let integer = text
@@ -220,7 +227,7 @@ impl Field {
     }
 
     /// Returns the term for a document's value in a keyword field with an encoding.
-    pub(super) fn encoded_term(&self, text: &str) -> Result<String, String> {
+    pub(super) fn encoded_term(&self, text: &str) -> Result<String, ValueError> {
         let Some(element) = &self.element else {
             return address(text).map(hex);
         };
@@ -230,7 +237,7 @@ impl Field {
                 let end = |exclusive, inclusive| {
                     options.either(exclusive, inclusive)?;
                     let beyond = options.text(exclusive)?;
-                    Ok::<_, String>(End {
+                    Ok::<_, ValueError>(End {
                         is_included: beyond.is_none(),
                         text: beyond.or(options.text(inclusive)?),
                     })
@@ -240,15 +247,13 @@ impl Field {
                 options.finish()?;
                 between(&lower, &upper, |text| match element.encoding {
                     Encoding::Ip => address(text),
-                    _ => element
-                        .number(text)
-                        .map(|number| layout::code(number).into()),
+                    _ => Ok(layout::code(element.number(text)?).into()),
                 })?
             }
             _ if element.encoding == Encoding::Ip => Some(network_bounds(text)?),
-            _ => return Err("expected an object with [gte] and [lte]".to_owned()),
+            _ => return Err(ValueError::NotRange),
         };
-        let (from, to) = bounds.ok_or("the lower bound is above the upper bound")?;
+        let (from, to) = bounds.ok_or(ValueError::ReversedRange)?;
         Ok(hex(from) + &hex(to))
     }
 
@@ -258,7 +263,7 @@ impl Field {
         lower: &End,
         upper: &End,
         context: &Context,
-    ) -> Result<Option<Bounds>, String> {
+    ) -> Result<Option<Bounds>, ValueError> {
         let element = self.element.as_deref().unwrap_or(self);
         if element.encoding == Encoding::Ip {
             return between(lower, upper, address);
@@ -273,13 +278,21 @@ impl Field {
     }
 
     /// Builds the query for a leaf in an address or range field. In a range field, [`Test::Range`] means intersection.
-    pub(super) fn encoded_query(&self, leaf: &Leaf, context: &Context) -> Result<Query, String> {
+    pub(super) fn encoded_query(
+        &self,
+        leaf: &Leaf,
+        context: &Context,
+    ) -> Result<Query, ValueError> {
         let bounds = match leaf {
             Leaf::Words(text) | Leaf::Phrase(text, _) => {
                 return self.encoded_any_of(std::slice::from_ref(text), context);
             }
             Leaf::Range(lower, upper) => self.bounds(lower, upper, context)?,
-            _ => return Err(self.rejects("pattern queries require a text or keyword field")),
+            _ => {
+                return Err(self
+                    .rejects("pattern queries require a text or keyword field")
+                    .into());
+            }
         };
         Ok(bounds.map_or(Query::Nothing, |bounds| self.test_bounds(bounds)))
     }
@@ -288,7 +301,7 @@ impl Field {
         &self,
         values: &[String],
         context: &Context,
-    ) -> Result<Query, String> {
+    ) -> Result<Query, ValueError> {
         let is_ip = self.element.as_deref().unwrap_or(self).encoding == Encoding::Ip;
         let mut terms = Vec::new();
         let mut queries = Vec::new();

@@ -1,9 +1,11 @@
 //! One field of an index.
 
+use super::error::{MappingError, ValueError};
 use super::{
     encoding::{Encoding, TYPES},
     vector::VectorOptions,
 };
+use crate::analysis::AnalysisError;
 use crate::{
     Analyzer,
     analysis::Analyzers,
@@ -139,7 +141,7 @@ impl Field {
         slot: usize,
         mapping: &Value,
         analyzers: &Analyzers,
-    ) -> Result<Field, String> {
+    ) -> Result<Field, MappingError> {
         let options = Options::of(name, mapping)?;
         let has_all_options = analyzers.edition.has_all_options();
         let type_name = options.required("type")?;
@@ -152,17 +154,20 @@ impl Field {
             types.clone().find(|(known, ..)| *known == type_name)
         else {
             let known: Vec<&str> = types.by_ref().map(|(name, ..)| name).collect();
-            return Err(format!(
-                "type [{type_name}] of field [{name}] is not supported{}",
-                instead(&type_name, &known)
-            ));
+            return Err(MappingError::UnsupportedType {
+                hint: instead(&type_name, &known),
+                type_name,
+                name: name.to_owned(),
+            });
         };
         let format = options.text("format")?.map_or_else(
             || Ok(DateFormat::default()),
             |format| DateFormat::new(&format),
         )?;
         if format.is_later() && !has_all_options {
-            return Err(options.wrong("format", "a format of the cluster's data version"));
+            return Err(options
+                .wrong("format", "a format of the cluster's data version")
+                .into());
         }
         let element = type_name.strip_suffix("_range").map(|element| {
             let mut mapping = mapping.clone();
@@ -222,15 +227,16 @@ impl Field {
         ]);
         // Ignored: `meta` is informational, and completions are indexed in full.
         options.ignore(&["meta", "max_input_length"]);
-        options.finish().map(|()| field)
+        options.finish()?;
+        Ok(field)
     }
 
     /// Applies the options of the mapping and of the index that earlier versions ignored.
-    pub(super) fn extend(&mut self, mapping: &Value, settings: &Value) -> Result<(), String> {
+    pub(super) fn extend(&mut self, mapping: &Value, settings: &Value) -> Result<(), MappingError> {
         let options = Options::of(&self.name, mapping)?;
         let scaling_factor = options.number("scaling_factor")?;
         if scaling_factor.is_some_and(|factor| factor <= 0.0) {
-            return Err(options.wrong("scaling_factor", "above 0"));
+            return Err(options.wrong("scaling_factor", "above 0").into());
         }
         self.extension = Extension {
             scaling_factor: scaling_factor.filter(|_| mapping["type"] == "scaled_float"),
@@ -265,7 +271,7 @@ impl Field {
         &mut self,
         mapping: &Value,
         settings: &Value,
-    ) -> Result<(), String> {
+    ) -> Result<(), MappingError> {
         let default = &settings["similarity"]["default"];
         if self.kind == Kind::Text && mapping["similarity"].is_null() && !default.is_null() {
             self.bm25 = read_bm25("default", default)?;
@@ -292,7 +298,7 @@ impl Field {
     pub fn number(&self, text: &str) -> Result<Number, String> {
         let is_not = |expected: &str| format!("[{}] is not {expected}", excerpt(text));
         let integer = match (self.kind, text) {
-            _ if self.encoding != Encoding::Plain => return self.encoded_number(text),
+            _ if self.encoding != Encoding::Plain => return Ok(self.encoded_number(text)?),
             (Kind::Date, _) => self.format.read(text, &Zone::UTC, Rounding::Down)?,
             (Kind::Boolean, "true") => 1,
             (Kind::Boolean, "false" | "") => 0,
@@ -307,7 +313,7 @@ impl Field {
                 fits.then_some(integer as i64)
                     .ok_or_else(|| is_not(&format!("in range for a {bits}-bit integer")))?
             }
-            _ => return real(text).map(|number| Number::Real(self.scaled(number))),
+            _ => return Ok(Number::Real(self.scaled(real(text)?))),
         };
         Ok(Number::Whole(integer))
     }
@@ -335,25 +341,26 @@ impl Field {
 }
 
 /// Parses a similarity from the settings of an index.
-pub(super) fn read_bm25(name: &str, similarity: &Value) -> Result<(f32, f32), String> {
+pub(super) fn read_bm25(name: &str, similarity: &Value) -> Result<(f32, f32), MappingError> {
     if similarity.is_null() {
-        return Err(format!(
-            "unknown similarity [{name}]; define it in [index.similarity] with the type [BM25]"
-        ));
+        return Err(MappingError::UnknownSimilarity {
+            name: name.to_owned(),
+        });
     }
     let options = Options::of(name, similarity)?;
     options.choice("type", &[("BM25", ())])?;
     let k1 = options.number("k1")?.map_or(BM25.0, |k1| k1 as f32);
     let b = options.number("b")?.map_or(BM25.1, |b| b as f32);
     if !(0.001..=1000.0).contains(&k1) || !(0.0..=1.0).contains(&b) {
-        return Err(format!(
-            "similarity [{name}] requires a [k1] of 0.001 to 1000 and a [b] of 0 to 1"
-        ));
+        return Err(MappingError::InvalidSimilarity {
+            name: name.to_owned(),
+        });
     }
-    options.finish().map(|()| (k1, b))
+    options.finish()?;
+    Ok((k1, b))
 }
 
-pub(super) fn real(text: &str) -> Result<f64, String> {
+pub(super) fn real(text: &str) -> Result<f64, ValueError> {
     let number = text
         .trim()
         .parse::<f64>()
@@ -362,14 +369,16 @@ pub(super) fn real(text: &str) -> Result<f64, String> {
     // Adding 0 normalizes -0 to 0.
     number
         .map(|number| number + 0.0)
-        .ok_or_else(|| format!("[{}] is not a number", excerpt(text)))
+        .ok_or_else(|| ValueError::NotNumber {
+            text: excerpt(text),
+        })
 }
 
 fn analyzers_of(
     kind: Kind,
     options: &Options<'_>,
     analyzers: &Analyzers,
-) -> Result<[Arc<Analyzer>; 2], String> {
+) -> Result<[Arc<Analyzer>; 2], AnalysisError> {
     let usual = match kind {
         Kind::Text if analyzers.defines("default_search") => ["default", "default_search"],
         Kind::Text => ["default"; 2],

@@ -1,6 +1,7 @@
 //! The limits that an index sets on its own mappings, documents and analysis. Only those that it names apply.
 
 use super::Definition;
+use super::error::MappingError;
 use crate::options::{Options, listed, text_of};
 use serde_json::Value;
 
@@ -41,13 +42,15 @@ impl Definition {
         name: &str,
         label: &str,
         measure: impl Fn() -> usize,
-    ) -> Result<(), String> {
+    ) -> Result<(), MappingError> {
         let limit = count(&self.settings["mapping"][name]["limit"]);
         match limit.filter(|limit| self.state.has_version_29_options && measure() > *limit) {
-            Some(limit) => Err(format!(
-                "{label} would be {}, but the limit is {limit} (index.mapping.{name}.limit)",
-                measure()
-            )),
+            Some(limit) => Err(MappingError::LimitExceeded {
+                label: label.to_owned(),
+                value: measure(),
+                limit,
+                name: name.to_owned(),
+            }),
             None => Ok(()),
         }
     }
@@ -64,7 +67,7 @@ impl Definition {
     }
 
     /// Checks the limits on mappings, if there are more fields than in an earlier definition.
-    pub(super) fn check_growth(&self, earlier: &Definition) -> Result<(), String> {
+    pub(super) fn check_growth(&self, earlier: &Definition) -> Result<(), MappingError> {
         if self.settings["mapping"].is_null() {
             return Ok(());
         }
@@ -94,12 +97,12 @@ impl Definition {
         })
     }
 
-    pub(super) fn check_nested_objects(&self, objects: usize) -> Result<(), String> {
+    pub(super) fn check_nested_objects(&self, objects: usize) -> Result<(), MappingError> {
         self.check_limit("nested_objects", "the number of nested objects", || objects)
     }
 
     /// Checks the tokenizers and filters of all analyzers against the [`SIZE_LIMITS`].
-    pub(super) fn check_analysis_limits(&self) -> Result<(), String> {
+    pub(super) fn check_analysis_limits(&self) -> Result<(), MappingError> {
         let analysis = &self.settings["analysis"];
         let analyzers = analysis["analyzer"].as_object().into_iter().flatten();
         let steps = analyzers.flat_map(|(_, analyzer)| {
@@ -124,9 +127,12 @@ impl Definition {
                     && text_of(&step["output_unigrams"]).is_none_or(|flag| flag == "true");
                 let difference = max.saturating_sub(min) + usize::from(has_unigrams);
                 if difference > limit {
-                    return Err(format!(
-                        "the sizes of [{kind}] differ by {difference}, but the limit is {limit} (index.{setting})"
-                    ));
+                    return Err(MappingError::SizeDifference {
+                        kind,
+                        difference,
+                        limit,
+                        setting,
+                    });
                 }
             }
         }

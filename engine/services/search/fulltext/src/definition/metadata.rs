@@ -1,5 +1,6 @@
 //! Metadata fields, which describe a document but are not part of its source.
 
+use super::error::MappingError;
 use super::{Definition, Field};
 use crate::analysis::Analyzers;
 use serde_json::json;
@@ -65,12 +66,9 @@ impl Definition {
     }
 
     /// Adds the field `_routing`, and returns its slot.
-    pub(crate) fn add_routing(&mut self) -> Result<usize, String> {
+    pub(crate) fn add_routing(&mut self) -> Result<usize, MappingError> {
         if self.slots.contains_key(ROUTING) {
-            return Err(
-                "cannot store [routing]: documents in the index already have a [_routing] field"
-                    .to_owned(),
-            );
+            return Err(MappingError::RoutingConflict);
         }
         let slot = self.slot(ROUTING)?;
         self.extended_from.get_or_insert(slot);

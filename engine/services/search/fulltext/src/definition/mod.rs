@@ -3,6 +3,7 @@
 mod document;
 mod dynamic;
 mod encoding;
+mod error;
 mod field;
 mod limits;
 mod metadata;
@@ -24,6 +25,7 @@ use crate::{
 pub(crate) use document::{Prepared, completion_key};
 pub(crate) use encoding::{Bounds, parse_hex};
 pub use encoding::{Encoding, Relation, network};
+pub(crate) use error::{DocumentError, MappingError};
 pub use field::{Field, Kind};
 pub(crate) use metadata::{METADATA, ROUTING};
 use nested::field_type;
@@ -116,7 +118,7 @@ impl Definition {
         mut settings: Value,
         mappings: &Value,
         order: &[String],
-    ) -> Result<Definition, String> {
+    ) -> Result<Definition, MappingError> {
         let extended_from = settings
             .as_object_mut()
             .and_then(|settings| settings.remove(EXTENDED_FROM)?.as_u64());
@@ -124,7 +126,7 @@ impl Definition {
             .as_object_mut()
             .and_then(|settings| settings.remove(STATE))
         {
-            Some(state) => serde_json::from_value(state).map_err(|error| error.to_string())?,
+            Some(state) => serde_json::from_value(state).map_err(MappingError::SavedState)?,
             None => State {
                 edition: Edition::Original,
                 ..State::default()
@@ -146,7 +148,7 @@ impl Definition {
     /// # Errors
     /// Fails if they are malformed, or would change how existing documents are indexed.
     pub fn changed(&self, settings: &Value, mappings: &Value) -> Result<Definition, String> {
-        self.changed_in(Format::Original, settings, mappings)
+        Ok(self.changed_in(Format::Original, settings, mappings)?)
     }
 
     pub(crate) fn changed_in(
@@ -154,7 +156,7 @@ impl Definition {
         format: Format,
         settings: &Value,
         mappings: &Value,
-    ) -> Result<Definition, String> {
+    ) -> Result<Definition, MappingError> {
         let next = self.merged(format, settings, mappings)?;
         next.check_growth(self).map(|()| next)
     }
@@ -164,7 +166,7 @@ impl Definition {
         format: Format,
         settings: &Value,
         mappings: &Value,
-    ) -> Result<Definition, String> {
+    ) -> Result<Definition, MappingError> {
         let mut next = self.clone();
         if format == Format::Extended {
             next.extended_from.get_or_insert(self.fields.len());
@@ -206,7 +208,7 @@ impl Definition {
     }
 
     /// Recursively adds the mapping of a field or an object.
-    fn map(&mut self, path: &str, mapping: &Value) -> Result<(), String> {
+    fn map(&mut self, path: &str, mapping: &Value) -> Result<(), MappingError> {
         let options = Options::of(if path.is_empty() { "mappings" } else { path }, mapping)?;
         let properties = Options::of("properties", options.value("properties"))?.others();
         let mut own: Map<String, Value> = options
@@ -233,18 +235,18 @@ impl Definition {
         }
         let known_type = self.mappings.get(path).map(|known| known["type"].as_str());
         if is_nested && (path.is_empty() || known_type == Some(None)) {
-            return Err(format!(
-                "object [{path}] cannot be changed to [nested]; reindex into a new index"
-            ));
+            return Err(MappingError::ObjectToNested {
+                path: path.to_owned(),
+            });
         }
         if known_type
             .flatten()
             .is_some_and(|known| (known == "alias") != (type_name == Some("alias")))
             && !is_object
         {
-            return Err(format!(
-                "[{path}] cannot be both a field alias and a field with values"
-            ));
+            return Err(MappingError::AliasConflict {
+                path: path.to_owned(),
+            });
         }
         if let Some((parent, _)) = path.rsplit_once('.') {
             self.map(parent, &Value::Null)?;
@@ -254,9 +256,9 @@ impl Definition {
             .get(path)
             .is_some_and(|known| field_type(known).is_none() != is_object)
         {
-            return Err(format!(
-                "[{path}] cannot be both an object and a field with values"
-            ));
+            return Err(MappingError::ObjectConflict {
+                path: path.to_owned(),
+            });
         }
         if let Some(Value::Object(known)) = self.mappings.remove(path) {
             if let (Some(Value::Object(old)), Some(Value::Object(new))) =
@@ -280,19 +282,19 @@ impl Definition {
     }
 
     /// Returns the slot of a field, allocating the next one if the field is new.
-    fn slot(&mut self, name: &str) -> Result<usize, String> {
+    fn slot(&mut self, name: &str) -> Result<usize, MappingError> {
         let next = self.slots.len();
         check_count(next)?;
         Ok(*self.slots.entry(name.to_owned()).or_insert(next))
     }
 
-    fn read_field(&mut self, name: &str, mapping: &Value) -> Result<Field, String> {
+    fn read_field(&mut self, name: &str, mapping: &Value) -> Result<Field, MappingError> {
         let slot = self.slot(name)?;
         let mut field = Field::read(name, slot, mapping, &self.analyzers)?;
         if field.format.has_sections() && !self.state.has_version_29_options {
-            return Err(format!(
-                "optional sections in the [format] of [{name}] require data version 29"
-            ));
+            return Err(MappingError::OptionalSections {
+                name: name.to_owned(),
+            });
         }
         if self.extended_from.is_some_and(|first| slot >= first) {
             field.extend(mapping, &self.settings)?;
@@ -304,7 +306,11 @@ impl Definition {
     }
 
     /// Reads the field at a path, followed by its subfields.
-    fn read_with_subfields(&mut self, path: &str, mapping: &Value) -> Result<Vec<Field>, String> {
+    fn read_with_subfields(
+        &mut self,
+        path: &str,
+        mapping: &Value,
+    ) -> Result<Vec<Field>, MappingError> {
         let mut fields = vec![self.read_field(path, mapping)?];
         for (name, mapping) in Options::of("fields", &mapping["fields"])?.others() {
             fields.push(self.read_field(&format!("{path}.{name}"), mapping)?);
@@ -345,7 +351,7 @@ impl Definition {
     }
 
     /// Rebuilds all fields from their mappings, and allocates slots for new ones.
-    fn read_fields(&mut self) -> Result<(), String> {
+    fn read_fields(&mut self) -> Result<(), MappingError> {
         let mut fields = vec![self.read_field(ID, &json!({"type": "keyword"}))?];
         // An object sorts before its members, so each level has its slot before the fields in it are read.
         for (path, mapping) in &self.mappings.clone() {
@@ -375,9 +381,10 @@ impl Definition {
             {
                 let name = &old.name;
                 let kind = old.type_name();
-                return Err(format!(
-                    "field [{name}] is of type [{kind}], and its type and analyzer cannot be changed; reindex into a new index"
-                ));
+                return Err(MappingError::FieldChanged {
+                    name: name.clone(),
+                    kind: kind.to_owned(),
+                });
             }
         }
         self.schema = layout::schema(&fields);
@@ -385,15 +392,16 @@ impl Definition {
         Ok(())
     }
 
-    fn check_field_alias(&self, name: &str, mapping: &Value) -> Result<(), String> {
+    fn check_field_alias(&self, name: &str, mapping: &Value) -> Result<(), MappingError> {
         let target = mapping["path"].as_str().unwrap_or_default();
         let subfield = target
             .rsplit_once('.')
             .and_then(|(outer, name)| self.mappings.get(outer)?["fields"].get(name));
         match self.mappings.get(target).or(subfield).and_then(field_type) {
-            None | Some("alias") => Err(format!(
-                "field alias [{name}] must refer to a field with values, not [{target}]"
-            )),
+            None | Some("alias") => Err(MappingError::InvalidAliasTarget {
+                name: name.to_owned(),
+                target: target.to_owned(),
+            }),
             Some(_) => Ok(()),
         }
     }
@@ -460,8 +468,8 @@ impl Definition {
     /// Returns the analyzer with this name or definition.
     pub fn analyzer(&self, definition: &Value) -> Result<Arc<Analyzer>, String> {
         match definition.as_str() {
-            Some(name) => self.analyzers.named(name),
-            None => self.analyzers.build(definition).map(Arc::new),
+            Some(name) => Ok(self.analyzers.named(name)?),
+            None => Ok(Arc::new(self.analyzers.build(definition)?)),
         }
     }
 
@@ -474,22 +482,18 @@ impl Definition {
     }
 }
 
-fn check_count(fields: usize) -> Result<(), String> {
+fn check_count(fields: usize) -> Result<(), MappingError> {
     if fields > MAX_FIELDS {
-        Err(format!(
-            "the index would exceed the limit of {MAX_FIELDS} fields"
-        ))
+        Err(MappingError::TooManyFields { limit: MAX_FIELDS })
     } else {
         Ok(())
     }
 }
 
 /// Bounds the nesting, so that the saved definition can be read again.
-fn check_depth(value: &Value, depth: usize) -> Result<(), String> {
+fn check_depth(value: &Value, depth: usize) -> Result<(), MappingError> {
     match value {
-        _ if depth > MAX_NESTING => Err(format!(
-            "a setting is nested more than {MAX_NESTING} levels deep"
-        )),
+        _ if depth > MAX_NESTING => Err(MappingError::SettingTooDeep),
         Value::Array(items) => items
             .iter()
             .try_for_each(|item| check_depth(item, depth + 1)),
@@ -500,18 +504,18 @@ fn check_depth(value: &Value, depth: usize) -> Result<(), String> {
     }
 }
 
-fn check_name(path: &str) -> Result<(), String> {
+fn check_name(path: &str) -> Result<(), MappingError> {
     if let Some(name @ (ID | "_index" | "_source" | "_version" | "_seq_no")) =
         path.split('.').next()
     {
-        return Err(format!(
-            "[{name}] is a metadata field and cannot be used inside a document"
-        ));
+        return Err(MappingError::MetadataField {
+            name: name.to_owned(),
+        });
     }
     if path.split('.').count() > MAX_NESTING || path.split('.').any(|name| name.trim().is_empty()) {
-        Err(format!(
-            "field name [{path}] must have 1 to {MAX_NESTING} non-empty, dot-separated parts"
-        ))
+        Err(MappingError::InvalidName {
+            path: path.to_owned(),
+        })
     } else {
         Ok(())
     }
@@ -527,7 +531,12 @@ pub fn change_settings(settings: &mut Value, change: &Value) -> Result<(), Strin
 }
 
 /// Sets or removes a setting.
-fn set(settings: &mut Value, path: &[&str], value: &Value, depth: usize) -> Result<(), String> {
+fn set(
+    settings: &mut Value,
+    path: &[&str],
+    value: &Value,
+    depth: usize,
+) -> Result<(), MappingError> {
     check_depth(value, depth)?;
     match (path, value) {
         ([], Value::Object(members)) => {
@@ -535,7 +544,7 @@ fn set(settings: &mut Value, path: &[&str], value: &Value, depth: usize) -> Resu
                 set(settings, &key.split('.').collect::<Vec<_>>(), value, depth)
             })?;
         }
-        ([], _) if depth == 0 => return Err("[index] in [settings] must be an object".to_owned()),
+        ([], _) if depth == 0 => return Err(MappingError::IndexNotObject),
         ([], _) => *settings = value.clone(),
         ([name, rest @ ..], _) => {
             let mut members = match settings.take() {

@@ -3,7 +3,9 @@
 //! A level is the set of objects at one nested path. Each level has a hidden field, in which its documents store their
 //! positions, and whose slot identifies the level.
 
+use super::error::MappingError;
 use super::{Definition, Encoding, Field, dynamic::outwards};
+use crate::source::FlattenError;
 use crate::{
     analysis::Analyzers,
     options::text_of,
@@ -30,7 +32,7 @@ impl Field {
 }
 
 impl Definition {
-    pub(super) fn level_field(&mut self, path: &str) -> Result<Field, String> {
+    pub(super) fn level_field(&mut self, path: &str) -> Result<Field, MappingError> {
         let name = level_name(path);
         let field = Field::read(
             &name,
@@ -86,7 +88,7 @@ impl Definition {
     }
 
     /// Splits a document into its values and nested objects.
-    pub(crate) fn flatten<'a>(&self, source: &'a str) -> Result<Flattened<'a>, String> {
+    pub(crate) fn flatten<'a>(&self, source: &'a str) -> Result<Flattened<'a>, FlattenError> {
         Flattened::new(
             source,
             &|path| match self.field_at(path).map(Field::encoding) {

@@ -1,5 +1,6 @@
 //! Builds queries on the fields of an index from user input.
 
+use super::error::ValueError;
 use super::{Definition, Encoding, Field, Kind, field::real};
 use crate::{
     Analyzer,
@@ -318,7 +319,7 @@ impl Field {
                 return Err(self.rejects("this query requires text, numbers or dates"));
             }
             _ if self.kind == Kind::Keyword && self.encoding != Encoding::Plain => {
-                return self.encoded_query(leaf, context).map(Some);
+                return Ok(Some(self.encoded_query(leaf, context)?));
             }
             _ if !self.kind.is_numeric() => {
                 let query = leaf.on(&self.name, context.analyzer(self), context.operator)?;
@@ -368,7 +369,7 @@ impl Field {
                 return Err(self.rejects("this query requires text, numbers or dates"));
             }
             Kind::Keyword if self.encoding != Encoding::Plain => {
-                return self.encoded_any_of(values, context);
+                return Ok(self.encoded_any_of(values, context)?);
             }
             Kind::Keyword => Test::AnyOf(values.iter().map(|text| self.keyword(text)).collect()),
             Kind::Text | Kind::Completion => Test::AnyOf(values.to_vec()),
@@ -382,13 +383,11 @@ impl Field {
         lower: &End,
         upper: &End,
         context: &Context,
-    ) -> Result<Option<(Number, Number)>, String> {
-        let named = |fault| {
-            format!(
-                "field [{}] is of type [{}]: {fault}",
-                self.name,
-                self.type_name()
-            )
+    ) -> Result<Option<(Number, Number)>, ValueError> {
+        let named = |cause| ValueError::InvalidBound {
+            field: self.name.clone(),
+            type_name: self.type_name().to_owned(),
+            cause: Box::new(cause),
         };
         if self.kind == Kind::Real {
             let end = |end: &End, open: f64, inwards: fn(f64) -> f64| match &end.text {
@@ -430,7 +429,7 @@ impl Field {
         text: &str,
         rounding: Rounding,
         context: &Context,
-    ) -> Result<i128, String> {
+    ) -> Result<i128, ValueError> {
         let Context {
             now, zone, format, ..
         } = context;

@@ -1,6 +1,7 @@
 //! The parts of a definition that data version 22 added: alias options, blocks and limits.
 
 use super::Definition;
+use super::error::MappingError;
 use crate::{
     Error,
     analysis::Analyzers,
@@ -41,7 +42,7 @@ pub(crate) struct State {
 }
 
 /// Validates the settings that data version 22 added.
-pub(super) fn check_settings(options: &Options<'_>) -> Result<(), String> {
+pub(super) fn check_settings(options: &Options<'_>) -> Result<(), MappingError> {
     for (name, _) in LIMITS {
         options.count(name)?;
     }

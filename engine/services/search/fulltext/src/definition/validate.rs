@@ -3,6 +3,7 @@
 //! Stored definitions and logged commands bypass these checks, so anything that earlier versions accepted still loads
 //! and replays identically.
 
+use super::error::MappingError;
 use super::{Definition, Format, field::read_bm25, limits::MAPPING_LIMITS};
 use crate::{
     edition::Edition,
@@ -72,14 +73,18 @@ impl Definition {
     /// Validates the settings and mappings of a new index. Returns whether they need an
     /// [`ExtendedCommand`](crate::ExtendedCommand).
     pub fn validate_new(settings: &Value, mappings: &Value) -> Result<bool, String> {
-        Definition::validate_new_in(Edition::Current, settings, mappings)
+        Ok(Definition::validate_new_in(
+            Edition::Current,
+            settings,
+            mappings,
+        )?)
     }
 
     pub(crate) fn validate_new_in(
         edition: Edition,
         settings: &Value,
         mappings: &Value,
-    ) -> Result<bool, String> {
+    ) -> Result<bool, MappingError> {
         let empty = Definition::empty(edition);
         let next = empty.changed_in(Format::Extended, settings, mappings)?;
         let has_defaults = FIELD_DEFAULTS
@@ -115,11 +120,11 @@ impl Definition {
                 "[index.similarity.default] cannot be changed; reindex into a new index".to_owned(),
             );
         }
-        self.validate(&next)
+        Ok(self.validate(&next)?)
     }
 
     /// Validates only what changed, so that an index with an option that is now rejected can still be updated.
-    fn validate(&self, next: &Definition) -> Result<bool, String> {
+    fn validate(&self, next: &Definition) -> Result<bool, MappingError> {
         self.validate_settings(next)?;
         let mut is_extended = false;
         for (path, new) in &next.mappings {
@@ -129,13 +134,10 @@ impl Definition {
         Ok(is_extended)
     }
 
-    fn validate_settings(&self, next: &Definition) -> Result<(), String> {
+    fn validate_settings(&self, next: &Definition) -> Result<(), MappingError> {
         let is_changed = |name: &str| next.settings[name] != self.settings[name];
         if is_changed("sort") && !next.settings["sort"].is_null() {
-            return Err(
-                "[index.sort] is not supported; remove it, and give [sort] in each search"
-                    .to_owned(),
-            );
+            return Err(MappingError::IndexSort);
         }
         if is_changed("search") {
             let search = Options::of("index.search", &next.settings["search"])?;
@@ -174,7 +176,7 @@ impl Definition {
     }
 }
 
-fn validate_mapping(path: &str, old: &Value, new: &Value) -> Result<bool, String> {
+fn validate_mapping(path: &str, old: &Value, new: &Value) -> Result<bool, MappingError> {
     if old == new {
         return Ok(false);
     }
@@ -198,9 +200,7 @@ fn validate_mapping(path: &str, old: &Value, new: &Value) -> Result<bool, String
         let known = &old["fields"][name];
         let mut unsupported = ["fields", "copy_to"].into_iter();
         if let Some(key) = unsupported.find(|key| subfield[key] != known[key]) {
-            return Err(format!(
-                "subfield [{path}] does not support [{key}]; move it to the parent field"
-            ));
+            return Err(MappingError::UnsupportedInSubfield { path, key });
         }
         is_extended |= validate_mapping(&path, known, subfield)? || new["type"] == "completion";
     }
@@ -211,14 +211,10 @@ fn validate_mapping(path: &str, old: &Value, new: &Value) -> Result<bool, String
             .filter_map(Value::as_object);
         for (name, template) in templates.flatten() {
             if template["match_mapping_type"] == "object" {
-                return Err(format!(
-                    "dynamic template [{name}] does not support [match_mapping_type] [object]; map the object by name"
-                ));
+                return Err(MappingError::ObjectTemplate { name: name.clone() });
             }
             if template["mapping"].to_string().contains("{name}") {
-                return Err(format!(
-                    "dynamic template [{name}] does not support the placeholder {{name}}"
-                ));
+                return Err(MappingError::NamePlaceholder { name: name.clone() });
             }
             is_extended |= validate_mapping(name, &Value::Null, &template["mapping"])?;
         }
@@ -227,7 +223,7 @@ fn validate_mapping(path: &str, old: &Value, new: &Value) -> Result<bool, String
 }
 
 /// Rejects new options that the field would ignore.
-fn validate_options(path: &str, old: &Value, new: &Value) -> Result<(), String> {
+fn validate_options(path: &str, old: &Value, new: &Value) -> Result<(), MappingError> {
     // A dynamic template may leave the type open.
     let Some(kind) = new["type"]
         .as_str()
@@ -237,9 +233,11 @@ fn validate_options(path: &str, old: &Value, new: &Value) -> Result<(), String> 
     };
     for (key, kinds) in TYPED {
         if new[key] != old[key] && !kinds.contains(&kind) {
-            return Err(format!(
-                "field [{path}] of type [{kind}] does not support [{key}]"
-            ));
+            return Err(MappingError::UnsupportedForType {
+                path: path.to_owned(),
+                kind: kind.to_owned(),
+                key,
+            });
         }
     }
     if kind != "dense_vector" && new["index_options"] != old["index_options"] {
@@ -262,7 +260,7 @@ fn check_unchanged(
     old: &Value,
     new: &Value,
     options: &[(&str, &str)],
-) -> Result<(), String> {
+) -> Result<(), MappingError> {
     for (key, default) in options {
         let [old, new] =
             [old, new].map(|mapping| text_of(&mapping[key]).unwrap_or((*default).to_owned()));
@@ -272,9 +270,12 @@ fn check_unchanged(
         // Formats are tried in order, so appending one changes no stored date.
         let is_appended = *key == "format" && new.starts_with(&format!("{old}||"));
         if old != new && !is_same_number && !is_appended {
-            return Err(format!(
-                "[{key}] of [{path}] cannot be changed from [{old}] to [{new}]; reindex into a new index"
-            ));
+            return Err(MappingError::ImmutableOption {
+                key: (*key).to_owned(),
+                path: path.to_owned(),
+                old,
+                new,
+            });
         }
     }
     Ok(())

@@ -1,6 +1,7 @@
 //! The options and values of `dense_vector` fields.
 
 use super::Field;
+use super::error::MappingError;
 use crate::options::Options;
 
 /// The maximum number of dimensions.
@@ -27,10 +28,12 @@ pub(crate) struct VectorOptions {
 }
 
 impl VectorOptions {
-    pub(super) fn read(options: &Options<'_>) -> Result<VectorOptions, String> {
+    pub(super) fn read(options: &Options<'_>) -> Result<VectorOptions, MappingError> {
         let dimensions = options.count("dims")?;
         if dimensions.is_some_and(|count| !(1..=MAX_DIMENSIONS).contains(&count)) {
-            return Err(options.wrong("dims", &format!("1 to {MAX_DIMENSIONS}")));
+            return Err(options
+                .wrong("dims", &format!("1 to {MAX_DIMENSIONS}"))
+                .into());
         }
         let similarities = [
             ("cosine", Similarity::Cosine),

@@ -1,6 +1,7 @@
 //! Adds, replaces and deletes documents.
 
 use super::Index;
+use crate::definition::DocumentError;
 use crate::{
     Action, ConditionalWrite, Document, Effect, Error, ErrorKind, ExternalVersion, Mutant, Written,
     definition::Prepared, part::layout, source,
@@ -25,8 +26,8 @@ struct Found {
     revision: u64,
 }
 
-fn rejection(fault: String) -> Error {
-    ErrorKind::Document.because(fault)
+fn rejection(reason: impl ToString) -> Error {
+    ErrorKind::Document.because(reason)
 }
 
 fn conflict(id: &str, reason: &str) -> Error {
@@ -217,23 +218,20 @@ impl Index {
         id: &str,
         source: &str,
         routing: Option<&str>,
-    ) -> Result<(Vec<Prepared>, Prepared), String> {
+    ) -> Result<(Vec<Prepared>, Prepared), DocumentError> {
         if source.len() > MAX_SOURCE_BYTES {
-            return Err(format!(
-                "the document exceeds the limit of {MAX_SOURCE_BYTES} bytes"
-            ));
+            return Err(DocumentError::TooLarge {
+                limit: MAX_SOURCE_BYTES,
+            });
         }
-        let flat = self
-            .definition
-            .flatten(source)
-            .map_err(|fault| format!("failed to parse the document: {fault}"))?;
+        let flat = self.definition.flatten(source)?;
         let mut definition = self.definition.covering(&flat.scalars)?;
         let (nested, mut document) = definition.prepare(&flat, self.mutant)?;
         if let Some(routing) = routing {
             if routing.len() > MAX_ID_BYTES {
-                return Err(format!(
-                    "[routing] exceeds the limit of {MAX_ID_BYTES} bytes"
-                ));
+                return Err(DocumentError::RoutingTooLong {
+                    limit: MAX_ID_BYTES,
+                });
             }
             let slot = match definition.routing_slot() {
                 Some(slot) => slot,

@@ -63,7 +63,9 @@ impl Search<'_> {
             return Ok(None);
         }
 
-        let flat = definition.flatten(source)?;
+        let flat = definition
+            .flatten(source)
+            .map_err(|error| crate::ErrorKind::Invalid.because(error))?;
         let mut object = 0;
         let mut steps = Vec::new();
         while let Some(level) = levels.pop() {

@@ -24,7 +24,7 @@ fn addition(
     alias: &str,
     options: &Value,
     edition: Edition,
-) -> Result<Change, String> {
+) -> Result<Change, Error> {
     let options = Options::of(alias, options)?;
     let mut stored = Map::new();
     if edition.has_all_options() {
@@ -62,7 +62,7 @@ pub(super) fn of_new_index(
     index: &str,
     aliases: &Value,
     edition: Edition,
-) -> Result<Vec<Change>, String> {
+) -> Result<Vec<Change>, Error> {
     let aliases = Options::of("aliases", aliases)?.others().into_iter();
     aliases
         .map(|(alias, options)| addition(index, alias, options, edition))

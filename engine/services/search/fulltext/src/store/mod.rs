@@ -129,9 +129,9 @@ impl Common {
     }
 }
 
-fn parse(definition: &str) -> Result<Value, String> {
+fn parse(definition: &str) -> Result<Value, Error> {
     serde_json::from_str(definition)
-        .map_err(|error| format!("the definition is not valid JSON: {error}"))
+        .map_err(|error| format!("the definition is not valid JSON: {error}").into())
 }
 
 impl Store {

@@ -58,7 +58,7 @@ fn merge_mapping(base: &mut Value, layer: &Value) {
 }
 
 /// Merges definitions. Later ones take precedence.
-pub(super) fn merge<'a>(layers: impl Iterator<Item = &'a Value>) -> Result<Value, String> {
+pub(super) fn merge<'a>(layers: impl Iterator<Item = &'a Value>) -> Result<Value, Error> {
     let mut merged = json!({"settings": {}, "mappings": {}, "aliases": {}});
     for layer in layers {
         change_settings(&mut merged["settings"], &layer["settings"])?;

@@ -3,7 +3,20 @@
 use super::{ANY_LETTER, ANYTHING, EMPTY, Id, NEVER, Node, Pattern};
 use crate::MAX_DEPTH;
 
-type Read = Result<Id, String>;
+/// The reason why a regular expression cannot be parsed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum RegexpError {
+    #[error("expected {expected} at the end")]
+    UnexpectedEnd { expected: String },
+    #[error("expected {expected} before `{rest}`")]
+    Unexpected { expected: String, rest: String },
+    #[error("groups are nested more than {MAX_DEPTH} levels deep")]
+    TooDeep,
+    #[error("range {from}-{to} is out of order")]
+    ReversedRange { from: char, to: char },
+}
+
+type Read = Result<Id, RegexpError>;
 
 struct Reader<'a> {
     pattern: &'a mut Pattern,
@@ -35,7 +48,7 @@ impl<'a> Reader<'a> {
             .is_some()
     }
 
-    fn expect(&mut self, letter: char) -> Result<(), String> {
+    fn expect(&mut self, letter: char) -> Result<(), RegexpError> {
         if self.take(letter) {
             Ok(())
         } else {
@@ -43,10 +56,15 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn expected(&self, description: &str) -> String {
+    fn expected(&self, description: &str) -> RegexpError {
         match self.rest {
-            "" => format!("expected {description} at the end"),
-            rest => format!("expected {description} before `{rest}`"),
+            "" => RegexpError::UnexpectedEnd {
+                expected: description.to_owned(),
+            },
+            rest => RegexpError::Unexpected {
+                expected: description.to_owned(),
+                rest: rest.to_owned(),
+            },
         }
     }
 
@@ -97,7 +115,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn counts(&mut self) -> Result<(u32, Option<u32>), String> {
+    fn counts(&mut self) -> Result<(u32, Option<u32>), RegexpError> {
         let min = self.count()?;
         let max = match self.take(',') {
             true if self.rest.starts_with('}') => None,
@@ -107,7 +125,7 @@ impl<'a> Reader<'a> {
         self.expect('}').map(|()| (min, max))
     }
 
-    fn count(&mut self) -> Result<u32, String> {
+    fn count(&mut self) -> Result<u32, RegexpError> {
         self.until(|letter| !letter.is_ascii_digit())
             .parse()
             .map_err(|_| self.expected("a number"))
@@ -141,9 +159,7 @@ impl<'a> Reader<'a> {
             return Ok(EMPTY);
         }
         if self.depth == MAX_DEPTH {
-            return Err(format!(
-                "groups are nested more than {MAX_DEPTH} levels deep"
-            ));
+            return Err(RegexpError::TooDeep);
         }
         self.depth += 1;
         let inner = self.alternatives()?;
@@ -151,7 +167,7 @@ impl<'a> Reader<'a> {
         self.expect(')').map(|()| inner)
     }
 
-    fn letter(&mut self) -> Result<char, String> {
+    fn letter(&mut self) -> Result<char, RegexpError> {
         self.take('\\');
         let letter = self
             .rest
@@ -163,7 +179,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Parses `\d`, `\s`, `\w` or their negations.
-    fn named_class(&mut self) -> Result<Option<Id>, String> {
+    fn named_class(&mut self) -> Result<Option<Id>, RegexpError> {
         let [b'\\', name, ..] = *self.rest.as_bytes() else {
             return Ok(None);
         };
@@ -203,7 +219,7 @@ impl<'a> Reader<'a> {
             let from = self.letter()?;
             let to = if self.take('-') { self.letter()? } else { from };
             if from > to {
-                return Err(format!("range {from}-{to} is out of order"));
+                return Err(RegexpError::ReversedRange { from, to });
             }
             ways.push(self.pattern.add(Node::Letters(from, to)));
         }

@@ -31,7 +31,7 @@ impl Part<'_> {
         })
     }
 
-    fn parse(&self, value: &Value) -> Result<Key, String> {
+    fn parse(&self, value: &Value) -> Result<Key, Error> {
         match (text_of(value), &self.histogram, value.as_i64()) {
             (None, ..) => Ok(Key::Missing),
             (_, Some(histogram), Some(date)) if histogram.has_dates() => Ok(Key::Whole(date)),

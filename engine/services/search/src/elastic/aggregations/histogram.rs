@@ -9,7 +9,7 @@ use crate::{
     elastic::{query::read_context, sort::key_json},
 };
 use holdfast_fulltext::{
-    Address, Error, Key,
+    Address, Error, ErrorKind, Key,
     date::{Unit, Zone, duration},
     options::Options,
 };
@@ -32,7 +32,7 @@ pub(super) struct Histogram {
 }
 
 impl Interval {
-    fn of_dates(options: &Options<'_>) -> Result<Interval, String> {
+    fn of_dates(options: &Options<'_>) -> Result<Interval, Error> {
         let calendar = |name: &str| Unit::named(name).map(Interval::Calendar);
         let fixed = |text: &str| {
             duration(text)
@@ -40,17 +40,18 @@ impl Interval {
                 .filter(|length| *length > 0)
                 .map(Interval::Fixed)
         };
-        match (options.text("calendar_interval")?, options.text("fixed_interval")?, options.text("interval")?) {
+        let interval = match (options.text("calendar_interval")?, options.text("fixed_interval")?, options.text("interval")?) {
             (Some(name), None, None) => calendar(&name).ok_or_else(|| options.wrong("calendar_interval", "one unit, such as day or 1M")),
             (None, Some(text), None) => fixed(&text).ok_or_else(|| options.wrong("fixed_interval", "a duration greater than 0, such as 90m")),
             (None, None, Some(text)) => calendar(&text).or(fixed(&text)).ok_or_else(|| options.wrong("interval", "a unit or a duration")),
-            _ => Err("[date_histogram] requires either [calendar_interval] or a [fixed_interval] greater than 0".to_owned()),
-        }
+            _ => return Err(ErrorKind::Invalid.because("[date_histogram] requires either [calendar_interval] or a [fixed_interval] greater than 0")),
+        };
+        Ok(interval?)
     }
 }
 
 impl Histogram {
-    pub fn read(kind: &str, options: &Options<'_>, now: i64) -> Result<Histogram, String> {
+    pub fn read(kind: &str, options: &Options<'_>, now: i64) -> Result<Histogram, Error> {
         let zone = read_context(options, now)?.zone;
         if kind == "histogram" {
             let width = options
@@ -214,7 +215,7 @@ impl Aggregation<'_> {
     }
 
     /// Reads an object with `min` and `max`.
-    fn bounds(&self, name: &'static str, source: &Source<'_>) -> Result<[Option<f64>; 2], String> {
+    fn bounds(&self, name: &'static str, source: &Source<'_>) -> Result<[Option<f64>; 2], Error> {
         let bounds = Options::of(name, self.options.value(name))?;
         let end = |name| {
             bounds
@@ -223,6 +224,7 @@ impl Aggregation<'_> {
                 .transpose()
         };
         let ends = [end("min")?, end("max")?];
-        bounds.finish().map(|()| ends)
+        bounds.finish()?;
+        Ok(ends)
     }
 }

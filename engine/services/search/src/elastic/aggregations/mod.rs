@@ -65,7 +65,7 @@ struct Named<'a> {
     meta: Option<&'a Value>,
 }
 
-fn read_named(all: &Value) -> Result<Vec<Named<'_>>, String> {
+fn read_named(all: &Value) -> Result<Vec<Named<'_>>, Error> {
     let read = |(name, entry)| {
         let entry = Options::of(name, entry)?;
         let inner = entry.either("aggs", "aggregations")?;
@@ -82,10 +82,11 @@ fn read_named(all: &Value) -> Result<Vec<Named<'_>>, String> {
             None => Err(format!(
                 "aggregation [{kind}] is not supported{}",
                 instead(kind, &known.concat())
-            )),
-            Some(2..) if !inner.is_null() => Err(format!(
-                "[{kind}] has no buckets and does not accept sub-aggregations"
-            )),
+            )
+            .into()),
+            Some(2..) if !inner.is_null() => {
+                Err(format!("[{kind}] has no buckets and does not accept sub-aggregations").into())
+            }
             Some(_) => Ok(Named {
                 name,
                 kind,
@@ -103,7 +104,7 @@ fn read_named(all: &Value) -> Result<Vec<Named<'_>>, String> {
 }
 
 /// Checks that each aggregation has a parent that it can be used with.
-fn check_parents(all: &Value, parent: Option<&str>) -> Result<(), String> {
+fn check_parents(all: &Value, parent: Option<&str>) -> Result<(), Error> {
     let has_buckets = parent.is_some_and(|parent| MULTI_BUCKET.contains(&parent));
     for Named {
         name, kind, inner, ..
@@ -112,13 +113,14 @@ fn check_parents(all: &Value, parent: Option<&str>) -> Result<(), String> {
         if pipelines::PARENT.contains(&kind) && !has_buckets {
             return Err(format!(
                 "{kind} aggregation [{name}] must be declared inside of another aggregation that has several buckets"
-            ));
+            ).into());
         }
         if kind == "composite" && has_buckets {
             return Err(format!(
                 "[composite] aggregation cannot be used with a parent aggregation of type [{}]",
                 parent.unwrap_or_default()
-            ));
+            )
+            .into());
         }
         check_parents(inner, Some(kind))?;
     }
@@ -237,7 +239,7 @@ impl<'a> Aggregation<'a> {
     }
 
     /// Returns whether the buckets are returned as an object.
-    fn is_keyed(&self) -> Result<bool, String> {
+    fn is_keyed(&self) -> Result<bool, Error> {
         Ok(match self.kind {
             "filters" => {
                 self.options.flag("keyed")? != Some(false)

@@ -2,7 +2,10 @@
 
 use super::Named;
 use crate::elastic::{hits::Scope, script::Script};
-use holdfast_fulltext::options::{Options, text_of};
+use holdfast_fulltext::{
+    Error, ErrorKind,
+    options::{Options, text_of},
+};
 use serde_json::{Value, json};
 use std::cmp::Ordering;
 
@@ -84,7 +87,7 @@ fn follow<'a, 'p>(mut found: &'a Value, mut path: &'p str) -> Option<(&'a Value,
 }
 
 /// Returns the number at a path such as `sold>price.max` in a bucket, or `None` if the aggregation has no value.
-pub(super) fn number_at(bucket: &Value, path: &str) -> Result<Option<f64>, String> {
+pub(super) fn number_at(bucket: &Value, path: &str) -> Result<Option<f64>, Error> {
     let number = match follow(bucket, path) {
         Some((Value::Object(members), "_bucket_count")) => {
             return Ok(members["buckets"]
@@ -104,7 +107,7 @@ pub(super) fn number_at(bucket: &Value, path: &str) -> Result<Option<f64>, Strin
     let number = number.filter(|number| number.is_number() || number.is_null());
     number
         .map(Value::as_f64)
-        .ok_or_else(|| format!("[{path}] is not a numeric value of a sub-aggregation"))
+        .ok_or_else(|| format!("[{path}] is not a numeric value of a sub-aggregation").into())
 }
 
 fn key_text(bucket: &Value) -> String {
@@ -128,7 +131,7 @@ struct Pipeline<'a> {
 }
 
 /// Returns the pipelines of some kinds, each after those whose results it reads.
-fn in_order<'a>(all: &[Named<'a>], kinds: &[&str]) -> Result<Vec<Pipeline<'a>>, String> {
+fn in_order<'a>(all: &[Named<'a>], kinds: &[&str]) -> Result<Vec<Pipeline<'a>>, Error> {
     let mut pending: Vec<&Named<'a>> = all
         .iter()
         .filter(|named| kinds.contains(&named.kind))
@@ -178,7 +181,7 @@ pub(super) fn apply_to_buckets(
     parent: &str,
     inner: &[Named<'_>],
     buckets: &mut Vec<Value>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     for pipeline in in_order(inner, &PARENT)? {
         let Named { name, kind, .. } = pipeline.named;
         let values = match kind {
@@ -187,7 +190,8 @@ pub(super) fn apply_to_buckets(
             _ if !parent.ends_with("histogram") => {
                 return Err(format!(
                     "{kind} aggregation [{name}] must have a histogram or date_histogram as parent"
-                ));
+                )
+                .into());
             }
             _ => pipeline.series(buckets)?,
         };
@@ -216,7 +220,7 @@ pub(super) fn add_siblings(
     scope: Scope<'_>,
     all: &[Named<'_>],
     outputs: &mut Value,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     for pipeline in in_order(all, &SIBLING)? {
         let Named { name, kind, .. } = pipeline.named;
         let output = pipeline.summary(outputs)?;
@@ -236,17 +240,15 @@ type Outcome = Option<Option<f64>>;
 
 impl Pipeline<'_> {
     /// Returns the number at a path in each bucket, with `None` for a gap.
-    fn numbers(&self, buckets: &[Value], path: &str) -> Result<Vec<Option<f64>>, String> {
+    fn numbers(&self, buckets: &[Value], path: &str) -> Result<Vec<Option<f64>>, Error> {
         let is_optional = first_name(path, |name| self.others.contains(&name)).is_some()
             || buckets.iter().any(|bucket| number_at(bucket, path).is_ok());
         let number = |bucket: &Value| {
-            let number = number_at(bucket, path).or_else(|fault| {
-                if is_optional {
-                    Ok(None)
-                } else {
-                    Err(format!("[buckets_path]: {fault}"))
-                }
-            })?;
+            let number = match number_at(bucket, path) {
+                Ok(number) => number,
+                Err(_) if is_optional => None,
+                Err(error) => return Err(format!("[buckets_path]: {error}").into()),
+            };
             let is_gap = bucket["doc_count"] == 0
                 && self.gaps != Gaps::KeepValues
                 && !matches!(path, "_count" | "_key");
@@ -257,7 +259,7 @@ impl Pipeline<'_> {
         buckets.iter().map(number).collect()
     }
 
-    fn series(&self, buckets: &[Value]) -> Result<Vec<Outcome>, String> {
+    fn series(&self, buckets: &[Value]) -> Result<Vec<Outcome>, Error> {
         let numbers = self.numbers(buckets, &self.options.required("buckets_path")?)?;
         let positive = |name, default| {
             self.options
@@ -295,7 +297,7 @@ impl Pipeline<'_> {
     }
 
     /// Runs a script on the window before each number. Gaps are not part of any window.
-    fn moving(&self, numbers: &[Option<f64>], window: usize) -> Result<Vec<Outcome>, String> {
+    fn moving(&self, numbers: &[Option<f64>], window: usize) -> Result<Vec<Outcome>, Error> {
         let script = Script::read(self.options.value("script"))?;
         let shift = self
             .options
@@ -315,7 +317,7 @@ impl Pipeline<'_> {
     }
 
     /// Runs `bucket_script`, or removes the buckets that `bucket_selector` rejects.
-    fn script(&self, buckets: &mut Vec<Value>) -> Result<Vec<Outcome>, String> {
+    fn script(&self, buckets: &mut Vec<Value>) -> Result<Vec<Outcome>, Error> {
         let script = Script::read(self.options.value("script"))?;
         let paths = match self.options.value("buckets_path") {
             Value::Object(paths) => paths
@@ -347,17 +349,16 @@ impl Pipeline<'_> {
         }
 
         let keeps = rows.map(|row| {
-            script
-                .of_numbers(&row)?
-                .as_bool()
-                .ok_or_else(|| "the [script] of [bucket_selector] must give a boolean".to_owned())
+            script.of_numbers(&row)?.as_bool().ok_or_else(|| {
+                ErrorKind::Invalid.because("the [script] of [bucket_selector] must give a boolean")
+            })
         });
         let mut keeps = keeps.collect::<Result<Vec<_>, _>>()?.into_iter();
         buckets.retain(|_| keeps.next() == Some(true));
         Ok(Vec::new())
     }
 
-    fn sort(&self, buckets: &mut Vec<Value>) -> Result<(), String> {
+    fn sort(&self, buckets: &mut Vec<Value>) -> Result<(), Error> {
         let mut levels = Vec::new();
         for level in self.options.list("sort") {
             let (path, order) = level.as_str().map_or_else(
@@ -416,7 +417,7 @@ impl Pipeline<'_> {
         Ok(())
     }
 
-    fn summary(&self, siblings: &Value) -> Result<Value, String> {
+    fn summary(&self, siblings: &Value) -> Result<Value, Error> {
         let path = self.options.required("buckets_path")?;
         let found =
             follow(siblings, &path).and_then(|(found, rest)| Some((found.get("buckets")?, rest)));

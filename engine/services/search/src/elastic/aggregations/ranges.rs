@@ -42,7 +42,7 @@ impl Aggregation<'_> {
                     .text(name)?
                     .map(|text| source.number(&text))
                     .transpose(),
-                None => range.number(name),
+                None => Ok(range.number(name)?),
             };
             let bounds =
                 end("from")?.unwrap_or(f64::NEG_INFINITY)..end("to")?.unwrap_or(f64::INFINITY);

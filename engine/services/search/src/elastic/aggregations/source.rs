@@ -67,7 +67,7 @@ fn computed(kind: &str, input: Option<&Field>, value_type: Option<&str>) -> Resu
 }
 
 /// Returns a field of the type that a request declares for an unmapped field.
-fn declared(value_type: &str) -> Result<Field, String> {
+fn declared(value_type: &str) -> Result<Field, Error> {
     let name = match value_type {
         "string" => "keyword",
         "number" | "numeric" => "double",
@@ -327,7 +327,7 @@ impl<'a> Source<'a> {
     }
 
     /// Parses a value of the field.
-    pub fn key(&self, text: String) -> Result<Key, String> {
+    pub fn key(&self, text: String) -> Result<Key, Error> {
         match self.field.as_deref() {
             Some(field) if field.kind == Kind::Date => {
                 let unit = if field.encoding() == Encoding::Nanos {
@@ -339,18 +339,18 @@ impl<'a> Source<'a> {
                     (self.number(&text)? as i64).saturating_mul(unit),
                 ))
             }
-            Some(field) => field.key(&text),
+            Some(field) => Ok(field.key(&text)?),
             None => Ok(Key::Text(text)),
         }
     }
 
     /// Parses a bound, which is a number or a date.
-    pub fn number(&self, text: &str) -> Result<f64, String> {
+    pub fn number(&self, text: &str) -> Result<f64, Error> {
         let number = text
             .parse()
             .ok()
             .filter(|number: &f64| number.is_finite())
-            .ok_or_else(|| format!("[{text}] is not a number"));
+            .ok_or_else(|| format!("[{text}] is not a number").into());
         let Context {
             now, zone, format, ..
         } = &self.context;
@@ -364,7 +364,7 @@ impl<'a> Source<'a> {
         format
             .calculate(text, *now, zone, Rounding::Down)
             .map(|date| date as f64)
-            .or_else(|fault| number.map_err(|_| fault))
+            .or_else(|message| number.map_err(|_| message.into()))
     }
 
     /// Formats a number as a date, if the field is a date field.

@@ -2,7 +2,7 @@
 
 use super::{Aggregation, Source, pipelines};
 use holdfast_fulltext::{
-    Address, Encoding, Error, Key,
+    Address, Encoding, Error, ErrorKind, Key,
     lucene::{Case, Pattern},
     options::{Options, listed, text_of},
 };
@@ -32,7 +32,7 @@ enum Criterion<'a> {
 pub(super) struct Order<'a>(Vec<(Criterion<'a>, bool)>);
 
 impl<'a> Order<'a> {
-    pub fn read(options: &Options<'a>) -> Result<Order<'a>, String> {
+    pub fn read(options: &Options<'a>) -> Result<Order<'a>, Error> {
         let read = |level| {
             let (path, direction) = Options::of("order", level)?.other("one key per list item")?;
             let criterion = match path {
@@ -42,7 +42,7 @@ impl<'a> Order<'a> {
             };
             match direction.as_str().map(str::to_lowercase).as_deref() {
                 Some(direction @ ("asc" | "desc")) => Ok((criterion, direction == "desc")),
-                _ => Err(options.wrong("order", "asc or desc")),
+                _ => Err(options.wrong("order", "asc or desc").into()),
             }
         };
         listed(options.value("order"))
@@ -164,7 +164,7 @@ impl Aggregation<'_> {
         Ok(overall.max(in_shard) as u64)
     }
 
-    fn size(&self) -> Result<usize, String> {
+    fn size(&self) -> Result<usize, Error> {
         Ok(self.options.count("size")?.unwrap_or(10))
     }
 
@@ -193,7 +193,7 @@ impl Aggregation<'_> {
         source: &Source<'_>,
         option: &'static str,
         counted: &mut Vec<(Key, u64)>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let includes = option == "include";
         match self.options.value(option) {
             Value::Null => {}
@@ -205,7 +205,8 @@ impl Aggregation<'_> {
             {
                 return Err(self
                     .options
-                    .wrong(option, "a list of values for this field"));
+                    .wrong(option, "a list of values for this field")
+                    .into());
             }
             Value::String(pattern) => {
                 let mut pattern = Pattern::regexp(pattern, Case::Exact)?;
@@ -218,8 +219,10 @@ impl Aggregation<'_> {
                     .count("partition")?
                     .zip(options.count("num_partitions")?)
                     .filter(|(own, count)| own < count);
-                let (own, count) =
-                    valid.ok_or("[include] requires a [partition] below [num_partitions]")?;
+                let (own, count) = valid.ok_or_else(|| {
+                    ErrorKind::Invalid
+                        .because("[include] requires a [partition] below [num_partitions]")
+                })?;
                 options.finish()?;
                 counted.retain(|(key, _)| {
                     let mut hasher = fnv::FnvHasher::default();

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 const DEGREE: f64 = 111_000.0;
 
 /// Returns the north-west and the south-east corner of a box.
-fn read_corners(corners: &Value) -> Result<(Point, Point), String> {
+fn read_corners(corners: &Value) -> Result<(Point, Point), Error> {
     let options = Options::of("geo_bounding_box", corners)?;
     let corner = |name| options.get(name).map(Point::read).transpose();
     let north_west = corner("top_left")?;
@@ -32,7 +32,7 @@ fn read_corners(corners: &Value) -> Result<(Point, Point), String> {
     let right = side("right", [north_east, south_east], |point| point.lon)?;
     options.finish()?;
     if top < bottom {
-        return Err(format!("top is below bottom corner: {top} vs. {bottom}"));
+        return Err(format!("top is below bottom corner: {top} vs. {bottom}").into());
     }
     Ok((
         Point::read(&json!([left, top]))?.rounded(),

@@ -19,7 +19,7 @@ const FILTERS: [(&str, IntervalFilter); 8] = [
     ("not_overlapping", IntervalFilter::NotOverlapping),
 ];
 
-fn all_of(rules: Vec<Intervals>, options: &Options<'_>) -> Result<Intervals, String> {
+fn all_of(rules: Vec<Intervals>, options: &Options<'_>) -> Result<Intervals, Error> {
     let modes = [
         ("ordered", IntervalOrder::Ordered),
         ("unordered", IntervalOrder::Unordered),
@@ -58,7 +58,7 @@ impl Reader<'_> {
         Ok(Clause::scored("intervals", matches, terms)?)
     }
 
-    fn rule(&self, field: &Field, (kind, options): (&str, &Value)) -> Result<Intervals, String> {
+    fn rule(&self, field: &Field, (kind, options): (&str, &Value)) -> Result<Intervals, Error> {
         let options = Options::of(kind, options)?;
         let named = options
             .text("analyzer")?
@@ -112,7 +112,7 @@ impl Reader<'_> {
                 )?;
                 Intervals::Term(Test::Fuzzy(slips.of(normalized("term")?)))
             }
-            _ => return Err(format!("[intervals] does not support the rule [{kind}]")),
+            _ => return Err(format!("[intervals] does not support the rule [{kind}]").into()),
         };
         if let Some(filter) = options.get("filter") {
             let (name, other) = Options::of("filter", filter)?.other("one filter")?;
@@ -122,6 +122,7 @@ impl Reader<'_> {
                 .ok_or_else(|| format!("[intervals] does not support the filter [{name}]"))?;
             rule = Intervals::Filtered(Box::new(rule), *filter, Box::new(inner(other)?));
         }
-        options.finish().map(|()| rule)
+        options.finish()?;
+        Ok(rule)
     }
 }

@@ -77,7 +77,7 @@ impl Reader<'_> {
         Ok(Query::of(clauses))
     }
 
-    fn compared_fields(&self, options: &Options<'_>) -> Result<Vec<&Field>, String> {
+    fn compared_fields(&self, options: &Options<'_>) -> Result<Vec<&Field>, Error> {
         let has_terms = |field: &Field| {
             matches!(field.kind, Kind::Text | Kind::Keyword) && field.encoding() == Encoding::Plain
         };
@@ -97,7 +97,9 @@ impl Reader<'_> {
             match self.definition.field(name) {
                 Some(field) if has_terms(field) => fields.push(field),
                 Some(field) if fails => {
-                    return Err(field.rejects("[more_like_this] requires a text or keyword field"));
+                    return Err(field
+                        .rejects("[more_like_this] requires a text or keyword field")
+                        .into());
                 }
                 _ => fields.extend(self.definition.fields()[1..].iter().filter(|field| {
                     has_terms(field) && !field.is_metadata() && fits(name, &field.name)

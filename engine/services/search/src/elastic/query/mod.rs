@@ -166,7 +166,7 @@ pub(super) fn named(query: &Value) -> Vec<(&str, &Value)> {
 }
 
 /// Reads `time_zone` and `format`.
-pub(super) fn read_context(options: &Options<'_>, now: i64) -> Result<Context, String> {
+pub(super) fn read_context(options: &Options<'_>, now: i64) -> Result<Context, Error> {
     let zone = options
         .text("time_zone")?
         .map_or(Ok(Zone::UTC), |name| Zone::named(&name))?;
@@ -355,26 +355,27 @@ impl Reader<'_> {
         Ok(Clause::Bool(clauses, 0))
     }
 
-    fn any_of(&self, name: &str, values: &[String]) -> Result<Query, String> {
+    fn any_of(&self, name: &str, values: &[String]) -> Result<Query, Error> {
         let limit = self.definition.limit("max_terms_count");
         match self.definition.queried(name) {
             _ if values.len() > limit => Err(format!(
                 "the query has {} values, but the limit is {limit} (index.max_terms_count)",
                 values.len()
-            )),
+            )
+            .into()),
             None => Ok(Query::Nothing),
-            Some(field) => field.any_of(values, &Context::at(self.now)),
+            Some(field) => Ok(field.any_of(values, &Context::at(self.now))?),
         }
     }
 
-    fn range(&self, name: &str, options: &Options<'_>) -> Result<Clause, String> {
+    fn range(&self, name: &str, options: &Options<'_>) -> Result<Clause, Error> {
         let end = |[beyond, from, old, includes]: [&'static str; 4]| {
             for (first, other) in [(beyond, from), (beyond, old), (from, old)] {
                 options.either(first, other)?;
             }
             let beyond = options.text(beyond)?;
             let includes = options.flag(includes)?.unwrap_or(true);
-            Ok::<_, String>(End {
+            Ok::<_, Error>(End {
                 is_included: beyond.is_none() && includes,
                 text: beyond.or(options.text(from)?).or(options.text(old)?),
             })
@@ -393,11 +394,11 @@ impl Reader<'_> {
         match self.definition.queried(name) {
             None => Ok(Clause::NOTHING),
             Some(field) if field.encoding() == Encoding::Range => {
-                field.related(relation, &lower, &upper, &context)
+                Ok(field.related(relation, &lower, &upper, &context)?)
             }
             // A single value is within any range that it intersects.
             Some(field) if relation == Relation::Contains => {
-                field.related(relation, &lower, &upper, &context)
+                Ok(field.related(relation, &lower, &upper, &context)?)
             }
             Some(field) => Ok(field
                 .query(&Leaf::Range(lower, upper), &context)?
@@ -407,7 +408,7 @@ impl Reader<'_> {
     }
 
     /// Parses a term-level query with one value, which is not analysed.
-    fn single(&self, kind: &str, name: &str, options: &Options<'_>) -> Result<Query, String> {
+    fn single(&self, kind: &str, name: &str, options: &Options<'_>) -> Result<Query, Error> {
         let key = if kind == "wildcard" && options.get("value").is_none() {
             "wildcard"
         } else {
@@ -437,7 +438,8 @@ impl Reader<'_> {
         if kind == "regexp" && value.len() > limit {
             return Err(format!(
                 "the regular expression exceeds the limit of {limit} bytes (index.max_regex_length)"
-            ));
+            )
+            .into());
         }
 
         let field: &Field = match self.definition.queried(name) {
@@ -446,7 +448,8 @@ impl Reader<'_> {
                 return Err(format!(
                     "[{kind}] requires a text or keyword field, but [{name}] is of type [{}]",
                     field.type_name()
-                ));
+                )
+                .into());
             }
             _ => return self.any_of(name, &[value]),
         };

@@ -60,7 +60,7 @@ fn addresses(matches: &Matches) -> Vec<Address> {
 fn per_document(
     documents: &[Address],
     numbers: &[(Address, f64)],
-    result: impl Fn(&[f64]) -> Result<f64, String>,
+    result: impl Fn(&[f64]) -> Result<f64, Error>,
 ) -> Result<Vec<f64>, Error> {
     let mut numbers = numbers.iter().peekable();
     let mut own = Vec::new();
@@ -72,19 +72,19 @@ fn per_document(
         );
         result(&own)
     });
-    Ok(results.collect::<Result<_, _>>()?)
+    results.collect()
 }
 
 /// Parses a distance between values of a field.
-fn read_length(field: &Field, text: &str) -> Result<f64, String> {
+fn read_length(field: &Field, text: &str) -> Result<f64, Error> {
     match (field.kind, field.encoding()) {
-        (_, Encoding::Point) => distance(text),
-        (Kind::Date, _) => duration(text).map(|millis| millis as f64),
+        (_, Encoding::Point) => Ok(distance(text)?),
+        (Kind::Date, _) => Ok(duration(text)? as f64),
         _ => text
             .parse()
             .ok()
             .filter(|length| (0.0..f64::MAX).contains(length))
-            .ok_or_else(|| format!("[{}] is not a distance", excerpt(text))),
+            .ok_or_else(|| format!("[{}] is not a distance", excerpt(text)).into()),
     }
 }
 
@@ -238,7 +238,7 @@ impl Reader<'_> {
                 .or(missing)
                 .ok_or_else(|| format!("Missing value for field [{name}]; set [missing]"))?;
             let result = modifier(value * f64::from(factor));
-            Some(result).filter(|result| *result >= 0.0).ok_or_else(|| format!("[field_value_factor] must not give negative scores, but gave [{result}] for [{name}]"))
+            Some(result).filter(|result| *result >= 0.0).ok_or_else(|| format!("[field_value_factor] must not give negative scores, but gave [{result}] for [{name}]").into())
         })
     }
 

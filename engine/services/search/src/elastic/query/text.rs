@@ -15,7 +15,7 @@ const CONSTANT_REWRITES: [(&str, ()); 3] = [
 ];
 
 /// Reads `fuzziness`.
-pub(in crate::elastic) fn fuzziness(options: &Options<'_>) -> Result<Option<Fuzziness>, String> {
+pub(in crate::elastic) fn fuzziness(options: &Options<'_>) -> Result<Option<Fuzziness>, Error> {
     let read = |text: String| match text.to_uppercase().strip_prefix("AUTO") {
         Some("") => Some(AUTO),
         Some(lengths) => lengths
@@ -35,12 +35,12 @@ pub(in crate::elastic) fn fuzziness(options: &Options<'_>) -> Result<Option<Fuzz
     };
     options
         .text("fuzziness")?
-        .map(|text| read(text).ok_or_else(|| options.wrong("fuzziness", "0, 1, 2 or AUTO")))
+        .map(|text| read(text).ok_or_else(|| options.wrong("fuzziness", "0, 1, 2 or AUTO").into()))
         .transpose()
 }
 
 /// Accepts only the constant-score rewrite methods.
-pub(super) fn check_rewrite(options: &Options<'_>) -> Result<(), String> {
+pub(super) fn check_rewrite(options: &Options<'_>) -> Result<(), Error> {
     options.choice("rewrite", &CONSTANT_REWRITES)?;
     // This memory limit is ignored, because a fixed one applies here.
     options.ignore(&["max_determinized_states"]);
@@ -60,7 +60,7 @@ impl Slips {
     pub fn read(
         options: &Options<'_>,
         [prefix, closest, swaps, rewrite]: [&'static str; 4],
-    ) -> Result<Slips, String> {
+    ) -> Result<Slips, Error> {
         options.choice(swaps, &[("true", ())])?;
         Ok(Slips {
             fuzziness: fuzziness(options)?,
@@ -97,7 +97,7 @@ impl Slips {
 pub(super) struct Minimum(Vec<(i64, i64, bool)>);
 
 impl Minimum {
-    pub fn read(options: &Options<'_>) -> Result<Minimum, String> {
+    pub fn read(options: &Options<'_>) -> Result<Minimum, Error> {
         let rule = |rule: &str| {
             let (above, amount) = rule.split_once('<').unwrap_or(("-1", rule));
             Some((
@@ -113,10 +113,12 @@ impl Minimum {
             .map(rule)
             .collect();
         rules.map(Minimum).ok_or_else(|| {
-            options.wrong(
-                "minimum_should_match",
-                "a value such as 2, -1, 75% or 3<90%",
-            )
+            options
+                .wrong(
+                    "minimum_should_match",
+                    "a value such as 2, -1, 75% or 3<90%",
+                )
+                .into()
         })
     }
 
@@ -218,7 +220,7 @@ fn open_end(query: &mut Query) {
 }
 
 /// Applies `analyze_wildcard`: a prefix in a text field is tokenized like other words.
-fn analyze_prefix(resolver: &Asking<'_>, syntax: Syntax, query: &mut Query) -> Result<(), String> {
+fn analyze_prefix(resolver: &Asking<'_>, syntax: Syntax, query: &mut Query) -> Result<(), Error> {
     let Query::Field(name, Test::Prefix(prefix)) = query else {
         return Ok(());
     };
@@ -319,7 +321,7 @@ impl Reader<'_> {
         fields: Vec<String>,
         match_type: MatchType,
         operator: &'static str,
-    ) -> Result<Asking<'_>, String> {
+    ) -> Result<Asking<'_>, Error> {
         let mut context = read_context(options, self.now)?;
         context.operator = options
             .choice(operator, &[("or", Operator::Or), ("and", Operator::And)])?
@@ -358,7 +360,7 @@ impl Reader<'_> {
         kind: &str,
         field: &str,
         options: &Options<'_>,
-    ) -> Result<Query, String> {
+    ) -> Result<Query, Error> {
         let (fields, match_type) = match kind {
             "multi_match" => (options.texts("fields")?, options.choice("type", &WAYS)?),
             _ => (
@@ -383,10 +385,10 @@ impl Reader<'_> {
             ],
         )?;
         if match_type == MatchType::BoolPrefix && slop > 0 {
-            return Err("[slop] not allowed for type [bool_prefix]".to_owned());
+            return Err(ErrorKind::Invalid.because("[slop] not allowed for type [bool_prefix]"));
         }
         if is_phrase && slips.fuzziness.is_some() {
-            return Err("[fuzziness] is not allowed for phrases".to_owned());
+            return Err(ErrorKind::Invalid.because("[fuzziness] is not allowed for phrases"));
         }
         let adjust = |mut query: Query| {
             match match_type {

@@ -14,7 +14,7 @@ mod value;
 
 pub(super) use documents::{Columns, KeyType, update};
 use holdfast_fulltext::{
-    Error,
+    Error, ErrorKind,
     options::{Options, excerpt},
 };
 use parse::Program;
@@ -39,14 +39,15 @@ pub(super) struct Script {
 
 impl Script {
     /// Parses a string, or an object with `source` and `params`.
-    pub fn read(script: &Json) -> Result<Script, String> {
+    pub fn read(script: &Json) -> Result<Script, Error> {
         let (source, params) = match script {
             Json::String(source) => (source.as_str(), None),
             _ => {
                 let options = Options::of("script", script)?;
                 options.choice("lang", &[("painless", ())])?;
                 let source = options.either("source", "inline")?.as_str();
-                let source = source.ok_or("[script] requires [source]")?;
+                let source = source
+                    .ok_or_else(|| ErrorKind::Invalid.because("[script] requires [source]"))?;
                 Options::of("params", options.value("params"))?;
                 options.finish()?;
                 (source, options.get("params"))
@@ -75,7 +76,7 @@ impl Script {
     }
 
     /// Runs the script on the numbers of a bucket, which it reads from `params`. A missing number is NaN.
-    pub fn of_numbers(&self, numbers: &[(String, Option<f64>)]) -> Result<Json, String> {
+    pub fn of_numbers(&self, numbers: &[(String, Option<f64>)]) -> Result<Json, Error> {
         let run = || {
             let mut heap = Heap::default();
             let params = heap.import(&self.params)?;
@@ -88,11 +89,11 @@ impl Script {
             let result = self.program.run(&mut heap, &globals, None)?;
             heap.export(&result)
         };
-        run().map_err(|error| self.failed(error).message)
+        run().map_err(|error| self.failed(error))
     }
 
     /// Runs the script on the window of a moving function, which it reads from `values`.
-    pub fn of_window(&self, window: &[f64]) -> Result<Json, String> {
+    pub fn of_window(&self, window: &[f64]) -> Result<Json, Error> {
         let run = || {
             let mut heap = Heap::default();
             let values = heap.new_list(window.iter().copied().map(Value::Double).collect())?;
@@ -100,6 +101,6 @@ impl Script {
             let result = self.program.run(&mut heap, &globals, None)?;
             heap.export(&result)
         };
-        run().map_err(|error| self.failed(error).message)
+        run().map_err(|error| self.failed(error))
     }
 }
