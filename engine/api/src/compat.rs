@@ -1,8 +1,15 @@
 //! Deprecated aliases for released names, and traits that released types must keep.
 
 use crate::{
-    Backend, Problem, ProblemKind, Upload, client::ClientError, conditional::Conditions,
-    conditional::EntityTag, conditional::Verdict, metrics::Metrics, page::Page, table::Operation,
+    client::ClientError,
+    observability::metrics::Metrics,
+    operation::{backend::Backend, table::Operation},
+    protocol::{
+        conditional::{Conditions, EntityTag, Verdict},
+        page::Page,
+        problem::{Problem, ProblemKind},
+    },
+    server::upload::Upload,
 };
 use bytes::Bytes;
 use holdfast_host::Host;
@@ -11,34 +18,34 @@ use std::time::Duration;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `GroupCreator`")]
-pub use crate::late_group::GroupCreator as Founder;
+pub use crate::service::late_group::GroupCreator as Founder;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `RequestContext`")]
-pub use crate::typed::RequestContext as Asked;
+pub use crate::operation::typed::RequestContext as Asked;
 
 pub(crate) mod backend_aliases {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `CommandResult`")]
-    pub use crate::backend::CommandResult as Carried;
+    pub use crate::operation::backend::CommandResult as Carried;
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `to_problem`")]
-    pub use crate::backend::to_problem as refusal;
+    pub use crate::operation::backend::to_problem as refusal;
 }
 
 pub(crate) mod typed_aliases {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `TypedResponse`")]
-    pub use crate::typed::TypedResponse as Answer;
+    pub use crate::operation::typed::TypedResponse as Answer;
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `HandlerFuture`")]
-    pub use crate::typed::HandlerFuture as Carrying;
+    pub use crate::operation::typed::HandlerFuture as Carrying;
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `RequestContext`")]
-    pub use crate::typed::RequestContext as Asked;
+    pub use crate::operation::typed::RequestContext as Asked;
 }
 
 impl ClientError {
@@ -57,10 +64,10 @@ impl Operation {
     }
 }
 
-impl std::panic::UnwindSafe for crate::audit::LogAudit {}
-impl std::panic::RefUnwindSafe for crate::audit::LogAudit {}
-impl std::panic::UnwindSafe for crate::metrics::Metrics {}
-impl std::panic::RefUnwindSafe for crate::metrics::Metrics {}
+impl std::panic::UnwindSafe for crate::observability::audit::LogAudit {}
+impl std::panic::RefUnwindSafe for crate::observability::audit::LogAudit {}
+impl std::panic::UnwindSafe for crate::observability::metrics::Metrics {}
+impl std::panic::RefUnwindSafe for crate::observability::metrics::Metrics {}
 
 /// Declares a released configuration struct, whose successor has more fields.
 ///
@@ -129,26 +136,26 @@ pub(crate) mod client_aliases {
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `TypedResponse`")]
-pub use crate::TypedResponse as Answer;
+pub use crate::operation::typed::TypedResponse as Answer;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `HandlerFuture`")]
-pub use crate::HandlerFuture as Carrying;
+pub use crate::operation::typed::HandlerFuture as Carrying;
 
 pub(crate) mod table_aliases {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `ResponseFuture`")]
-    pub use crate::table::ResponseFuture as Answering;
+    pub use crate::operation::table::ResponseFuture as Answering;
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `ParameterLocation`")]
-    pub use crate::table::ParameterLocation as Place;
+    pub use crate::operation::table::ParameterLocation as Place;
 }
 
 pub(crate) mod idempotency_aliases {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `SavedResponse`")]
-    pub use crate::idempotency::SavedResponse as SavedAnswer;
+    pub use crate::protocol::idempotency::SavedResponse as SavedAnswer;
 }
 
 impl Backend {
@@ -191,7 +198,9 @@ impl Metrics {
 impl<T> Page<T> {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `response`")]
-    pub fn answer((items, next): (Vec<T>, Option<String>)) -> crate::TypedResponse<Page<T>> {
+    pub fn answer(
+        (items, next): (Vec<T>, Option<String>),
+    ) -> crate::operation::typed::TypedResponse<Page<T>> {
         Self::response((items, next))
     }
 }
@@ -199,7 +208,10 @@ impl<T> Page<T> {
 impl Operation {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `with_errors`")]
-    pub const fn refusing(self, rejections: &'static [&'static [crate::ProblemKind]]) -> Operation {
+    pub const fn refusing(
+        self,
+        rejections: &'static [&'static [crate::protocol::problem::ProblemKind]],
+    ) -> Operation {
         self.with_errors(rejections)
     }
 }

@@ -6,88 +6,67 @@
 //! 9457), lists are [paginated](page), an [`Idempotency-Key`](idempotency) identifies a retry, an
 //! [entity tag](conditional) identifies a version, and [`Scope`]s control access.
 
-#[doc(hidden)]
-pub mod admin_trail;
-mod allowed_hosts;
-pub mod audit;
 pub mod auth;
-pub mod backend;
-mod begin;
-mod body;
 pub mod budget;
-pub mod call;
 pub mod client;
 mod compat;
-pub mod conditional;
-mod consistency;
-mod declare;
-mod disk_group;
-mod dispatcher;
-pub mod events;
-pub mod grpc;
-pub mod idempotency;
-mod late_group;
-#[doc(hidden)]
-pub mod launch;
-pub mod lifecycle;
-mod listeners;
-mod members;
-pub mod metrics;
-pub mod openapi;
-mod origin;
-pub mod page;
-mod peer_tls;
-mod problem;
-mod query;
-mod range;
-pub mod rate;
-pub mod records;
-mod request_id;
-mod router;
-mod scope;
+mod observability;
+mod operation;
+mod protocol;
 mod server;
-pub mod session;
-pub mod show;
-mod socket;
-mod streams;
-pub mod table;
-#[doc(hidden)]
-pub mod telemetry;
-pub mod time;
-mod tls;
-pub mod typed;
-pub mod units;
-mod value;
+mod service;
 
-#[doc(hidden)]
-pub use allowed_hosts::AllowedHosts;
-pub use backend::{Backend, Limits, Parts};
-pub use begin::{Begin, Planted};
-pub use body::{BrokenOff, ReplyBody, Talk, Upload};
+pub use observability::{audit, metrics};
+pub use operation::{backend, call, openapi, show, table, typed};
+pub use protocol::{conditional, idempotency, page, session, time, units};
+pub use server::{events, grpc, rate};
+pub use service::{lifecycle, records};
+
+pub use auth::scope::{Grant, Grants, Scope, UnknownScope};
 pub use compat::*;
-pub use consistency::Consistency;
-pub use disk_group::DiskGroup;
-pub use dispatcher::Dispatcher;
 pub use holdfast_http::rt::{HostExecutor, HostIo, HostTimer};
 pub use holdfast_secrets::api_key::{
     ApiKey, KeyHash, KeyId, MalformedHash, MalformedId, MalformedKey,
 };
-pub use late_group::{GroupCreator, LateGroup};
-pub use listeners::{Listener, Listeners};
-pub use origin::Origins;
+pub use operation::{
+    backend::{Backend, Limits, Parts},
+    begin::{Begin, Planted},
+    dispatcher::Dispatcher,
+    router::Router,
+    table::PathValues,
+    typed::{HandlerFuture, HandlerResult, RequestContext, Typed, TypedResponse},
+};
+pub use protocol::{
+    consistency::Consistency,
+    problem::{Document, Problem, ProblemKind},
+    query::{Query, percent_decode, percent_encode},
+    range::ByteRange,
+    request_id::{REQUEST_ID_HEADER, RequestIds},
+    time::{http_date, parse_rfc3339, rfc3339},
+    value::Value,
+};
+pub use server::{
+    HttpLimits, Server, ServerStats,
+    body::{BrokenOff, ReplyBody, Talk},
+    handler::Handler,
+    listeners::{Listener, Listeners},
+    origin::Origins,
+    peer_tls::{PeerNetwork, PlainPeers},
+    socket::{
+        Socket,
+        upgrade::{SocketAuthentication, is_requested as wants_socket},
+    },
+    tls::{Acceptor, TlsAcceptor, TlsConnector, TlsError},
+    upload::Upload,
+};
+pub use service::{
+    disk_group::DiskGroup,
+    late_group::{GroupCreator, LateGroup},
+};
 
-pub use peer_tls::{PeerNetwork, PlainPeers};
-pub use problem::{Document, Problem, ProblemKind};
-pub use query::{Query, percent_decode, percent_encode};
-pub use range::ByteRange;
-pub use request_id::{REQUEST_ID_HEADER, RequestIds};
-pub use router::{PathValues, Router};
-pub use scope::{Grant, Grants, Scope, UnknownScope};
-pub use server::{Handler, HttpLimits, Server, ServerStats};
-pub use socket::{Socket, SocketAuthentication, is_requested as wants_socket};
-pub use time::{http_date, parse_rfc3339, rfc3339};
 #[doc(hidden)]
-pub use tls::ClientName;
-pub use tls::{Acceptor, TlsAcceptor, TlsConnector, TlsError};
-pub use typed::{HandlerFuture, HandlerResult, RequestContext, Typed, TypedResponse};
-pub use value::Value;
+pub use observability::{admin_trail, telemetry};
+#[doc(hidden)]
+pub use server::{allowed_hosts::AllowedHosts, tls::ClientName};
+#[doc(hidden)]
+pub use service::launch;

@@ -19,6 +19,7 @@
 //! Cluster nodes authenticate each other differently: see [`PeerNetwork`](crate::PeerNetwork).
 
 mod jwt;
+pub(crate) mod scope;
 mod store;
 
 pub use jwt::{KeyError, KeyLocation, TokenPolicy, TokenVerifier};
@@ -27,10 +28,15 @@ pub use jwt::{SignMethod, TokenSigner, UserClaims};
 pub use store::{CachedKeys, ConfiguredKeys, KeyStore, StoreError, StoredKey};
 
 use crate::{
-    ApiKey, Grant, Grants, KeyId, MalformedKey, Problem, ProblemKind, Scope, percent_decode,
+    auth::scope::{Grant, Grants, Scope},
+    protocol::{
+        problem::{Problem, ProblemKind},
+        query::percent_decode,
+    },
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_host::{Host, UnixTime};
+use holdfast_secrets::api_key::{ApiKey, KeyId, MalformedKey};
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, header};
 use std::{
     fmt,

@@ -1,5 +1,8 @@
-use crate::{Grants, KeyHash, KeyId};
+//! The stores in which API keys are looked up, and their cache.
+
+use crate::auth::scope::Grants;
 use holdfast_host::{BoxFuture, Host, Moment, UnixTime};
+use holdfast_secrets::api_key::{KeyHash, KeyId};
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard},
@@ -150,8 +153,8 @@ impl<S: KeyStore> KeyStore for CachedKeys<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ApiKey;
     use holdfast_host::tokio_host;
+    use holdfast_secrets::api_key::ApiKey;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     /// A store that counts how often it is asked, and that can be told to know nothing or to fail.

@@ -1,7 +1,10 @@
 //! The disk reserve and the services' quotas. The reserve is the free space that only deletes, compaction, snapshots
 //! and restarts may use.
 
-use crate::{Problem, ProblemKind, units::format_bytes};
+use crate::protocol::{
+    problem::{Problem, ProblemKind},
+    units::format_bytes,
+};
 use holdfast_host::Host;
 use std::{
     collections::BTreeMap,

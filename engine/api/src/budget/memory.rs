@@ -5,7 +5,10 @@
 //! requests that each hold a part of what they need. Services take turns for it.
 
 use super::Budgets;
-use crate::{Problem, ProblemKind, units::format_bytes};
+use crate::protocol::{
+    problem::{Problem, ProblemKind},
+    units::format_bytes,
+};
 use bytes::Bytes;
 use holdfast_host::{
     Host,

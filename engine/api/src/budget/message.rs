@@ -4,7 +4,7 @@
 //! flow-control window of its HTTP/2 connection, and stall the calls that it is waiting for.
 
 use super::Reservation;
-use crate::{Problem, ProblemKind};
+use crate::protocol::problem::{Problem, ProblemKind};
 use holdfast_host::{Host, Sleep};
 use std::{
     task::{Context, Poll, ready},

@@ -10,8 +10,8 @@ pub(crate) use disk::has_own_files;
 pub use disk::{DiskBudget, SHARED_TABLES};
 pub use memory::{MemoryBudget, Reservation, json_bytes};
 pub(crate) use message::MessageMemory;
+pub(crate) use request::{SMALL_RESPONSE_BYTES, offloaded};
 pub use request::{admit_write, charge_read};
-pub(crate) use request::{charge_response, offloaded};
 
 use holdfast_host::Host;
 use std::sync::LazyLock;

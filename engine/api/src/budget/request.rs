@@ -1,17 +1,13 @@
 //! Applies the budgets to a request.
 
 use super::{Budgets, Reservation};
-use crate::{
-    Problem, ReplyBody, Scope,
-    table::{Effect, Operation},
-};
+use crate::protocol::problem::Problem;
 use bytes::Bytes;
 use holdfast_host::Host;
-use http::Response;
 use std::{future::poll_fn, pin::Pin, task::Poll};
 
 /// A response of at most this size fits in a connection's buffers, so a slow client does not keep it in memory.
-const SMALL_RESPONSE_BYTES: usize = 256 << 10;
+pub(crate) const SMALL_RESPONSE_BYTES: usize = 256 << 10;
 
 /// Admits a write that adds about `bytes` to a service. See [`DiskBudget::admit`](super::DiskBudget::admit).
 pub async fn admit_write(host: &Host, service: &str, bytes: u64) -> Result<(), Problem> {
@@ -34,29 +30,6 @@ pub(crate) async fn offloaded<F: Future>(
         polled
     })
     .await
-}
-
-/// Keeps a large response's memory reserved until it has been sent. If there is none, a read fails, but the result of a
-/// change must be delivered, so it exceeds the budget.
-pub(crate) fn charge_response(
-    mut response: Response<ReplyBody>,
-    memory: Reservation,
-    operation: &Operation,
-) -> Result<Response<ReplyBody>, Problem> {
-    if let ReplyBody::Full(Some(bytes)) = response.body_mut()
-        && bytes.len() > SMALL_RESPONSE_BYTES
-    {
-        // Third-party protocols, which have no types, have reads with effects, such as advancing a scroll.
-        let is_repeatable = operation.effect == Effect::Read
-            && (operation.types.is_some() || operation.scope() == Some(Scope::KV_READ));
-        match memory.try_set(bytes.len() as u64) {
-            Err(problem) if is_repeatable => return Err(problem),
-            Err(_) => memory.force(bytes.len() as u64),
-            Ok(()) => {}
-        }
-        *bytes = memory.attach(std::mem::take(bytes));
-    }
-    Ok(response)
 }
 
 /// Keeps the memory of a read's large response reserved until it has been sent, for a protocol that frames its own.

@@ -1,7 +1,10 @@
+//! The client's pool of connections.
+
 use super::{Call, ClientConfig, Ticket, content::ContentBody};
-use crate::{HostIo, TlsConnector, session::SESSION_HEADER};
+use crate::{protocol::session::SESSION_HEADER, server::tls::TlsConnector};
 use bytes::{Bytes, BytesMut};
 use holdfast_host::{BoxFuture, Host, Moment};
+use holdfast_http::rt::HostIo;
 use http::{HeaderValue, Request, StatusCode, header};
 use http_body_util::BodyExt;
 use hyper::{

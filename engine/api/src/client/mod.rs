@@ -12,11 +12,18 @@ pub use connection::{Opened, RawResponse, check_endpoint};
 pub use content::{Content, FileContent};
 pub use retries::Retries;
 
-use crate::{ApiKey, Problem, ProblemKind, TlsConnector, idempotency::IDEMPOTENCY_KEY_HEADER};
+use crate::{
+    protocol::{
+        idempotency::IDEMPOTENCY_KEY_HEADER,
+        problem::{Problem, ProblemKind},
+    },
+    server::tls::TlsConnector,
+};
 use bytes::Bytes;
 use connection::{Connections, Failed, read_body};
 use describe::describe;
 use holdfast_host::{BoxFuture, Host, Moment};
+use holdfast_secrets::api_key::ApiKey;
 use http::{HeaderName, Method};
 use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
 use serde::{Serialize, de::DeserializeOwned};

@@ -1,3 +1,5 @@
+//! Retries for streams that fail after they were opened.
+
 use super::{Client, ClientError, REPORT_DELAY_AFTER, Retry, is_transient};
 use holdfast_host::Moment;
 use std::time::Duration;

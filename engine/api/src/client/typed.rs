@@ -2,10 +2,11 @@
 
 use super::{Call, Client, ClientError, Effect, RawResponse, decode};
 use crate::{
-    Typed,
-    idempotency::IDEMPOTENCY_KEY_HEADER,
-    table::{self, Operation},
-    typed,
+    operation::{
+        table::{self, Operation},
+        typed::{self, Typed},
+    },
+    protocol::idempotency::IDEMPOTENCY_KEY_HEADER,
 };
 use bytes::Bytes;
 use http::{HeaderName, header};

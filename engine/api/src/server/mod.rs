@@ -1,16 +1,42 @@
+//! The network side of a node: connections, TLS, request and response bodies, event streams, WebSockets, gRPC, and the
+//! checks of a request's origin and rate. [`Server`] passes each request to a [`Handler`], and knows no operations.
+
+pub(crate) mod allowed_hosts;
+pub(crate) mod body;
+pub mod events;
+mod gone;
+pub mod grpc;
+pub(crate) mod handler;
+pub(crate) mod listeners;
+pub(crate) mod origin;
 mod overflow;
+pub(crate) mod peer_tls;
+mod problem_response;
+pub mod rate;
+pub(crate) mod socket;
+mod streams;
+pub(crate) mod tls;
+pub(crate) mod upload;
 
 use crate::{
-    Acceptor, HostExecutor, HostIo, HostTimer, Problem, ProblemKind, ReplyBody, grpc, http_date,
-    streams::{Streams, Watched},
-    tls::{ClientName, NamedStream},
+    protocol::{
+        problem::{Problem, ProblemKind},
+        time::http_date,
+    },
+    server::{
+        body::ReplyBody,
+        handler::Handler,
+        streams::{Streams, Watched},
+        tls::{Acceptor, ClientName, NamedStream},
+    },
 };
 use bytes::{Bytes, BytesMut};
 use holdfast_host::{
-    BoxFuture, Host, Listener, Stream, TaskHandle,
+    Host, Listener, Stream, TaskHandle,
     race::{First, batching, first},
 };
 use holdfast_http::authority;
+use holdfast_http::rt::{HostExecutor, HostIo, HostTimer};
 use http::{HeaderValue, Request, Response, header};
 use hyper::{
     body::Incoming,
@@ -65,21 +91,6 @@ pub struct HttpLimits {
     pub head_timeout: Duration,
     /// The timeout for a write that makes no progress.
     pub write_timeout: Duration,
-}
-
-/// A request handler.
-pub trait Handler: Send + Sync + 'static {
-    /// Handles one request from the client at `remote`. The future is dropped if the client disconnects.
-    fn handle(
-        &self,
-        request: Request<Incoming>,
-        remote: SocketAddr,
-    ) -> BoxFuture<'_, Response<ReplyBody>>;
-
-    /// Returns whether requests for this path are served even beyond the connection limit.
-    fn is_probe(&self, _path: &str) -> bool {
-        false
-    }
 }
 
 /// A server's connection counters.

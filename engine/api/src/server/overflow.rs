@@ -1,8 +1,11 @@
 //! Connections beyond a server's limit. They are accepted so that probes are answered; their other requests wait until a
 //! slot is free. When there are too many, the oldest is closed.
 
-use super::{Connection, Handler};
-use crate::{Problem, ProblemKind, ReplyBody};
+use super::Connection;
+use crate::{
+    protocol::problem::{Problem, ProblemKind},
+    server::{body::ReplyBody, handler::Handler},
+};
 use futures_util::{FutureExt, future::maybe_done};
 use holdfast_host::{
     BoxFuture, Stream,

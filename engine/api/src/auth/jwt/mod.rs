@@ -11,9 +11,13 @@ pub use signer::{SignMethod, TokenSigner, UserClaims};
 pub use source::KeyLocation;
 
 use super::{Access, invalid};
-use crate::{Grant, Grants, KeyId, Problem, ProblemKind};
+use crate::{
+    auth::scope::{Grant, Grants},
+    protocol::problem::{Problem, ProblemKind},
+};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use holdfast_host::{Host, UnixTime};
+use holdfast_secrets::api_key::KeyId;
 use keys::Key;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -168,7 +172,7 @@ fn malformed() -> Problem {
 )]
 mod tests {
     use super::*;
-    use crate::Scope;
+    use crate::auth::scope::Scope;
     use holdfast_host::tokio_host;
     use proptest::prelude::*;
     use ring::{
