@@ -236,6 +236,7 @@ fn matched<'p>(segments: &[Segment], path: &'p str) -> Option<RawValues<'p>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use bytes::Bytes;
     use proptest::prelude::*;
 
     static MADE_UP: Service = Service {
