@@ -95,12 +95,12 @@ impl Store {
         let components = names(template, "composed_of")
             .map(component)
             .collect::<Result<Vec<_>, _>>()?;
-        Ok(merge(
+        merge(
             components
                 .iter()
                 .chain([template])
                 .map(|layer| &layer["template"]),
-        )?)
+        )
     }
 
     /// Returns the index template that applies to a name, with its own name.
