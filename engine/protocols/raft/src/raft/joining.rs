@@ -273,7 +273,7 @@ impl Raft {
                 .expect("a blank replica is joining")
                 .until = until;
             self.become_follower(now, term, Some(leader));
-            // The node may have voted in this term before it lost its disk. This keeps it from voting for a rival.
+            // The node may have voted in this term before it lost its disk. This keeps it from voting for another candidate.
             self.vote = Some(leader);
         }
     }
