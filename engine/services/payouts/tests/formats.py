@@ -24,7 +24,7 @@ class Formats(Case):
         self.open_bank(rails=["sepa", "sepa-instant", "wire", "instant"])
         self.ask("PATCH", "/rails/urgent", {"scheme": "wire", "format": "pain.001"})
         for rail in ["sepa", "sepa-instant", "wire", "instant", "urgent"]:
-            self.pay(rail, "12.30", rail=rail, bic="BYLADEM1001", reference="<Rechnung> № 7 für Müller", street="Weg 1", **TOWN)
+            self.pay(rail, "12.30", rail=rail, bic="BYLADEM1001", reference=f"<Rechnung> № 7 für {rail}", street="Weg 1", **TOWN)
         files = self.send()
         self.say("pause")
         for rail in ["sepa", "wire"]:
