@@ -4,6 +4,8 @@
 use crate::process::engine::ENGINE;
 use std::process::Command;
 
+const MAX_ATTEMPTS: u32 = 3;
+
 #[test]
 fn promises_of_released_versions_still_hold() {
     // It guards stored data, so `--since` never leaves it out.
@@ -13,11 +15,19 @@ fn promises_of_released_versions_still_hold() {
     let Some(check) = holdfast_fixtures::public("released/check.py") else {
         return;
     };
-    let Ok(output) = Command::new("python3").arg(check).arg(ENGINE).output() else {
-        return holdfast_fixtures::skip("promises of released versions: there is no python3");
+    let mut attempts = 0;
+    let (status, report) = loop {
+        let Ok(output) = Command::new("python3").arg(&check).arg(ENGINE).output() else {
+            return holdfast_fixtures::skip("promises of released versions: there is no python3");
+        };
+        attempts += 1;
+        let report = String::from_utf8_lossy(&output.stdout).into_owned();
+        // The script picks ephemeral ports, which a connection of another test can take before the node binds them.
+        if !report.contains("Address already in use") || attempts == MAX_ATTEMPTS {
+            break (output.status, report);
+        }
     };
-    let report = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success(), "{report}");
+    assert!(status.success(), "{report}");
     assert!(
         report.contains("0 broken promises in versions 1, 16, 28"),
         "{report}"
