@@ -5,7 +5,6 @@ use holdfast_replica::StartError;
 
 /// The reason a node may not join its cluster. The node's own error type has the same variants, with advice for the
 /// operator.
-#[doc(hidden)]
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
     #[error(transparent)]

@@ -140,10 +140,21 @@ impl Books for Ledger {
             #[cfg(feature = "payouts")]
             positions.extend(holdfast_payouts::positions(&self.backend).await?);
             #[cfg(feature = "invoices")]
-            positions.extend(
-                holdfast_invoices::api::positions(&self.backend, self.has_stripe_key).await?,
-            );
+            positions.extend(holdfast_invoices::api::positions(&self.backend).await?);
             Ok(positions)
+        })
+    }
+
+    #[cfg(feature = "invoices")]
+    fn provider_positions(
+        &self,
+    ) -> BoxFuture<'_, Result<holdfast_bank::ProviderPositions, Problem>> {
+        Box::pin(async move {
+            if self.has_stripe_key {
+                holdfast_invoices::api::stripe_positions(&self.backend).await
+            } else {
+                Ok(holdfast_bank::ProviderPositions::default())
+            }
         })
     }
 }

@@ -3,8 +3,9 @@
 use crate::{
     AccountRef, Balance, Bank, Command, EXTENDED_SINCE, Imported, Operation, SINCE,
     account::Directory,
-    command::{FileBatch, Report, RunningBalances},
-    upgrade,
+    apply::SCHEMA,
+    command::{Extension, FileBatch, Report, RunningBalances},
+    json, upgrade,
 };
 use holdfast_api::{Backend, Consistency, Problem};
 use holdfast_host::Disk;
@@ -146,18 +147,16 @@ impl<'a> Importer<'a> {
     }
 
     /// Selects the matching of data version 30 if all members have it.
-    async fn versioned(&self, operation: Operation) -> Result<Operation, Problem> {
-        match operation {
+    async fn matching(&self, operation: &Operation) -> Result<Option<Extension>, Problem> {
+        let matches_no_line = matches!(
+            operation,
             Operation::SetAccount { .. }
-            | Operation::Prepare(_)
-            | Operation::Booked(_)
-            | Operation::BookAgain => Ok(operation),
-            _ if self.is_extended().await? => Ok(Operation::Extended(Box::new(operation))),
-            Operation::Split { .. } | Operation::RematchWaiting(_) | Operation::Batches { .. } => {
-                Err(self.backend.not_applied(CallError::NotUpgraded))
-            }
-            _ => Ok(operation),
-        }
+                | Operation::Prepare(_)
+                | Operation::Booked(_)
+                | Operation::BookAgain
+        );
+        let is_extended = !matches_no_line && self.is_extended().await?;
+        Ok(is_extended.then_some(Extension::Matching))
     }
 
     async fn supports(&self, version: u32) -> Result<bool, Problem> {
@@ -172,11 +171,15 @@ impl<'a> Importer<'a> {
     async fn try_propose(
         &self,
         operation: Operation,
+        extension: Option<Extension>,
     ) -> Result<(Result<Vec<Imported>, CommandError>, bool), Problem> {
-        let operation = self.versioned(operation).await?;
+        let mut data = self.data.clone();
+        if let Some(extension) = extension {
+            data.insert(SCHEMA.name.to_owned(), json(&extension));
+        }
         let command = Command {
             now: self.backend.host.unix_time().as_nanos(),
-            data: self.data.clone(),
+            data,
             operation,
         };
         self.backend.begin_proposal()?;
@@ -188,7 +191,21 @@ impl<'a> Importer<'a> {
 
     /// Proposes a command. Returns its result, and whether an earlier request has applied it.
     pub async fn propose(&self, operation: Operation) -> Result<(Vec<Imported>, bool), Problem> {
-        let (outcome, is_replayed) = self.try_propose(operation).await?;
+        let extension = self.matching(&operation).await?;
+        let (outcome, is_replayed) = self.try_propose(operation, extension).await?;
+        Ok((outcome?, is_replayed))
+    }
+
+    /// Like [`propose`](Self::propose), for an operation that needs data version 30.
+    pub(crate) async fn propose_extension(
+        &self,
+        extension: Extension,
+    ) -> Result<(Vec<Imported>, bool), Problem> {
+        if !self.is_extended().await? {
+            return Err(self.backend.not_applied(CallError::NotUpgraded));
+        }
+        let no_operation = Operation::Booked(Vec::new());
+        let (outcome, is_replayed) = self.try_propose(no_operation, Some(extension)).await?;
         Ok((outcome?, is_replayed))
     }
 
@@ -223,7 +240,7 @@ impl<'a> Importer<'a> {
         }
         loop {
             match self
-                .try_propose(Operation::Prepare(accounts.clone()))
+                .try_propose(Operation::Prepare(accounts.clone()), None)
                 .await?
                 .0
             {
@@ -253,11 +270,18 @@ impl<'a> Importer<'a> {
         }
 
         for mut part in parts {
-            if !self.is_extended().await? {
-                part.batches.clear();
-            }
+            let batches = if self.is_extended().await? {
+                part.take_batches()
+            } else {
+                Vec::new()
+            };
             for operation in part.into_operations() {
                 import.results.extend(self.propose(operation).await?.0);
+            }
+            for extension in batches {
+                import
+                    .results
+                    .extend(self.propose_extension(extension).await?.0);
             }
         }
         Ok(Ok(import))
@@ -400,9 +424,13 @@ impl Part {
                 Vec::new()
             },
         };
-        let mut operations = Vec::from_iter(chunks.into_iter().enumerate().map(operation));
+        chunks.into_iter().enumerate().map(operation).collect()
+    }
 
-        let batches = self.batches.into_values();
+    /// Returns the commands that record the itemised bookings. They refer to lines, and so must follow them.
+    fn take_batches(&mut self) -> Vec<Extension> {
+        let mut extensions = Vec::new();
+        let batches = std::mem::take(&mut self.batches).into_values();
         let mut batches = (batches.filter(|batch| batch.positions.len() <= MAX_PARTS)).peekable();
         while batches.peek().is_some() {
             let mut parts = 0;
@@ -412,13 +440,13 @@ impl Part {
                     parts <= MAX_PARTS
                 })
             };
-            operations.push(Operation::Batches {
+            extensions.push(Extension::Batches {
                 account: self.account.clone(),
                 file: self.file,
                 batches: std::iter::from_fn(has_room).collect(),
             });
         }
-        operations
+        extensions
     }
 }
 

@@ -24,6 +24,6 @@ pub use importer::{Import, Importer, Trust};
 pub use launch::{BankLauncher, MANIFEST};
 pub use line::{Filter, Row, State, count_open, find, lines, row};
 pub use service::Bank;
-pub use worker::{Books, Position};
+pub use worker::{Books, Position, ProviderPositions};
 
 use holdfast_bank_state::{EXTENDED_SINCE, account, apply, command, entries, json, line, rules};

@@ -38,6 +38,11 @@ pub trait Books: Send + Sync + 'static {
 
     /// Returns the balances that the participants' own records imply.
     fn positions(&self) -> BoxFuture<'_, Result<Vec<Position>, Problem>>;
+
+    /// Reads the payment provider's records, which may book payments, and returns its balances.
+    fn provider_positions(&self) -> BoxFuture<'_, Result<ProviderPositions, Problem>> {
+        Box::pin(std::future::ready(Ok(ProviderPositions::default())))
+    }
 }
 
 /// The balance that a ledger account should have.
@@ -51,7 +56,14 @@ pub struct Position {
     pub currency: Currency,
     /// Debits minus credits.
     pub amount: i64,
-    /// Whether the records could not all be read, so that an equal balance proves nothing.
+}
+
+/// The balances that a payment provider reports.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct ProviderPositions {
+    pub positions: Vec<Position>,
+    /// Whether its records could not all be read, so that an equal balance proves nothing.
     pub is_incomplete: bool,
 }
 

@@ -4,7 +4,7 @@ use holdfast_api::DiskGroup;
 use holdfast_host::{Execution, Host};
 use holdfast_ledger::Ledger;
 use holdfast_replica::{Consistency, DiskMachineError, RequestError};
-use std::{any::Any, sync::Arc};
+use std::{any::Any, panic::AssertUnwindSafe, sync::Arc};
 use tokio::sync::Mutex;
 
 /// A handle to a node's ledger. Clones refer to the same ledger.
@@ -12,7 +12,8 @@ use tokio::sync::Mutex;
 pub struct LedgerHandle {
     group: DiskGroup,
     pub(crate) accounts: AccountCache,
-    pub(crate) dated: Arc<Mutex<DatedTotals>>,
+    /// The wrapper keeps the handle `UnwindSafe`, which tokio's mutex is not.
+    pub(crate) dated: Arc<AssertUnwindSafe<Mutex<DatedTotals>>>,
     /// A planted bug in the API operations.
     pub(crate) mutant: Option<Mutant>,
 }

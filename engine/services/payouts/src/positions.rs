@@ -49,7 +49,6 @@ fn in_transit(tables: Reader<'_>) -> Result<Vec<Position>, SqlError> {
             source: "payouts that no statement shows yet",
             currency: terms.currency,
             amount,
-            is_incomplete: false,
         });
     }
     Ok(positions)

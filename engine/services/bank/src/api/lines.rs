@@ -1,7 +1,11 @@
 //! Operations on lines and the review queue.
 
 use super::{Parts, READ_ERRORS, READS, WRITE_ERRORS, WRITES, after_write, parse_amount};
-use crate::{Filter, Operation as Change, Row, State, Target, command::Split, find, lines, row};
+use crate::{
+    Filter, Imported, Operation as Change, Row, State, Target,
+    command::{Extension, Split},
+    find, lines, row,
+};
 use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind, RequestContext, Typed, TypedResponse,
     list_request, operations,
@@ -250,7 +254,14 @@ async fn change(context: RequestContext<'_>, change: Change) -> HandlerResult<Bo
     let bank = &Parts::of(context.parts).bank;
     let importer = bank.importer(context.backend, context.caller()).await?;
     let (results, is_replayed) = importer.propose(change).await?;
+    changed_line(&context, &results, is_replayed).await
+}
 
+async fn changed_line(
+    context: &RequestContext<'_>,
+    results: &[Imported],
+    is_replayed: bool,
+) -> HandlerResult<BookLine> {
     let row_id = results[0].place;
     let line = (context.backend).read_tables(Consistency::Stale, move |tables| {
         BookLine::of(tables, &row(tables, row_id)?)
@@ -325,7 +336,12 @@ async fn split(context: RequestContext<'_>, request: BookAssignRequest) -> Handl
     if let Some(name) = &split.ledger_account {
         Parts::of(context.parts).open(name, currency).await?;
     }
-    change(context, Change::Split { line, split }).await
+    let bank = &Parts::of(context.parts).bank;
+    let importer = bank.importer(context.backend, context.caller()).await?;
+    let (results, is_replayed) = importer
+        .propose_extension(Extension::Split { line, split })
+        .await?;
+    changed_line(&context, &results, is_replayed).await
 }
 
 const fn changing<T: Typed>(id: &'static str, summary: &'static str) -> Operation {

@@ -125,7 +125,11 @@ pub async fn wait_until_booked(backend: &Backend) -> Result<(), Problem> {
     waited.unwrap_or(Ok(()))
 }
 
-async fn compare(books: &dyn Books, position: crate::Position) -> Result<BankComparison, Problem> {
+async fn compare(
+    books: &dyn Books,
+    position: crate::Position,
+    is_incomplete: bool,
+) -> Result<BankComparison, Problem> {
     let currency = position.currency;
     Ok(BankComparison {
         ledger: currency.major(books.balance(&position.account).await?),
@@ -133,7 +137,7 @@ async fn compare(books: &dyn Books, position: crate::Position) -> Result<BankCom
         currency,
         source: position.source.to_owned(),
         expected: currency.major(position.amount),
-        is_incomplete: position.is_incomplete,
+        is_incomplete,
     })
 }
 
@@ -165,7 +169,6 @@ pub(super) async fn reconciliation(
             source,
             currency,
             amount,
-            is_incomplete: false,
         };
         positions.extend([
             position(
@@ -191,6 +194,8 @@ pub(super) async fn reconciliation(
         });
     }
 
+    // Reading the provider may pay invoices, so it comes before their positions.
+    let provider = books.provider_positions().await?;
     // Several records may share a ledger account.
     for position in books.positions().await? {
         match positions
@@ -203,7 +208,10 @@ pub(super) async fn reconciliation(
     }
     let mut balances = Vec::new();
     for position in positions {
-        balances.push(compare(books, position).await?);
+        balances.push(compare(books, position, false).await?);
+    }
+    for position in provider.positions {
+        balances.push(compare(books, position, provider.is_incomplete).await?);
     }
 
     let is_complete =

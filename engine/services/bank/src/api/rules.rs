@@ -4,6 +4,7 @@ use super::{
     EmptyRequest, Parts, READ_ERRORS, READS, WRITE_ERRORS, WRITES, accounts::account_number,
     after_write, check_id, parse_amount,
 };
+use crate::command::Extension;
 use crate::{
     Filter, Rules, State,
     account::Directory,
@@ -178,7 +179,7 @@ async fn match_waiting(context: &RequestContext<'_>) -> Result<(), Problem> {
             .await?;
         if !matching.is_empty() {
             importer
-                .propose(crate::Operation::RematchWaiting(matching))
+                .propose_extension(Extension::RematchWaiting(matching))
                 .await?;
         }
         cursor = last;

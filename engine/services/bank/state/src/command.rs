@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 pub struct Command {
     /// The proposer's clock, in nanoseconds since the Unix epoch.
     pub now: u64,
-    /// The [data](crate::participant::Participant::command_data) of each participant.
+    /// The [data](crate::participant::Participant::command_data) of each participant, and the
+    /// [`Extension`] under the bank book's own name.
     pub data: BTreeMap<String, String>,
     /// The change. It is encoded as JSON, so that it can gain fields with defaults.
     #[serde(serialize_with = "encode", deserialize_with = "decode")]
@@ -63,8 +64,17 @@ pub enum Operation {
     Booked(Vec<(i64, Option<String>)>),
     /// Books all entries again, because the ledger has lost some.
     BookAgain,
-    /// Applies an operation with the matching of data version 30. The operations below occur only inside it.
-    Extended(Box<Operation>),
+}
+
+/// What data version 30 adds to a command. It travels in [`Command::data`], because [`Operation`] is exhaustive and
+/// cannot gain variants. All but `Matching` replace the command's operation.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the variants describe their fields")]
+pub enum Extension {
+    /// Applies the command's operation with the matching of data version 30.
+    Matching,
     /// Divides a line by hand.
     Split { line: String, split: Split },
     /// Matches the lines with these row ids again, if they still wait and no operator has decided about them.
@@ -131,7 +141,7 @@ pub struct Report {
     /// Whether a statement must still confirm the line.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_provisional: bool,
-    /// Whether the account's owner must ignore the report, because its source is [not trusted](crate::Trust).
+    /// Whether the account's owner must ignore the report, because its source is not trusted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_restricted: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]

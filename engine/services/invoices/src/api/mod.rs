@@ -42,7 +42,9 @@ pub use invoices::{
 };
 pub use lists::{Events, List, ListInvoices, OpenTask, Tasks, TasksRequest};
 pub use proof::{Proof, Prove, ProvenEntry};
-pub use receivables::{AgedAmounts, Receivables, ReceivablesReport, ReceivablesRequest, positions};
+pub use receivables::{
+    AgedAmounts, Receivables, ReceivablesReport, ReceivablesRequest, positions, stripe_positions,
+};
 pub use stripe_account::{
     CollectionMethod, GetCollection, ReadStripe, SetCollection, StripeReadRequest, StripeStatus,
     StripeTransaction, StripeTransactions, StripeTransactionsRequest,

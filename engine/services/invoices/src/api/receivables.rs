@@ -15,7 +15,7 @@ use holdfast_api::{
     Backend, Consistency, HandlerResult, Problem, RequestContext, TypedResponse, operations,
     table::Operation,
 };
-use holdfast_bank::Position;
+use holdfast_bank::{Position, ProviderPositions};
 use holdfast_invoice::{Currency, Date};
 use holdfast_ledger_state::Periods;
 use holdfast_tables::{Reader, SqlError, params};
@@ -309,12 +309,30 @@ fn show_report(report: &ReceivablesReport) -> String {
     )
 }
 
-/// Returns the receivables that the invoices imply and the balances at Stripe, for the bank book's reconciliation.
+/// Returns the receivables that the invoices imply, for the bank book's reconciliation.
 ///
 /// # Errors
 /// The tables cannot be read.
 #[doc(hidden)]
-pub async fn positions(backend: &Backend, has_stripe_key: bool) -> Result<Vec<Position>, Problem> {
+pub async fn positions(backend: &Backend) -> Result<Vec<Position>, Problem> {
+    wait_until_booked(backend).await?;
+    open_amounts(backend).await
+}
+
+/// Has the leader read the Stripe account, and returns its balance in each currency that it or an invoice has.
+///
+/// # Errors
+/// The tables cannot be read.
+#[doc(hidden)]
+pub async fn stripe_positions(backend: &Backend) -> Result<ProviderPositions, Problem> {
+    let Some(balances) = super::stripe_account::Balances::read(backend).await? else {
+        return Ok(ProviderPositions::default());
+    };
+    let invoiced = open_amounts(backend).await?;
+    Ok(balances.positions(invoiced.iter().map(|position| position.currency)))
+}
+
+async fn open_amounts(backend: &Backend) -> Result<Vec<Position>, Problem> {
     let read = |tables: Reader<'_>, first: i64, last: i64| {
         let sql = "SELECT summary -> 'currency', sum(open) FROM invoices WHERE place BETWEEN ?1 AND ?2 GROUP BY 1";
         tables.all(sql, [first, last], |row| {
@@ -329,24 +347,11 @@ pub async fn positions(backend: &Backend, has_stripe_key: bool) -> Result<Vec<Po
             source: "open invoices",
             currency,
             amount: 0,
-            is_incomplete: false,
         });
         position.amount = position.amount.saturating_add(open);
     };
-    // Reading the Stripe account may pay invoices, so it comes first.
-    let stripe = if has_stripe_key {
-        super::stripe_account::Balances::read(backend).await?
-    } else {
-        None
-    };
-    wait_until_booked(backend).await?;
     scan(backend, Consistency::Stale, Source::Invoices, read, visit).await?;
-    let at_stripe =
-        stripe.map(|stripe| stripe.positions(positions.values().map(|position| position.currency)));
-    Ok(positions
-        .into_values()
-        .chain(at_stripe.unwrap_or_default())
-        .collect())
+    Ok(positions.into_values().collect())
 }
 
 /// Waits until the ledger has all entries. A timeout is not an error: the balances then differ.

@@ -15,7 +15,7 @@ use holdfast_api::{
     operations,
     table::{Operation, Reply},
 };
-use holdfast_bank::Position;
+use holdfast_bank::{Position, ProviderPositions};
 use holdfast_invoice::{Collection, Currency, Date, Number};
 use holdfast_tables::{Reader, SqlError, params};
 use http::Method;
@@ -215,7 +215,7 @@ impl Balances {
     }
 
     /// Returns a position for each currency of the account, and for each of `currencies`.
-    pub fn positions(mut self, currencies: impl Iterator<Item = Currency>) -> Vec<Position> {
+    pub fn positions(mut self, currencies: impl Iterator<Item = Currency>) -> ProviderPositions {
         for currency in currencies {
             if self.sums.iter().all(|(known, _)| *known != currency) {
                 self.sums.push((currency, 0));
@@ -231,9 +231,11 @@ impl Balances {
             source,
             currency,
             amount,
-            is_incomplete: !self.is_current,
         };
-        self.sums.into_iter().map(position).collect()
+        ProviderPositions {
+            positions: self.sums.into_iter().map(position).collect(),
+            is_incomplete: !self.is_current,
+        }
     }
 }
 

@@ -162,9 +162,7 @@ impl ApplyContext<'_, '_> {
             let mut row = Row::new(old.id, account, 0, report);
             match old.verdict {
                 Verdict::Matched(matched) => row.set_match(service, matched),
-                Verdict::Review(review) | Verdict::Suggestion(review) => {
-                    row.set_open(State::Unmatched, service, review)
-                }
+                Verdict::Review(review) => row.set_open(State::Unmatched, service, review),
                 Verdict::Contradiction(_) | Verdict::Unrelated => {
                     row.set_dismissed(service);
                 }

@@ -5,7 +5,7 @@ use crate::{
     Account, Imported, Row, State, account,
     entries::book_line,
     line::{self, total},
-    participant::{Match, Offer, Participant, Review, Verdict},
+    participant::{ExtendedVerdict, Match, Offer, Participant, Review, Verdict},
     rules::{self, RuleSet},
     text::{folded_key, key},
 };
@@ -150,20 +150,26 @@ impl ApplyContext<'_, '_> {
             is_repeated,
             ..row.offer()
         }));
+        let is_extended = self.is_extended;
         let verdicts = self.delegate(participant, account, |change, context| {
-            participant.match_lines(change, context, &offers)
+            if is_extended {
+                return participant.match_lines_extended(change, context, &offers);
+            }
+            let verdicts = participant.match_lines(change, context, &offers)?;
+            Ok(verdicts.into_iter().map(ExtendedVerdict::from).collect())
         })?;
         assert_eq!(verdicts.len(), rows.len(), "each line has a verdict");
 
         let mut claimed = Vec::new();
-        for (row, verdict) in rows.into_iter().zip(verdicts) {
-            match verdict {
+        for (row, extended) in rows.into_iter().zip(verdicts) {
+            match extended.verdict {
                 Verdict::Matched(matched) => row.set_match(service, matched),
                 Verdict::Review(review) => {
-                    claimed.push(row.id.clone());
+                    if !extended.is_suggestion {
+                        claimed.push(row.id.clone());
+                    }
                     row.set_open(State::Unmatched, service, review);
                 }
-                Verdict::Suggestion(review) => row.set_open(State::Unmatched, service, review),
                 Verdict::Contradiction(reason) => {
                     let candidates = Vec::new();
                     row.set_open(State::Contradictory, service, Review { reason, candidates });

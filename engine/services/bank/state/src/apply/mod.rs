@@ -9,6 +9,7 @@ mod split;
 
 use crate::{
     Account, Command, EXTENDED_SINCE, Imported, Operation, Row,
+    command::Extension,
     participant::{Context, Participant},
 };
 use holdfast_tables::{
@@ -53,7 +54,14 @@ pub fn apply(
         is_extended: false,
         mutant,
     };
-    context.apply(command.operation)
+    match command.data.get(SCHEMA.name) {
+        None => context.apply(command.operation),
+        Some(extension) => {
+            let extension = serde_json::from_str(extension)
+                .map_err(|error| invalid(format!("the command is malformed: {error}")))?;
+            context.apply_extended(extension, command.operation)
+        }
+    }
 }
 
 /// The state for applying one command.
@@ -90,7 +98,6 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             now: self.now,
             data: self.data.get(participant.name()).map_or("", String::as_str),
             account,
-            is_extended: self.is_extended,
         };
         self.change
             .delegate(participant.name(), |change| part(change, &context))
@@ -127,16 +134,23 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
                 self.change.execute(sql, [])?;
                 Ok(Vec::new())
             }
-            Operation::Extended(operation) => {
-                self.change.require_version(EXTENDED_SINCE)?;
-                self.is_extended = true;
-                self.apply(*operation)
-            }
-            Operation::Split { line, split } => self.review(&line, |context, account, row| {
+        }
+    }
+
+    fn apply_extended(
+        &mut self,
+        extension: Extension,
+        operation: Operation,
+    ) -> Applied<Vec<Imported>> {
+        self.change.require_version(EXTENDED_SINCE)?;
+        self.is_extended = true;
+        match extension {
+            Extension::Matching => self.apply(operation),
+            Extension::Split { line, split } => self.review(&line, |context, account, row| {
                 context.split(account, row, split)
             }),
-            Operation::RematchWaiting(lines) => self.rematch_waiting(&lines),
-            Operation::Batches {
+            Extension::RematchWaiting(lines) => self.rematch_waiting(&lines),
+            Extension::Batches {
                 account,
                 file,
                 batches,

@@ -16,7 +16,9 @@ use crate::{
 };
 use holdfast_bank_state::{
     Account,
-    participant::{Context, KnownAccount, Match, Offer, OldLine, Participant, Review, Verdict},
+    participant::{
+        Context, ExtendedVerdict, KnownAccount, Match, Offer, OldLine, Participant, Review, Verdict,
+    },
     statement::Line,
 };
 use holdfast_invoice::Currency;
@@ -51,6 +53,39 @@ fn to_match(items: Vec<(String, i64)>, currency: Currency) -> Match {
         items,
         is_provisional: false,
     }
+}
+
+/// Matches lines to invoices. Commands from before data version 30 are not extended, and must replay to their old
+/// results.
+fn match_lines(
+    service: &Invoices,
+    change: &mut Change<'_>,
+    context: &Context<'_>,
+    lines: &[Offer<'_>],
+    is_extended: bool,
+) -> Result<Vec<ExtendedVerdict>, SqlError> {
+    let currency = context.account.currency;
+    let mut context = ApplyContext::new(change, context.now, service.mutant)?;
+    let verdict = |offer: &Offer<'_>| {
+        // A fee may repeat the text of the payment that it was charged for.
+        if is_extended && offer.line.is_charge {
+            return Ok(Verdict::Unrelated.into());
+        }
+
+        let mut decision = context.decide(offer.line, currency)?;
+        if is_extended {
+            decision = context.check_unknown_number(offer.line, decision)?;
+        }
+        Ok(match decision {
+            Decision::Pay(invoices) => {
+                Verdict::Matched(to_match(context.share(offer, invoices)?, currency)).into()
+            }
+            Decision::Review(review) => Verdict::Review(review).into(),
+            Decision::Suggest(review) => ExtendedVerdict::suggestion(review),
+            Decision::Unrelated => Verdict::Unrelated.into(),
+        })
+    };
+    lines.iter().map(verdict).collect()
 }
 
 impl Participant for Invoices {
@@ -113,29 +148,20 @@ impl Participant for Invoices {
         context: &Context<'_>,
         lines: &[Offer<'_>],
     ) -> Result<Vec<Verdict>, SqlError> {
-        let currency = context.account.currency;
-        let is_extended = context.is_extended;
-        let mut context = ApplyContext::new(change, context.now, self.mutant)?;
-        let verdict = |offer: &Offer<'_>| {
-            // A fee may repeat the text of the payment that it was charged for.
-            if is_extended && offer.line.is_charge {
-                return Ok(Verdict::Unrelated);
-            }
+        let verdicts = match_lines(self, change, context, lines, false)?;
+        Ok(verdicts
+            .into_iter()
+            .map(|extended| extended.verdict)
+            .collect())
+    }
 
-            let mut decision = context.decide(offer.line, currency)?;
-            if is_extended {
-                decision = context.check_unknown_number(offer.line, decision)?;
-            }
-            Ok(match decision {
-                Decision::Pay(invoices) => {
-                    Verdict::Matched(to_match(context.share(offer, invoices)?, currency))
-                }
-                Decision::Review(review) => Verdict::Review(review),
-                Decision::Suggest(review) => Verdict::Suggestion(review),
-                Decision::Unrelated => Verdict::Unrelated,
-            })
-        };
-        lines.iter().map(verdict).collect()
+    fn match_lines_extended(
+        &self,
+        change: &mut Change<'_>,
+        context: &Context<'_>,
+        lines: &[Offer<'_>],
+    ) -> Result<Vec<ExtendedVerdict>, SqlError> {
+        match_lines(self, change, context, lines, true)
     }
 
     fn assign(
