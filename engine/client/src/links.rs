@@ -175,7 +175,7 @@ impl JobEvents {
     /// Waits for the next event. No event follows [`JobEvent::End`] or [`JobEvent::Deleted`].
     ///
     /// # Errors
-    /// The error from the last node tried, once the client's [`Retry`] policy is exhausted. The retry period starts at
+    /// The error from the last node tried, once the client's retry policy is exhausted. The retry period starts at
     /// the first failure.
     pub async fn next(&mut self) -> Result<JobEvent, ClientError> {
         let client = self.client.clone();

@@ -14,7 +14,7 @@ pub struct Run {
     pub source: Source,
     /// A bug to plant.
     pub mutant: Option<&'static Planted>,
-    /// Whether only the properties in [`BLACK_BOX`] are checked.
+    /// Whether only the properties in the worker's `BLACK_BOX` are checked.
     pub black_box: bool,
     /// Whether to record the timeline for the report page.
     pub timeline: bool,

@@ -20,20 +20,14 @@ enum Layer {
     Replication,
     Api,
     Service,
-    Cluster,
-    Client,
-    Cli,
     Node,
     Fixtures,
-    Fuzz,
     Sim,
     Hunt,
     Testing,
     Scenarios,
-    Benches,
     Record,
-    Reports,
-    Xtask,
+    Tools,
 }
 
 impl Layer {
@@ -44,22 +38,18 @@ impl Layer {
         match self {
             Host | Record | Fixtures => vec![],
             Common | Protocol => vec![Common],
-            Core | Fuzz => vec![Common, Protocol, Core],
+            Core => vec![Common, Protocol, Core],
             Http => vec![Common, Protocol, Host],
             Storage => above(Core, &[Host, Storage]),
             Replication => above(Storage, &[Replication]),
             Api => above(Replication, &[Http, Api]),
             Service => Api.below(),
-            Cluster | Client => above(Service, &[Service, Cluster]),
-            Cli => above(Client, &[Client, Cli]),
-            Node => above(Cli, &[Node]),
+            Node => above(Service, &[Service, Node]),
             Sim => above(Service, &[Service, Record]),
-            Benches => above(Node, &[Sim, Scenarios, Record]),
-            Scenarios => above(Benches, &[Hunt]),
-            Hunt => vec![Host, Storage, Sim, Hunt, Record, Reports],
+            Hunt => vec![Host, Storage, Sim, Hunt, Record, Tools],
             Testing => above(Node, &[Sim, Hunt, Record, Testing]),
-            Reports => vec![Record],
-            Xtask => vec![Record, Reports, Xtask],
+            Scenarios => above(Node, &[Sim, Hunt, Record, Scenarios]),
+            Tools => vec![Record, Tools],
         }
     }
 
@@ -76,8 +66,8 @@ impl Layer {
             "only reports may depend on polars: the code that runs seeds is rebuilt on every edit",
         );
         match self {
-            Sim | Hunt | Testing | Scenarios | Benches => &[POLARS],
-            Reports | Xtask => &[MADSIM],
+            Sim | Hunt | Testing | Scenarios => &[POLARS],
+            Tools => &[MADSIM],
             _ => &[MADSIM, POLARS],
         }
     }
@@ -138,19 +128,20 @@ impl<'a> Workspace<'a> {
                 });
                 continue;
             };
-            findings.extend(self.arrows(member, layer));
+            findings.extend(self.upward_dependencies(member, layer));
             findings.extend(self.disallowed_dependencies(member, layer));
         }
         findings
     }
 
     /// Reports direct dependencies, including dev-dependencies, on layers that are not below this one.
-    fn arrows(&self, member: &Package, layer: Layer) -> Vec<Finding> {
+    fn upward_dependencies(&self, member: &Package, layer: Layer) -> Vec<Finding> {
         let mut findings = Vec::new();
         for dependency in &self.nodes[&member.id].deps {
             let package = self.packages[&dependency.pkg];
             // The benchmarks use madsim as a baseline.
-            let knows_madsim = matches!(layer, Layer::Sim | Layer::Benches);
+            let knows_madsim =
+                layer == Layer::Sim || self.manifest(member).starts_with("scenarios/benches");
             if package.name.as_str() == "madsim" && !knows_madsim {
                 let instead = "only sim may use madsim directly: depend on sim instead";
                 findings.push(self.finding(
@@ -160,15 +151,7 @@ impl<'a> Workspace<'a> {
                     instead,
                 ));
             }
-            let is_above_tables = [
-                Layer::Api,
-                Layer::Service,
-                Layer::Cluster,
-                Layer::Client,
-                Layer::Cli,
-                Layer::Node,
-            ]
-            .contains(&layer);
+            let is_above_tables = matches!(layer, Layer::Api | Layer::Service | Layer::Node);
             if is_above_tables && SQL.contains(&package.name.as_str()) {
                 let instead = "services must run SQL through holdfast-tables, which accepts only static statements, so client input \
                  can only be bound as parameters";
@@ -183,7 +166,7 @@ impl<'a> Workspace<'a> {
                 continue;
             };
             let mut kinds = dependency.dep_kinds.iter();
-            let starts_test_node = matches!(layer, Layer::Service | Layer::Cluster)
+            let starts_test_node = layer == Layer::Service
                 && TEST_NODE.contains(&package.name.as_str())
                 && kinds.all(|kind| kind.kind == DependencyKind::Development);
             // Tests in every layer may use the fixtures.
@@ -207,7 +190,7 @@ impl<'a> Workspace<'a> {
             let Some(path) = self.path_to(&member.id, name) else {
                 continue;
             };
-            // `arrows` already reports a direct dependency on madsim, or on a layer that uses it.
+            // `upward_dependencies` already reports a direct dependency on madsim, or on a layer that uses it.
             let first = self.packages[path[0]];
             if self.layer(first).is_some() || (path.len() == 1 && *name == "madsim") {
                 continue;

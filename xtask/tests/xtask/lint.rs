@@ -1,4 +1,4 @@
-//! What `cargo xtask lint` finds in a small house of the same plan, and what it leaves in peace.
+//! What `cargo xtask lint` reports and accepts in a small workspace with the same layout.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -10,8 +10,8 @@ use std::path::Path;
 use tempfile::TempDir;
 use xtask::lint::{Finding, findings};
 
-/// Package, folder, and the packages it builds on.
-const ROOMS: [(&str, &str, &[&str]); 9] = [
+/// Each package with its directory and its dependencies.
+const PACKAGES: [(&str, &str, &[&str]); 9] = [
     ("holdfast-host", "engine/host", &[]),
     ("holdfast-raft", "engine/protocols/raft", &[]),
     ("holdfast-log", "engine/storage/log", &["holdfast-host"]),
@@ -42,12 +42,12 @@ impl Fixture {
             dir: tempfile::tempdir().unwrap(),
         };
         let mut workspace = String::from("[workspace]\nresolver = \"3\"\nmembers = [");
-        for (_, directory, _) in ROOMS {
+        for (_, directory, _) in PACKAGES {
             workspace += &format!("\"{directory}\", ");
         }
         workspace +=
             "]\n[workspace.lints.rust]\nunsafe_code = \"deny\"\n[workspace.dependencies]\n";
-        for (name, directory, _) in ROOMS {
+        for (name, directory, _) in PACKAGES {
             workspace += &format!("{name} = {{ path = \"{directory}\" }}\n");
         }
         for disallowed in ["madsim", "polars", "rusqlite", "wrapper"] {
@@ -70,7 +70,7 @@ impl Fixture {
         ] {
             fixture.write(file, "");
         }
-        for (name, directory, below) in ROOMS {
+        for (name, directory, below) in PACKAGES {
             let below: Vec<String> = below
                 .iter()
                 .map(|b| format!("{b} = {{ workspace = true }}"))
@@ -101,6 +101,7 @@ impl Fixture {
         let layer = match directory.split('/').nth(1).unwrap_or(directory) {
             "protocols" => "protocol",
             "services" => "service",
+            "reports" | "xtask" => "tools",
             other => other,
         };
         let mut manifest = format!(
@@ -260,7 +261,7 @@ fn code_behind_a_test_module_is_looked_at() {
 }
 
 #[test]
-fn an_arrow_that_points_up_is_found() {
+fn a_dependency_on_a_higher_layer_is_found() {
     let fixture = Fixture::build();
     fixture.depend("engine/protocols/raft", "holdfast-host");
     assert_eq!(
@@ -280,13 +281,13 @@ fn an_arrow_that_points_up_is_found() {
         "{finding}"
     );
     assert!(
-        finding.ends_with("it may depend on the layers [record]"),
+        finding.ends_with("it may depend on the layers [record, tools]"),
         "{finding}"
     );
 }
 
 #[test]
-fn an_arrow_that_only_tests_need_is_found_too() {
+fn a_dev_dependency_on_a_higher_layer_is_found() {
     let fixture = Fixture::build();
     fixture.append(
         "engine/host/Cargo.toml",
@@ -365,7 +366,7 @@ fn polars_in_the_worker_is_found() {
 }
 
 #[test]
-fn a_room_that_nobody_drew_is_found() {
+fn a_crate_without_a_known_layer_is_found() {
     let fixture = Fixture::build();
     fixture.package("engine/attic", "holdfast-attic", &[]);
     let manifest = fs::read_to_string(fixture.root().join("Cargo.toml")).unwrap();
@@ -419,7 +420,7 @@ fn conventions_are_enforced() {
 }
 
 #[test]
-fn this_house_keeps_its_floors_and_its_source_asks_the_host() {
+fn this_workspace_follows_the_layer_and_source_rules() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let mut found = xtask::lint::layers::check(root).unwrap();
     found.extend(xtask::lint::source::check(root).unwrap());

@@ -4,7 +4,7 @@
 //!   makes a set of segments the next [`Version`], even across a power failure.
 //! - A [`Version`] keeps its segments readable until it is dropped. A [retained](Segments::keep) version, such as a
 //!   snapshot, survives restarts without copying any data.
-//! - To copy a version, another member needs its [manifest](Version::encode) and the segments that the member
+//! - To copy a version, another member needs its manifest and the segments that the member
 //!   [lacks](Segments::lacks). A corrupt file is [marked](mark_corrupt) and then [restored](restore) from another
 //!   member's copy.
 //!

@@ -125,7 +125,7 @@ impl Servent {
     /// timeout. Local files are not included.
     ///
     /// # Errors
-    /// See [`Refused`].
+    /// See [`SearchError`].
     pub fn search(
         &mut self,
         turn: &mut Turn<'_>,

@@ -14,7 +14,7 @@ pub const KEY_LEN: usize = 32;
 pub const SIGNATURE_LEN: usize = 64;
 /// The size of a BEP 33 Bloom filter, in bytes.
 pub const FILTER_LEN: usize = 256;
-/// The maximum [`Reply::interval`], in seconds (BEP 51): six hours.
+/// The maximum `interval` of a sample, in seconds (BEP 51): six hours.
 pub const INTERVAL_LIMIT_SECONDS: u32 = 21_600;
 
 /// The response to a query.

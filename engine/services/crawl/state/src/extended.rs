@@ -1,6 +1,6 @@
 //! The commands of data version 24, for jobs that render pages or maintain a search index.
 //!
-//! A job with an index does not end until the worker has [reconciled](crate::worker) the index with its latest pages.
+//! A job with an index does not end until the worker has reconciled the index with its latest pages.
 
 use crate::{
     Command, CrawlError, Crawls, Done, Noted, Status, encode,

@@ -300,7 +300,7 @@ impl Edit<'_> {
     }
 
     /// Prepends rules to flags and holds those flags. `terms` is passed to the
-    /// [exposure callback](crate::LiveFlags::set_witness).
+    /// exposure callback.
     ///
     /// # Errors
     /// Returns a message explaining why the flags cannot be held.

@@ -7,7 +7,7 @@
 //!
 //! Waiting never forms a cycle: the target that would close one gets a verdict instead. Waiting is not used where its
 //! result could differ from following the chain: after a cookie was set, for a redirect to the same key
-//! ([`RobotsGate`](crate::robots::RobotsGate) detects these), and in the middle of chains that exceed the redirect
+//! (`RobotsGate` detects these), and in the middle of chains that exceed the redirect
 //! limit. Such a target is requested again, following its chain to the end ([`Task::follow`]).
 
 use crate::{

@@ -92,7 +92,7 @@ impl Placing {
     }
 }
 
-/// New values for a [`Tuning`](crate::Tuning).
+/// New values for a `Tuning`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Retuning {
