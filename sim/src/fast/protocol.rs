@@ -210,7 +210,11 @@ impl ProtocolMonitor {
         if !transfer && is_following && raft.is_resting() {
             // The candidate may only have restarted, so the leader gets two heartbeats to make contact.
             let grace = 2 * self.config.heartbeat_interval;
-            let spent = self.config.election_timeout.saturating_sub(grace);
+            let mut spent = self.config.election_timeout.saturating_sub(grace);
+            if self.config.lease_reads {
+                // The leader's lease counts on this node for a full timeout after its last message.
+                spent = spent.min(now - self.leader_contact);
+            }
             self.step.timer = Some(Timer::Shortened(spent));
         }
         if !transfer && is_recent && (is_following || self.config.lease_reads) {
