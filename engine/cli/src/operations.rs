@@ -4,7 +4,7 @@ use super::{Connection, Failure, contents, finish, print_json, table::Table};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use holdfast_api::{
-    Grant, Scope, parse_rfc3339,
+    Grant, Scope, UnknownScope, parse_rfc3339,
     show::items,
     table::{Operation, Path, Service, Types, Verb, scopes},
 };
@@ -22,9 +22,26 @@ const MAX_FILE_BYTES: u64 = 64 << 20;
 /// The pagination fields of a request. They get no flags, because the command fetches all pages.
 const PAGING: [&str; 2] = ["cursor", "limit"];
 
+/// An argument that cannot be converted to a request field.
+#[derive(Debug, thiserror::Error)]
+enum ArgumentError {
+    #[error("expected NAME=VALUE")]
+    NotAPair,
+    #[error("invalid JSON: {0}")]
+    Json(serde_json::Error),
+    #[error("{member}: `{name}` is given twice")]
+    Duplicate { member: String, name: String },
+    #[error("standard input: {0}")]
+    Stdin(io::Error),
+    #[error("standard input: {0}")]
+    StdinJson(serde_json::Error),
+    #[error("standard input is not valid UTF-8")]
+    StdinNotUtf8,
+}
+
 /// A parsed command.
 pub struct Given {
-    operation: Offered,
+    operation: CommandSpec,
     members: Map<String, Value>,
     /// The request fields whose values are still file names.
     files: Vec<String>,
@@ -32,14 +49,14 @@ pub struct Given {
 
 /// An operation that has a command.
 #[derive(Clone, Copy)]
-struct Offered {
+struct CommandSpec {
     path: &'static Path,
     operation: &'static Operation,
     types: Types,
     verb: Verb,
 }
 
-fn offered(service: &'static Service) -> impl Iterator<Item = Offered> {
+fn command_specs(service: &'static Service) -> impl Iterator<Item = CommandSpec> {
     let paths = service.paths.iter();
     let all = paths.flat_map(|path| {
         path.operations
@@ -48,7 +65,7 @@ fn offered(service: &'static Service) -> impl Iterator<Item = Offered> {
     });
     all.filter_map(|(path, operation)| {
         let types = operation.types?;
-        Some(Offered {
+        Some(CommandSpec {
             path,
             operation,
             types,
@@ -61,7 +78,7 @@ fn offered(service: &'static Service) -> impl Iterator<Item = Offered> {
 pub fn with_operations(mut command: Command, services: &[&'static Service]) -> Command {
     let scopes = scopes(services);
     for service in services {
-        let mut verbs = offered(service)
+        let mut verbs = command_specs(service)
             .map(|verb| verb.command(&scopes))
             .peekable();
         if verbs.peek().is_none() {
@@ -105,7 +122,7 @@ pub fn given(matches: &ArgMatches, services: &[&'static Service]) -> Option<Resu
     let (group, matches) = matches.subcommand()?;
     let (name, matches) = matches.subcommand()?;
     let service = services.iter().find(|service| service.name == group)?;
-    let operation = offered(service).find(|candidate| candidate.verb.name == name)?;
+    let operation = command_specs(service).find(|candidate| candidate.verb.name == name)?;
     let mut members = Map::new();
     let mut files = Vec::new();
     for argument in operation.arguments() {
@@ -118,11 +135,11 @@ pub fn given(matches: &ArgMatches, services: &[&'static Service]) -> Option<Resu
                 members.insert(argument.member, value);
             }
             Ok(None) => {}
-            Err(fault) => return Some(Err(fault)),
+            Err(error) => return Some(Err(error.to_string())),
         }
     }
-    if let Err(fault) = read_input(&operation, &mut members) {
-        return Some(Err(fault));
+    if let Err(error) = read_input(&operation, &mut members) {
+ return Some(Err(error.to_string()));
     }
     let checked = (operation.types.check)(&Value::Object(members.clone()));
     Some(checked.map(|()| Given {
@@ -134,7 +151,7 @@ pub fn given(matches: &ArgMatches, services: &[&'static Service]) -> Option<Resu
 
 /// Returns the flags of a service's command, for a hand-written command that takes the same request.
 pub fn flags_of(service: &'static Service, verb: &str, without: &[&str]) -> Vec<Flag> {
-    let operation = offered(service).find(|candidate| candidate.verb.name == verb);
+    let operation = command_specs(service).find(|candidate| candidate.verb.name == verb);
     let all = operation
         .expect("the service has this command")
         .arguments()
@@ -155,38 +172,39 @@ impl Flag {
 
     /// Returns the field's name and value, if the flag was given.
     pub fn member(self, matches: &ArgMatches) -> Result<Option<(String, Value)>, String> {
-        Ok(self.0.value(matches)?.map(|value| (self.0.member, value)))
+        let value = self.0.value(matches).map_err(|error| error.to_string())?;
+        Ok(value.map(|value| (self.0.member, value)))
     }
 }
 
 /// Reads standard input for a positional argument given as `-`, such as a value or a list of events.
-fn read_input(operation: &Offered, members: &mut Map<String, Value>) -> Result<(), String> {
-    let placed = operation
+fn read_input(operation: &CommandSpec, members: &mut Map<String, Value>) -> Result<(), ArgumentError> {
+    let positional = operation
         .verb
         .flags
         .iter()
         .filter(|(_, flag)| flag.is_empty());
-    for (member, _) in placed {
+    for (member, _) in positional {
         let is_dash = |value: &Value| value == "-" || *value == json!(["-"]);
         if !members.get(*member).is_some_and(is_dash) {
             if let Some(Value::Array(items)) = members.get_mut(*member) {
-                *items = one_by_one(std::mem::take(items), member);
+                *items = flatten_items(std::mem::take(items), member);
             }
             continue;
         }
         let mut bytes = Vec::new();
         let read = io::stdin().lock().read_to_end(&mut bytes);
-        read.map_err(|error| format!("standard input: {error}"))?;
+        read.map_err(ArgumentError::Stdin)?;
         let value = match (&members[*member], String::from_utf8(bytes)) {
             (Value::Array(_), Ok(text)) => {
                 let text = text.trim_start_matches('\u{feff}');
                 let documents = serde_json::Deserializer::from_str(text).into_iter::<Value>();
                 let documents: Result<Vec<Value>, _> = documents.collect();
-                let documents = documents.map_err(|error| format!("standard input: {error}"))?;
-                one_by_one(documents, member).into()
+                let documents = documents.map_err(ArgumentError::StdinJson)?;
+                flatten_items(documents, member).into()
             }
             (_, Ok(text)) => text.into(),
-            (Value::Array(_), Err(_)) => return Err("standard input is not valid UTF-8".to_owned()),
+            (Value::Array(_), Err(_)) => return Err(ArgumentError::StdinNotUtf8),
             // Requests that accept arbitrary bytes have this field.
             (_, Err(error)) => {
                 members.insert("is_base64".to_owned(), true.into());
@@ -199,13 +217,13 @@ fn read_input(operation: &Offered, members: &mut Map<String, Value>) -> Result<(
 }
 
 /// Flattens list items given individually, as a JSON array, or wrapped in a request object.
-fn one_by_one(values: Vec<Value>, member: &str) -> Vec<Value> {
+fn flatten_items(values: Vec<Value>, member: &str) -> Vec<Value> {
     let items = values.into_iter().flat_map(|value| match value {
         Value::Array(items) => items,
         Value::Object(mut request)
             if request.len() == 1 && request.get(member).is_some_and(Value::is_array) =>
         {
-            one_by_one(vec![request[member].take()], member)
+            flatten_items(vec![request[member].take()], member)
         }
         single => vec![single],
     });
@@ -221,7 +239,7 @@ struct Argument {
     is_required: bool,
 }
 
-impl Offered {
+impl CommandSpec {
     fn arguments(self) -> Vec<Argument> {
         let settings = SchemaSettings::default().with(|settings| settings.inline_subschemas = true);
         let schema = (self.types.request)(&mut settings.into_generator());
@@ -274,7 +292,7 @@ impl Argument {
     fn item(&self) -> (&Value, bool) {
         match self.schema.get("items") {
             Some(items) => (items, true),
-            None => (present(&self.schema), false),
+            None => (non_null(&self.schema), false),
         }
     }
 
@@ -330,7 +348,7 @@ impl Argument {
     }
 
     /// Reads the argument, if it was given.
-    fn value(&self, matches: &ArgMatches) -> Result<Option<Value>, String> {
+    fn value(&self, matches: &ArgMatches) -> Result<Option<Value>, ArgumentError> {
         let (item, is_repeated) = self.item();
         if kind(item) == "boolean" {
             return Ok(matches.get_flag(&self.member).then_some(Value::Bool(true)));
@@ -345,7 +363,7 @@ impl Argument {
         };
         match is_repeated {
             true => Ok(Some(values.into())),
-            false if is_map(item) => self.joined(values).map(Some),
+            false if is_map(item) => self.merge(values).map(Some),
             false => Ok(values.into_iter().next()),
         }
     }
@@ -359,7 +377,7 @@ impl Argument {
     }
 
     /// Merges several objects into one.
-    fn joined(&self, objects: Vec<Value>) -> Result<Value, String> {
+    fn merge(&self, objects: Vec<Value>) -> Result<Value, ArgumentError> {
         let mut all = Map::new();
         let members = objects.into_iter().filter_map(|value| match value {
             Value::Object(members) => Some(members),
@@ -367,7 +385,7 @@ impl Argument {
         });
         for (name, value) in members.flatten() {
             if all.contains_key(&name) {
-                return Err(format!("{}: `{name}` is given twice", self.member));
+                return Err(ArgumentError::Duplicate { member: self.member.clone(), name });
             }
             all.insert(name, value);
         }
@@ -376,9 +394,9 @@ impl Argument {
 }
 
 /// Returns the non-null alternative of an optional value's schema.
-fn present(schema: &Value) -> &Value {
-    let mut several = schema["anyOf"].as_array().into_iter().flatten();
-    let variant = several.find(|variant| variant["type"] != "null");
+fn non_null(schema: &Value) -> &Value {
+    let mut alternatives = schema["anyOf"].as_array().into_iter().flatten();
+    let variant = alternatives.find(|variant| variant["type"] != "null");
     variant.unwrap_or(schema)
 }
 
@@ -386,8 +404,8 @@ fn present(schema: &Value) -> &Value {
 fn kind(schema: &Value) -> &str {
     match &schema["type"] {
         Value::String(name) => name,
-        Value::Array(several) => {
-            let mut names = several.iter().filter_map(Value::as_str);
+        Value::Array(alternatives) => {
+            let mut names = alternatives.iter().filter_map(Value::as_str);
             names.find(|name| *name != "null").unwrap_or_default()
         }
         _ if !choices(schema).is_empty() => "string",
@@ -401,11 +419,11 @@ fn is_map(schema: &Value) -> bool {
 }
 
 /// Parses one object entry as `NAME=VALUE`, or a whole JSON object.
-fn pair(text: &str) -> Result<Value, String> {
+fn pair(text: &str) -> Result<Value, ArgumentError> {
     if text.starts_with('{') {
         return document(text);
     }
-    let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
+    let (name, value) = text.split_once('=').ok_or(ArgumentError::NotAPair)?;
     Ok(json!({name: value}))
 }
 
@@ -414,7 +432,7 @@ const TARGETING_KEY: &str = "targetingKey";
 
 /// Parses an entry of an object whose values may have any type. Invalid JSON is treated as a string, as is a number in
 /// non-canonical form, such as the version 1.10.
-fn any_pair(text: &str) -> Result<Value, String> {
+fn any_pair(text: &str) -> Result<Value, ArgumentError> {
     let mut read = pair(text)?;
     if text.starts_with('{') {
         return Ok(read);
@@ -423,12 +441,12 @@ fn any_pair(text: &str) -> Result<Value, String> {
     for (_, value) in members.filter(|(name, _)| *name != TARGETING_KEY) {
         let text = value.as_str().unwrap_or_default();
         let plain = serde_json::from_str::<Value>(text).ok();
-        let is_meant = |plain: &Value| match plain {
+        let is_literal = |plain: &Value| match plain {
             Value::Null => false,
             Value::Number(number) => number.to_string() == text,
             _ => true,
         };
-        if let Some(plain) = plain.filter(is_meant) {
+        if let Some(plain) = plain.filter(is_literal) {
             *value = plain;
         }
     }
@@ -440,7 +458,7 @@ fn choices(schema: &Value) -> Vec<String> {
     let plain = schema["enum"].as_array().into_iter().flatten();
     let described = schema["oneOf"].as_array().into_iter().flatten();
     let all = plain.chain(described.flat_map(|variant| match &variant["enum"] {
-        Value::Array(several) => several.iter().collect(),
+        Value::Array(alternatives) => alternatives.iter().collect(),
         _ => vec![&variant["const"]],
     }));
     all.filter_map(Value::as_str).map(str::to_owned).collect()
@@ -464,16 +482,15 @@ pub fn time(text: &str) -> Result<String, String> {
     })
 }
 
-fn scope(text: &str, known: &[Scope]) -> Result<String, String> {
-    let grant = Grant::parse_known(text, known).map_err(|error| error.to_string());
-    grant.map(|grant| grant.to_string())
+fn scope(text: &str, known: &[Scope]) -> Result<String, UnknownScope> {
+ Grant::parse_known(text, known).map(|grant| grant.to_string())
 }
 
-fn document(text: &str) -> Result<Value, String> {
+fn document(text: &str) -> Result<Value, ArgumentError> {
     if text == "-" {
         return Ok("-".into());
     }
-    serde_json::from_str(text).map_err(|error| format!("invalid JSON: {error}"))
+    serde_json::from_str(text).map_err(ArgumentError::Json)
 }
 
 /// Sends the request to a node and prints the response.
@@ -499,7 +516,7 @@ impl Given {
             self.members.insert(member, text.into());
         }
         let client = connection.client(host).await?;
-        let Offered {
+        let CommandSpec {
             path,
             operation,
             types,
@@ -508,7 +525,7 @@ impl Given {
         let mut table = Table::new(&types.header());
         loop {
             let request = client.ask_at(path.template, operation, self.members.clone());
-            let reply: Value = request.await.map_err(|error| self.worded(error))?;
+            let reply: Value = request.await.map_err(|error| self.with_flag_names(error))?;
             let printed = match items(&reply) {
                 Some(items) if connection.json => items.iter().try_for_each(print_json),
                 _ if connection.json && reply.is_null() => print_json(&self.done()),
@@ -528,7 +545,7 @@ impl Given {
     }
 
     /// Replaces request field names with flag names in an error response.
-    fn worded(&self, error: ClientError) -> ClientError {
+    fn with_flag_names(&self, error: ClientError) -> ClientError {
         let ClientError::Refused(mut problem) = error else {
             return error;
         };
@@ -544,7 +561,7 @@ impl Given {
 
     /// Returns the JSON printed by a command with an empty response, such as `{"revoked": "…"}`.
     fn done(&self) -> Value {
-        let Offered { path, types, .. } = self.operation;
+        let CommandSpec { path, types, .. } = self.operation;
         let done = (types.show)(&Value::Null);
         let named = self.members.iter().filter(|(name, _)| path.names(name));
         let last = named.max_by_key(|(name, _)| path.template.find(&***name));

@@ -3,7 +3,7 @@
 use super::{Call, Client, ClientError, Effect, Retries};
 use crate::wire::Consistency;
 use holdfast_api::ProblemKind;
-use holdfast_cluster::backup::{Decoder, Frame, Head};
+use holdfast_cluster::backup::{BackupError, Decoder, Frame, Head};
 use http::Method;
 use http_body_util::BodyExt;
 use std::io;
@@ -41,6 +41,19 @@ impl BackupSink for Vec<u8> {
     }
 }
 
+/// The reason that a node did not deliver a complete backup.
+#[derive(Debug, thiserror::Error)]
+enum TransferError {
+    #[error("the transfer timed out")]
+    TimedOut,
+    #[error("the transfer was interrupted; see the node's log")]
+    Interrupted,
+    #[error("the transfer ended prematurely")]
+    Truncated,
+    #[error(transparent)]
+    Invalid(BackupError),
+}
+
 impl Client {
     /// Streams a backup into `sink`, verifying it as it arrives. Returns its header and length. The outer error comes
     /// from the sink.
@@ -72,7 +85,8 @@ impl Client {
                 Err(error) => error,
                 Ok(mut opened) => match self.receive(&mut opened.body, sink).await? {
                     Ok(done) => return Ok(Ok(done)),
-                    Err(reason) => {
+                    Err(error) => {
+let reason = error.to_string();
                         let error = ClientError::Unreachable {
                             endpoint: "a node for a complete backup".to_owned(),
                             detail: reason.clone(),
@@ -97,7 +111,7 @@ impl Client {
         &self,
         body: &mut hyper::body::Incoming,
         sink: &mut (dyn BackupSink + Send),
-    ) -> io::Result<Result<(Head, u64), String>> {
+    ) -> io::Result<Result<(Head, u64), TransferError>> {
         let mut decoder = Decoder::default();
         let mut head = None;
         loop {
@@ -106,16 +120,12 @@ impl Client {
                 .timeout(self.config().attempt_timeout, body.frame())
                 .await
             {
-                Err(_) => return Ok(Err("the transfer timed out".to_owned())),
-                Ok(Some(Err(_))) => {
-                    return Ok(Err(
-                        "the transfer was interrupted; see the node's log".to_owned()
-                    ));
-                }
+                Err(_) => return Ok(Err(TransferError::TimedOut)),
+                Ok(Some(Err(_))) => return Ok(Err(TransferError::Interrupted)),
                 Ok(Some(Ok(frame))) => frame.into_data().unwrap_or_default(),
                 Ok(None) => {
                     let complete = decoder.finish().ok().and_then(|bytes| Some((head?, bytes)));
-                    return Ok(complete.ok_or_else(|| "the transfer ended prematurely".to_owned()));
+                    return Ok(complete.ok_or(TransferError::Truncated));
                 }
             };
             decoder.feed(&chunk);
@@ -124,7 +134,7 @@ impl Client {
                     Ok(None) => break,
                     Ok(Some(Frame::Head(header))) => head = Some(*header),
                     Ok(Some(_)) => {}
-                    Err(error) => return Ok(Err(error.to_string())),
+                    Err(error) => return Ok(Err(TransferError::Invalid(error))),
                 }
             }
             sink.write(&chunk)?;

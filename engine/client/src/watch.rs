@@ -101,8 +101,8 @@ impl Watch {
                 .host()
                 .timeout(left.max(MIN_READ_TIMEOUT), lines.next(client.host()))
                 .await
-                .unwrap_or_else(|_| Err("the watch timed out".to_owned()))
-                .map_err(ClientError::Unknown)?;
+                .unwrap_or(Err(LineError::TimedOut))
+.map_err(|error| ClientError::Unknown(error.to_string()))?;
             match line {
                 WatchLine::Created { from_revision, .. } => {
                     self.next.get_or_insert(from_revision);
@@ -149,6 +149,21 @@ impl Watch {
     }
 }
 
+/// The reason that the next line of a watch cannot be read.
+#[derive(Debug, thiserror::Error)]
+enum LineError {
+    #[error("the watch timed out")]
+    TimedOut,
+    #[error("the watch ended")]
+    Ended,
+    #[error("the watch was interrupted: {0}")]
+    Interrupted(hyper::Error),
+    #[error("a watch line exceeds {MAX_LINE_BYTES} bytes")]
+    TooLong,
+    #[error("cannot decode a watch line: {0}")]
+    Decode(serde_json::Error),
+}
+
 /// A response body that is read line by line.
 struct Lines {
     opened: Opened,
@@ -159,24 +174,24 @@ struct Lines {
 }
 
 impl Lines {
-    async fn next(&mut self, host: &Host) -> Result<WatchLine, String> {
+    async fn next(&mut self, host: &Host) -> Result<WatchLine, LineError> {
         loop {
             let mut rest = self.buffer[self.searched..].iter();
             if let Some(at) = rest.position(|b| *b == b'\n') {
                 let line = self.buffer.split_to(self.searched + at + 1);
                 self.searched = 0;
                 return serde_json::from_slice(&line)
-                    .map_err(|error| format!("cannot decode a watch line: {error}"));
+                    .map_err(LineError::Decode);
             }
             self.searched = self.buffer.len();
             let frame = self.opened.body.frame().await;
             self.received_at = host.now();
             let frame = frame
-                .ok_or("the watch ended")?
-                .map_err(|error| format!("the watch was interrupted: {error}"))?;
+                .ok_or(LineError::Ended)?
+                .map_err(LineError::Interrupted)?;
             if let Some(data) = frame.data_ref() {
                 if self.buffer.len() + data.len() > MAX_LINE_BYTES {
-                    return Err(format!("a watch line exceeds {MAX_LINE_BYTES} bytes"));
+                    return Err(LineError::TooLong);
                 }
                 self.buffer.extend_from_slice(data);
             }

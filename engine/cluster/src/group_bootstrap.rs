@@ -4,6 +4,7 @@ use crate::{groups::Starter, replica::VERSION_TIMEOUT};
 use holdfast_api::{GroupCreator, Problem, ProblemKind, backend::unread};
 use holdfast_host::BoxFuture;
 use holdfast_replica::{GroupCommand, meet};
+use std::fmt::Display;
 
 /// Bootstraps a group on the first write to its service.
 #[derive(Clone)]
@@ -32,25 +33,32 @@ impl GroupBootstrap {
             .contains_key(self.name)
     }
 
+    fn unavailable(&self, reason: impl Display) -> Problem {
+        Problem::new(
+            ProblemKind::Unavailable,
+            format!("{} cannot start yet: {reason}", self.name),
+        )
+    }
+
     /// Returns the reachable members. The others join the group when they come back.
-    async fn initial_members(&self) -> Result<Vec<u64>, String> {
+    async fn initial_members(&self) -> Result<Vec<u64>, Problem> {
         let Starter {
             first, settings, ..
         } = &self.starter;
         let host = first.host();
-        let own = settings.raft.id;
+        let own_id = settings.raft.id;
         let members = first.cluster().borrow().members.clone();
         let mut initial_members = Vec::new();
         for (member, address) in &members {
-            if *member != own {
+            if *member != own_id {
                 match host
-                    .timeout(VERSION_TIMEOUT, meet(host, own, *member, address))
+                    .timeout(VERSION_TIMEOUT, meet(host, own_id, *member, address))
                     .await
                 {
                     Ok(Ok(info)) if info.version < self.since => {
-                        return Err(format!(
+                        return Err(self.unavailable(format!(
                             "node {member} runs a version that does not support it"
-                        ));
+                        )));
                     }
                     Ok(Ok(_)) => {}
                     _ => continue,
@@ -64,11 +72,11 @@ impl GroupBootstrap {
         {
             Ok(initial_members)
         } else {
-            Err(format!(
+            Err(self.unavailable(format!(
                 "only {} of {} members are reachable and run a version that supports it",
                 initial_members.len(),
                 members.len()
-            ))
+            )))
         }
     }
 }
@@ -91,22 +99,16 @@ impl GroupCreator for GroupBootstrap {
             if self.is_founded().await? {
                 return Ok(());
             }
-            let unavailable = |reason: String| {
-                Problem::new(
-                    ProblemKind::Unavailable,
-                    format!("{} cannot start yet: {reason}", self.name),
-                )
-            };
             let command = GroupCommand::Found {
                 name: self.name.to_owned(),
-                founders: self.initial_members().await.map_err(unavailable)?,
+                founders: self.initial_members().await?,
             };
             self.starter
                 .first
                 .change_group(command)
                 .await
                 .map_err(unread)?
-                .map_err(|rejection| unavailable(rejection.to_string()))
+                .map_err(|rejection| self.unavailable(rejection))
         })
     }
 }

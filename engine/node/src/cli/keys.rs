@@ -9,6 +9,7 @@ use holdfast_node::{
 use serde::Serialize;
 use std::{
     collections::BTreeSet,
+    error::Error,
     fmt::Write as _,
     io::{self, Write},
     process::ExitCode,
@@ -49,8 +50,8 @@ pub struct New {
     expires: Option<String>,
 }
 
-fn parse_scope(text: &str) -> Result<Grant, String> {
-    let grant = parse_grant(text).map_err(|error| error.to_string())?;
+fn parse_scope(text: &str) -> Result<Grant, Box<dyn Error + Send + Sync>> {
+    let grant = parse_grant(text)?;
     grant.check_single()?;
     Ok(grant)
 }

@@ -185,13 +185,12 @@ impl EngineConfig {
 mod tests {
     use super::*;
 
-    fn with(text: &str, settings: &[&str]) -> Result<EngineConfig, String> {
+    fn with(text: &str, settings: &[&str]) -> Result<EngineConfig, Box<dyn std::error::Error>> {
         let settings: Vec<Setting> = settings
             .iter()
             .map(|text| Setting::parse(text))
             .collect::<Result<_, _>>()?;
-        EngineConfig::parse_with(text, Path::new("a.toml"), &settings)
-            .map_err(|error| error.to_string())
+        Ok(EngineConfig::parse_with(text, Path::new("a.toml"), &settings)?)
     }
 
     #[test]
@@ -245,7 +244,7 @@ mod tests {
             ("limits.burst", "expected section.key=value"),
             ("=1", "expected section.key=value"),
         ] {
-            let error = with("", &[setting]).expect_err(setting);
+            let error = with("", &[setting]).expect_err(setting).to_string();
             assert!(error.contains(expected), "{error}");
         }
     }

@@ -6,7 +6,7 @@ use crate::{
     config::EngineConfig,
     joining::{Remembered, Welcome, probe_members},
 };
-use holdfast_etcd_flags::{flags::Flags, urls::Url};
+use holdfast_etcd_flags::{FlagError, flags::Flags, urls::Url};
 use holdfast_host::Host;
 use holdfast_kv::member_id;
 use std::{collections::BTreeMap, time::Duration};
@@ -24,17 +24,17 @@ pub fn configure_restart(
     remembered: Remembered,
 ) -> Result<(), String> {
     let Remembered { node, mut cluster } = remembered;
-    let own = advertised(flags)?.map(|url| url.address);
-    let own = own.or_else(|| cluster.peers.remove(&node));
-    let own = own.unwrap_or_else(|| listened(config));
+    let own_address = advertised_url(flags)?.map(|url| url.address);
+    let own_address = own_address.or_else(|| cluster.peers.remove(&node));
+    let own_address = own_address.unwrap_or_else(|| default_peer_address(config));
     if cluster.peers.keys().all(|known| *known == node) {
         // If every member was restored separately, they form separate clusters. The node needs their addresses to raise
         // that alarm.
-        let others = listed(flags, config).unwrap_or_default().into_values();
+        let others = initial_cluster(flags, config).unwrap_or_default().into_values();
         cluster.peers.extend(others.map(|at| (member_id(&at), at)));
     }
-    cluster.peers.retain(|_, address| *address != own);
-    cluster.peers.insert(node, own);
+    cluster.peers.retain(|_, address| *address != own_address);
+    cluster.peers.insert(node, own_address);
     cluster.peers.append(&mut config.cluster.peers);
     (config.node.id, config.cluster) = (node, cluster);
     Ok(())
@@ -43,21 +43,21 @@ pub fn configure_restart(
 /// Sets the node ID and members in the configuration for a first start. Members already listed keep their IDs.
 pub fn configure_first_start(flags: &Flags, config: &mut EngineConfig) -> Result<(), String> {
     let name = &config.etcd.name;
-    let advertised = advertised(flags)?;
-    let mut members = listed(flags, config)?;
+    let advertised = advertised_url(flags)?;
+    let mut members = initial_cluster(flags, config)?;
     // As in etcd, the default follows --name even if a file specifies the default explicitly.
     if members.is_empty() || flags.text(CLUSTER) == Some("default=http://localhost:2380") {
         members.clear();
-        let own = advertised.as_ref().map(|url| url.address.clone());
-        members.insert(name, own.unwrap_or_else(|| listened(config)));
+        let own_address = advertised.as_ref().map(|url| url.address.clone());
+        members.insert(name, own_address.unwrap_or_else(|| default_peer_address(config)));
     }
-    let Some(own) = members.get(&name[..]) else {
+    let Some(own_address) = members.get(&name[..]) else {
         let reason =
             format!("couldn't find local name \"{name}\" in it. Set --name to one of these");
         return Err(flags.fault(CLUSTER, &reason));
     };
-    if let Some(url) = advertised.filter(|url| !may_be_equal(&url.address, own)) {
-        let reason = format!("it lists {name} at {own}, but --{ADVERTISED} is {url}");
+    if let Some(url) = advertised.filter(|url| !may_be_equal(&url.address, own_address)) {
+        let reason = format!("it lists {name} at {own_address}, but --{ADVERTISED} is {url}");
         return Err(flags.fault(CLUSTER, &reason));
     }
     if is_joining(flags)? && members.len() == 1 {
@@ -70,7 +70,7 @@ pub fn configure_first_start(flags: &Flags, config: &mut EngineConfig) -> Result
         known.map_or_else(|| member_id(address), |(id, _)| *id)
     };
     let peers = members.values().map(|at| (id(at), at.clone())).collect();
-    (config.node.id, config.cluster.peers) = (id(own), peers);
+    (config.node.id, config.cluster.peers) = (id(own_address), peers);
     Ok(())
 }
 
@@ -107,16 +107,16 @@ pub async fn wait_for_cluster(host: &Host, config: &EngineConfig) -> Result<(), 
         .to_owned())
 }
 
-fn advertised(flags: &Flags) -> Result<Option<Url>, String> {
-    let mut urls = Url::all(flags, ADVERTISED)?;
+fn advertised_url(flags: &Flags) -> Result<Option<Url>, FlagError> {
+    let mut urls = Url::from_flag(flags, ADVERTISED)?;
     match urls.len() {
         0 | 1 => Ok(urls.pop()),
-        _ => Err(flags.fault(ADVERTISED, "only one peer URL per member is supported")),
+        _ => Err(flags.invalid(ADVERTISED, "only one peer URL per member is supported")),
     }
 }
 
 /// Returns the address of a member that advertises none.
-fn listened(config: &EngineConfig) -> String {
+fn default_peer_address(config: &EngineConfig) -> String {
     let socket = config.node.peer_listen;
     if socket.ip().is_unspecified() || socket.ip() == std::net::Ipv4Addr::LOCALHOST {
         format!("localhost:{}", socket.port())
@@ -126,17 +126,17 @@ fn listened(config: &EngineConfig) -> String {
 }
 
 /// Returns the addresses in `--initial-cluster`, by name.
-fn listed<'a>(
+fn initial_cluster<'a>(
     flags: &'a Flags,
     config: &EngineConfig,
-) -> Result<BTreeMap<&'a str, String>, String> {
-    let invalid = |reason: String| flags.fault(CLUSTER, &reason);
+) -> Result<BTreeMap<&'a str, String>, FlagError> {
+    let invalid = |reason: String| flags.invalid(CLUSTER, reason);
     let mut members = BTreeMap::new();
     for member in flags.list(CLUSTER) {
         let parts = member.split_once('=');
         let (name, url) =
             parts.ok_or_else(|| invalid(format!("expected NAME=URL, not `{member}`")))?;
-        let url = Url::parse(url).map_err(invalid)?;
+        let url: Url = url.parse().map_err(|error| flags.invalid(CLUSTER, error))?;
         if url.is_secure && !config.peer_tls.is_on() {
             return Err(invalid(format!(
                 "{url} also requires https in --listen-peer-urls"
@@ -156,10 +156,10 @@ fn listed<'a>(
 
 /// Whether two addresses may be equivalent. Host names are not resolved, because in a new cluster they often do not
 /// resolve yet.
-fn may_be_equal(left: &str, other: &str) -> bool {
+fn may_be_equal(left: &str, right: &str) -> bool {
     let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
-    match [left, other].map(str::parse::<std::net::SocketAddr>) {
-        [Ok(left), Ok(other)] => left == other,
-        _ => port(left) == port(other),
+    match [left, right].map(str::parse::<std::net::SocketAddr>) {
+        [Ok(left), Ok(right)] => left == right,
+        _ => port(left) == port(right),
     }
 }

@@ -4,6 +4,7 @@ use super::{AUTO_CERT, AUTO_CLUSTER_KEY, AUTO_KEY};
 use crate::config::{EngineConfig, EtcdJwtSection, Setting};
 use holdfast_api::auth::SignMethod;
 use holdfast_etcd_flags::{
+    FlagError,
     flags::{Flags, duration},
     urls::{Listening, Url},
 };
@@ -69,7 +70,7 @@ impl EtcdSettings {
     }
 
     /// Names the files that are generated at startup. As in etcd, given credentials take precedence.
-    fn auto_tls(&mut self, flags: &Flags) -> Result<(), String> {
+    fn auto_tls(&mut self, flags: &Flags) -> Result<(), FlagError> {
         let EngineConfig {
             node,
             tls,
@@ -78,11 +79,11 @@ impl EtcdSettings {
         } = &mut self.config;
         let mut applies = |name, urls, has_credentials: bool| {
             let is_set = flags.switch(name) == Some(true);
-            let applies = is_set && Listening::of(flags, urls)?.is_secure && !has_credentials;
+            let applies = is_set && Listening::from_flag(flags, urls)?.is_secure && !has_credentials;
             self.warnings.extend((is_set && !applies).then(|| {
                 format!("--{name} has no effect: it applies only to https in --{urls}, without other credentials")
             }));
-            Ok::<_, String>(applies)
+            Ok::<_, FlagError>(applies)
         };
         let is_given = |names: &[&str]| names.iter().any(|name| flags.text(name).is_some());
 
@@ -98,7 +99,7 @@ impl EtcdSettings {
                 || is_given(&["peer-trusted-ca-file"])
             {
                 let reason = "it authenticates no member, so it excludes --peer-client-cert-auth and --peer-trusted-ca-file";
-                return Err(flags.fault("peer-auto-tls", reason));
+                return Err(flags.invalid("peer-auto-tls", reason));
             }
             peer_tls.cluster_key = Some(node.data.join(AUTO_CLUSTER_KEY));
             self.warnings.push(
@@ -108,13 +109,13 @@ impl EtcdSettings {
         Ok(())
     }
 
-    fn clients(&mut self, flags: &Flags) -> Result<(), String> {
-        let listening = Listening::of(flags, "listen-client-urls")?;
-        let metrics = Listening::of(flags, "listen-metrics-urls")?;
+    fn clients(&mut self, flags: &Flags) -> Result<(), FlagError> {
+        let listening = Listening::from_flag(flags, "listen-client-urls")?;
+        let metrics = Listening::from_flag(flags, "listen-metrics-urls")?;
         let config = &mut self.config;
         if metrics.is_secure {
             let reason = "these URLs do not support TLS: use http, or read /metrics from an https client URL";
-            return Err(flags.fault("listen-metrics-urls", reason));
+            return Err(flags.invalid("listen-metrics-urls", reason));
         }
         if !metrics.sockets.is_empty() {
             config.etcd.listen_metrics = metrics.sockets;
@@ -133,7 +134,7 @@ impl EtcdSettings {
         if !hosts.is_empty() {
             config.http.hosts = hosts.iter().map(|&host| host.into()).collect();
         }
-        let advertised = Url::all(flags, "advertise-client-urls")?;
+        let advertised = Url::from_flag(flags, "advertise-client-urls")?;
         if !advertised.is_empty() {
             config.etcd.client_urls = advertised.iter().map(Url::to_string).collect();
         } else if flags.text("listen-client-urls").is_none() && config.etcd.client_urls.is_empty() {
@@ -159,8 +160,8 @@ impl EtcdSettings {
         Ok(())
     }
 
-    fn peers(&mut self, flags: &Flags) -> Result<(), String> {
-        let listening = Listening::of(flags, "listen-peer-urls")?;
+    fn peers(&mut self, flags: &Flags) -> Result<(), FlagError> {
+        let listening = Listening::from_flag(flags, "listen-peer-urls")?;
         let node = &mut self.config.node;
         let tls = &mut self.config.peer_tls;
         let open = listening.sockets.iter().find(|socket| is_open(socket));
@@ -188,13 +189,13 @@ impl EtcdSettings {
         if let Some(name) = flags.text("peer-cert-allowed-hostname") {
             if tls.cert.is_none() {
                 let reason = "this requires https in --listen-peer-urls, and --peer-cert-file";
-                return Err(flags.fault("peer-cert-allowed-hostname", reason));
+                return Err(flags.invalid("peer-cert-allowed-hostname", reason));
             }
             tls.name = Some(name.to_owned());
         }
         if flags.switch("peer-client-cert-auth") == Some(true) && !(tls.is_on() && tls.required) {
             let reason = "this requires https in --listen-peer-urls, and --peer-cert-file";
-            return Err(flags.fault("peer-client-cert-auth", reason));
+            return Err(flags.invalid("peer-client-cert-auth", reason));
         }
         if let Some(open) = open.filter(|_| !tls.is_on()) {
             node.insecure_peers = true;
@@ -205,7 +206,7 @@ impl EtcdSettings {
         Ok(())
     }
 
-    fn restrict_tls(&mut self, flags: &Flags) -> Result<(), String> {
+    fn restrict_tls(&mut self, flags: &Flags) -> Result<(), FlagError> {
         let tls = &mut self.config.tls;
         let peers = &self.config.peer_tls;
         let client_flags = ["client-crl-file", "client-cert-allowed-hostname"];
@@ -220,7 +221,7 @@ impl EtcdSettings {
         ] {
             let present = names.into_iter().find(|name| flags.text(name).is_some());
             if let (Some(name), None) = (present, file) {
-                return Err(flags.fault(name, &format!("this requires {required}")));
+                return Err(flags.invalid(name, format!("this requires {required}")));
             }
         }
 
@@ -238,7 +239,7 @@ impl EtcdSettings {
         set(&mut tls.max_version, text("tls-max-version"));
         set(&mut tls.cipher_suites, list("cipher-suites"));
         if flags.text("tls-max-version") == Some("TLS1.2") && peers.is_on() {
-            return Err(flags.fault(
+            return Err(flags.invalid(
                 "tls-max-version",
                 "members always use TLS1.3 with each other",
             ));
@@ -246,8 +247,8 @@ impl EtcdSettings {
         Ok(())
     }
 
-    fn auth_token(&mut self, flags: &Flags) -> Result<(), String> {
-        let fault = |reason: &str| flags.fault("auth-token", reason);
+    fn auth_token(&mut self, flags: &Flags) -> Result<(), FlagError> {
+        let invalid = |reason: &str| flags.invalid("auth-token", reason);
         let items = flags.list("auth-token");
         let options = match &items[..] {
             [] => return Ok(()),
@@ -256,7 +257,7 @@ impl EtcdSettings {
                 return Ok(());
             }
             ["jwt", options @ ..] => options,
-            _ => return Err(fault("expected `simple`, or `jwt` and its options")),
+            _ => return Err(invalid("expected `simple`, or `jwt` and its options")),
         };
 
         let jwt = &mut self.config.etcd_jwt;
@@ -264,7 +265,7 @@ impl EtcdSettings {
         for option in options {
             let (name, value) = option.split_once('=').unwrap_or((option, ""));
             if value.is_empty() || !seen.insert(name) {
-                return Err(fault(&format!(
+                return Err(invalid(&format!(
                     "the option `{name}` needs exactly one value"
                 )));
             }
@@ -274,22 +275,22 @@ impl EtcdSettings {
                 "sign-method" => {
                     value
                         .parse::<SignMethod>()
-                        .map_err(|error| fault(&error.to_string()))?;
+                        .map_err(|error| invalid(&error.to_string()))?;
                     jwt.sign_method = value.to_owned();
                 }
                 "ttl" => {
                     let ttl = duration(value).filter(|ttl| ttl.as_secs() > 0);
                     jwt.ttl =
-                        ttl.ok_or_else(|| fault("`ttl` must be a duration of at least 1s"))?;
+                        ttl.ok_or_else(|| invalid("`ttl` must be a duration of at least 1s"))?;
                 }
-                _ => return Err(fault(&format!("the option `{name}` is not supported"))),
+                _ => return Err(invalid(&format!("the option `{name}` is not supported"))),
             }
         }
         match ["sign-method", "priv-key"]
             .into_iter()
             .find(|name| !seen.contains(name))
         {
-            Some(name) => Err(fault(&format!("the option `{name}` is required"))),
+            Some(name) => Err(invalid(&format!("the option `{name}` is required"))),
             None => Ok(()),
         }
     }
@@ -302,24 +303,24 @@ impl EtcdSettings {
         }
     }
 
-    fn replication(&mut self, flags: &Flags) -> Result<(), String> {
+    fn replication(&mut self, flags: &Flags) -> Result<(), FlagError> {
         let raft = &mut self.config.raft;
-        let time = |name| Ok::<_, String>(flags.count(name)?.map(Duration::from_millis));
+        let time = |name| Ok::<_, FlagError>(flags.positive(name)?.map(Duration::from_millis));
         set(&mut raft.heartbeat_interval, time("heartbeat-interval")?);
         set(&mut raft.election_timeout, time("election-timeout")?);
         if flags.number("election-timeout") > Some(50_000) {
-            return Err(flags.fault("election-timeout", "it must be at most 50000 milliseconds"));
+            return Err(flags.invalid("election-timeout", "it must be at most 50000 milliseconds"));
         }
         set(&mut raft.pre_vote, flags.switch("pre-vote"));
-        let retained = flags.count("experimental-snapshot-catchup-entries")?;
+        let retained = flags.positive("experimental-snapshot-catchup-entries")?;
         set(&mut raft.keep_entries, retained);
         if flags.number("snapshot-count") != Some(0) {
-            set(&mut raft.snapshot_entries, flags.count("snapshot-count")?);
+            set(&mut raft.snapshot_entries, flags.positive("snapshot-count")?);
         }
         Ok(())
     }
 
-    fn compaction(&mut self, flags: &Flags) -> Result<(), String> {
+    fn compaction(&mut self, flags: &Flags) -> Result<(), FlagError> {
         const RETENTION: &str = "auto-compaction-retention";
         let kv = &mut self.config.kv;
         let retention = flags.text(RETENTION);
@@ -329,31 +330,31 @@ impl EtcdSettings {
                 let hours = text.parse::<u32>().ok();
                 let hours = hours.map(|hours| Duration::from_secs(u64::from(hours) * 3600));
                 kv.history_age = hours.or(duration(text)).ok_or_else(|| {
-                    flags.fault(
+                    flags.invalid(
                         RETENTION,
                         "expected a number of hours, or a duration such as 30m",
                     )
                 })?;
             }
             (Some("revision"), Some(text)) => {
-                let invalid = |_| flags.fault(RETENTION, "expected a number of revisions");
+                let invalid = |_| flags.invalid(RETENTION, "expected a number of revisions");
                 let revisions: u64 = text.parse().map_err(invalid)?;
                 // Compaction trims the history to an eighth below the limit.
                 kv.history_versions = revisions.saturating_add(revisions.div_ceil(7));
             }
-            _ => return Err(flags.fault("auto-compaction-mode", "expected periodic or revision")),
+            _ => return Err(flags.invalid("auto-compaction-mode", "expected periodic or revision")),
         }
         Ok(())
     }
 
-    fn requests(&mut self, flags: &Flags) -> Result<(), String> {
+    fn requests(&mut self, flags: &Flags) -> Result<(), FlagError> {
         let etcd = &mut self.config.etcd;
-        let operations = flags.count("max-txn-ops")?;
+        let operations = flags.positive("max-txn-ops")?;
         set(
             &mut etcd.max_txn_ops,
             operations.map(|count| count as usize),
         );
-        if let Some(bytes) = flags.count("max-request-bytes")? {
+        if let Some(bytes) = flags.positive("max-request-bytes")? {
             etcd.request_bytes = bytes.min(MAX_REQUEST_BYTES);
             self.warnings.extend((bytes > MAX_REQUEST_BYTES).then(|| {
                 format!("--max-request-bytes is {bytes}, but requests are limited to {MAX_REQUEST_BYTES} bytes")
@@ -366,7 +367,7 @@ impl EtcdSettings {
             &mut etcd.progress_interval,
             interval.map(|time| time.max(min_interval)),
         );
-        let seconds = flags.count("auth-token-ttl")?;
+        let seconds = flags.positive("auth-token-ttl")?;
         set(&mut etcd.token_ttl, seconds.map(Duration::from_secs));
         match flags.number("bcrypt-cost") {
             None => {}
@@ -375,7 +376,7 @@ impl EtcdSettings {
                 let rounds = (u64::from(default) << cost) >> DEFAULT_COST;
                 etcd.password_rounds = rounds.try_into().unwrap_or(u32::MAX);
             }
-            Some(_) => return Err(flags.fault("bcrypt-cost", "it must be from 4 to 31")),
+            Some(_) => return Err(flags.invalid("bcrypt-cost", "it must be from 4 to 31")),
         }
         Ok(())
     }
@@ -405,7 +406,7 @@ fn defaults(name: &str, quota: u64) -> String {
 }
 
 /// As in etcd, a trusted CA alone makes client certificates mandatory.
-fn verify_clients(flags: &Flags, config: &mut EngineConfig) -> Result<(), String> {
+fn verify_clients(flags: &Flags, config: &mut EngineConfig) -> Result<(), FlagError> {
     let tls = &mut config.tls;
     set(
         &mut tls.client_ca,
@@ -413,11 +414,11 @@ fn verify_clients(flags: &Flags, config: &mut EngineConfig) -> Result<(), String
     );
     set(&mut tls.client_users, flags.switch("client-cert-auth"));
     if flags.switch("client-cert-auth") == Some(true) && tls.client_ca.is_none() {
-        return Err(flags.fault("client-cert-auth", "this requires --trusted-ca-file"));
+        return Err(flags.invalid("client-cert-auth", "this requires --trusted-ca-file"));
     }
     if flags.text("trusted-ca-file").is_some() && !tls.is_on() {
         let reason = "this requires https in --listen-client-urls, and --cert-file";
-        return Err(flags.fault("trusted-ca-file", reason));
+        return Err(flags.invalid("trusted-ca-file", reason));
     }
     Ok(())
 }
@@ -439,7 +440,7 @@ fn take_files<const N: usize>(
     urls: &str,
     listening: &Listening,
     files: [(&str, &mut Option<PathBuf>); N],
-) -> Result<Option<String>, String> {
+) -> Result<Option<String>, FlagError> {
     if !listening.is_secure {
         let present = files.iter().find(|(name, _)| flags.text(name).is_some());
         return Ok(present.map(|(name, _)| {
@@ -449,7 +450,7 @@ fn take_files<const N: usize>(
     for (name, file) in files {
         set(file, flags.text(name).map(PathBuf::from));
         if file.is_none() {
-            return Err(flags.fault(urls, &format!("https requires --{name}")));
+            return Err(flags.invalid(urls, format!("https requires --{name}")));
         }
     }
     Ok(None)

@@ -2,12 +2,12 @@
 
 use crate::{
     LiveSet,
-    api::live,
-    audience::{EventFormat, listen},
+    events::listen,
     grpc::integer,
+    live::live,
     ofrep::{finish, json_body, response, selected},
+    subscribers::EventFormat,
 };
-use bytes::Bytes;
 use holdfast_api::{Problem, ProblemKind as P, Query, ReplyBody, call::json_reply, table::Call};
 use holdfast_flags::{ErrorCode, Flag, FlagEvaluation, Kind};
 use http::{HeaderValue, Response, StatusCode, header::CONTENT_TYPE};
@@ -23,22 +23,6 @@ struct Resolve {
     flag: String,
     #[serde(default)]
     context: Option<Map<String, Value>>,
-}
-
-/// Returns a message of the event stream in its envelope.
-pub(crate) fn message(kind: &str, changed: &[String]) -> Bytes {
-    let flags: Map<String, Value> = changed
-        .iter()
-        .map(|flag| (flag.clone(), json!({"type": "update"})))
-        .collect();
-    let json = json!({"type": kind, "data": {"flags": flags}}).to_string();
-    [
-        &[0][..],
-        &(json.len() as u32).to_be_bytes(),
-        json.as_bytes(),
-    ]
-    .concat()
-    .into()
 }
 
 fn error(code: &str, message: &str) -> Response<ReplyBody> {

@@ -3,11 +3,20 @@
 //! No library buckets users as an experiment does. One that cannot evaluate an experiment's rule gets the rules below it,
 //! so that starting an experiment never takes a flag away.
 
-use crate::{holds::Hold, live::Written};
+use crate::holds::Hold;
 use holdfast_flags::{
     FlagSet, Given, LeftOut, Library, overlay::Shipped, retarget, rules_and_variants,
 };
 use serde_json::Value;
+
+/// A flag file for a client library.
+#[derive(Debug)]
+pub struct Written {
+    /// The file.
+    pub text: String,
+    /// The flags omitted from it.
+    pub left_out: Vec<LeftOut>,
+}
 
 /// A set's file for a library.
 #[derive(Debug)]

@@ -8,8 +8,8 @@ mod messages {
 
 use crate::{
     LiveFlags, LiveSet, Sets,
-    api::{EVALUATES, READS},
     ofrep::{selected, selector},
+    scopes::{EVALUATES, READS},
 };
 use holdfast_api::{
     Backend, Problem, ProblemKind as P,

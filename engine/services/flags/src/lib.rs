@@ -6,14 +6,16 @@
 //! GrowthBook client libraries.
 
 pub mod api;
-mod audience;
 mod compat;
 mod connect;
+mod events;
 mod export;
 pub mod grpc;
 pub mod libraries;
 mod live;
 pub mod ofrep;
+mod scopes;
+mod subscribers;
 mod usage;
 
 pub use compat::*;

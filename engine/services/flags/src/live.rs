@@ -1,16 +1,16 @@
+//! A node's in-memory copy of the flag sets, which follows the tables.
+
 use crate::{
     Mutant,
-    audience::Audience,
-    export::Export,
+    export::{Export, Written},
     holds::{self, Hold},
     service::{changes, definition_of, sets},
+    subscribers::Subscribers,
     usage::Usage,
     usage_tables::Counts,
 };
-use holdfast_api::{Backend, Consistency, Problem, ProblemKind as P};
-use holdfast_flags::{
-    AttributeTypes, Flag, FlagEvaluation, FlagSet, Format, LeftOut, Library, Step,
-};
+use holdfast_api::{Backend, Consistency, Parts, Problem, ProblemKind as P};
+use holdfast_flags::{AttributeTypes, Flag, FlagEvaluation, FlagSet, Format, Library, Step};
 use holdfast_host::{Execution, Moment};
 use holdfast_planted::planted;
 use serde_json::Value;
@@ -24,7 +24,7 @@ use tokio::sync::watch;
 /// The staleness bound: every response reflects all changes acknowledged at least this long ago.
 pub const FRESH: Duration = Duration::from_secs(2);
 /// The idle time after which the task that follows the tables stops.
-const QUIET: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Minimum interval between two reads by the task that follows the tables.
 const MIN_REFRESH_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -38,7 +38,7 @@ pub struct LiveFlags(Arc<Inner>);
 
 struct Inner {
     backend: Arc<Backend>,
-    audience: Audience,
+    subscribers: Subscribers,
     usage: Usage,
     sets: watch::Sender<Arc<Sets>>,
     /// Held during a cluster read, so that concurrent callers share its result.
@@ -94,15 +94,6 @@ pub struct LiveSet {
     pub(crate) rng: AtomicU64,
     /// A planted bug: the version is part of the salt.
     is_salted: bool,
-}
-
-/// A flag file for a client library.
-#[derive(Debug)]
-pub struct Written {
-    /// The file.
-    pub text: String,
-    /// The flags omitted from it.
-    pub left_out: Vec<LeftOut>,
 }
 
 impl LiveSet {
@@ -190,7 +181,7 @@ impl LiveFlags {
         LiveFlags(Arc::new(Inner {
             usage: Usage::new(backend.clone()),
             backend,
-            audience: Audience::default(),
+            subscribers: Subscribers::default(),
             sets: watch::Sender::default(),
             refresh_lock: tokio::sync::Mutex::default(),
             state: Mutex::default(),
@@ -283,11 +274,11 @@ impl LiveFlags {
         if !is_fresh {
             self.confirm(now).await?;
         } else if confirm {
-            let own = self.clone();
+            let this = self.clone();
             self.0.backend.host.spawn("flags-confirm", async move {
                 // On failure, the next request retries.
-                let _ = own.confirm(now).await;
-                own.state().is_confirming = false;
+                let _ = this.confirm(now).await;
+                this.state().is_confirming = false;
             });
         }
         Ok(self.0.sets.borrow().clone())
@@ -336,8 +327,8 @@ impl LiveFlags {
         flags.map(|flag| flag.key().to_owned()).collect()
     }
 
-    pub(crate) fn audience(&self) -> &Audience {
-        &self.0.audience
+    pub(crate) fn subscribers(&self) -> &Subscribers {
+        &self.0.subscribers
     }
 
     /// Fetches changes from the cluster immediately.
@@ -412,12 +403,12 @@ impl LiveFlags {
             return Ok(());
         }
         let host = &self.0.backend.host;
-        let silent = || {
+        let unresponsive = || {
             let detail = "the cluster is not responding, so this node's flags may be stale";
             Problem::new(P::Unavailable, detail)
         };
         if failed.is_some_and(|at| at >= since) {
-            return Err(silent());
+            return Err(unresponsive());
         }
         let now = host.now();
         let consistency = if planted!(self.mutant(), AskedItself) {
@@ -426,16 +417,16 @@ impl LiveFlags {
             Consistency::Linearizable
         };
         let refresh = host.timeout(FRESH, self.load_changes(consistency));
-        let mut looked = refresh.await.unwrap_or_else(|_| Err(silent()));
+        let mut result = refresh.await.unwrap_or_else(|_| Err(unresponsive()));
         if confirmed.is_some() && planted!(self.mutant(), SilenceForgiven) {
-            looked = Ok(());
+            result = Ok(());
         }
         let mut state = self.state();
-        match looked {
+        match result {
             Ok(()) => state.confirmed = Some(now),
             Err(_) => state.failed = Some(now),
         }
-        looked
+        result
     }
 
     /// Loads new changes from the tables.
@@ -509,27 +500,32 @@ impl LiveFlags {
 
     /// Starts a task that follows the tables for as long as requests arrive.
     fn follow(&self) {
-        let own = self.clone();
+        let this = self.clone();
         self.0.backend.host.spawn("flags-follow", async move {
-            let backend = &own.0.backend;
+            let backend = &this.0.backend;
             let mut changed = backend.tables.changed_for("flags");
             loop {
                 changed.mark_unchanged();
                 // On failure, the next change or cluster read catches up.
-                let _ = own.load_changes(Consistency::Stale).await;
+                let _ = this.load_changes(Consistency::Stale).await;
                 backend.host.sleep(MIN_REFRESH_INTERVAL).await;
-                let notified = backend.host.timeout(QUIET, changed.changed()).await;
-                let mut state = own.state();
-                let is_quiet = state
+                let notified = backend.host.timeout(IDLE_TIMEOUT, changed.changed()).await;
+                let mut state = this.state();
+                let is_idle = state
                     .followed
-                    .is_none_or(|at| backend.host.now().since(at) > QUIET);
-                if is_quiet || matches!(notified, Ok(Err(_))) {
+                    .is_none_or(|at| backend.host.now().since(at) > IDLE_TIMEOUT);
+                if is_idle || matches!(notified, Ok(Err(_))) {
                     state.followed = None;
                     return;
                 }
             }
         });
     }
+}
+
+/// Returns this node's in-memory flags.
+pub(crate) fn live(parts: &Parts) -> &LiveFlags {
+    parts.get().expect("every node has flags")
 }
 
 /// Returns the problem for a set that does not exist.

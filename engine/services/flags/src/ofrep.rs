@@ -1,9 +1,8 @@
 //! The OpenFeature Remote Evaluation Protocol (OFREP), for its official clients.
 
 use crate::{
-    DEFAULT_SET, LiveSet, Mutant,
-    api::{EVALUATES, live},
-    audience::{EventFormat, listen},
+    DEFAULT_SET, LiveSet, Mutant, events::listen, live::live, scopes::EVALUATES,
+    subscribers::EventFormat,
 };
 use data_encoding::BASE64URL_NOPAD;
 use holdfast_api::{

@@ -1,6 +1,6 @@
 //! Writes the files of `--auto-tls` and `--peer-auto-tls`.
 
-use super::read_file;
+use super::{error::LaunchError, read_file};
 use holdfast_api::parse_rfc3339;
 use holdfast_cli::os::files::{Draft, create_directory};
 use holdfast_host::Host;
@@ -18,7 +18,7 @@ const RENEWAL_MARGIN: Duration = Duration::from_secs(30 * 86_400);
 const PUBLIC_CLUSTER_KEY: &str = "peer-auto-tls-this-key-is-public-and-authenticates-nobody\n";
 
 /// Writes the generated files that the configuration names.
-pub(super) fn write_files(host: &Host, flags: &Flags, config: &EngineConfig) -> Result<(), String> {
+pub(super) fn write_files(host: &Host, flags: &Flags, config: &EngineConfig) -> Result<(), LaunchError> {
     let [cert, key, cluster_key] =
         [AUTO_CERT, AUTO_KEY, AUTO_CLUSTER_KEY].map(|name| config.node.data.join(name));
     let is_set = |name| flags.switch(name) == Some(true);
@@ -29,23 +29,23 @@ pub(super) fn write_files(host: &Host, flags: &Flags, config: &EngineConfig) -> 
         return Ok(());
     }
 
-    let listened = config.etcd.listen.iter().chain([&config.node.listen]);
-    let listened = listened
+    let listen_ips = config.etcd.listen.iter().chain([&config.node.listen]);
+    let listen_ips = listen_ips
         .map(|address| address.ip())
         .filter(|ip| !ip.is_unspecified());
-    let listened = Vec::from_iter(listened.map(|ip| ip.to_string()));
+    let listen_ips = Vec::from_iter(listen_ips.map(|ip| ip.to_string()));
     let advertised = config.etcd.client_urls.iter().filter_map(|url| {
         let (name, _port) = url.split_once("://")?.1.rsplit_once(':')?;
         Some(name.trim_matches(['[', ']']))
     });
     let mut names = vec!["localhost", "127.0.0.1"];
-    names.extend(advertised.chain(listened.iter().map(String::as_str)));
+    names.extend(advertised.chain(listen_ips.iter().map(String::as_str)));
     names.sort_unstable();
     names.dedup();
 
-    let years = flags.count("self-signed-cert-validity")?.unwrap_or(1);
+    let years = flags.positive("self-signed-cert-validity")?.unwrap_or(1);
     let [cert_text, key_text] = self_signed(host, &names, years.try_into().unwrap_or(u16::MAX))
-        .map_err(|error| flags.fault("self-signed-cert-validity", &error.to_string()))?;
+        .map_err(|error| flags.invalid("self-signed-cert-validity", error))?;
     // The certificate comes last, so that the next start repeats an interrupted attempt.
     write(&key, &key_text)?;
     write(&cert, &cert_text)
@@ -58,12 +58,12 @@ fn is_current(host: &Host, cert: &Path) -> bool {
     end.is_some_and(|end| end.as_nanos() > min_end)
 }
 
-fn write(path: &Path, text: &str) -> Result<(), String> {
+fn write(path: &Path, text: &str) -> Result<(), LaunchError> {
     let attempt = || -> io::Result<()> {
         path.parent().map_or(Ok(()), create_directory)?;
         let mut draft = Draft::begin(path)?;
         draft.write(text.as_bytes())?;
         draft.finish()
     };
-    attempt().map_err(|error| format!("{}: {error}", path.display()))
+    attempt().map_err(|source| LaunchError::Write { path: path.to_owned(), source })
 }

@@ -1,9 +1,12 @@
 //! `engine etcd`: runs a node with etcd's command line. See `README.md`.
 
 mod auto_tls;
+mod error;
 
 use super::serve::{Launch, live, resolve_paths};
 use clap::Args;
+use error::LaunchError;
+use holdfast_etcd_flags::FlagError;
 use holdfast_cli::{
     LogFormat, finish,
     os::{self, LogOutput, exists, files::read_input},
@@ -80,14 +83,14 @@ impl Etcd {
             Ok(Invocation::Help) => return print(help()),
             Ok(Invocation::Version) => return print(version()),
             Ok(Invocation::Run(flags)) => Launcher::with_logs(&flags),
-            Err(message) => Err(message),
+            Err(error) => Err(error),
         };
         match launcher {
             Ok(launcher) => {
                 crate::cli::process::run_node(launcher.log_format, |host| live(host, launcher))
             }
-            Err(messages) => {
-                messages
+            Err(error) => {
+ error.to_string()
                     .lines()
                     .for_each(|message| eprintln!("error: {message}"));
                 ExitCode::from(2)
@@ -95,12 +98,12 @@ impl Etcd {
         }
     }
 
-    fn read(self) -> Result<Invocation, String> {
+    fn read(self) -> Result<Invocation, LaunchError> {
         let arguments = self.flags.into_iter().map(OsString::into_string);
         let arguments: Result<Vec<String>, _> = arguments.collect();
         let arguments =
-            arguments.map_err(|word| format!("{} is not valid UTF-8", word.display()))?;
-        Invocation::read(&arguments, &os::variables())
+            arguments.map_err(LaunchError::NotUtf8)?;
+        Invocation::read(&arguments, &os::variables()).map_err(LaunchError::Settings)
     }
 }
 
@@ -112,12 +115,12 @@ struct Launcher {
 
 impl Launcher {
     /// Creates the launcher and starts logging as configured by the flags.
-    fn with_logs(parsed: &Flags) -> Result<Launcher, String> {
-        let flags = parsed.effective(read_file)?;
-        let is_joining = members::is_joining(&flags)?;
+    fn with_logs(parsed: &Flags) -> Result<Launcher, LaunchError> {
+        let flags = parsed.effective(read_file).map_err(LaunchError::Settings)?;
+        let is_joining = members::is_joining(&flags).map_err(LaunchError::Settings)?;
         let (level, log_format, output) = logs(&flags)?;
         os::start_logs_to(level, log_format, &output)
-            .map_err(|error| flags.fault("log-outputs", &error.to_string()))?;
+            .map_err(|error| flags.invalid("log-outputs", error))?;
         let idle = flags.idle();
         if !idle.is_empty() {
             tracing::info!(
@@ -133,12 +136,12 @@ impl Launcher {
     }
 }
 
-fn logs(flags: &Flags) -> Result<(&str, LogFormat, LogOutput), String> {
+fn logs(flags: &Flags) -> Result<(&str, LogFormat, LogOutput), FlagError> {
     let level = match flags.text("log-level").unwrap_or("info") {
         level @ ("debug" | "info" | "warn" | "error") => level,
         "dpanic" | "panic" | "fatal" => "error",
         _ => {
-            return Err(flags.fault(
+            return Err(flags.invalid(
                 "log-level",
                 "expected debug, info, warn, error, panic or fatal",
             ));
@@ -147,13 +150,13 @@ fn logs(flags: &Flags) -> Result<(&str, LogFormat, LogOutput), String> {
     let format = match flags.text("log-format") {
         None | Some("console") => LogFormat::Text,
         Some("json") => LogFormat::Json,
-        Some(_) => return Err(flags.fault("log-format", "expected console or json")),
+        Some(_) => return Err(flags.invalid("log-format", "expected console or json")),
     };
     let output = match flags.list("log-outputs")[..] {
         [] | ["default" | "stderr" | "systemd/journal"] => LogOutput::Stderr,
         ["stdout"] => LogOutput::Stdout,
         [file] => LogOutput::File(file.into()),
-        _ => return Err(flags.fault("log-outputs", "only one log output is supported")),
+        _ => return Err(flags.invalid("log-outputs", "only one log output is supported")),
     };
     Ok((level, format, output))
 }
@@ -163,53 +166,47 @@ fn read_file(path: &str) -> Result<String, String> {
 }
 
 /// Rejects a data directory written by etcd itself.
-fn reject_native_etcd_data(data_dir: &Path) -> Result<(), String> {
+fn reject_native_etcd_data(data_dir: &Path) -> Result<(), LaunchError> {
     let parts = ["member/snap", "member/wal"];
     if parts.iter().any(|part| exists(&data_dir.join(part))) {
-        Err(format!(
-            "{} is a native etcd data directory, which Holdfast cannot read. Nothing was changed. To migrate the keys, \
-             start this member with another --data-dir and other ports while etcd runs, and run \
-             `engine kv migrate ETCD_URL --endpoint HOST:PORT`",
-            data_dir.display()
-        ))
+        Err(LaunchError::NativeDataDir(data_dir.to_owned()))
     } else {
         Ok(())
     }
 }
 
-async fn remembered(host: &Host, config: &EngineConfig) -> Result<Option<Remembered>, String> {
+async fn stored_membership(host: &Host, config: &EngineConfig) -> Result<Option<Remembered>, LaunchError> {
     let found = Remembered::find(host, &config.node.data).await;
-    found.map_err(|error| match error.advice() {
-        Some(advice) => format!("{error}. {advice}"),
-        None => error.to_string(),
-    })
+    found.map_err(|error| LaunchError::DataDir { message: error.to_string(), advice: error.advice() })
 }
 
 impl Launch for Launcher {
-    async fn load(&self, host: &Host) -> Result<EngineConfig, String> {
+    type Error = LaunchError;
+
+    async fn load(&self, host: &Host) -> Result<EngineConfig, LaunchError> {
         let flags = &self.flags;
         let variables = crate::cli::process::settings(|warning| self.warn(warning));
         let EtcdSettings {
             mut config,
             warnings,
-        } = EtcdSettings::of(flags, &variables)?;
-        resolve_paths(&mut config).map_err(|error| error.to_string())?;
-        match remembered(host, &config).await? {
-            Some(existing) => members::configure_restart(flags, &mut config, existing)?,
+        } = EtcdSettings::of(flags, &variables).map_err(LaunchError::Settings)?;
+        resolve_paths(&mut config)?;
+        match stored_membership(host, &config).await? {
+            Some(existing) => members::configure_restart(flags, &mut config, existing).map_err(LaunchError::Settings)?,
             None => {
                 reject_native_etcd_data(&config.node.data)?;
-                members::configure_first_start(flags, &mut config)?;
+                members::configure_first_start(flags, &mut config).map_err(LaunchError::Settings)?;
             }
         }
-        config.validate().map_err(|error| error.to_string())?;
+        config.validate()?;
         warnings.iter().for_each(|warning| self.warn(warning));
         Ok(config)
     }
 
-    async fn prepare(&self, host: &Host, config: &EngineConfig) -> Result<(), String> {
+    async fn prepare(&self, host: &Host, config: &EngineConfig) -> Result<(), LaunchError> {
         auto_tls::write_files(host, &self.flags, config)?;
-        if self.is_joining && remembered(host, config).await?.is_none() {
-            members::wait_for_cluster(host, config).await
+        if self.is_joining && stored_membership(host, config).await?.is_none() {
+            members::wait_for_cluster(host, config).await.map_err(LaunchError::Join)
         } else {
             Ok(())
         }

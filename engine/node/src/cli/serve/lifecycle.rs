@@ -30,11 +30,14 @@ const MIN_MEMORY_BYTES: u64 = 64 << 20;
 
 /// A command that runs a node.
 pub trait Launch {
+    /// The reason that the configuration cannot be loaded or the node cannot be prepared.
+    type Error: std::error::Error;
+
     /// Loads the configuration, at startup and on each SIGHUP.
-    async fn load(&self, host: &Host) -> Result<EngineConfig, String>;
+    async fn load(&self, host: &Host) -> Result<EngineConfig, Self::Error>;
 
     /// Runs before the node starts. An error ends the process.
-    async fn prepare(&self, _host: &Host, _config: &EngineConfig) -> Result<(), String> {
+    async fn prepare(&self, _host: &Host, _config: &EngineConfig) -> Result<(), Self::Error> {
         Ok(())
     }
 
@@ -114,7 +117,7 @@ pub async fn run(host: Host, serve: Serve) -> ExitCode {
 /// Loads the configuration and reports any errors.
 async fn configuration(host: &Host, launch: &impl Launch) -> Option<EngineConfig> {
     let loaded = launch.load(host).await;
-    let config = loaded.map_err(|error| launch.fail(&error, None)).ok()?;
+    let config = loaded.map_err(|error| launch.fail(&error.to_string(), None)).ok()?;
     warn_of_weak_peer_tls(launch, &config);
     Some(config)
 }
@@ -126,7 +129,7 @@ async fn start(
     config: &EngineConfig,
 ) -> Result<Node, (String, Option<String>)> {
     let prepared = Box::pin(launch.prepare(host, config)).await;
-    prepared.map_err(|error| (error, None))?;
+    prepared.map_err(|error| (error.to_string(), None))?;
     let started = Node::launch(holdfast_node::supervised(host), config.clone()).await;
     started.map_err(|error| (error.to_string(), error.advice()))
 }
@@ -136,10 +139,10 @@ pub async fn live(host: Host, launch: impl Launch) -> ExitCode {
     // From here on, a signal starts a graceful shutdown instead of killing the process.
     let mut stop = std::pin::pin!(stop_signal());
     let mut hangups = hangups();
-    let Some(written) = Box::pin(configuration(&host, &launch)).await else {
+    let Some(initial) = Box::pin(configuration(&host, &launch)).await else {
         return ExitCode::from(2);
     };
-    let mut config = written.clone();
+    let mut config = initial.clone();
     reserve_descriptors(&mut config, raise_open_files());
     limit_memory(&mut config);
     make_files_private();
@@ -164,9 +167,9 @@ pub async fn live(host: Host, launch: impl Launch) -> ExitCode {
             "READY=1\nSTATUS=serving clients at {}",
             node.address()
         ));
-        let reloads = reload(&host, &launch, &written, &node, &mut config, &mut hangups);
+        let reloads = reload(&host, &launch, &initial, &node, &mut config, &mut hangups);
         let announced = async {
-            launch.announce(&node, &written).await;
+            launch.announce(&node, &initial).await;
             std::future::pending().await
         };
         let background = Box::pin(first(announced, reloads));
@@ -214,11 +217,11 @@ async fn until_failure(
     }
 }
 
-/// Reloads the configuration on each SIGHUP. `written` is the configuration at startup; `running` is kept up to date.
+/// Reloads the configuration on each SIGHUP. `initial` is the configuration at startup; `running` is kept up to date.
 async fn reload(
     host: &Host,
     launch: &impl Launch,
-    written: &EngineConfig,
+    initial: &EngineConfig,
     node: &Node,
     running: &mut EngineConfig,
     hangups: &mut Signal,
@@ -230,7 +233,7 @@ async fn reload(
                 tracing::error!("SIGHUP: {error}. The node keeps its previous settings")
             }
             Ok(newer) => {
-                let later = written.needs_restart(&newer);
+                let later = initial.needs_restart(&newer);
                 running.take_over(newer);
                 if later.is_empty() {
                     tracing::info!("SIGHUP: configuration reloaded")

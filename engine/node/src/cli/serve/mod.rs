@@ -93,26 +93,17 @@ pub struct Serve {
     pub log_format: LogFormat,
 }
 
-fn parse_peer(text: &str) -> Result<(u64, String), String> {
+#[derive(Debug, thiserror::Error)]
+#[error("expected ID=HOST:PORT, such as 2=10.0.0.2:7481")]
+struct InvalidPeer;
+
+fn parse_peer(text: &str) -> Result<(u64, String), InvalidPeer> {
     text.split_once('=')
         .and_then(|(id, address)| Some((id.parse().ok()?, address.to_owned())))
-        .ok_or_else(|| "expected ID=HOST:PORT, such as 2=10.0.0.2:7481".to_owned())
+        .ok_or(InvalidPeer)
 }
 
 impl Serve {
-    async fn config(&self, host: &Host) -> Result<EngineConfig, ConfigError> {
-        let (text, file) = match &self.config {
-            Some(file) => (read_config(host, file).await?, file.as_path()),
-            None => (String::new(), Path::new("")),
-        };
-        let settings = [settings(|warning| self.warn(warning)), self.set.clone()].concat();
-        let mut config = EngineConfig::parse_with(&text, file, &settings)?;
-        self.apply_to(&mut config)?;
-        config.validate()?;
-        resolve_paths(&mut config)?;
-        Ok(config)
-    }
-
     fn apply_to(&self, config: &mut EngineConfig) -> Result<(), ConfigError> {
         fn set<T: Clone>(target: &mut T, value: &Option<T>) {
             if let Some(value) = value {
@@ -156,8 +147,19 @@ impl Serve {
 }
 
 impl Launch for Serve {
-    async fn load(&self, host: &Host) -> Result<EngineConfig, String> {
-        self.config(host).await.map_err(|error| error.to_string())
+    type Error = ConfigError;
+
+    async fn load(&self, host: &Host) -> Result<EngineConfig, ConfigError> {
+        let (text, file) = match &self.config {
+            Some(file) => (read_config(host, file).await?, file.as_path()),
+            None => (String::new(), Path::new("")),
+        };
+        let settings = [settings(|warning| self.warn(warning)), self.set.clone()].concat();
+        let mut config = EngineConfig::parse_with(&text, file, &settings)?;
+        self.apply_to(&mut config)?;
+        config.validate()?;
+        resolve_paths(&mut config)?;
+        Ok(config)
     }
 
     fn log_format(&self) -> LogFormat {

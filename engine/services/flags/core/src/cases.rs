@@ -4,6 +4,7 @@ use crate::{
     Flag, FlagSet,
     logic::{Attribute, Comparison, Name, Node, Other, Side, Split, Versions, Weights},
     set::Rules,
+    unsupported::Unsupported,
     value::Val,
     version::Range,
 };
@@ -62,20 +63,6 @@ pub(crate) enum Test<'a> {
     Version(Range, Cow<'a, Version>),
 }
 
-type Unsupported = String;
-
-/// Returns the error for a library whose bucketing algorithm differs from the set's.
-pub(crate) fn drawn_otherwise(library: &str) -> Unsupported {
-    format!(
-        "the flag uses a different bucketing algorithm; set `\"$bucketing\": \"{library}\"` in the file to match this library"
-    )
-}
-
-/// Returns the error for a flag that depends on another flag, which the library cannot evaluate.
-pub(crate) fn needs(flag: &str) -> Unsupported {
-    format!("the flag depends on flag `{flag}`")
-}
-
 /// Returns the cases of a flag in flagd's format.
 ///
 /// # Errors
@@ -89,9 +76,9 @@ pub(crate) fn cases<'a>(set: &'a FlagSet, flag: &'a Flag) -> Result<Vec<Case<'a>
     match &flag.rules {
         Rules::None => reader.push(Condition::All(Vec::new()), Then::Variant(None))?,
         Rules::Logic(rules) => reader.collect(rules, Condition::All(Vec::new()))?,
-        Rules::Broken(_) => return Err("the flag's rules are invalid".to_owned()),
+        Rules::Broken(_) => return Err(Unsupported::InvalidRules),
         Rules::Unleash(_) | Rules::GrowthBook(_) => {
-            return Err(format!("the file is in {} format", set.format));
+            return Err(Unsupported::Format(set.format));
         }
     }
     Ok(reader.cases)
@@ -107,7 +94,7 @@ impl<'a> Reader<'a> {
     fn push(&mut self, when: Condition<'a>, then: Then<'a>) -> Result<(), Unsupported> {
         self.cases.push(Case { when, then });
         if self.cases.len() > MAX_CASES {
-            Err(format!("the rules have more than {MAX_CASES} cases"))
+            Err(Unsupported::TooManyCases { limit: MAX_CASES })
         } else {
             Ok(())
         }
@@ -131,24 +118,20 @@ impl<'a> Reader<'a> {
                     Some(Node::Attribute(attribute)) => match simple(attribute).as_deref() {
                         Some([name]) => name,
                         _ => {
-                            return Err("the percentage split is not keyed on a single attribute"
-                                .to_owned());
+                            return Err(Unsupported::SplitKey);
                         }
                     },
                     Some(_) => {
-                        return Err(
-                            "the percentage split is not keyed on a single attribute".to_owned()
-                        );
+                        return Err(Unsupported::SplitKey);
                     }
                 };
-                let shares = shares(self.flag, split, by)
-                    .ok_or("the percentage split has computed variants or weights")?;
+                let shares = shares(self.flag, split, by).ok_or(Unsupported::ComputedSplit)?;
                 self.push(when.clone(), Then::Split(shares))?;
                 self.push(when, Then::Variant(None))
             }
             node => match chosen(self.flag, node) {
                 Some(name) => self.push(when, Then::Variant(name)),
-                None => Err("the variant is computed".to_owned()),
+                None => Err(Unsupported::ComputedVariant),
             },
         }
     }
@@ -187,30 +170,27 @@ impl<'a> Reader<'a> {
                     test(attribute, Test::In(list.items().iter().collect()))?
                 }
                 [Node::Attribute(_), Node::List(_) | Node::Constants(_)] => {
-                    return Err("a rule uses a computed list".to_owned());
+                    return Err(Unsupported::ComputedList);
                 }
                 [Node::Value(Value::String(part)), Node::Attribute(haystack)] => {
                     test(haystack, Test::Contains(part))?
                 }
-                _ => return Err("a rule applies `in` to a computed value".to_owned()),
+                _ => return Err(Unsupported::ComputedMembership),
             },
             Node::Affix(side, parts) => match parts.as_ref() {
                 [
                     Node::Attribute(attribute),
                     Node::Value(Value::String(affix)),
                 ] => test(attribute, Test::Affix(*side, affix))?,
-                _ => return Err("a rule compares computed strings".to_owned()),
+                _ => return Err(Unsupported::ComputedStrings),
             },
             Node::Version(versions) => version(versions)?,
             Node::Attribute(attribute) => {
                 let name = simple(attribute).unwrap_or_default().join(".");
-                let hint = format!("{{\"==\": [{{\"var\": \"{name}\"}}, true]}}");
-                return Err(format!(
-                    "a rule uses `{name}` alone as a condition; write {hint} instead"
-                ));
+                return Err(Unsupported::BareAttribute(name));
             }
-            Node::VariantOf(name) => return Err(needs(name)),
-            _ => return Err("a rule uses an operator that the library does not support".to_owned()),
+            Node::VariantOf(name) => return Err(Unsupported::Dependency(name.to_string())),
+            _ => return Err(Unsupported::Operator),
         })
     }
 }
@@ -259,7 +239,7 @@ fn simple(attribute: &Attribute) -> Option<Vec<&str>> {
 }
 
 fn test<'a>(attribute: &'a Attribute, test: Test<'a>) -> Result<Condition<'a>, Unsupported> {
-    let path = simple(attribute).ok_or("an attribute has a computed name or a default value")?;
+    let path = simple(attribute).ok_or(Unsupported::ComputedAttribute)?;
     Ok(Condition::Test(path.join("."), test))
 }
 
@@ -272,12 +252,14 @@ fn compare<'a>(
         (Node::Attribute(attribute), constant) => (attribute, constant, false),
         (constant, Node::Attribute(attribute)) => (attribute, constant, true),
         (Node::Timestamp, _) | (_, Node::Timestamp) => {
-            return Err("a rule depends on the current time".to_owned());
+            return Err(Unsupported::CurrentTime);
         }
-        (Node::VariantOf(name), _) | (_, Node::VariantOf(name)) => return Err(needs(name)),
-        _ => return Err("a rule compares computed values".to_owned()),
+        (Node::VariantOf(name), _) | (_, Node::VariantOf(name)) => {
+            return Err(Unsupported::Dependency(name.to_string()));
+        }
+        _ => return Err(Unsupported::ComputedValues),
     };
-    let constant = value(constant).ok_or("a rule compares computed values")?;
+    let constant = value(constant).ok_or(Unsupported::ComputedValues)?;
     let range = match (comparison, is_turned) {
         (Comparison::Like | Comparison::Same, _) => Range::Same,
         (Comparison::Unlike | Comparison::Different, _) => Range::Other,
@@ -313,7 +295,7 @@ fn compare<'a>(
                 None => Ok(same),
             }
         }
-        _ => Err("a rule compares strings by order".to_owned()),
+        _ => Err(Unsupported::StringOrder),
     }
 }
 
@@ -321,7 +303,7 @@ fn compare<'a>(
 fn version(versions: &Versions) -> Result<Condition<'_>, Unsupported> {
     let (Node::Attribute(attribute), Other::Known(operand)) = (&versions.left, &versions.other)
     else {
-        return Err("a rule compares computed versions".to_owned());
+        return Err(Unsupported::ComputedVersions);
     };
     let is = |range, version: &Cow<'_, Version>| {
         let version = Cow::Owned(version.clone().into_owned());

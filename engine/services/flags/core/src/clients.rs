@@ -3,10 +3,10 @@
 use crate::{
     Flag, FlagSet, Format,
     bucket::Algorithm,
-    cases::{drawn_otherwise, needs},
     growthbook,
     set::Rules,
     unleash,
+    unsupported::Unsupported,
     value::{Val, is_wide},
 };
 use serde_json::{Map, Value, json};
@@ -85,7 +85,7 @@ impl FlagSet {
                 complete(file)
             }
             (Library::Unleash, _) => {
-                let (features, left_out) = self.written(unleash::write::feature);
+                let (features, left_out) = self.convert(unleash::write::feature);
                 let features: Vec<Value> =
                     features.into_iter().map(|(_, feature)| feature).collect();
                 Given {
@@ -94,7 +94,7 @@ impl FlagSet {
                 }
             }
             (Library::GrowthBook, _) => {
-                let (features, left_out) = self.written(growthbook::write::feature);
+                let (features, left_out) = self.convert(growthbook::write::feature);
                 Given {
                     file: json!({"status": 200, "features": Map::from_iter(features)}),
                     left_out,
@@ -102,7 +102,7 @@ impl FlagSet {
             }
             (Library::Flagd | Library::FlagdPython, _) => {
                 let mut own = by_name(&mut file);
-                let (_, left_out) = self.written(|set, flag| flagd(set, flag, library));
+                let (_, left_out) = self.convert(|set, flag| flagd(set, flag, library));
                 own.retain(|key, _| left_out.iter().all(|omitted| omitted.flag != *key));
                 let rules = own
                     .values_mut()
@@ -118,18 +118,18 @@ impl FlagSet {
     }
 
     /// Converts the enabled flags with `write`. Returns the converted flags and the omitted ones.
-    fn written(
+    fn convert(
         &self,
-        write: impl Fn(&FlagSet, &Flag) -> Result<Value, String>,
+        write: impl Fn(&FlagSet, &Flag) -> Result<Value, Unsupported>,
     ) -> (Vec<(String, Value)>, Vec<LeftOut>) {
         let mut all = Vec::new();
         let mut left_out = Vec::new();
         for flag in self.flags().filter(|flag| flag.is_on) {
             match write(self, flag) {
-                Ok(written) => all.push((flag.key.to_string(), written)),
+                Ok(feature) => all.push((flag.key.to_string(), feature)),
                 Err(reason) => left_out.push(LeftOut {
                     flag: flag.key.to_string(),
-                    reason,
+                    reason: reason.to_string(),
                 }),
             }
         }
@@ -275,23 +275,19 @@ fn texts(value: &mut Value) {
 }
 
 /// Checks that a flagd library would produce the same values.
-fn flagd(set: &FlagSet, flag: &Flag, library: Library) -> Result<Value, String> {
+fn flagd(set: &FlagSet, flag: &Flag, library: Library) -> Result<Value, Unsupported> {
     if matches!(flag.rules, Rules::Unleash(_) | Rules::GrowthBook(_)) {
-        return Err(format!("the file is in {} format", set.format));
+        return Err(Unsupported::Format(set.format));
     }
     if let Some(need) = flag.needs.first() {
-        return Err(needs(&need.flag));
+        return Err(Unsupported::Dependency(need.flag.to_string()));
     }
     // Conservatively checks all shared rules, including those that the flag does not use.
     let has_percentages = |rules: &str| rules.contains("\"fractional\"");
     let is_shared = flag.source.contains("\"$ref\"") && has_percentages(&set.shared_source);
     match has_percentages(&flag.source) || is_shared {
-        true if set.algorithm != Algorithm::Murmur3 => Err(drawn_otherwise("flagd")),
-        true if library == Library::FlagdPython => {
-            let reason = "the flag has a percentage split, and flagd's Python evaluator assigns different variants than the other \
-             evaluators: use server-side evaluation (ResolverType.RPC)";
-            Err(reason.to_owned())
-        }
+        true if set.algorithm != Algorithm::Murmur3 => Err(Unsupported::Bucketing("flagd")),
+        true if library == Library::FlagdPython => Err(Unsupported::PythonBucketing),
         _ => Ok(Value::Null),
     }
 }

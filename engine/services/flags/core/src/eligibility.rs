@@ -204,6 +204,17 @@ impl Eligibility {
     }
 }
 
+/// Returns the condition for reaching a flag's percentage splits: `true` if it has no conditions, and `false` if an
+/// experiment would have to name the rule that it replaces.
+pub fn eligibility(rules: &Value) -> Value {
+    let state = Eligibility {
+        own: layers(rules).last(),
+        ..Eligibility::default()
+    };
+    let selection = state.select(&[], &[]);
+    selection.map_or(false.into(), |selection| selection.condition)
+}
+
 /// Returns whether the targeting `new` serves a shipped variant to all users of the rules that it replaced, or `None` if
 /// it was not restricted to some rules. `shipped` is the targeting with the overlay, and `default` the new default variant.
 pub fn is_adopted(shipped: &Value, new: &Value, default: Option<&str>) -> Option<bool> {

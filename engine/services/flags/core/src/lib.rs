@@ -29,6 +29,7 @@ mod remote;
 mod set;
 mod source;
 mod unleash;
+mod unsupported;
 mod value;
 mod version;
 mod yaml;

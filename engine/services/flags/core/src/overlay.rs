@@ -3,8 +3,9 @@
 //! An overlay is `{"if": [condition, choice, rules below]}`. That of a shipped variant names its experiment in its
 //! condition, so the flag file alone says what was shipped.
 
-use crate::eligibility::Eligibility;
 use serde_json::{Value, json};
+
+pub use crate::eligibility::eligibility;
 
 /// The beginning of the first operand of a shipped variant's condition. A non-empty string is true.
 const MARKER: &str = "shipped by experiment ";
@@ -56,15 +57,4 @@ impl<'a> Shipped<'a> {
 /// Returns a flag's rules, followed by what remains as each shipped variant is removed. The last are the flag's own.
 pub fn layers(rules: &Value) -> impl Iterator<Item = Value> + use<> {
     std::iter::successors(Some(rules.clone()), |rules| Some(Shipped::of(rules)?.below))
-}
-
-/// Returns the condition for reaching a flag's percentage splits: `true` if it has no conditions, and `false` if an
-/// experiment would have to name the rule that it replaces.
-pub fn eligibility(rules: &Value) -> Value {
-    let state = Eligibility {
-        own: layers(rules).last(),
-        ..Eligibility::default()
-    };
-    let selection = state.select(&[], &[]);
-    selection.map_or(false.into(), |selection| selection.condition)
 }

@@ -1,30 +1,24 @@
 //! Operations that change a flag set.
 
 use super::{
-    WRITES, default_set,
+    definition::{Checked, FaultReply, check_nodes, read, read_stored},
     effects::{Policy, review},
-    live,
     read::find,
+    sets::{check_name, check_unprotected, default_set, newest},
 };
-use crate::{Command, Flags, FlagsError, LiveSet, drafts::is_protected};
+use crate::{Command, Flags, FlagsError, LiveSet, live::live, scopes::WRITES};
 use holdfast_api::{
-    Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, Typed, TypedResponse,
+    HandlerResult, Problem, ProblemKind as P, RequestContext, Typed, TypedResponse,
     backend::{COMMAND, READ},
     operations,
     table::{Operation, Reply},
 };
-use holdfast_flags::{Fault, FlagSet, switch, to_json};
-use holdfast_tables::Reader;
+use holdfast_flags::{FlagSet, switch};
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use std::{fmt::Write, sync::Arc};
 
-/// Maximum length of a set name, in bytes.
-const MAX_SET_BYTES: usize = 64;
-/// The data version from which nodes support all flag file features.
-const FULL_FORMAT_VERSION: u32 = 5;
 /// Maximum number of attempts to edit a set under concurrent changes.
 pub(super) const TRIES: usize = 10;
 /// The errors that a change to an existing set can return.
@@ -77,27 +71,6 @@ pub struct InForceReply {
     pub switched_on: Vec<String>,
     /// Warnings about parts of the file that are valid but may not behave as intended.
     pub doubts: Vec<FaultReply>,
-}
-
-/// An error or warning in a flag file.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-pub struct FaultReply {
-    /// The line number, starting at 1.
-    pub line: u64,
-    /// The path of the field.
-    pub field: String,
-    /// The message.
-    pub reason: String,
-}
-
-impl From<Fault> for FaultReply {
-    fn from(fault: Fault) -> FaultReply {
-        FaultReply {
-            line: fault.line as u64,
-            field: fault.field,
-            reason: fault.reason,
-        }
-    }
 }
 
 operations! {
@@ -247,91 +220,6 @@ pub(super) fn show_apply(reply: &InForceReply) -> String {
         let _ = writeln!(text, "warning: line {line}: {field}: {reason}");
     }
     text
-}
-
-pub(super) fn check_name(set: &str) -> Result<(), Problem> {
-    let is_right = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    if (1..=MAX_SET_BYTES).contains(&set.len()) && set.bytes().all(is_right) {
-        Ok(())
-    } else {
-        let detail =
-            format!("set: must consist of 1 to {MAX_SET_BYTES} letters, digits, `-`, `_` or `.`");
-        Err(Problem::bad_request(detail).with("field", "set"))
-    }
-}
-
-/// Rejects unapproved changes to a protected set.
-pub(super) async fn check_unprotected(
-    context: &RequestContext<'_>,
-    set: &str,
-) -> Result<(), Problem> {
-    let name = set.to_owned();
-    let read = move |reader: Reader<'_>| is_protected(reader, &name);
-    let is_protected = context.backend.read_tables(Consistency::Linearizable, read);
-    if is_protected.await? {
-        Err(Problem::new(
-            P::WrongStatus,
-            format!(
-                "flag set `{set}` is protected: create a draft with `engine flags propose FILE` and have another user approve it"
-            ),
-        ))
-    } else {
-        Ok(())
-    }
-}
-
-/// A flag file as JSON, its flags, and its warnings.
-pub(super) type Checked = (String, FlagSet, Vec<FaultReply>);
-
-/// Parses a new flag file, which may have warnings but no errors.
-pub(super) fn read(definition: &str) -> Result<Checked, Problem> {
-    check(definition, |finding| finding)
-}
-
-/// Parses a previously accepted file. Audit findings are warnings, so that they never block a kill switch or rollback.
-pub(super) fn read_stored(definition: &str) -> Result<Checked, Problem> {
-    check(definition, |finding| Fault {
-        is_doubt: true,
-        ..finding
-    })
-}
-
-fn check(definition: &str, grade: fn(Fault) -> Fault) -> Result<Checked, Problem> {
-    let definition = to_json(definition).map_err(|fault| invalid_file(vec![fault]))?;
-    let (flags, mut faults) =
-        FlagSet::read(&definition).map_err(|fault| invalid_file(vec![fault]))?;
-    faults.extend(flags.audit(&definition).into_iter().map(grade));
-
-    let (warnings, faults): (Vec<Fault>, Vec<Fault>) =
-        faults.into_iter().partition(|fault| fault.is_doubt);
-    if !faults.is_empty() {
-        return Err(invalid_file(faults));
-    }
-    let warnings = warnings.into_iter().map(FaultReply::from).collect();
-    Ok((definition.into_owned(), flags, warnings))
-}
-
-/// Checks that all nodes can read a flag set.
-pub(super) async fn check_nodes(
-    context: &RequestContext<'_>,
-    flags: &FlagSet,
-) -> Result<(), Problem> {
-    if flags.is_plain() {
-        return Ok(());
-    }
-    let known = context.backend.tables.require(FULL_FORMAT_VERSION).await;
-    known.map_err(|error| context.backend.not_applied(error))
-}
-
-/// Returns the problem for a rejected flag file, listing all errors.
-fn invalid_file(faults: Vec<Fault>) -> Problem {
-    let messages: Vec<String> = faults.iter().take(20).map(Fault::to_string).collect();
-    let more = match faults.len() - messages.len() {
-        0 => String::new(),
-        more => format!("; and {more} more"),
-    };
-    let faults: Vec<FaultReply> = faults.into_iter().map(FaultReply::from).collect();
-    Problem::bad_request(format!("{}{more}", messages.join("; "))).with("faults", json!(faults))
 }
 
 async fn apply(
@@ -496,15 +384,6 @@ async fn try_switch(
             applied => return applied,
         }
     }
-}
-
-pub(super) async fn newest(
-    context: &RequestContext<'_>,
-    set: &str,
-) -> Result<Arc<LiveSet>, Problem> {
-    let live = live(context.parts);
-    live.ask().await?;
-    live.set(set, None).await
 }
 
 const fn switching<T: Typed>(id: &'static str, summary: &'static str) -> Operation {

@@ -1,6 +1,7 @@
 //! Reads for editors: the names of the flag sets, and the targeting rules of one flag.
 
-use super::{READS, default_set, live, read::find};
+use super::{read::find, sets::default_set};
+use crate::{live::live, scopes::READS};
 use holdfast_api::{
     HandlerResult, Problem, ProblemKind as P, RequestContext, backend::READ, operations,
     table::Operation,

@@ -1,6 +1,7 @@
 //! Reports which flags are withheld from client libraries that evaluate locally.
 
-use super::{READS, live, read::ListFlagsRequest};
+use super::read::ListFlagsRequest;
+use crate::{live::live, scopes::READS};
 use holdfast_api::{
     HandlerResult, ProblemKind as P, RequestContext, TypedResponse, backend::READ, operations,
     table::Operation,

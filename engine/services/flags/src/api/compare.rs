@@ -1,11 +1,10 @@
 //! Compares a flag file with the active version.
 
 use super::{
-    WRITES,
-    apply::{newest, read},
-    default_set, live,
+    definition::read,
+    sets::{default_set, newest},
 };
-use crate::holds;
+use crate::{holds, live::live, scopes::WRITES};
 use holdfast_api::{
     HandlerResult, Problem, ProblemKind as P, RequestContext, TypedResponse,
     backend::READ,

@@ -3,8 +3,8 @@
 use super::{
     DraftReply, InForceReply,
     apply::{ApplyFile, ApplyFileRequest, Restore, RestoreRequest},
-    default_set,
     drafts::{ProposeFile, ProposeFileRequest},
+    sets::default_set,
 };
 use holdfast_api::operations;
 use schemars::JsonSchema;

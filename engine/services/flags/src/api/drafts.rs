@@ -1,17 +1,18 @@
 //! Drafts: flag files that await approval.
 
 use super::{
-    ComparedReply, WRITES,
-    apply::{
-        InForceReply, OF_CHANGES, check_name, check_nodes, read, read_stored, show_apply,
-        switched_on, to_problem,
-    },
+    ComparedReply,
+    apply::{InForceReply, OF_CHANGES, show_apply, switched_on, to_problem},
     compare::{Compare, compare},
-    default_set,
+    definition::{check_nodes, read, read_stored},
     effects::{self, Policy},
+    read::find,
+    sets::{check_name, default_set},
 };
 use crate::{
     drafts::{self, Command, Draft, DraftError, Drafts, Outcome},
+    live::live,
+    scopes::{READS, WRITES},
     service,
 };
 use holdfast_api::{
@@ -150,7 +151,7 @@ operations! {
     ListDrafts: ListDraftsRequest => DraftsReply, at ProposeFile::PATH, by list_drafts,
         Operation::read::<Self>(
             "flagsDrafts",
-            super::READS,
+            READS,
             "List drafts awaiting approval",
             "The drafts.",
         )
@@ -162,7 +163,7 @@ operations! {
     Review: DraftRequest => ReviewReply, at "/v1/flags/drafts/{draft}", by review,
         Operation::read::<Self>(
             "flagsReview",
-            super::READS,
+            READS,
             "Show a draft and how it would change evaluations",
             "The draft.",
         )
@@ -324,7 +325,7 @@ async fn approve(
     request: DraftRequest,
 ) -> HandlerResult<InForceReply> {
     check_access(&context, request.draft).await?;
-    let before = super::live(context.parts).sets().await?;
+    let before = live(context.parts).sets().await?;
     let command = Command::Approve {
         draft: request.draft,
         by: context.identity.actor.to_string(),
@@ -339,8 +340,8 @@ async fn approve(
         unreachable!("an approval applies a version");
     };
     // Refresh so that the next read on this node sees the change.
-    let _ = super::live(context.parts).set(&set, Some(version)).await;
-    let applied = super::read::find(&context, &set, Some(version)).await?;
+    let _ = live(context.parts).set(&set, Some(version)).await;
+    let applied = find(&context, &set, Some(version)).await?;
     let (_, flags, warnings) = read_stored(&applied.definition)?;
     let switched_on = switched_on(before.get(&set), &flags);
     let reply = InForceReply {

@@ -1,14 +1,13 @@
 //! Operations that edit one flag, without a flag file.
 
 use super::{
-    InForceReply, WRITES,
-    apply::{
-        OF_CHANGES, TRIES, apply_reviewed, check_name, check_unprotected, newest, or_replay,
-        read_stored, show_apply,
-    },
-    default_set,
+    InForceReply,
+    apply::{OF_CHANGES, TRIES, apply_reviewed, or_replay, show_apply},
+    definition::read_stored,
     effects::Policy,
+    sets::{check_name, check_unprotected, default_set, newest},
 };
+use crate::scopes::WRITES;
 use holdfast_api::{
     HandlerResult, Problem, ProblemKind as P, RequestContext, Typed, operations,
     table::{Operation, Reply},

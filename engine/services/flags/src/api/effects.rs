@@ -1,11 +1,10 @@
 //! Finds what a change would do besides the obvious: undo a shipped variant, or take a flag away from a library.
 
 use super::{
-    FaultReply,
-    apply::{Checked, newest, read_stored},
-    live,
+    definition::{Checked, FaultReply, read_stored},
+    sets::newest,
 };
-use crate::{LiveSet, export::Export};
+use crate::{LiveSet, export::Export, live::live};
 use holdfast_api::{Problem, ProblemKind as P, RequestContext};
 use holdfast_flags::{
     Flag, FlagSet, Library,

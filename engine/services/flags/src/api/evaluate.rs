@@ -1,6 +1,7 @@
 //! Operations that evaluate a flag and explain the result.
 
-use super::{READS, default_set, live};
+use super::sets::default_set;
+use crate::{live::live, scopes::READS};
 use holdfast_api::{
     Problem, ProblemKind as P, RequestContext, Typed, TypedResponse, backend::READ, operations,
     table::Operation,

@@ -5,17 +5,21 @@ mod browse;
 mod clients;
 mod compare;
 mod compat;
+mod definition;
 mod drafts;
 mod edit;
 mod effects;
 mod evaluate;
 mod read;
+mod sets;
 mod usage;
 
-pub use apply::{FaultReply, InForceReply, SwitchOff, SwitchOn, SwitchRequest};
+pub use crate::scopes::{EVALUATES, READS, WRITES};
+pub use apply::{InForceReply, SwitchOff, SwitchOn, SwitchRequest};
 pub use clients::{Clients, ClientsReply, LeftOutReply};
 pub use compare::{Compare, CompareRequest, ComparedReply, DifferenceReply, MoveReply};
 pub use compat::{Apply, ApplyRequest, Propose, ProposeRequest, Rollback, RollbackRequest};
+pub use definition::FaultReply;
 pub use drafts::{
     Approve, DraftReply, DraftRequest, DraftsReply, ListDrafts, Protect, ProtectRequest, Review,
     ReviewReply, Unprotect, Withdraw,
@@ -27,14 +31,14 @@ pub use read::{
 };
 
 use crate::{
-    DEFAULT_SET, Drafts, Flags, LiveFlags, grpc::with_flagd, holds::Holds, libraries::PATHS,
+    Drafts, Flags, LiveFlags, grpc::with_flagd, holds::Holds, libraries::PATHS,
     usage_tables::UsageTables,
 };
 use apply::{ApplyFile, Restore};
 use browse::{ListSets, ShowTargeting};
 use drafts::ProposeFile;
 use edit::{Create, SetPercentage};
-use holdfast_api::{Parts, Scope, launch::Manifest, table::Service, typed_paths};
+use holdfast_api::{launch::Manifest, table::Service, typed_paths};
 use usage::{ListStale, ShowUsage};
 
 holdfast_api::export_service!(DEFINITION);
@@ -88,19 +92,3 @@ const DEFINITION: Service = Service {
     }),
     page: Some(include_str!("../console.js")),
 };
-
-/// The scope of evaluations that reveal no rules. [`READS`] includes it.
-pub const EVALUATES: Scope = Scope::new("flags:evaluate");
-/// The scope of reads.
-pub const READS: Scope = Scope::new("flags:read");
-/// The scope of changes.
-pub const WRITES: Scope = Scope::new("flags:write");
-
-fn default_set() -> String {
-    DEFAULT_SET.to_owned()
-}
-
-/// Returns this node's in-memory flags.
-pub(crate) fn live(parts: &Parts) -> &LiveFlags {
-    parts.get().expect("every node has flags")
-}

@@ -1,8 +1,9 @@
 //! Flag files and their history.
 
-use super::{READS, default_set, live};
+use super::sets::default_set;
 use crate::{
-    live::no_set,
+    live::{live, no_set},
+    scopes::READS,
     service::{self, Applied, definition_of},
 };
 use holdfast_api::{

@@ -1,8 +1,13 @@
 //! Reports how often flags are evaluated, and which are stale.
 
-use super::{READS, apply::newest, default_set, live, read::ListFlagsRequest};
+use super::{
+    read::ListFlagsRequest,
+    sets::{default_set, newest},
+};
 use crate::{
     DEFAULT_SET, LiveSet,
+    live::live,
+    scopes::READS,
     service::{self, MAX_VERSIONS},
     usage_tables::{self, Stored},
 };

@@ -1,9 +1,10 @@
 //! GrowthBook's SDK endpoints. The client key is the name of a set.
 
 use crate::{
-    api::live,
-    audience::{EventFormat, listen},
+    events::listen,
+    live::live,
     ofrep::{finish, json_body, tagged},
+    subscribers::EventFormat,
 };
 use holdfast_api::{
     Problem, ProblemKind, Query, ReplyBody, call::json_reply, events::last_event_id, table::Call,

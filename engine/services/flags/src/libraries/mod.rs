@@ -7,9 +7,9 @@ mod growthbook;
 mod unleash;
 
 use crate::{
-    api::READS,
     connect,
     ofrep::{self, operation},
+    scopes::READS,
 };
 use holdfast_api::table::{Access, Operation, Path, Run};
 use http::Method;

@@ -2,7 +2,7 @@
 
 use crate::{
     LiveSet,
-    api::live,
+    live::live,
     ofrep::{finish, json_body, selected, tagged},
     usage_tables::Counts,
 };

@@ -19,7 +19,7 @@ const TURN: Duration = Duration::from_secs(1);
 /// The interval for polling the child process.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The interval for polling the lock's key.
-const KEY_LOOK: Duration = Duration::from_millis(250);
+const KEY_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Acquire a lock and hold it while a command runs, or until Ctrl-C.
 ///
@@ -168,7 +168,7 @@ impl Lock {
 /// Completes when the lock's key is deleted.
 async fn deletion(host: &Host, client: &Client, lock: &LockReply) {
     loop {
-        host.sleep(KEY_LOOK).await;
+        host.sleep(KEY_POLL_INTERVAL).await;
         let found = client.get(&lock.key.0, None, Consistency::Linearizable);
         // If the read fails, rely on the lease to detect a lost lock.
         if let Ok(found) = found.await

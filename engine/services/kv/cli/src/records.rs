@@ -35,11 +35,11 @@ struct Record<'a> {
     #[serde(alias = "Key")]
     key: Option<String>,
     key_base64: Option<String>,
-    #[serde(alias = "Value", borrow, default, deserialize_with = "even_null")]
+    #[serde(alias = "Value", borrow, default, deserialize_with = "nullable_raw")]
     value: Option<&'a RawValue>,
     value_base64: Option<String>,
     /// Present only in Consul exports, whose values are in base64.
-    #[serde(alias = "Flags", borrow, default, deserialize_with = "even_null")]
+    #[serde(alias = "Flags", borrow, default, deserialize_with = "nullable_raw")]
     flags: Option<&'a RawValue>,
     #[serde(alias = "Namespace")]
     namespace: Option<String>,
@@ -54,44 +54,73 @@ struct Record<'a> {
     more: bool,
 }
 
+/// The reason that a record cannot be imported.
+#[derive(Debug, thiserror::Error)]
+enum RecordError {
+    #[error("{}", without_position(.0))]
+    Json(#[from] serde_json::Error),
+    #[error("`{0}` is not valid base64")]
+    Base64(&'static str),
+    #[error("the export is truncated: export again without a limit")]
+    Truncated,
+    #[error("namespaces are not supported: export each one separately and use its name as a key prefix")]
+    Namespace,
+    #[error("this is output of `--json` or the REST API, not of `engine kv export`")]
+    ApiOutput,
+    #[error("expected either `key` or `key_base64`")]
+    KeyField,
+    #[error("expected either `value` or `value_base64`")]
+    ValueField,
+    #[error("the key is empty")]
+    EmptyKey,
+    #[error("expected an object such as {{\"key\":\"a\",\"value\":\"b\"}}")]
+    NotAnObject,
+}
+
+/// Omits the position from a message, because it is relative to the record rather than the file.
+fn without_position(error: &serde_json::Error) -> String {
+    let message = error.to_string();
+    message.split(" at line ").next().unwrap_or_default().to_owned()
+}
+
 /// The encoding of a record's keys.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Keys {
+enum KeyEncoding {
     Text,
     Base64,
 }
 
-fn even_null<'de, D: serde::Deserializer<'de>>(de: D) -> Result<Option<&'de RawValue>, D::Error> {
+fn nullable_raw<'de, D: serde::Deserializer<'de>>(de: D) -> Result<Option<&'de RawValue>, D::Error> {
     Deserialize::deserialize(de).map(Some)
 }
 
 impl Record<'_> {
-    fn add_to(self, parsed: &mut Parsed) -> Result<(), String> {
+    fn add_to(self, parsed: &mut Parsed) -> Result<(), RecordError> {
         if self.header.is_none() {
-            return self.add_pair(Keys::Text, parsed);
+            return self.add_pair(KeyEncoding::Text, parsed);
         }
         if self.more {
-            return Err("the export is truncated: export again without a limit".to_owned());
+            return Err(RecordError::Truncated);
         }
         let before = parsed.pairs.len();
         parsed.pairs.reserve(self.kvs.len());
         for json in self.kvs {
             let record: Record<'_> =
-                serde_json::from_str(json.get()).map_err(|error| error.to_string())?;
-            record.add_pair(Keys::Base64, parsed)?;
+                serde_json::from_str(json.get())?;
+            record.add_pair(KeyEncoding::Base64, parsed)?;
         }
         let added = &parsed.pairs[before..];
         parsed.lacks_values |= !added.is_empty() && added.iter().all(|(_, value)| value.is_empty());
         Ok(())
     }
 
-    fn add_pair(self, keys: Keys, parsed: &mut Parsed) -> Result<(), String> {
+    fn add_pair(self, encoding: KeyEncoding, parsed: &mut Parsed) -> Result<(), RecordError> {
         if self
             .namespace
             .as_deref()
             .is_some_and(|name| !["", "default"].contains(&name))
         {
-            return Err("namespaces are not supported: export each one separately and use its name as a key prefix".to_owned());
+            return Err(RecordError::Namespace);
         }
         for (field, label) in [
             (self.flags, "flags, which are not imported"),
@@ -104,28 +133,28 @@ impl Record<'_> {
                 *parsed.dropped.entry(label).or_default() += 1;
             }
         }
-        let decoded = |name: &str, text: &str| {
+        let decoded = |name: &'static str, text: &str| {
             BASE64
                 .decode(text)
-                .map_err(|_| format!("`{name}` is not valid base64"))
+                .map_err(|_| RecordError::Base64(name))
         };
-        let is_etcd = keys == Keys::Base64;
+        let is_etcd = encoding == KeyEncoding::Base64;
         if !is_etcd && self.mod_revision.is_some() || !self.kvs.is_empty() {
             return Err(
-                "this is output of `--json` or the REST API, not of `engine kv export`".to_owned(),
+                RecordError::ApiOutput,
             );
         }
         let key = match (self.key, self.key_base64) {
             (Some(key), None) if is_etcd => decoded("key", &key)?,
             (Some(key), None) => key.into_bytes(),
             (None, Some(key)) => decoded("key_base64", &key)?,
-            _ => return Err("expected either `key` or `key_base64`".to_owned()),
+            _ => return Err(RecordError::KeyField),
         };
         let value = match (self.value.map(RawValue::get), self.value_base64) {
             (Some("null"), None) if is_etcd || self.flags.is_some() => Vec::new(),
             (Some(json), None) if !json.starts_with('"') => json.as_bytes().to_vec(),
             (Some(json), None) => {
-                let text: String = serde_json::from_str(json).map_err(|error| error.to_string())?;
+                let text: String = serde_json::from_str(json)?;
                 if is_etcd || self.flags.is_some() {
                     decoded("value", &text)?
                 } else {
@@ -134,10 +163,10 @@ impl Record<'_> {
             }
             (None, Some(value)) => decoded("value_base64", &value)?,
             (None, None) if is_etcd => Vec::new(),
-            _ => return Err("expected either `value` or `value_base64`".to_owned()),
+            _ => return Err(RecordError::ValueField),
         };
         if key.is_empty() {
-            return Err("the key is empty".to_owned());
+            return Err(RecordError::EmptyKey);
         }
         // Without spare capacity, each `Bytes` needs only one allocation.
         let [key, value] = [key, value].map(|bytes| Bytes::from(bytes.into_boxed_slice()));
@@ -159,16 +188,15 @@ pub fn parse(text: &str) -> Result<Parsed, String> {
             all.into_iter().map(RawValue::get).collect()
         }) {
             let added = if json.starts_with('{') {
-                serde_json::from_str::<Record<'_>>(json).map_err(|error| error.to_string())
+                serde_json::from_str::<Record<'_>>(json).map_err(RecordError::Json)
             } else {
-                Err("expected an object such as {\"key\":\"a\",\"value\":\"b\"}".to_owned())
+                Err(RecordError::NotAnObject)
             };
             added
                 .and_then(|record| record.add_to(&mut parsed))
-                .map_err(|reason| {
+                .map_err(|error| {
                     let before = &text[..json.as_ptr().addr() - text.as_ptr().addr()];
-                    let reason = reason.split(" at line ").next().unwrap_or_default();
-                    format!("line {}: {reason}", before.matches('\n').count() + 1)
+                    format!("line {}: {error}", before.matches('\n').count() + 1)
                 })?;
         }
     }

@@ -1,6 +1,7 @@
 //! Parses etcd's configuration file. Its keys are flag names, except in the two TLS sections.
 
 use super::{
+    error::FlagError,
     flags::{Flags, hint},
     table::{Flag, Kind},
 };
@@ -13,47 +14,48 @@ const SECTIONS: [(&str, &str); 2] = [
     ("peer-transport-security", "peer-"),
 ];
 
+impl Flags {
+    /// Returns the effective flags: those of the configuration file if there is one, otherwise these. `read` returns a
+    /// file's text. Fails if a flag is unsupported.
+    pub fn effective(&self, read: fn(&str) -> Result<String, String>) -> Result<Flags, String> {
+        let mut flags = match self.text("config-file") {
+            None => self.clone(),
+            Some(path) => {
+                let text = read(path).map_err(|reason| format!("{path}: {reason}"))?;
+                let mut flags = parse(&text, path)?;
+                flags.supersede(self);
+                flags
+            }
+        };
+        flags.expand_feature_gates()?;
+        let errors = flags.unsupported();
+        if errors.is_empty() {
+            Ok(flags)
+        } else {
+            Err(errors.join("\n"))
+        }
+    }
+}
+
 /// Parses a configuration file. `file` is its name in error messages.
 pub fn parse(text: &str, file: &str) -> Result<Flags, String> {
     let mut events = Vec::new();
     for event in Parser::new_from_str(text.trim_start_matches('\u{feff}')) {
-        let (event, span) = event.map_err(|error| {
-            let line = error.marker().line();
-            format!("{file}:{line}: invalid YAML: {}", error.info())
+        let (event, span) = event.map_err(|error| FlagError::Syntax {
+            file: file.to_owned(),
+            line: error.marker().line(),
+            reason: format!("invalid YAML: {}", error.info()),
         })?;
         events.push((event, span.start.line()));
     }
-    let mut reader = Reader {
+    let reader = Reader {
         events: events.into_iter(),
         line: 1,
         file,
         anchors: BTreeMap::new(),
         flags: Flags::default(),
     };
-    let mut has_keys = false;
-    loop {
-        match reader.next() {
-            Event::StreamEnd => {
-                let empty = format!("{file} is empty; using the defaults");
-                reader.flags.warnings.extend((!has_keys).then_some(empty));
-                return Ok(reader.flags);
-            }
-            Event::StreamStart | Event::DocumentStart(_) | Event::DocumentEnd => {}
-            Event::Scalar(text, style, ..) if is_null(&text, style) => {}
-            Event::MappingStart(..) if has_keys => {
-                return Err(reader.fault("unexpected second YAML document"));
-            }
-            Event::MappingStart(..) => {
-                has_keys = true;
-                reader.mapping(None)?;
-            }
-            _ => {
-                return Err(
-                    reader.fault("expected a YAML mapping with one `flag: value` line per flag")
-                );
-            }
-        }
-    }
+    Ok(reader.document()?)
 }
 
 struct Reader<'a> {
@@ -72,17 +74,48 @@ impl<'a> Reader<'a> {
         event
     }
 
-    fn fault(&self, reason: &str) -> String {
-        format!("{}:{}: {reason}", self.file, self.line)
+    fn error(&self, reason: impl Into<String>) -> FlagError {
+        FlagError::Syntax {
+            file: self.file.to_owned(),
+            line: self.line,
+            reason: reason.into(),
+        }
     }
 
+    fn document(mut self) -> Result<Flags, FlagError> {
+    let mut has_keys = false;
+    loop {
+        match self.next() {
+            Event::StreamEnd => {
+                let empty = format!("{} is empty; using the defaults", self.file);
+                self.flags.warnings.extend((!has_keys).then_some(empty));
+                return Ok(self.flags);
+            }
+            Event::StreamStart | Event::DocumentStart(_) | Event::DocumentEnd => {}
+            Event::Scalar(text, style, ..) if is_null(&text, style) => {}
+            Event::MappingStart(..) if has_keys => {
+                return Err(self.error("unexpected second YAML document"));
+            }
+            Event::MappingStart(..) => {
+                has_keys = true;
+                self.mapping(None)?;
+            }
+            _ => {
+                return Err(
+                    self.error("expected a YAML mapping with one `flag: value` line per flag")
+                );
+            }
+        }
+    }
+}
+
     /// Parses the top-level keys, or those of a section whose flags begin with `prefix`.
-    fn mapping(&mut self, prefix: Option<&str>) -> Result<(), String> {
+    fn mapping(&mut self, prefix: Option<&str>) -> Result<(), FlagError> {
         loop {
             let key = match self.next() {
                 Event::MappingEnd => return Ok(()),
                 Event::Scalar(key, ..) => key,
-                _ => return Err(self.fault("a key must be a flag name")),
+                _ => return Err(self.error("a key must be a flag name")),
             };
             let section = SECTIONS.iter().find(|(name, _)| *name == key);
             match section.filter(|_| prefix.is_none()) {
@@ -92,7 +125,7 @@ impl<'a> Reader<'a> {
                     Event::Scalar(text, style, ..) if is_null(&text, style) => {}
                     _ => {
                         return Err(
-                            self.fault(&format!("`{key}` must be followed by indented keys"))
+                            self.error(format!("`{key}` must be followed by indented keys"))
                         );
                     }
                 },
@@ -100,19 +133,19 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn flag(&mut self, key: &str, prefix: Option<&str>) -> Result<(), String> {
+    fn flag(&mut self, key: &str, prefix: Option<&str>) -> Result<(), FlagError> {
         let name = match (prefix, key) {
             (Some(""), "allowed-hostname") => "client-cert-allowed-hostname".to_owned(),
             (Some(prefix), "allowed-cn" | "allowed-hostname") => format!("{prefix}cert-{key}"),
             _ => format!("{}{key}", prefix.unwrap_or_default()),
         };
         let Some(flag) = Flag::named(&name).filter(|flag| flag.name != "config-file") else {
-            return Err(self.fault(&format!("unknown key `{key}`{}", hint(key, ""))));
+            return Err(self.error(format!("unknown key `{key}`{}", hint(key, ""))));
         };
         if self.flags.has(flag) {
-            return Err(self.fault(&format!("duplicate key `{key}`")));
+            return Err(self.error(format!("duplicate key `{key}`")));
         }
-        let origin = self.fault(key);
+        let origin = format!("{}:{}: {key}", self.file, self.line);
         let event = self.next();
         let text = match event {
             Event::SequenceStart(..) => self.list()?,
@@ -126,10 +159,10 @@ impl<'a> Reader<'a> {
             (Kind::Time, _) if text.parse::<u64>().is_ok() => format!("{text}ns"),
             _ => text,
         };
-        self.flags.set(flag, &text, origin)
+        self.flags.insert(flag, &text, origin)
     }
 
-    fn list(&mut self) -> Result<String, String> {
+    fn list(&mut self) -> Result<String, FlagError> {
         let mut parts = Vec::new();
         loop {
             match self.next() {
@@ -139,7 +172,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn scalar(&mut self, event: Event<'_>) -> Result<String, String> {
+    fn scalar(&mut self, event: Event<'_>) -> Result<String, FlagError> {
         let text = match event {
             Event::Scalar(text, style, anchor, _) => {
                 let text = if is_null(&text, style) {
@@ -154,7 +187,7 @@ impl<'a> Reader<'a> {
             _ => None,
         };
         text.ok_or_else(|| {
-            self.fault("expected a scalar or a list; check the indentation of this line")
+            self.error("expected a scalar or a list; check the indentation of this line")
         })
     }
 }

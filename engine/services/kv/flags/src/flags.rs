@@ -1,7 +1,7 @@
 //! Parses etcd's flags from the command line and the environment, following Go's conventions.
 
 use super::{
-    file,
+    error::FlagError,
     table::{Class, FEATURE_GATES, Flag, Kind},
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -74,7 +74,7 @@ impl Invocation {
                     .next()
                     .ok_or_else(|| format!("flag needs an argument: --{name}"))?,
             };
-            flags.set(flag, value, format!("--{name}"))?;
+            flags.insert(flag, value, format!("--{name}"))?;
         }
         for (name, value) in variables {
             flags.set_variable(name, value)?;
@@ -84,29 +84,21 @@ impl Invocation {
 }
 
 impl Flags {
-    /// Returns the effective flags: those of the configuration file if there is one, otherwise these. `read` returns a
-    /// file's text. Fails if a flag is unsupported.
-    pub fn effective(&self, read: fn(&str) -> Result<String, String>) -> Result<Flags, String> {
-        let mut flags = match self.text("config-file") {
-            None => self.clone(),
-            Some(path) => {
-                let text = read(path).map_err(|reason| format!("{path}: {reason}"))?;
-                let mut flags = file::parse(&text, path)?;
-                let others = self.values.iter();
-                let others = others.filter(|(name, _)| **name != "config-file");
-                let others: Vec<&str> = others.map(|(_, value)| &value.origin[..]).collect();
-                flags.warnings.extend_from_slice(&self.warnings);
-                flags.warnings.extend((!others.is_empty()).then(|| {
-                    let others = others.join(", ");
-                    format!(
-                        "as in etcd, these are ignored when a configuration file is used: {others}"
-                    )
-                }));
-                flags
-            }
-        };
-        flags.expand_feature_gates()?;
-        let errors: Vec<String> = flags
+        /// Takes over the warnings of `arguments`, and warns that these flags from a file replace them.
+    pub(crate) fn supersede(&mut self, arguments: &Flags) {
+        let others = arguments.values.iter();
+        let others = others.filter(|(name, _)| **name != "config-file");
+        let others: Vec<&str> = others.map(|(_, value)| &value.origin[..]).collect();
+        self.warnings.extend_from_slice(&arguments.warnings);
+        self.warnings.extend((!others.is_empty()).then(|| {
+            let others = others.join(", ");
+            format!("as in etcd, these are ignored when a configuration file is used: {others}")
+        }));
+    }
+
+    /// Returns a message for each given flag that is not supported.
+    pub(crate) fn unsupported(&self) -> Vec<String> {
+        self
             .specified()
             .filter_map(|(flag, value)| match flag.class {
                 Class::Refused { unless, reason } if !["", unless].contains(&&value.text[..]) => {
@@ -114,15 +106,10 @@ impl Flags {
                 }
                 _ => None,
             })
-            .collect();
-        if errors.is_empty() {
-            Ok(flags)
-        } else {
-            Err(errors.join("\n"))
-        }
+            .collect()
     }
 
-    fn expand_feature_gates(&mut self) -> Result<(), String> {
+    pub(crate) fn expand_feature_gates(&mut self) -> Result<(), FlagError> {
         let gates = Vec::from_iter(self.list("feature-gates").into_iter().map(str::to_owned));
         for gate in gates {
             let (name, value) = gate.split_once('=').unwrap_or((&gate, ""));
@@ -132,9 +119,9 @@ impl Flags {
             let Some(flag) = known.and_then(|(_, flag)| Flag::named(flag)) else {
                 let names = FEATURE_GATES.map(|(name, _)| name).join(", ");
                 let reason = format!("unknown feature gate `{name}` (available: {names})");
-                return Err(self.fault("feature-gates", &reason));
+                return Err(self.invalid("feature-gates", reason));
             };
-            self.set(flag, value.trim(), format!("feature gate {name}"))?;
+            self.insert(flag, value.trim(), format!("feature gate {name}"))?;
         }
         Ok(())
     }
@@ -172,9 +159,9 @@ impl Flags {
 
     /// Returns a flag's number, which must be positive.
     #[doc(hidden)]
-    pub fn count(&self, name: &str) -> Result<Option<u64>, String> {
+    pub fn positive(&self, name: &str) -> Result<Option<u64>, FlagError> {
         match self.number(name) {
-            Some(..=0) => Err(self.fault(name, "must be greater than zero")),
+            Some(..=0) => Err(self.invalid(name, "must be greater than zero")),
             number => Ok(number.map(i64::unsigned_abs)),
         }
     }
@@ -186,15 +173,21 @@ impl Flags {
 
     /// Formats an error about a flag's value, including where it was set.
     pub fn fault(&self, name: &str, reason: &str) -> String {
-        match self.values.get(name) {
-            Some(Value { text, origin }) => format!("{origin} is `{text}`: {reason}"),
-            None => format!("--{name}: {reason}"),
+        self.invalid(name, reason).to_string()
+    }
+
+    /// Returns an error about a flag's value, including where it was set.
+    #[doc(hidden)]
+    pub fn invalid(&self, name: &str, reason: impl ToString) -> FlagError {
+        let reason = reason.to_string();
+        match self.values.get(name).cloned() {
+            Some(Value { text, origin }) => FlagError::InvalidValue { origin, text, reason },
+            None => FlagError::InvalidDefault { name: name.to_owned(), reason },
         }
     }
 
     /// Type-checks and stores a value, replacing any earlier one.
-    #[doc(hidden)]
-    pub fn set(&mut self, flag: &'static Flag, text: &str, origin: String) -> Result<(), String> {
+    pub(crate) fn insert(&mut self, flag: &'static Flag, text: &str, origin: String) -> Result<(), FlagError> {
         let checked = match flag.kind {
             Kind::Text => Ok(text.to_owned()),
             Kind::Switch => switch(text).map(|on| on.to_string()).ok_or("true or false"),
@@ -209,7 +202,11 @@ impl Flags {
             },
         };
         let text =
-            checked.map_err(|expected| format!("{origin} is `{text}`: expected {expected}"))?;
+            checked.map_err(|expected| FlagError::InvalidValue {
+            origin: origin.clone(),
+            text: text.to_owned(),
+            reason: format!("expected {expected}"),
+        })?;
         self.values.insert(flag.name, Value { text, origin });
         Ok(())
     }
@@ -224,7 +221,7 @@ impl Flags {
         values.filter_map(|(name, value)| Some((Flag::named(name)?, value)))
     }
 
-    fn set_variable(&mut self, variable: &str, value: &str) -> Result<(), String> {
+    fn set_variable(&mut self, variable: &str, value: &str) -> Result<(), FlagError> {
         let Some(key) = variable.strip_prefix(PREFIX).filter(|_| !value.is_empty()) else {
             return Ok(());
         };
@@ -234,20 +231,15 @@ impl Flags {
             Flag::named(&name).filter(|_| key == key.to_ascii_uppercase() && !key.contains('-'))
         {
             if self.has(flag) {
-                return Err(format!(
-                    "conflicting environment variable {variable} is shadowed by the flag --{name}: remove one of the two"
-                ));
+                return Err(FlagError::ShadowedVariable { variable: variable.to_owned(), name });
             }
-            return self.set(flag, value, variable.to_owned());
+            return self.insert(flag, value, variable.to_owned());
         }
-        if FOREIGN.contains(&key) || is_of_kubernetes(variable) {
+        if FOREIGN.contains(&key) || is_kubernetes_variable(variable) {
             return Ok(());
         }
         if distance <= 1 + usize::from(name.len() >= 8) {
-            let meant = flag.variable();
-            return Err(format!(
-                "unknown environment variable {variable}: did you mean {meant}?"
-            ));
+            return Err(FlagError::UnknownVariable { variable: variable.to_owned(), suggestion: flag.variable() });
         }
         let warning = format!("unrecognized environment variable {variable}");
         self.warnings.push(warning);
@@ -256,7 +248,7 @@ impl Flags {
 }
 
 /// Whether this is a variable that Kubernetes sets for each service whose name begins with `etcd`.
-fn is_of_kubernetes(variable: &str) -> bool {
+fn is_kubernetes_variable(variable: &str) -> bool {
     variable.ends_with("_PORT")
         || variable.ends_with("_SERVICE_HOST")
         || variable.contains("_PORT_")

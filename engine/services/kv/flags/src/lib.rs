@@ -3,6 +3,7 @@
 //! configuration from them.
 
 mod compat;
+mod error;
 #[doc(hidden)]
 pub mod file;
 pub mod flags;
@@ -13,5 +14,7 @@ pub mod table;
 pub mod urls;
 
 pub use compat::*;
+#[doc(hidden)]
+pub use error::FlagError;
 pub use flags::{Flags, Invocation};
 pub use help::{help, version};

@@ -1,7 +1,7 @@
 //! The URLs in etcd's flags.
 
-use super::flags::Flags;
-use std::net::{Ipv4Addr, SocketAddr};
+use super::{error::FlagError, flags::Flags};
+use std::{net::{Ipv4Addr, SocketAddr}, str::FromStr};
 
 /// An `http` or `https` URL with a host and a port, and nothing else.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -11,29 +11,46 @@ pub struct Url {
     pub address: String,
 }
 
-impl Url {
-    pub fn parse(text: &str) -> Result<Url, String> {
+    /// The reason that a URL cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum UrlError {
+    #[error("Unix sockets are not supported")]
+    UnixSocket,
+    #[error("`{0}` must begin with http:// or https://")]
+    Scheme(String),
+    #[error("`{0}` must have a host and a port, and no path, as in http://10.0.0.1:2379")]
+    Authority(String),
+    #[error(
+        "expected IP in URL for binding ({0}): use an IP address of this machine, localhost or 0.0.0.0"
+    )]
+    NotBindable(Url),
+}
+
+impl FromStr for Url {
+    type Err = UrlError;
+
+    fn from_str(text: &str) -> Result<Url, UrlError> {
         let is_secure = match text.split_once("://") {
             Some(("http", _)) => false,
             Some(("https", _)) => true,
-            Some(("unix" | "unixs", _)) => return Err("Unix sockets are not supported".to_owned()),
-            _ => return Err(format!("`{text}` must begin with http:// or https://")),
+            Some(("unix" | "unixs", _)) => return Err(UrlError::UnixSocket),
+            _ => return Err(UrlError::Scheme(text.to_owned())),
         };
         match holdfast_kv::peer_address(text) {
             Some(address) if text.trim_end_matches('/').ends_with(&address) => {
                 Ok(Url { is_secure, address })
             }
-            _ => Err(format!(
-                "`{text}` must have a host and a port, and no path, as in http://10.0.0.1:2379"
-            )),
+            _ => Err(UrlError::Authority(text.to_owned())),
         }
     }
+}
 
+impl Url {
     /// Parses the URLs of a flag, removing duplicates.
-    pub fn all(flags: &Flags, name: &str) -> Result<Vec<Url>, String> {
+    pub fn from_flag(flags: &Flags, name: &str) -> Result<Vec<Url>, FlagError> {
         let mut urls = Vec::new();
         for text in flags.list(name) {
-            let url = Url::parse(text).map_err(|reason| flags.fault(name, &reason))?;
+            let url = Url::from_str(text).map_err(|error| flags.invalid(name, error))?;
             if !urls.contains(&url) {
                 urls.push(url);
             }
@@ -42,12 +59,10 @@ impl Url {
     }
 
     /// Returns the address to listen on.
-    fn socket(&self) -> Result<SocketAddr, String> {
+    fn socket(&self) -> Result<SocketAddr, UrlError> {
         let local = self.address.strip_prefix("localhost:");
         let local = local.and_then(|port| Some((Ipv4Addr::LOCALHOST, port.parse().ok()?).into()));
-        local.or(self.address.parse().ok()).ok_or_else(|| {
-            format!("expected IP in URL for binding ({self}): use an IP address of this machine, localhost or 0.0.0.0")
-        })
+        local.or(self.address.parse().ok()).ok_or_else(|| UrlError::NotBindable(self.clone()))
     }
 }
 
@@ -66,16 +81,16 @@ pub struct Listening {
 }
 
 impl Listening {
-    pub fn of(flags: &Flags, name: &str) -> Result<Listening, String> {
-        let urls = Url::all(flags, name)?;
+    pub fn from_flag(flags: &Flags, name: &str) -> Result<Listening, FlagError> {
+        let urls = Url::from_flag(flags, name)?;
         let is_secure = urls.iter().any(|url| url.is_secure);
         if urls.iter().any(|url| url.is_secure != is_secure) {
             let reason = "http and https cannot be mixed: these URLs share one TLS configuration";
-            return Err(flags.fault(name, reason));
+            return Err(flags.invalid(name, reason));
         }
         let mut sockets = Vec::new();
         for url in urls {
-            let socket = url.socket().map_err(|reason| flags.fault(name, &reason))?;
+            let socket = url.socket().map_err(|error| flags.invalid(name, error))?;
             if !sockets.contains(&socket) {
                 sockets.push(socket);
             }

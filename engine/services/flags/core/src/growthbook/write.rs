@@ -3,8 +3,9 @@
 use crate::{
     Flag, FlagSet,
     bucket::Algorithm,
-    cases::{Condition, Shares, Test, Then, cases, drawn_otherwise},
+    cases::{Condition, Shares, Test, Then, cases},
     logic::Side,
+    unsupported::Unsupported,
     value::{Val, is_wide},
     version::Range,
 };
@@ -17,7 +18,7 @@ const VERSION: &str = "^v?[0-9]+\\.[0-9]+\\.[0-9]+([-+][0-9A-Za-z.+-]+)?$";
 ///
 /// # Errors
 /// Returns the reason if these libraries cannot evaluate the flag.
-pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
+pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, Unsupported> {
     let value = |name: Option<&str>| {
         let name = name.or(flag.default.as_deref());
         name.and_then(|name| flag.variant(name))
@@ -40,7 +41,7 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
                 None => off.push(own),
             },
             Then::Split(_) if set.algorithm != Algorithm::GrowthBook => {
-                return Err(drawn_otherwise("growthbook"));
+                return Err(Unsupported::Bucketing("growthbook"));
             }
             Then::Split(Shares { by, parts, total }) => {
                 let fraction = |bucket: u32| f64::from(bucket) / f64::from(total);

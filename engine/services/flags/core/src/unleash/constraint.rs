@@ -137,6 +137,15 @@ enum Case {
     Folded,
 }
 
+/// The reason that a constraint never matches.
+#[derive(Debug, thiserror::Error)]
+enum ConstraintError {
+    #[error("never matches: `{value}` is not a valid {kind}")]
+    InvalidValue { value: String, kind: &'static str },
+    #[error("never matches: unknown operator `{0}`")]
+    UnknownOperator(String),
+}
+
 impl Constraint {
     /// Compiles constraints, and warns about those that can never match.
     pub fn all(files: Vec<ConstraintFile>, field: &str, notes: &mut Notes<'_>) -> Vec<Constraint> {
@@ -152,8 +161,8 @@ impl Constraint {
             {
                 notes.doubt(&field, INEXACT);
             }
-            constraint.unwrap_or_else(|reason| {
-                notes.doubt(&field, reason);
+            constraint.unwrap_or_else(|error| {
+                notes.doubt(&field, error.to_string());
                 Constraint {
                     field: "".into(),
                     test: Test::Never,
@@ -164,7 +173,7 @@ impl Constraint {
         read.collect()
     }
 
-    fn new(file: ConstraintFile) -> Result<Constraint, String> {
+    fn new(file: ConstraintFile) -> Result<Constraint, ConstraintError> {
         let values = file.values.unwrap_or_default().into_iter();
         let values: Vec<String> = values
             .map(|Text(value)| value.trim().to_owned())
@@ -176,7 +185,10 @@ impl Constraint {
         } else {
             Case::Exact
         };
-        let no = |kind: &str| format!("never matches: `{value}` is not a valid {kind}");
+        let invalid = |kind| ConstraintError::InvalidValue {
+            value: value.clone(),
+            kind,
+        };
         let (kind, range) = match file.operator.split_once('_') {
             Some((kind @ ("NUM" | "DATE" | "SEMVER"), range)) => (kind, comparison(range)),
             _ => ("", None),
@@ -187,24 +199,26 @@ impl Constraint {
             ("STR_ENDS_WITH", ..) => Test::Text(Part::End, values, case),
             ("STR_CONTAINS", ..) => Test::Text(Part::Any, values, case),
             (_, "NUM", Some(range)) => {
-                Test::Number(range, value.trim().parse().map_err(|_| no("number"))?)
+                Test::Number(range, value.trim().parse().map_err(|_| invalid("number"))?)
             }
-            (_, "DATE", Some(range)) => {
-                Test::Date(range, date(&value).ok_or_else(|| no("RFC 3339 timestamp"))?)
-            }
-            (_, "SEMVER", Some(range)) => {
-                Test::Version(range, Version::parse(&value).map_err(|_| no("version"))?)
-            }
+            (_, "DATE", Some(range)) => Test::Date(
+                range,
+                date(&value).ok_or_else(|| invalid("RFC 3339 timestamp"))?,
+            ),
+            (_, "SEMVER", Some(range)) => Test::Version(
+                range,
+                Version::parse(&value).map_err(|_| invalid("version"))?,
+            ),
             ("REGEX", ..) => {
                 let pattern = match case {
                     Case::Exact => Pattern::exact(&value),
                     Case::Folded => Pattern::ignoring_case(&value),
                 };
-                Test::Regex(pattern.ok_or_else(|| no("regular expression"))?)
+                Test::Regex(pattern.ok_or_else(|| invalid("regular expression"))?)
             }
             ("IN_CIDR", ..) => Test::Network(networks(values.iter().map(String::as_str))),
             (unknown, ..) => {
-                return Err(format!("never matches: unknown operator `{unknown}`"));
+                return Err(ConstraintError::UnknownOperator(unknown.to_owned()));
             }
         };
         Ok(Constraint {

@@ -3,8 +3,9 @@
 use crate::{
     Flag, FlagSet, Kind,
     bucket::Algorithm,
-    cases::{Case, Condition, Shares, Test, Then, cases, drawn_otherwise},
+    cases::{Case, Condition, Shares, Test, Then, cases},
     logic::Side,
+    unsupported::Unsupported,
     value::Val,
     version::Range,
 };
@@ -20,7 +21,7 @@ type Row = Vec<Value>;
 ///
 /// # Errors
 /// Returns the reason if these libraries cannot evaluate the flag.
-pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
+pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, Unsupported> {
     let is_boolean = flag
         .variants()
         .all(|(_, value)| Kind::of(value) == Some(Kind::Boolean));
@@ -48,7 +49,7 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
                 ("default", json!({}), variants)
             }
             Then::Split(_) if set.algorithm != Algorithm::Unleash => {
-                return Err(drawn_otherwise("unleash"));
+                return Err(Unsupported::Bucketing("unleash"));
             }
             Then::Split(shares) => {
                 let by = renamed(shares.by)?;
@@ -56,12 +57,11 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
                     (percent(flag, &shares)?, json!([]))
                 } else {
                     let parts = shares.parts.iter().map(|(name, weight)| {
-                        let (name, value) = flag
-                            .variant(name)
-                            .ok_or("a rule selects an unknown variant")?;
+                        let (name, value) =
+                            flag.variant(name).ok_or(Unsupported::UnknownVariant)?;
                         Ok(variant(name, value, *weight, by))
                     });
-                    (100, parts.collect::<Result<Value, String>>()?)
+                    (100, parts.collect::<Result<Value, Unsupported>>()?)
                 };
                 let parameters =
                     json!({"rollout": percent.to_string(), "stickiness": by, "groupId": flag.key});
@@ -77,9 +77,9 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
             }));
         }
         if strategies.len() > MAX_STRATEGIES {
-            return Err(format!(
-                "the rules require more than {MAX_STRATEGIES} strategies"
-            ));
+            return Err(Unsupported::TooManyStrategies {
+                limit: MAX_STRATEGIES,
+            });
         }
     }
     Ok(json!({
@@ -107,7 +107,7 @@ fn variant(name: &str, value: &Value, weight: u32, stickiness: &str) -> Value {
 }
 
 /// Returns the percentage of users who get true.
-fn percent(flag: &Flag, shares: &Shares<'_>) -> Result<u32, String> {
+fn percent(flag: &Flag, shares: &Shares<'_>) -> Result<u32, Unsupported> {
     let value = |name: &str| flag.variant(name).is_some_and(|(_, value)| *value == true);
     let is_first = shares
         .parts
@@ -115,25 +115,23 @@ fn percent(flag: &Flag, shares: &Shares<'_>) -> Result<u32, String> {
         .map(|(name, _)| value(name))
         .is_sorted_by(|left, other| left >= other);
     if shares.total != 100 {
-        return Err("the weights do not add up to 100".to_owned());
+        return Err(Unsupported::WeightTotal);
     }
     if !is_first {
-        return Err("the true variant is not first in the percentage split".to_owned());
+        return Err(Unsupported::TrueNotFirst);
     }
     if flag.default.as_deref().is_some_and(value) {
-        return Err(
-            "the flag defaults to true for users who lack the bucketing attribute".to_owned(),
-        );
+        return Err(Unsupported::DefaultsToTrue);
     }
     let on = shares.parts.iter().filter(|(name, _)| value(name));
     Ok(on.map(|(_, weight)| weight).sum())
 }
 
 /// Returns Unleash's name for an attribute.
-fn renamed(attribute: &str) -> Result<&str, String> {
+fn renamed(attribute: &str) -> Result<&str, Unsupported> {
     match attribute {
         "targetingKey" => Ok("userId"),
-        nested if nested.contains('.') => Err(format!("`{nested}` is a nested attribute")),
+        nested if nested.contains('.') => Err(Unsupported::NestedAttribute(nested.to_owned())),
         other => Ok(other),
     }
 }
@@ -145,7 +143,7 @@ enum Sign {
 }
 
 /// Converts a condition to disjunctive normal form: one row of constraints per strategy.
-fn rows(condition: &Condition<'_>, sign: Sign) -> Result<Vec<Row>, String> {
+fn rows(condition: &Condition<'_>, sign: Sign) -> Result<Vec<Row>, Unsupported> {
     match (condition, sign) {
         (Condition::Not(inner), Sign::Plain) => rows(inner, Sign::Negated),
         (Condition::Not(inner), Sign::Negated) => rows(inner, Sign::Plain),
@@ -161,9 +159,9 @@ fn rows(condition: &Condition<'_>, sign: Sign) -> Result<Vec<Row>, String> {
                     .map(|(row, more)| [row.as_slice(), more].concat())
                     .collect();
                 if all.len() > MAX_STRATEGIES {
-                    return Err(format!(
-                        "the rules require more than {MAX_STRATEGIES} strategies"
-                    ));
+                    return Err(Unsupported::TooManyStrategies {
+                        limit: MAX_STRATEGIES,
+                    });
                 }
             }
             Ok(all)
@@ -176,14 +174,12 @@ fn rows(condition: &Condition<'_>, sign: Sign) -> Result<Vec<Row>, String> {
     }
 }
 
-fn constraint(name: &str, test: &Test<'_>, sign: Sign) -> Result<Value, String> {
+fn constraint(name: &str, test: &Test<'_>, sign: Sign) -> Result<Value, Unsupported> {
     let text = |text: &str| {
         if text.trim() == text && !text.is_empty() {
             Ok(text.to_owned())
         } else {
-            Err(format!(
-                "`{text}` is empty or has leading or trailing whitespace"
-            ))
+            Err(Unsupported::Whitespace(text.to_owned()))
         }
     };
     let (operator, values, value) = match test {
