@@ -49,25 +49,25 @@ pub struct Backup {
 }
 
 struct Sink {
-    to: To,
+    to: Writer,
     recipients: Recipients,
     encryption: Encryption,
     bytes: u64,
     progress: Progress,
 }
 
-enum To {
+enum Writer {
     File(Draft),
     Object(ObjectDraft),
     Stream(Output),
 }
 
-impl To {
+impl Writer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         match self {
-            To::File(draft) => draft.write(bytes),
-            To::Object(draft) => draft.write_all(bytes),
-            To::Stream(output) => output.write_all(bytes),
+            Writer::File(draft) => draft.write(bytes),
+            Writer::Object(draft) => draft.write_all(bytes),
+            Writer::Stream(output) => output.write_all(bytes),
         }
     }
 }
@@ -76,9 +76,9 @@ impl Sink {
     fn finish(mut self) -> io::Result<()> {
         self.to.write(&self.encryption.finish()?)?;
         match self.to {
-            To::File(draft) => draft.finish(),
-            To::Object(draft) => draft.finish(),
-            To::Stream(mut output) => output.finish(),
+            Writer::File(draft) => draft.finish(),
+            Writer::Object(draft) => draft.finish(),
+            Writer::Stream(mut output) => output.finish(),
         }
     }
 }
@@ -92,9 +92,9 @@ impl BackupSink for Sink {
 
     fn begin_again(&mut self, reason: &str) -> io::Result<bool> {
         match &mut self.to {
-            To::File(draft) => draft.clear()?,
-            To::Object(draft) => draft.clear(),
-            To::Stream(_) => return Ok(false),
+            Writer::File(draft) => draft.clear()?,
+            Writer::Object(draft) => draft.clear(),
+            Writer::Stream(_) => return Ok(false),
         }
         eprintln!("restarting the backup: {reason}");
         self.bytes = 0;
@@ -122,7 +122,7 @@ impl Backup {
             recipients.map_err(|error| Failure::Invalid(format!("--encrypt-to: {error}")))?;
         let client = connection.client_for(host, Some(TIMEOUT)).await?;
         let to = self.open(host, recipients.extension())?;
-        let is_file = !matches!(to, To::Stream(_));
+        let is_file = !matches!(to, Writer::Stream(_));
         let query = BackupQuery {
             blobs: self.blobs,
             consistency: if self.stale {
@@ -141,9 +141,9 @@ impl Backup {
         let (head, bytes) = client
             .backup(query, &mut sink)
             .await
-            .map_err(|error| self.unwritten(error))?
+            .map_err(|error| self.write_failure(error))?
             .map_err(explain)?;
-        sink.finish().map_err(|error| self.unwritten(error))?;
+        sink.finish().map_err(|error| self.write_failure(error))?;
         warn_of_gaps(&head);
         let line = format!(
             "saved {} ({}): {}",
@@ -165,14 +165,14 @@ impl Backup {
         Ok(())
     }
 
-    fn open(&mut self, host: &Host, extension: &str) -> Result<To, Failure> {
+    fn open(&mut self, host: &Host, extension: &str) -> Result<Writer, Failure> {
         if self.file.as_os_str() == "-" {
             return if io::stdout().is_terminal() {
                 Err(Failure::Invalid(
                     "cannot write a backup to a terminal: specify a file".to_owned(),
                 ))
             } else {
-                Ok(To::Stream(Output::open(None)?))
+                Ok(Writer::Stream(Output::open(None)?))
             };
         }
         let magic = if self.encrypt_to.is_empty() {
@@ -189,19 +189,19 @@ impl Backup {
         let opened = if !s3::is_url(&self.file) {
             Destination::find(&mut self.file, &name).and_then(|destination| match destination {
                 Destination::File(path) if !may_replace(&path, magic) => Err(not_a_backup()),
-                Destination::File(path) => Draft::begin(&path).map(To::File),
-                Destination::Stream => Output::open(Some(&self.file)).map(To::Stream),
+                Destination::File(path) => Draft::begin(&path).map(Writer::File),
+                Destination::Stream => Output::open(Some(&self.file)).map(Writer::Stream),
             })
         } else if may_replace(&self.file, magic) {
-            ObjectDraft::begin(&self.file).map(To::Object)
+            ObjectDraft::begin(&self.file).map(Writer::Object)
         } else {
             Err(not_a_backup())
         };
-        opened.map_err(|error| self.unwritten(error))
+        opened.map_err(|error| self.write_failure(error))
     }
 
     /// Converts a write error. A closed pipe is a failure too, because the reader's backup is incomplete.
-    fn unwritten(&self, error: io::Error) -> Failure {
+    fn write_failure(&self, error: io::Error) -> Failure {
         Failure::Incomplete(format!("cannot write {}: {error}", self.file.display()))
     }
 }

@@ -19,9 +19,9 @@ use std::{
 };
 
 /// Interval at which the command polls for completion of the change.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Delay before the command reports that it is still waiting.
-const QUIET: Duration = Duration::from_secs(2);
+const PROGRESS_DELAY: Duration = Duration::from_secs(2);
 
 /// Show and change cluster membership
 #[derive(Debug, Subcommand)]
@@ -223,7 +223,7 @@ async fn hand_over(
     loop {
         // Repeat the request, because the leader aborts a transfer that takes too long.
         client.transfer_leader(node).await?;
-        host.sleep(LOOK_EVERY).await;
+        host.sleep(POLL_INTERVAL).await;
         let is_late = host.now() >= until;
         if let Ok((endpoint, reply)) = find_leader(client).await
             && reply.leader == Some(node)
@@ -287,7 +287,7 @@ async fn wait(
     let until = host
         .now()
         .saturating_add(connection.timeout.unwrap_or(super::TIMEOUT));
-    let mut next_report = host.now().saturating_add(QUIET);
+    let mut next_report = host.now().saturating_add(PROGRESS_DELAY);
     while reply.changing && host.now() < until {
         if host.now() >= next_report {
             let silent = reply.members.iter().filter(|m| m.answers == Some(false));
@@ -303,7 +303,7 @@ async fn wait(
             }
             next_report = until;
         }
-        host.sleep(LOOK_EVERY).await;
+        host.sleep(POLL_INTERVAL).await;
         if let Ok((_, newer)) = find_leader(client).await {
             reply = newer;
         }

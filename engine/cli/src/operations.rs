@@ -139,7 +139,7 @@ pub fn given(matches: &ArgMatches, services: &[&'static Service]) -> Option<Resu
         }
     }
     if let Err(error) = read_input(&operation, &mut members) {
- return Some(Err(error.to_string()));
+        return Some(Err(error.to_string()));
     }
     let checked = (operation.types.check)(&Value::Object(members.clone()));
     Some(checked.map(|()| Given {
@@ -178,7 +178,10 @@ impl Flag {
 }
 
 /// Reads standard input for a positional argument given as `-`, such as a value or a list of events.
-fn read_input(operation: &CommandSpec, members: &mut Map<String, Value>) -> Result<(), ArgumentError> {
+fn read_input(
+    operation: &CommandSpec,
+    members: &mut Map<String, Value>,
+) -> Result<(), ArgumentError> {
     let positional = operation
         .verb
         .flags
@@ -385,7 +388,10 @@ impl Argument {
         });
         for (name, value) in members.flatten() {
             if all.contains_key(&name) {
-                return Err(ArgumentError::Duplicate { member: self.member.clone(), name });
+                return Err(ArgumentError::Duplicate {
+                    member: self.member.clone(),
+                    name,
+                });
             }
             all.insert(name, value);
         }
@@ -483,7 +489,7 @@ pub fn time(text: &str) -> Result<String, String> {
 }
 
 fn scope(text: &str, known: &[Scope]) -> Result<String, UnknownScope> {
- Grant::parse_known(text, known).map(|grant| grant.to_string())
+    Grant::parse_known(text, known).map(|grant| grant.to_string())
 }
 
 fn document(text: &str) -> Result<Value, ArgumentError> {

@@ -86,7 +86,7 @@ impl Client {
                 Ok(mut opened) => match self.receive(&mut opened.body, sink).await? {
                     Ok(done) => return Ok(Ok(done)),
                     Err(error) => {
-let reason = error.to_string();
+                        let reason = error.to_string();
                         let error = ClientError::Unreachable {
                             endpoint: "a node for a complete backup".to_owned(),
                             detail: reason.clone(),

@@ -102,7 +102,7 @@ impl Watch {
                 .timeout(left.max(MIN_READ_TIMEOUT), lines.next(client.host()))
                 .await
                 .unwrap_or(Err(LineError::TimedOut))
-.map_err(|error| ClientError::Unknown(error.to_string()))?;
+                .map_err(|error| ClientError::Unknown(error.to_string()))?;
             match line {
                 WatchLine::Created { from_revision, .. } => {
                     self.next.get_or_insert(from_revision);
@@ -180,8 +180,7 @@ impl Lines {
             if let Some(at) = rest.position(|b| *b == b'\n') {
                 let line = self.buffer.split_to(self.searched + at + 1);
                 self.searched = 0;
-                return serde_json::from_slice(&line)
-                    .map_err(LineError::Decode);
+                return serde_json::from_slice(&line).map_err(LineError::Decode);
             }
             self.searched = self.buffer.len();
             let frame = self.opened.body.frame().await;

@@ -313,8 +313,8 @@ impl Agreement {
 }
 
 /// Describes the settings that differ. Another release may have more or fewer settings.
-fn differences<'a>(own: &'a Settings, other: &'a Settings) -> impl Iterator<Item = String> {
-    own.iter().filter_map(|(key, value)| {
+fn differences<'a>(local: &'a Settings, other: &'a Settings) -> impl Iterator<Item = String> {
+    local.iter().filter_map(|(key, value)| {
         let theirs = other.get(key).filter(|theirs| *theirs != value)?;
         Some(format!("{key} is {theirs} there and {value} here"))
     })

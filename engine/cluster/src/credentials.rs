@@ -35,7 +35,7 @@ pub struct Credentials {
     host: Host,
     clients: Option<Arc<TlsAcceptor>>,
     peers: Option<PeerNetwork>,
-    known: Arc<Mutex<Vec<Known>>>,
+    known: Arc<Mutex<Vec<LoadedFiles>>>,
 }
 
 /// The files for one port.
@@ -58,7 +58,7 @@ enum Source {
 }
 
 /// The files most recently loaded for a port.
-struct Known {
+struct LoadedFiles {
     source: Source,
     /// The files named in the configuration, which may differ from those in use.
     configured: Source,
@@ -69,7 +69,7 @@ struct Known {
     load_error: Option<String>,
 }
 
-enum Built {
+enum TlsContext {
     Clients(TlsAcceptor),
     Peers(Mutual),
 }
@@ -129,7 +129,7 @@ impl Source {
         Ok(texts)
     }
 
-    fn configure(&self, host: &Host, texts: &[String]) -> Result<Built, TlsError> {
+    fn configure(&self, host: &Host, texts: &[String]) -> Result<TlsContext, TlsError> {
         let [roots, crl] = [2, 3].map(|file| texts.get(file).map(String::as_str));
         match self {
             Source::Clients {
@@ -146,20 +146,20 @@ impl Source {
                 if *has_users {
                     acceptor.name_clients();
                 }
-                Ok(Built::Clients(acceptor))
+                Ok(TlsContext::Clients(acceptor))
             }
-            Source::ClusterKey(_) => Mutual::from_secrets(host, &texts[0]).map(Built::Peers),
+            Source::ClusterKey(_) => Mutual::from_secrets(host, &texts[0]).map(TlsContext::Peers),
             Source::Peers {
                 name, common_names, ..
             } => {
                 let filter = CertificateFilter::new(name.as_slice(), common_names, crl)?;
                 let texts = [0, 1, 2].map(|file| texts[file].as_str());
-                Mutual::from_filtered_certificates(host, texts, filter).map(Built::Peers)
+                Mutual::from_filtered_certificates(host, texts, filter).map(TlsContext::Peers)
             }
         }
     }
 
-    fn build(&self, host: &Host, texts: &[String]) -> Result<Built, CredentialError> {
+    fn build(&self, host: &Host, texts: &[String]) -> Result<TlsContext, CredentialError> {
         self.configure(host, texts).map_err(|error| {
             let file = match error {
                 TlsError::Pem { what: "roots", .. } => 2,
@@ -177,15 +177,15 @@ impl Source {
     }
 }
 
-impl Built {
+impl TlsContext {
     /// Returns the reason the other side would reject this certificate, which is the first of `texts`.
     fn certificate_error(&self, host: &Host, texts: &[String]) -> Option<String> {
         match (expiry(texts), self) {
             (Some(end), _) if end < host.unix_time() => {
                 Some(format!("it expired at {}", rfc3339(end)))
             }
-            (_, Built::Clients(_)) => None,
-            (_, Built::Peers(mutual)) => {
+            (_, TlsContext::Clients(_)) => None,
+            (_, TlsContext::Peers(mutual)) => {
                 let reason = mutual.check_own(host).err()?;
                 Some(format!(
                     "members would reject it, given peer_tls.ca and peer_tls.name: {reason}"
@@ -199,7 +199,7 @@ fn expiry(texts: &[String]) -> Option<UnixTime> {
     parse_rfc3339(&valid_until(&texts[0])?)
 }
 
-impl Known {
+impl LoadedFiles {
     /// Returns the earliest expiry among the certificates in use, including chain and CA certificates, and the file
     /// that contains it.
     fn earliest_expiry(&self) -> Option<(UnixTime, &PathBuf)> {
@@ -252,10 +252,12 @@ impl Credentials {
             let built = source.build(host, &texts)?;
             let certificate_error = built.certificate_error(host, &texts);
             match built {
-                Built::Clients(acceptor) => loaded.clients = Some(Arc::new(acceptor)),
-                Built::Peers(mutual) => loaded.peers = Some(PeerNetwork::new(host, mutual, plain)),
+                TlsContext::Clients(acceptor) => loaded.clients = Some(Arc::new(acceptor)),
+                TlsContext::Peers(mutual) => {
+                    loaded.peers = Some(PeerNetwork::new(host, mutual, plain))
+                }
             }
-            loaded.known().push(Known {
+            loaded.known().push(LoadedFiles {
                 configured: source.clone(),
                 source,
                 texts,
@@ -266,7 +268,7 @@ impl Credentials {
         Ok(loaded)
     }
 
-    fn known(&self) -> MutexGuard<'_, Vec<Known>> {
+    fn known(&self) -> MutexGuard<'_, Vec<LoadedFiles>> {
         self.known.lock().expect("no panic under this lock")
     }
 
@@ -334,8 +336,8 @@ impl Credentials {
                 certificate_error => known.certificate_error = certificate_error,
             }
             match (built, &self.clients, &self.peers) {
-                (Built::Clients(newer), Some(acceptor), _) => acceptor.renew(&newer),
-                (Built::Peers(newer), _, Some(network)) => network.renew(newer),
+                (TlsContext::Clients(newer), Some(acceptor), _) => acceptor.renew(&newer),
+                (TlsContext::Peers(newer), _, Some(network)) => network.renew(newer),
                 _ => unreachable!("every known port has TLS"),
             }
             (known.texts, known.source) = (texts, source);

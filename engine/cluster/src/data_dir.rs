@@ -238,9 +238,9 @@ impl Identity {
     }
 
     fn raise_format(disk: &mut dyn Disk, data_dir: &Path, format: u32) -> bool {
-        let raise = |own: Identity| Identity {
-            format: own.format.max(format),
-            ..own
+        let raise = |stored: Identity| Identity {
+            format: stored.format.max(format),
+            ..stored
         };
         let sealed = Identity::update(disk, data_dir, raise);
         if let Err(error) = &sealed {

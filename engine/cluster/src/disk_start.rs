@@ -29,7 +29,7 @@ pub(crate) struct DiskStart {
 }
 
 /// The reason that an attempt to start has failed.
-enum Obstacle {
+enum StartFailure {
     /// The data must be replaced.
     Corrupt(String),
     /// Only the operator can decide what happens to the data.
@@ -39,9 +39,9 @@ enum Obstacle {
     NodeStopped,
 }
 
-impl From<io::Error> for Obstacle {
+impl From<io::Error> for StartFailure {
     fn from(error: io::Error) -> Self {
-        Obstacle::Fatal(error.to_string())
+        StartFailure::Fatal(error.to_string())
     }
 }
 
@@ -50,25 +50,25 @@ impl DiskStart {
     pub async fn run(&self, mut starter: Starter) -> Option<ReplicaHandle<()>> {
         let GroupSpec { name, title, .. } = *self.spec;
         let mut attempt = self.start(&mut starter).await;
-        while let Err(Obstacle::Corrupt(reason)) = &attempt {
+        while let Err(StartFailure::Corrupt(reason)) = &attempt {
             attempt = match refill(&starter, name, reason).await {
                 Ok(()) => self.start(&mut starter).await,
-                Err(obstacle) => Err(obstacle),
+                Err(failure) => Err(failure),
             };
         }
         let replica = match attempt {
             Ok(replica) => replica,
-            Err(Obstacle::Corrupt(reason) | Obstacle::NeedsOperator(reason)) => {
+            Err(StartFailure::Corrupt(reason) | StartFailure::NeedsOperator(reason)) => {
                 let message = format!("{title} cannot be used: {reason}");
                 starter.groups.abandon(name, &message);
                 self.handle_sender.send_replace(Some(Err(message)));
                 return None;
             }
-            Err(Obstacle::Fatal(reason)) => {
+            Err(StartFailure::Fatal(reason)) => {
                 starter.groups.fail(name, &reason);
                 return None;
             }
-            Err(Obstacle::NodeStopped) => return None,
+            Err(StartFailure::NodeStopped) => return None,
         };
 
         self.handle_sender.send_replace(Some(Ok(replica.disk())));
@@ -96,16 +96,16 @@ impl DiskStart {
         starter.directory.join(self.spec.name)
     }
 
-    async fn start(&self, starter: &mut Starter) -> Result<ReplicaHandle<()>, Obstacle> {
+    async fn start(&self, starter: &mut Starter) -> Result<ReplicaHandle<()>, StartFailure> {
         let name = self.spec.name;
         let had_data = check_marks(starter, name).await?;
         let (machine, corruption) = self.open(starter).await?;
         starter.tolerates_failure = corruption.is_some();
 
         // A sole initial member bootstraps a group without asking, which is wrong if others have joined since.
-        let own = starter.settings.raft.id;
+        let own_id = starter.settings.raft.id;
         let record = starter.first.cluster().borrow().groups.get(name).cloned();
-        let may_bootstrap = !had_data && record.is_some_and(|record| record.founders == [own]);
+        let may_bootstrap = !had_data && record.is_some_and(|record| record.founders == [own_id]);
         let extras = Extras {
             disk_machine: Some(machine),
             has_begun: may_bootstrap && has_other_members(starter).await?,
@@ -121,18 +121,18 @@ impl DiskStart {
                     .await
                     .is_err_and(|error| error == RequestError::Stopped) =>
             {
-                return Err(Obstacle::NodeStopped);
+                return Err(StartFailure::NodeStopped);
             }
             Err(error) => {
                 return Err(match &error {
                     StartError::Store {
                         error: StoreError::Refused(reason),
                         ..
-                    } => Obstacle::NeedsOperator(reason.clone()),
+                    } => StartFailure::NeedsOperator(reason.clone()),
                     StartError::Store { error: cause, .. } if cause.is_corruption() => {
-                        Obstacle::Corrupt(error.to_string())
+                        StartFailure::Corrupt(error.to_string())
                     }
-                    _ => Obstacle::Fatal(error.to_string()),
+                    _ => StartFailure::Fatal(error.to_string()),
                 });
             }
         };
@@ -164,7 +164,7 @@ impl DiskStart {
     async fn open(
         &self,
         starter: &Starter,
-    ) -> Result<(Box<dyn DiskMachine>, Option<String>), Obstacle> {
+    ) -> Result<(Box<dyn DiskMachine>, Option<String>), StartFailure> {
         let host = &starter.host;
         let name = self.spec.name;
         let mut corruption = None;
@@ -180,12 +180,12 @@ impl DiskStart {
                 }
                 Err(error) if !repairs && error.is_corruption() && is_sole_member(starter) => {
                     let remedy = self.remedy(starter);
-                    return Err(Obstacle::NeedsOperator(format!("{error}. {remedy}")));
+                    return Err(StartFailure::NeedsOperator(format!("{error}. {remedy}")));
                 }
                 Err(error) if error.is_corruption() => {
-                    return Err(Obstacle::Corrupt(error.to_string()));
+                    return Err(StartFailure::Corrupt(error.to_string()));
                 }
-                Err(error) => return Err(Obstacle::Fatal(error.to_string())),
+                Err(error) => return Err(StartFailure::Fatal(error.to_string())),
             };
 
             let problem = format!("the file {file} is corrupt ({reason})");
@@ -195,7 +195,9 @@ impl DiskStart {
                     why = reason,
                     "replaced a corrupt file with another member's copy"
                 ),
-                _ if can_refill(starter, name).await? => return Err(Obstacle::Corrupt(problem)),
+                _ if can_refill(starter, name).await? => {
+                    return Err(StartFailure::Corrupt(problem));
+                }
                 Fetched::Nowhere => {
                     corruption = Some(format!("{problem}, and no other member has it"))
                 }
@@ -239,20 +241,20 @@ impl Starter {
         name: &str,
         machine: S,
     ) -> Result<ReplicaHandle<S>, StartError> {
-        let to_error = |obstacle| StartError::Store {
+        let to_error = |failure| StartError::Store {
             directory: self.directory.join(name).display().to_string(),
-            error: StoreError::Refused(match obstacle {
-                Obstacle::Corrupt(reason)
-                | Obstacle::NeedsOperator(reason)
-                | Obstacle::Fatal(reason) => reason,
-                Obstacle::NodeStopped => "the node has stopped".to_owned(),
+            error: StoreError::Refused(match failure {
+                StartFailure::Corrupt(reason)
+                | StartFailure::NeedsOperator(reason)
+                | StartFailure::Fatal(reason) => reason,
+                StartFailure::NodeStopped => "the node has stopped".to_owned(),
             }),
         };
         let mut has_begun = false;
         loop {
             let reason = match check_marks(self, name).await {
-                Err(Obstacle::Corrupt(reason)) => reason,
-                Err(obstacle) => return Err(to_error(obstacle)),
+                Err(StartFailure::Corrupt(reason)) => reason,
+                Err(failure) => return Err(to_error(failure)),
                 Ok(had_data) => {
                     self.groups.mark_repaired(name);
                     let extras = Extras {
@@ -280,19 +282,19 @@ impl Starter {
 }
 
 /// Fails if the group's files are marked or missing. Returns whether this node has had the group's data.
-async fn check_marks(starter: &Starter, name: &str) -> Result<bool, Obstacle> {
-    let own = name.to_owned();
+async fn check_marks(starter: &Starter, name: &str) -> Result<bool, StartFailure> {
+    let group = name.to_owned();
     let data = starter.data.clone();
     let directory = starter.directory.join(name);
     let inspect = move |disk: &mut dyn Disk| -> io::Result<_> {
-        let had_data = quarantine::noted_groups(disk, &data)?.contains(&own);
+        let had_data = quarantine::noted_groups(disk, &data)?.contains(&group);
         let is_lost = had_data && !quarantine::contains(disk, &directory, HARD_STATE)?;
         Ok((had_data, is_lost, Mark::find(disk, &directory)?))
     };
     let (had_data, is_lost, mark) = starter.host.blocking(inspect).await?;
     match mark {
         Some((Mark::Corrupt, reason)) if can_refill(starter, name).await? => {
-            Err(Obstacle::Corrupt(reason))
+            Err(StartFailure::Corrupt(reason))
         }
         // Another member has stopped for a repair at the same time.
         Some((Mark::Corrupt, _)) => {
@@ -303,8 +305,8 @@ async fn check_marks(starter: &Starter, name: &str) -> Result<bool, Obstacle> {
                 .await?;
             Ok(had_data)
         }
-        Some((_, reason)) => Err(Obstacle::Corrupt(reason)),
-        None if is_lost => Err(Obstacle::Corrupt(format!(
+        Some((_, reason)) => Err(StartFailure::Corrupt(reason)),
+        None if is_lost => Err(StartFailure::Corrupt(format!(
             "the files in `groups/{name}` are missing"
         ))),
         None => Ok(had_data),
@@ -312,7 +314,7 @@ async fn check_marks(starter: &Starter, name: &str) -> Result<bool, Obstacle> {
 }
 
 /// Waits until the other members have the group's data, and then quarantines this node's copy.
-async fn refill(starter: &Starter, name: &str, reason: &str) -> Result<(), Obstacle> {
+async fn refill(starter: &Starter, name: &str, reason: &str) -> Result<(), StartFailure> {
     let message = format!(
         "{reason}. The node repairs itself once the other members have a quorum without it"
     );
@@ -322,12 +324,12 @@ async fn refill(starter: &Starter, name: &str, reason: &str) -> Result<(), Obsta
     loop {
         if !has_other_members(starter).await? {
             let discard = quarantine::how_to_discard(name);
-            return Err(Obstacle::NeedsOperator(format!(
+            return Err(StartFailure::NeedsOperator(format!(
                 "{reason}. {RESTORE_ADVICE}; {discard}"
             )));
         }
         if !starter.repairs {
-            return Err(Obstacle::NeedsOperator(format!(
+            return Err(StartFailure::NeedsOperator(format!(
                 "{reason}. {REBUILD_ADVICE}"
             )));
         }
@@ -356,7 +358,7 @@ fn is_sole_member(starter: &Starter) -> bool {
 }
 
 /// Returns whether the cluster has other members. It waits for a quorum, because the known members may be outdated.
-async fn has_other_members(starter: &Starter) -> Result<bool, Obstacle> {
+async fn has_other_members(starter: &Starter) -> Result<bool, StartFailure> {
     let mut status = starter.first.disk().standing();
     loop {
         let has_leader = status
@@ -366,7 +368,7 @@ async fn has_other_members(starter: &Starter) -> Result<bool, Obstacle> {
         match starter.first.confirm_current().await {
             Ok(()) => break,
             Err(RequestError::Rejected(_)) if has_leader => starter.host.sleep(POLL_INTERVAL).await,
-            Err(_) => return Err(Obstacle::NodeStopped),
+            Err(_) => return Err(StartFailure::NodeStopped),
         }
     }
     let cluster = starter.first.cluster().borrow().clone();
@@ -376,14 +378,14 @@ async fn has_other_members(starter: &Starter) -> Result<bool, Obstacle> {
         .any(|member| *member != starter.settings.raft.id))
 }
 
-async fn can_refill(starter: &Starter, name: &str) -> Result<bool, Obstacle> {
+async fn can_refill(starter: &Starter, name: &str) -> Result<bool, StartFailure> {
     if starter
         .first
         .status()
         .await
         .is_err_and(|error| error == RequestError::Stopped)
     {
-        return Err(Obstacle::NodeStopped);
+        return Err(StartFailure::NodeStopped);
     }
     Ok(starter.repairs && has_quorum_elsewhere(&starter.first, Some(name)).await)
 }

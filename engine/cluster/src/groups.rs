@@ -2,7 +2,7 @@
 //! `<data>/groups`.
 
 use crate::{
-    backup::{Captured, Taking},
+    backup::{Captured, GroupCapture},
     wire::GroupReply,
 };
 use holdfast_api::{Problem, ProblemKind, backend::unread};
@@ -76,7 +76,7 @@ pub(crate) trait Group: Send + Sync {
         consistency: Consistency,
         index: Option<u64>,
         temp_path: PathBuf,
-    ) -> BoxFuture<'_, Result<Option<Taking>, Problem>>;
+    ) -> BoxFuture<'_, Result<Option<GroupCapture>, Problem>>;
     fn transfer_leader(&self, to: u64) -> Result<(), RequestError>;
     fn scrub(&self, bytes_per_second: u64) -> BoxFuture<'_, Result<u64, RequestError>>;
     fn compare(&self) -> BoxFuture<'_, Result<(), RequestError>>;
@@ -107,11 +107,12 @@ impl<S: StateMachine> Group for ReplicaHandle<S> {
         consistency: Consistency,
         index: Option<u64>,
         temp_path: PathBuf,
-    ) -> BoxFuture<'_, Result<Option<Taking>, Problem>> {
+    ) -> BoxFuture<'_, Result<Option<GroupCapture>, Problem>> {
         Box::pin(async move {
             let pending = self.capture_at(consistency, index, temp_path).await;
-            let finish =
-                |pending| -> Taking { Box::pin(async { Ok(Captured::of::<S>(pending).await?.0) }) };
+            let finish = |pending| -> GroupCapture {
+                Box::pin(async { Ok(Captured::of::<S>(pending).await?.0) })
+            };
             Ok(pending.map_err(unread)?.map(finish))
         })
     }
@@ -374,12 +375,12 @@ impl Groups {
         let groups = self.clone();
         let name = name.to_owned();
         let group = group.clone();
-        let own = host.clone();
+        let task_host = host.clone();
         host.spawn("group-failure", async move {
             if let Ok(reason) = failed.wait_for(Option::is_some).await {
                 let reason = reason.as_deref().unwrap_or_default();
                 let is_sole_member = group.disk().standing().borrow().is_alone;
-                if own.is_stopped(&name) || group.is_contradicted() {
+                if task_host.is_stopped(&name) || group.is_contradicted() {
                     groups.abandon(&name, reason);
                 } else if group.starts_again() {
                     groups.restart(&name, reason);

@@ -6,7 +6,7 @@ use crate::{
     config::{Config, group_of},
     data_dir::{self, DataDir, Identity, Lineage, Recovered},
     join_error::JoinError,
-    recover::reach_in,
+    recover::log_position_in,
 };
 use holdfast_host::{
     Host, TaskHandle,
@@ -103,14 +103,14 @@ pub(crate) async fn lineage(
         // Problems with the directory are reported when it is opened.
         _ => return Ok(start(configured)),
     };
-    let own = identity.lineage();
+    let local = identity.lineage();
     match identity.recovery_state() {
         Recovered::Accepted => {}
         // A recovered node contacts the other members in `confirm`.
-        Recovered::New => return Ok(start(own)),
+        Recovered::New => return Ok(start(local)),
         Recovered::Refused => return Err(JoinError::RecoveryRefused),
     }
-    let mut responses = query_peers(host, config, Some(&own)).await;
+    let mut responses = query_peers(host, config, Some(&local)).await;
     reject_other_data_id(&identity, &responses)?;
     if let Some(lineage) = adopt_lineage(host, config, identity, &responses).await? {
         return Ok(Start {
@@ -118,13 +118,13 @@ pub(crate) async fn lineage(
             ..start(lineage)
         });
     }
-    reject_separate_bootstrap(&own, config.node.id, &responses)?;
+    reject_separate_bootstrap(&local, config.node.id, &responses)?;
     if config.members().len() > 2 {
         // A single node is not a quorum that continued without this node: it lost its disk and bootstrapped a new
         // cluster.
-        responses.retain(|a| !(a.info.is_alone && a.lineage.recovery.is_before(own.recovery)));
+        responses.retain(|a| !(a.info.is_alone && a.lineage.recovery.is_before(local.recovery)));
     }
-    let checked = check(&own, None, &responses);
+    let checked = check(&local, None, &responses);
     if let Err(error @ JoinError::LeftBehind { .. }) = &checked {
         // Persist the rejection. Otherwise, once the recovered members are unreachable, this node could form a quorum
         // with other stale nodes.
@@ -138,7 +138,7 @@ pub(crate) async fn lineage(
         }
     }
     checked.map(|is_settled| Start {
-        lineage: own,
+        lineage: local,
         is_settled,
         has_begun: false,
     })
@@ -151,9 +151,9 @@ pub fn same_cluster_check(config: &Config) -> SameClusterCheck {
 }
 
 /// Rejects a start if active members have a different data ID.
-fn reject_other_data_id(own: &Identity, responses: &[PeerResponse]) -> Result<(), JoinError> {
+fn reject_other_data_id(local: &Identity, responses: &[PeerResponse]) -> Result<(), JoinError> {
     let is_foreign = |response: &&PeerResponse| {
-        let data_ids = (own.data_id(), response.info.birth);
+        let data_ids = (local.data_id(), response.info.birth);
         response.info.has_leader && data_ids.0 != 0 && data_ids.1 != 0 && data_ids.0 != data_ids.1
     };
     let others: Vec<u64> = responses
@@ -171,13 +171,13 @@ fn reject_other_data_id(own: &Identity, responses: &[PeerResponse]) -> Result<()
 /// Rejects a start with the data of a single-member cluster if the peers are active in another cluster, because this
 /// node would continue alone.
 fn reject_separate_bootstrap(
-    own: &Lineage,
+    local: &Lineage,
     node: u64,
     responses: &[PeerResponse],
 ) -> Result<(), JoinError> {
     let is_other = |response: &&PeerResponse| {
-        own.initial_members == [node]
-            && response.lineage.initial_members != own.initial_members
+        local.initial_members == [node]
+            && response.lineage.initial_members != local.initial_members
             && response.info.has_leader
     };
     let others: Vec<u64> = responses.iter().filter(is_other).map(|a| a.peer).collect();
@@ -222,17 +222,17 @@ async fn adopt_lineage(
     identity: Identity,
     responses: &[PeerResponse],
 ) -> Result<Option<Lineage>, JoinError> {
-    let own = identity.lineage();
+    let local = identity.lineage();
     let has_data = |response: &PeerResponse| response.info.has_leader || response.info.last.1 > 0;
     if responses
         .iter()
-        .any(|response| response.lineage == own && has_data(response))
+        .any(|response| response.lineage == local && has_data(response))
     {
         return Ok(None);
     }
     let theirs = responses.iter().filter(|response| {
-        if response.lineage.initial_members == own.initial_members {
-            own.recovery.is_before(response.lineage.recovery)
+        if response.lineage.initial_members == local.initial_members {
+            local.recovery.is_before(response.lineage.recovery)
         } else {
             response.info.has_leader
         }
@@ -245,7 +245,7 @@ async fn adopt_lineage(
     let lineage = newest.clone();
     let is_taken = host.blocking(move |disk| {
         let mut data_dir = DataDir::open(disk, &path, &identity)?;
-        let is_empty = reach_in(disk, &data_dir).is_ok_and(|reach| reach.last_index == 0);
+        let is_empty = log_position_in(disk, &data_dir).is_ok_and(|reach| reach.last_index == 0);
         let result = if is_empty {
             data_dir.join(disk, lineage)
         } else {
@@ -272,7 +272,7 @@ pub(crate) async fn confirm(
         return Ok(data_dir);
     }
     let inspected = host.blocking(move |disk| {
-        let last = reach_in(disk, &data_dir).map_or((0, 0), |reach| reach.written);
+        let last = log_position_in(disk, &data_dir).map_or((0, 0), |reach| reach.written);
         (data_dir, last)
     });
     let (mut data_dir, last) = inspected.await;
@@ -322,12 +322,12 @@ async fn wait_before_bootstrap(
         ?timeout,
         "no --peer given: this node will bootstrap its own cluster unless members of an existing one contact it now"
     );
-    let own = Met {
+    let local = Met {
         group: configured.group(config),
         founders: configured.initial_members.clone(),
         ..Met::default()
     };
-    match await_members(host, address, id, &own, timeout).await {
+    match await_members(host, address, id, &local, timeout).await {
         Ok(None) => Ok(()),
         Ok(Some(by)) => Err(JoinError::Called { by }),
         Err(error) => Err(StartError::Listen { address, error }.into()),
@@ -339,10 +339,16 @@ async fn wait_before_bootstrap(
 async fn wait(
     host: &Host,
     config: &Config,
-    own: &Lineage,
+    local: &Lineage,
     last: (u64, u64),
 ) -> Result<(), JoinError> {
-    let check_peers = async || check(own, Some(last), &query_peers(host, config, Some(own)).await);
+    let check_peers = async || {
+        check(
+            local,
+            Some(last),
+            &query_peers(host, config, Some(local)).await,
+        )
+    };
     check_peers().await?;
     let timeout = config.raft.election_timeout * RECOVERY_WAIT_TIMEOUTS;
     let address = config.node.peer_listen;
@@ -351,9 +357,9 @@ async fn wait(
         "this node was recovered: checking for members that are still active before it participates"
     );
     let handshake = Met {
-        group: own.group(config),
-        founders: own.initial_members.clone(),
-        recovery: own.recovery,
+        group: local.group(config),
+        founders: local.initial_members.clone(),
+        recovery: local.recovery,
         last,
         ..Met::default()
     };
@@ -381,7 +387,7 @@ async fn wait(
 
 /// Requests the lineage of all other members and returns the responses that arrive in time. Stops early if a response
 /// shows that members with this node's lineage are active.
-async fn query_peers(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec<PeerResponse> {
+async fn query_peers(host: &Host, config: &Config, local: Option<&Lineage>) -> Vec<PeerResponse> {
     let timeout = TIMEOUT.min(config.raft.election_timeout);
     let id = config.node.id;
     let (send, mut responses) = mpsc::channel(1);
@@ -416,7 +422,7 @@ async fn query_peers(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec
             info,
         });
         let last = known.last().expect("a response was just pushed");
-        if own.is_some_and(|own| last.is_active_in(own)) {
+        if local.is_some_and(|local| last.is_active_in(local)) {
             break;
         }
     }
@@ -454,18 +460,21 @@ fn joined(configured: Lineage, responses: &[PeerResponse]) -> Lineage {
 /// If other members have a newer or a separate recovery, are active with data from before this node's recovery, or have
 /// newer data than a newly recovered node.
 fn check(
-    own: &Lineage,
+    local: &Lineage,
     recovered: Option<(u64, u64)>,
     responses: &[PeerResponse],
 ) -> Result<bool, JoinError> {
     let is_new = recovered.is_some();
-    if responses.iter().any(|response| response.is_active_in(own)) {
+    if responses
+        .iter()
+        .any(|response| response.is_active_in(local))
+    {
         return Ok(true);
     }
     let others = |is_so: &dyn Fn(&PeerResponse) -> bool| -> Vec<u64> {
         let related = responses.iter().filter(|response| {
-            response.lineage.initial_members == own.initial_members
-                && response.lineage.recovery != own.recovery
+            response.lineage.initial_members == local.initial_members
+                && response.lineage.recovery != local.recovery
         });
         related
             .filter(|response| is_so(response))
@@ -474,20 +483,20 @@ fn check(
     };
     // Ignore a node that is still waiting, because its own recovery may yet be rejected.
     let ahead = others(&|response| {
-        !response.info.is_waiting && own.recovery.is_before(response.lineage.recovery)
+        !response.info.is_waiting && local.recovery.is_before(response.lineage.recovery)
     });
     if !ahead.is_empty() {
         return Err(JoinError::LeftBehind { others: ahead });
     }
-    if responses.iter().any(|response| response.lineage == *own) {
+    if responses.iter().any(|response| response.lineage == *local) {
         return Ok(false);
     }
-    let is_older = |response: &PeerResponse| response.lineage.recovery.is_before(own.recovery);
+    let is_older = |response: &PeerResponse| response.lineage.recovery.is_before(local.recovery);
     let conflicting_peers = others(&|response| {
         // Of two waiting nodes, the one with the newer data proceeds.
         let age = (response.info.last, response.lineage.recovery.0);
         let yields =
-            response.info.is_waiting && Some(age) < recovered.map(|last| (last, own.recovery.0));
+            response.info.is_waiting && Some(age) < recovered.map(|last| (last, local.recovery.0));
         !is_older(response) && (response.info.has_leader || is_new && !yields)
     });
     if !conflicting_peers.is_empty() {

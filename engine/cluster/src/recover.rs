@@ -145,9 +145,9 @@ pub async fn pause_on_lost_writes<'a>(
     while evidence.changed().await.is_ok() {
         loop {
             // With the marker, the next start completes the pause.
-            let own = data_dir.to_owned();
+            let owned_dir = data_dir.to_owned();
             let marked = host
-                .blocking(move |disk| write_durably(disk, &own, UNPAUSED, b""))
+                .blocking(move |disk| write_durably(disk, &owned_dir, UNPAUSED, b""))
                 .await;
             if marked.is_ok() && pause_if_recovered(host, data_dir, &pause).await.is_ok() {
                 break;
@@ -172,8 +172,11 @@ pub async fn pause_if_recovered<'a>(
     data_dir: &Path,
     pause: impl Fn() -> BoxFuture<'a, Result<(), CallError>>,
 ) -> Result<(), DataDirError> {
-    let own = data_dir.to_owned();
-    if !host.blocking(move |disk| is_unpaused(disk, &own)).await {
+    let owned_dir = data_dir.to_owned();
+    if !host
+        .blocking(move |disk| is_unpaused(disk, &owned_dir))
+        .await
+    {
         return Ok(());
     }
     let failed = |error| DataDirError::Disk {
@@ -191,10 +194,10 @@ pub async fn pause_if_recovered<'a>(
             }
         }
     }
-    let own = data_dir.to_owned();
+    let owned_dir = data_dir.to_owned();
     let removed = host.blocking(move |disk| {
-        disk.remove(&own.join(UNPAUSED))
-            .and_then(|()| disk.sync_dir(&own))
+        disk.remove(&owned_dir.join(UNPAUSED))
+            .and_then(|()| disk.sync_dir(&owned_dir))
     });
     removed.await.map_err(failed)
 }
@@ -205,7 +208,7 @@ pub async fn pause_if_recovered<'a>(
 /// [`RecoverError`]
 pub fn data_of(disk: &mut dyn Disk, data_dir: &Path) -> Result<(u64, Reach), RecoverError> {
     with_data_dir(disk, data_dir, |disk, locked| {
-        Ok((locked.identity().node, reach_in(disk, locked)?))
+        Ok((locked.identity().node, log_position_in(disk, locked)?))
     })
 }
 
@@ -243,7 +246,10 @@ fn with_data_dir<T>(
 }
 
 /// Returns the log position of the data in a directory.
-pub(crate) fn reach_in(disk: &mut dyn Disk, data_dir: &DataDir) -> Result<Reach, RecoverError> {
+pub(crate) fn log_position_in(
+    disk: &mut dyn Disk,
+    data_dir: &DataDir,
+) -> Result<Reach, RecoverError> {
     in_store(data_dir, |directory, options| {
         reach(disk, directory, options, Kv::new(), data_dir.members())
     })

@@ -31,15 +31,15 @@ struct Holders {
 impl Holders {
     async fn query(
         host: &Host,
-        (own, members): (u64, &BTreeMap<u64, String>),
+        (own_id, members): (u64, &BTreeMap<u64, String>),
         group: u64,
         has_same_data: &(dyn Fn(&Met) -> bool + Sync),
     ) -> Holders {
         let mut holders = Holders::default();
-        for (peer, address) in members.iter().filter(|(peer, _)| **peer != own) {
+        for (peer, address) in members.iter().filter(|(peer, _)| **peer != own_id) {
             let info = host.timeout(
                 VERSION_TIMEOUT,
-                meet_group(host, own, *peer, address, group),
+                meet_group(host, own_id, *peer, address, group),
             );
             if let Ok(Ok(info)) = info.await
                 && info.last.1 > 0
@@ -56,15 +56,15 @@ impl Holders {
 /// Returns whether a majority of the members, not counting this node, has the data of a group. `None` names the first.
 pub(crate) async fn has_quorum_elsewhere(first: &ReplicaHandle<Kv>, name: Option<&str>) -> bool {
     let cluster = first.cluster().borrow().clone();
-    let own = *first.disk().standing().borrow();
+    let local = *first.disk().standing().borrow();
     let number = name.map_or(Some(0), |name| Some(cluster.groups.get(name)?.number));
     let Some(number) = number else {
         return false;
     };
-    let has_same_data = |info: &Met| info.birth == own.birth;
+    let has_same_data = |info: &Met| info.birth == local.birth;
     let holders = Holders::query(
         first.host(),
-        (own.id, &cluster.members),
+        (local.id, &cluster.members),
         number,
         &has_same_data,
     )
@@ -133,8 +133,9 @@ async fn await_holders(host: &Host, config: &Config, reason: &str) {
         .flatten();
     let is_same_cluster = same_cluster_check(config);
     let has_same_data = |info: &Met| {
-        let is_same = |own: &Identity| {
-            own.lineage().recovery == info.recovery && [0, info.birth].contains(&own.data_id())
+        let is_same = |stored: &Identity| {
+            stored.lineage().recovery == info.recovery
+                && [0, info.birth].contains(&stored.data_id())
         };
         is_same_cluster(info) && identity.as_ref().is_none_or(is_same)
     };

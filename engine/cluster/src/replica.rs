@@ -41,9 +41,9 @@ pub(crate) async fn cluster_version(replica: ReplicaHandle<Kv>) -> u32 {
         return known;
     }
 
-    let own = replica.disk().standing().borrow().id;
+    let own_id = replica.disk().standing().borrow().id;
     let members = replica.cluster().borrow().members.clone();
-    known.max(lowest_version(replica.host(), own, &members, VERSION_TIMEOUT).await)
+    known.max(lowest_version(replica.host(), own_id, &members, VERSION_TIMEOUT).await)
 }
 
 /// Records the cluster's data version as soon as all members have this program's: after bootstrap, and after an upgrade. A

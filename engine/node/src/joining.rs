@@ -67,11 +67,11 @@ pub async fn probe_members(host: &Host, config: &EngineConfig) -> Result<Welcome
     let host = Credentials::load(host, &config.base(), None)
         .await?
         .among_peers();
-    let own = config.node.id;
+    let own_id = config.node.id;
     let is_same_cluster = same_cluster_check(&config.base());
     let mut welcome = Welcome::Nobody;
-    for (peer, address) in config.members().into_iter().filter(|(id, _)| *id != own) {
-        let info = host.timeout(TIMEOUT, meet(&host, own, peer, &address));
+    for (peer, address) in config.members().into_iter().filter(|(id, _)| *id != own_id) {
+        let info = host.timeout(TIMEOUT, meet(&host, own_id, peer, &address));
         let info = info.await;
         match info {
             Ok(Ok(info)) if is_same_cluster(&info) => return Ok(Welcome::Member),

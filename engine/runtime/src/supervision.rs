@@ -46,8 +46,11 @@ pub(crate) fn rejection(api: &Api, path: &str) -> Option<Problem> {
     let service = match api.dispatcher.router.route(path) {
         Some(route) => {
             let mut services = catalog.services.iter();
-            let found =
-                services.find(|service| service.all_paths().any(|own| std::ptr::eq(own, route)));
+            let found = services.find(|service| {
+                service
+                    .all_paths()
+                    .any(|candidate| std::ptr::eq(candidate, route))
+            });
             found?.name
         }
         None => service_named(catalog.manifests, path.strip_prefix('/')?)?,

@@ -13,7 +13,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 /// The user ID of root.
 const ROOT: u32 = 0;
 /// Name prefixes of the entries in a data directory.
-const OWN_NAMES: [&str; 15] = [
+const DATA_DIR_PREFIXES: [&str; 15] = [
     "lock",
     "identity",
     "replica",
@@ -37,9 +37,9 @@ pub fn notify(state: &str) {
         return;
     };
     let sent = address_of(&socket).and_then(|address| {
-        let own = UnixDatagram::unbound()?;
-        own.set_nonblocking(true)?;
-        own.send_to_addr(state.as_bytes(), &address)
+        let sender = UnixDatagram::unbound()?;
+        sender.set_nonblocking(true)?;
+        sender.send_to_addr(state.as_bytes(), &address)
     });
     if let Err(error) = sent {
         tracing::warn!(socket, %error, "cannot notify systemd");
@@ -70,7 +70,7 @@ pub fn keep_private(directory: &Path) {
         return;
     }
     let has_only_data = fs::read_dir(directory)
-        .is_ok_and(|mut all| all.all(|entry| entry.is_ok_and(|entry| is_own(&entry))));
+        .is_ok_and(|mut all| all.all(|entry| entry.is_ok_and(|entry| is_data_dir_entry(&entry))));
     let private = fs::Permissions::from_mode(mode & !0o077);
     let directory_name = directory.display();
     if has_only_data && fs::set_permissions(directory, private).is_ok() {
@@ -101,18 +101,18 @@ pub fn give_to_owner(directory: &Path, model: &Path) -> io::Result<()> {
     }
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
-        if is_own(&entry) && entry.file_name() != "lost+found" {
-            give(&entry, &owner)?;
+        if is_data_dir_entry(&entry) && entry.file_name() != "lost+found" {
+            chown_tree(&entry, &owner)?;
         }
     }
     Ok(())
 }
 
 /// Changes the owner of all root-owned files at or below an entry. Symlinks are not followed.
-fn give(entry: &fs::DirEntry, owner: &fs::Metadata) -> io::Result<()> {
+fn chown_tree(entry: &fs::DirEntry, owner: &fs::Metadata) -> io::Result<()> {
     let found = entry.metadata()?;
     if found.is_dir() {
-        fs::read_dir(entry.path())?.try_for_each(|inner| give(&inner?, owner))?;
+        fs::read_dir(entry.path())?.try_for_each(|inner| chown_tree(&inner?, owner))?;
     }
     match found.uid() {
         ROOT => lchown(entry.path(), Some(owner.uid()), Some(owner.gid())),
@@ -121,9 +121,9 @@ fn give(entry: &fs::DirEntry, owner: &fs::Metadata) -> io::Result<()> {
 }
 
 /// Returns whether an entry's name belongs in a data directory.
-fn is_own(entry: &fs::DirEntry) -> bool {
+fn is_data_dir_entry(entry: &fs::DirEntry) -> bool {
     let name = entry.file_name();
-    OWN_NAMES
+    DATA_DIR_PREFIXES
         .iter()
-        .any(|own| name.as_encoded_bytes().starts_with(own.as_bytes()))
+        .any(|prefix| name.as_encoded_bytes().starts_with(prefix.as_bytes()))
 }

@@ -151,8 +151,8 @@ impl State {
         }
         let behind = self.groups.behind().await;
         for member in &mut reply.members {
-            if let (Some(own), Some(more)) = (&mut member.behind, behind.get(&member.node)) {
-                *own += more;
+            if let (Some(lag), Some(more)) = (&mut member.behind, behind.get(&member.node)) {
+                *lag += more;
             }
         }
         reply

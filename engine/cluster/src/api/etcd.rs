@@ -12,13 +12,13 @@ pub(super) fn start(
     (pulse, address): (Arc<Pulse>, SocketAddr),
     planted: &Planted,
 ) -> Etcd {
-    let mut own = config.etcd.clone();
+    let mut section = config.etcd.clone();
     let node = config.node.id;
-    if own.name.is_empty() {
-        own.name = format!("node-{node}");
+    if section.name.is_empty() {
+        section.name = format!("node-{node}");
     }
-    if own.client_urls.is_empty() {
-        own.client_urls.push(client_url(config, address));
+    if section.client_urls.is_empty() {
+        section.client_urls.push(client_url(config, address));
     }
     let backups = backups.clone();
     Etcd::new(EtcdParts {
@@ -26,7 +26,7 @@ pub(super) fn start(
         replica: backups.node.replica.clone(),
         pulse,
         keeper: backups.node.keeper.clone(),
-        config: own,
+        config: section,
         cluster_id: config.cluster.identity(),
         node,
         has_peer_tls: config.peer_tls.is_on(),
@@ -46,7 +46,7 @@ pub(super) fn start(
 fn client_url(config: &Config, address: SocketAddr) -> String {
     let scheme = if config.tls.is_on() { "https" } else { "http" };
     let among_peers = config.cluster.peers.get(&config.node.id);
-    match among_peers.and_then(|own| own.rsplit_once(':')) {
+    match among_peers.and_then(|peer_address| peer_address.rsplit_once(':')) {
         Some((host, _)) if address.ip().is_unspecified() => {
             format!("{scheme}://{host}:{}", address.port())
         }

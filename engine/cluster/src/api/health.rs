@@ -159,7 +159,7 @@ impl Health for Readiness {
         let permit = permit.map_err(|problem| Status::resource_exhausted(problem.detail))?;
         let (sender, receiver) = mpsc::channel(1);
         let service = request.into_inner().service;
-        let own = self.clone();
+        let this = self.clone();
         let is_known = self.is_known(&service);
         let mut closing = self.backend.listeners.closing();
         self.backend.host.spawn("grpc-health", async move {
@@ -168,7 +168,7 @@ impl Health for Readiness {
             loop {
                 let is_last = *closing.borrow_and_update();
                 let now = if is_known {
-                    own.serving(&service).await
+                    this.serving(&service).await
                 } else {
                     HealthCheckResponse {
                         status: ServingStatus::ServiceUnknown.into(),
@@ -181,7 +181,7 @@ impl Health for Readiness {
                     }
                 }
                 let changed = first(sender.closed(), closing.changed());
-                let changed = own.backend.host.timeout(POLL_INTERVAL, changed);
+                let changed = this.backend.host.timeout(POLL_INTERVAL, changed);
                 if is_last || matches!(changed.await, Ok(First::One(()))) {
                     return;
                 }

@@ -150,8 +150,8 @@ impl State {
             Kind::Gauge,
             "1 while an alarm is raised; see `engine status` for details.",
         );
-        let own = ALARMS.iter().map(|(name, _)| (*name).to_owned());
-        for name in own.chain(self.maintenance.catalog.alarms()) {
+        let built_in = ALARMS.iter().map(|(name, _)| (*name).to_owned());
+        for name in built_in.chain(self.maintenance.catalog.alarms()) {
             let is_raised = alarms.iter().any(|alarm| alarm.name == name);
             page.sample(&[("name", &name)], f64::from(u8::from(is_raised)));
         }

@@ -118,7 +118,7 @@ impl Backup {
 
     /// Sends the whole backup, subject to backpressure from the receiver. Returns the number of bytes sent.
     pub async fn send(self, chunks: &mpsc::Sender<Result<Bytes, BrokenOff>>) -> io::Result<u64> {
-        let mut out = Out {
+        let mut out = FrameWriter {
             host: self.host,
             encoder: Encoder::default(),
             chunks,
@@ -143,14 +143,14 @@ impl Backup {
     }
 }
 
-struct Out<'a> {
+struct FrameWriter<'a> {
     host: Host,
     encoder: Encoder,
     chunks: &'a mpsc::Sender<Result<Bytes, BrokenOff>>,
     sent: u64,
 }
 
-impl Out<'_> {
+impl FrameWriter<'_> {
     async fn send(&mut self, frame: Frame) -> io::Result<()> {
         let bytes = self.encoder.encode(&frame);
         self.sent += bytes.len() as u64;

@@ -30,7 +30,7 @@ pub(crate) struct Captured {
 }
 
 /// A group's capture whose index is fixed.
-pub(crate) type Taking = BoxFuture<'static, Result<Captured, Problem>>;
+pub(crate) type GroupCapture = BoxFuture<'static, Result<Captured, Problem>>;
 
 impl Captured {
     /// Waits for a replica's on-disk data, and returns it with the in-memory state as of the same entry.
@@ -116,11 +116,11 @@ impl Cut {
 
 async fn has_old_member(node: &Maintenance) -> bool {
     let host = node.replica.host();
-    let own = node.replica.disk().standing().borrow().id;
+    let own_id = node.replica.disk().standing().borrow().id;
     let members = node.replica.cluster().borrow().members.clone();
-    for (peer, address) in members.iter().filter(|(peer, _)| **peer != own) {
+    for (peer, address) in members.iter().filter(|(peer, _)| **peer != own_id) {
         let info = host
-            .timeout(VERSION_TIMEOUT, meet(host, own, *peer, address))
+            .timeout(VERSION_TIMEOUT, meet(host, own_id, *peer, address))
             .await;
         if matches!(info, Ok(Ok(info)) if info.version < PAUSES_SINCE) {
             return true;
@@ -132,11 +132,11 @@ async fn has_old_member(node: &Maintenance) -> bool {
 /// The groups to capture, and the index at which to capture each.
 struct Plan {
     main: Option<u64>,
-    groups: Vec<Planned>,
+    groups: Vec<PlannedGroup>,
     left_out: Vec<String>,
 }
 
-struct Planned {
+struct PlannedGroup {
     name: String,
     number: u64,
     group: Arc<dyn Group>,
@@ -154,7 +154,7 @@ impl Plan {
         let records = node.replica.cluster().borrow().groups.clone();
         for (name, record) in records {
             match node.groups.for_backup(&name).transpose()? {
-                Some(group) => plan.groups.push(Planned {
+                Some(group) => plan.groups.push(PlannedGroup {
                     name,
                     number: record.number,
                     index: Some(group.applied()),
@@ -195,7 +195,7 @@ impl Plan {
 #[derive(Default)]
 struct Captures {
     main: Option<PendingCapture<Kv>>,
-    groups: Vec<(String, u64, Taking)>,
+    groups: Vec<(String, u64, GroupCapture)>,
     left_out: Vec<String>,
 }
 
@@ -208,7 +208,7 @@ impl Captures {
         plan: Plan,
         consistency: Consistency,
     ) -> Result<(), Problem> {
-        for Planned {
+        for PlannedGroup {
             name,
             number,
             group,

@@ -33,7 +33,7 @@ pub use crate::compat::backup_aliases::*;
 pub use age_format::{AGE_MAGIC, InvalidKey};
 pub use create::BlobSource;
 pub(crate) use create::{Backup, Origin};
-pub(crate) use cut::{Captured, Taking};
+pub(crate) use cut::{Captured, GroupCapture};
 #[doc(hidden)]
 pub use encryption::{Encryption, Identities, Recipients};
 pub use format::{Decoder, Frame, MAGIC};

@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, time::Duration};
 /// A member counts as lagging if it is missing more than this many entries of a log.
 const BEHIND_ENTRIES: u64 = 10_000;
 /// The time for which a slow fsync keeps its alarm raised.
-const SLOW_FOR: Duration = Duration::from_secs(60);
+const SLOW_ALARM_DURATION: Duration = Duration::from_secs(60);
 /// A log write raises the slow-disk alarm once it has been in flight for this long.
 pub(super) const SLOW_WRITE: Duration = Duration::from_millis(500);
 /// The free disk space required in addition to the reserve and the next snapshot of the keys.
@@ -123,7 +123,7 @@ impl Reading {
     fn of_group(&self, of: &str, status: &Status) -> Vec<Alarm> {
         let mut alarms = Vec::new();
         if let Some((at, elapsed)) = status.storage.last_slow
-            && self.now.since(at) < SLOW_FOR
+            && self.now.since(at) < SLOW_ALARM_DURATION
         {
             let elapsed = elapsed.as_millis();
             let detail = format!(

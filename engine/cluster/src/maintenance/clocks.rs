@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 impl Maintenance {
     /// Returns the members whose clocks are wrong, each with the seconds by which it is ahead.
     pub(super) fn wrong_clocks(&self) -> BTreeMap<u64, i64> {
-        let own = self.replica.disk().standing().borrow().id;
-        let skewed = self.replica.clock().map(|clock| clock.wrong_clocks(own));
+        let own_id = self.replica.disk().standing().borrow().id;
+        let skewed = self.replica.clock().map(|clock| clock.wrong_clocks(own_id));
         skewed.unwrap_or_default()
     }
 

@@ -31,8 +31,8 @@ impl History {
         self.samples.iter().cloned().collect()
     }
 
-    /// Adds a sample. `own` is the ID of this node.
-    pub fn add(&mut self, time_ms: u64, own: u64, summaries: BTreeMap<u64, Summary>) {
+    /// Adds a sample. `own_id` is the ID of this node.
+    pub fn add(&mut self, time_ms: u64, own_id: u64, summaries: BTreeMap<u64, Summary>) {
         let mut services: BTreeMap<&String, Rates> = BTreeMap::new();
         for (node, summary) in &summaries {
             // The counters of a member that has restarted begin at zero.
@@ -70,7 +70,7 @@ impl History {
         let resident = summaries
             .iter()
             .filter_map(|(node, summary)| Some((node.to_string(), summary.health.resident_bytes?)));
-        let health = summaries.get(&own).map(|summary| &summary.health);
+        let health = summaries.get(&own_id).map(|summary| &summary.health);
         if self.samples.len() == MAX_SAMPLES {
             self.samples.pop_front();
         }

@@ -13,9 +13,9 @@ impl Maintenance {
     /// Transfers the groups that this node leads if its clock is wrong or its disk is full, and another member has neither
     /// fault.
     pub(super) async fn resign_if_faulty(&self) {
-        let own = self.replica.disk().standing().borrow().id;
+        let own_id = self.replica.disk().standing().borrow().id;
         let wrong_clocks = self.wrong_clocks();
-        if !wrong_clocks.contains_key(&own) && !Budgets::of(&self.host).disk.is_full() {
+        if !wrong_clocks.contains_key(&own_id) && !Budgets::of(&self.host).disk.is_full() {
             return;
         }
 
@@ -49,14 +49,14 @@ impl Maintenance {
     /// Starts transferring the additional groups that a member runs. A transfer to a member without the group would block
     /// its writes until the transfer times out.
     pub(crate) async fn transfer_groups(&self, to: &MemberStatus) {
-        let own = self.replica.disk().standing().borrow().id;
+        let own_id = self.replica.disk().standing().borrow().id;
         let cluster = self.replica.cluster().borrow().clone();
         let running = self.groups.running();
         let transfer = |(name, number)| {
             let group = running.get(name);
             async move {
-                let info = meet_group(&self.host, own, to.id, &to.address, number);
-                if to.id != own {
+                let info = meet_group(&self.host, own_id, to.id, &to.address, number);
+                if to.id != own_id {
                     self.host.timeout(VERSION_TIMEOUT, info).await.ok()?.ok()?;
                 }
                 // As for the first group, the status shows whether it has succeeded.

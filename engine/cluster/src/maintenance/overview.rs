@@ -31,7 +31,7 @@ pub(crate) struct Findings {
 impl Maintenance {
     pub(super) async fn summary(&self, reading: &Reading) -> Summary {
         let resident_bytes = process::resident_bytes(&self.host).await;
-        let alarms = reading.alarms().into_iter().take(MAX_ALARMS).map(abridged);
+        let alarms = reading.alarms().into_iter().take(MAX_ALARMS).map(truncated);
         let main = reading.main.iter().map(|status| group("main", status));
         let others = reading
             .groups
@@ -97,7 +97,7 @@ impl Maintenance {
     }
 }
 
-fn abridged(mut alarm: Alarm) -> Alarm {
+fn truncated(mut alarm: Alarm) -> Alarm {
     if alarm.detail.len() > MAX_ALARM_BYTES {
         alarm
             .detail

@@ -30,14 +30,14 @@ impl SplitBrainDetector {
     /// Probes the peers if this node is the only member of its cluster, because it then has no other contact with them.
     pub async fn probe(&self, replica: &ReplicaHandle<Kv>) {
         let host = replica.host();
-        let own = *replica.disk().standing().borrow();
+        let local = *replica.disk().standing().borrow();
         let is_conflicting = |info: &Met| {
-            let has_other_data = info.is_alone || info.birth != 0 && info.birth != own.birth;
+            let has_other_data = info.is_alone || info.birth != 0 && info.birth != local.birth;
             (self.same_cluster_check)(info) && info.has_leader && has_other_data
         };
         let mut found = Vec::new();
-        for (peer, address) in self.peers.iter().filter(|_| own.is_alone && own.leads) {
-            let info = host.timeout(VERSION_TIMEOUT, meet(host, own.id, *peer, address));
+        for (peer, address) in self.peers.iter().filter(|_| local.is_alone && local.leads) {
+            let info = host.timeout(VERSION_TIMEOUT, meet(host, local.id, *peer, address));
             if matches!(info.await, Ok(Ok(info)) if is_conflicting(&info)) {
                 found.push(*peer);
             }

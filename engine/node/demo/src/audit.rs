@@ -53,8 +53,8 @@ impl Audit {
     /// Compares rows keyed by order ID with the rows expected for the orders.
     fn rows(&self, label: &str, actual: &[Value], row: impl Fn(&Order) -> Value) -> Result {
         for order in &self.record.orders {
-            let own = Vec::from_iter(actual.iter().filter(|actual| actual[0] == order.id));
-            expect(label, own, vec![&row(order)])?;
+            let matching = Vec::from_iter(actual.iter().filter(|actual| actual[0] == order.id));
+            expect(label, matching, vec![&row(order)])?;
         }
         expect(label, actual.len(), self.record.orders.len())
     }

@@ -142,7 +142,7 @@ impl Rest {
                     Err(error) => error,
                 };
                 let message = format!("{} {}: {error}", call.method, call.target);
-                if !may_pass(&error) {
+                if !is_transient(&error) {
                     return Err(Fault::Refused(message));
                 }
                 if host.now() > deadline {
@@ -156,7 +156,7 @@ impl Rest {
 }
 
 /// Returns whether the same request may succeed later.
-fn may_pass(error: &ClientError) -> bool {
+fn is_transient(error: &ClientError) -> bool {
     error.problem_kind().is_none_or(|kind| match kind {
         ProblemKind::Internal => false,
         // A cluster accepts a service's first command only while all members are reachable.

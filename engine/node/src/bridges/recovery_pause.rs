@@ -29,11 +29,14 @@ impl Launcher for RecoveryPause {
                 .expect("the node has inserted it");
             let first = starter.first.clone();
             let data = starter.data.clone();
-            let own = backend.clone();
+            let task_backend = backend.clone();
             context
                 .tasks
                 .push(backend.host.spawn("pause-on-lost-writes", async move {
-                    pause_on_lost_writes(&first, &data, || pause(&own.host, &own.tables)).await;
+                    pause_on_lost_writes(&first, &data, || {
+                        pause(&task_backend.host, &task_backend.tables)
+                    })
+                    .await;
                 }));
 
             let pause = || pause(&backend.host, &backend.tables);

@@ -26,8 +26,8 @@ impl EngineConfig {
 
     /// Returns the sections in which `newer` has changes that require a restart.
     pub fn needs_restart(&self, newer: &EngineConfig) -> Vec<&'static str> {
-        let mut own = self.clone();
-        own.take_over(newer.clone());
-        own.differing_sections(newer)
+        let mut updated = self.clone();
+        updated.take_over(newer.clone());
+        updated.differing_sections(newer)
     }
 }

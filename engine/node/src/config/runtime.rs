@@ -134,7 +134,7 @@ impl Services for AllServices {
         planted: &'a Planted,
     ) -> BoxFuture<'a, Result<Option<Members>, LaunchError>> {
         let mut config = self.0.clone();
-        config.change_base(|own| own.clone_from(base));
+        config.change_base(|target| target.clone_from(base));
         Box::pin(async move {
             let completed = crate::discovery::with_members(host, config, planted.get()).await;
             Ok(Some(completed.map_err(LaunchError::service)?.cluster.peers))

@@ -190,7 +190,11 @@ mod tests {
             .iter()
             .map(|text| Setting::parse(text))
             .collect::<Result<_, _>>()?;
-        Ok(EngineConfig::parse_with(text, Path::new("a.toml"), &settings)?)
+        Ok(EngineConfig::parse_with(
+            text,
+            Path::new("a.toml"),
+            &settings,
+        )?)
     }
 
     #[test]

@@ -30,7 +30,9 @@ pub fn configure_restart(
     if cluster.peers.keys().all(|known| *known == node) {
         // If every member was restored separately, they form separate clusters. The node needs their addresses to raise
         // that alarm.
-        let others = initial_cluster(flags, config).unwrap_or_default().into_values();
+        let others = initial_cluster(flags, config)
+            .unwrap_or_default()
+            .into_values();
         cluster.peers.extend(others.map(|at| (member_id(&at), at)));
     }
     cluster.peers.retain(|_, address| *address != own_address);
@@ -49,7 +51,10 @@ pub fn configure_first_start(flags: &Flags, config: &mut EngineConfig) -> Result
     if members.is_empty() || flags.text(CLUSTER) == Some("default=http://localhost:2380") {
         members.clear();
         let own_address = advertised.as_ref().map(|url| url.address.clone());
-        members.insert(name, own_address.unwrap_or_else(|| default_peer_address(config)));
+        members.insert(
+            name,
+            own_address.unwrap_or_else(|| default_peer_address(config)),
+        );
     }
     let Some(own_address) = members.get(&name[..]) else {
         let reason =

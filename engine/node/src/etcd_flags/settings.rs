@@ -79,7 +79,8 @@ impl EtcdSettings {
         } = &mut self.config;
         let mut applies = |name, urls, has_credentials: bool| {
             let is_set = flags.switch(name) == Some(true);
-            let applies = is_set && Listening::from_flag(flags, urls)?.is_secure && !has_credentials;
+            let applies =
+                is_set && Listening::from_flag(flags, urls)?.is_secure && !has_credentials;
             self.warnings.extend((is_set && !applies).then(|| {
                 format!("--{name} has no effect: it applies only to https in --{urls}, without other credentials")
             }));
@@ -315,7 +316,10 @@ impl EtcdSettings {
         let retained = flags.positive("experimental-snapshot-catchup-entries")?;
         set(&mut raft.keep_entries, retained);
         if flags.number("snapshot-count") != Some(0) {
-            set(&mut raft.snapshot_entries, flags.positive("snapshot-count")?);
+            set(
+                &mut raft.snapshot_entries,
+                flags.positive("snapshot-count")?,
+            );
         }
         Ok(())
     }

@@ -207,8 +207,8 @@ impl Node {
             load(host, config, &launchers, &Hooks::default()).await?;
             let cluster = &config.cluster;
             let path = config.node.data.clone();
-            let own = Identity::new(&cluster.name, cluster.identity(), config.node.id, []);
-            host.blocking(move |disk| DataDir::check(disk, &path, &own))
+            let configured = Identity::new(&cluster.name, cluster.identity(), config.node.id, []);
+            host.blocking(move |disk| DataDir::check(disk, &path, &configured))
                 .await?;
             let mut warnings = credentials.warnings();
             for launcher in &launchers {

@@ -2,7 +2,7 @@
 
 use crate::{
     LiveFlags, Sets,
-    live::Waited,
+    live::WaitOutcome,
     subscribers::{EventFormat, Subscriber},
 };
 use holdfast_api::{Problem, ReplyBody, events};
@@ -57,7 +57,7 @@ async fn serve(flags: LiveFlags, mut changed: watch::Receiver<Arc<Sets>>) {
             let _ = closing.wait_for(|closing| *closing).await;
         };
         let waited = first(stop, flags.wait(&mut changed, &mut failures)).await;
-        let is_closed = matches!(waited, First::One(()) | First::Other(Waited::Unsure));
+        let is_closed = matches!(waited, First::One(()) | First::Other(WaitOutcome::Unsure));
         let now = flags.backend().host.now();
         let mut state = flags.subscribers().state();
         if is_closed {

@@ -38,7 +38,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, body::Body, codegen::Service, server::NamedService};
 
 /// Maximum number of messages queued for a slow client.
-const WAITING: usize = 4;
+const MAX_QUEUED_MESSAGES: usize = 4;
 
 macro_rules! resolved {
     ($($name:ident, $of:expr, $read:expr;)*) => { $(
@@ -127,7 +127,7 @@ fn from_any(value: Any) -> Value {
 
 /// One of flagd's services.
 #[derive(Clone)]
-struct Face<const SERVICE: usize> {
+struct FlagdService<const SERVICE: usize> {
     flags: LiveFlags,
     backend: Arc<Backend>,
 }
@@ -138,11 +138,11 @@ const SYNC: usize = 3;
 
 macro_rules! services {
     ($($service:ident $name:literal $handler:ident;)*) => { $(
-        impl NamedService for Face<$service> {
+        impl NamedService for FlagdService<$service> {
             const NAME: &'static str = $name;
         }
 
-        impl Service<http::Request<Body>> for Face<$service> {
+        impl Service<http::Request<Body>> for FlagdService<$service> {
             type Response = http::Response<Body>;
             type Error = Infallible;
             type Future = BoxFuture<'static, Result<http::Response<Body>, Infallible>>;
@@ -152,8 +152,8 @@ macro_rules! services {
             }
 
             fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-                let own = self.clone();
-                Box::pin(async move { Ok(own.$handler(request).await) })
+                let this = self.clone();
+                Box::pin(async move { Ok(this.$handler(request).await) })
             }
         }
     )* };
@@ -172,16 +172,25 @@ pub fn with_flagd(
     flags: &LiveFlags,
     backend: &Arc<Backend>,
 ) -> GrpcServices {
-    fn face<const SERVICE: usize>(flags: &LiveFlags, backend: &Arc<Backend>) -> Face<SERVICE> {
-        Face {
+    fn flagd_service<const SERVICE: usize>(
+        flags: &LiveFlags,
+        backend: &Arc<Backend>,
+    ) -> FlagdService<SERVICE> {
+        FlagdService {
             flags: flags.clone(),
             backend: backend.clone(),
         }
     }
     services
-        .with(Access::Scope(EVALUATES), face::<V1>(flags, backend))
-        .with(Access::Scope(EVALUATES), face::<V2>(flags, backend))
-        .with(Access::Scope(READS), face::<SYNC>(flags, backend))
+        .with(
+            Access::Scope(EVALUATES),
+            flagd_service::<V1>(flags, backend),
+        )
+        .with(
+            Access::Scope(EVALUATES),
+            flagd_service::<V2>(flags, backend),
+        )
+        .with(Access::Scope(READS), flagd_service::<SYNC>(flags, backend))
 }
 
 fn status(problem: Problem) -> Status {
@@ -200,7 +209,7 @@ fn check_access(caller: Option<&Identity>, service: usize, set: &str) -> Result<
 
 type StreamResponse<A> = Response<ReceiverStream<Result<A, Status>>>;
 
-impl<const SERVICE: usize> Face<SERVICE> {
+impl<const SERVICE: usize> FlagdService<SERVICE> {
     async fn evaluate(self, request: http::Request<Body>) -> http::Response<Body> {
         let method = request.uri().path().rsplit('/').next().unwrap_or_default();
         match method {
@@ -320,7 +329,7 @@ impl<const SERVICE: usize> Face<SERVICE> {
     ) -> Result<StreamResponse<A>, Status> {
         let listener = self.backend.listeners.admit();
         let listener = listener.map_err(|problem| Status::resource_exhausted(problem.detail))?;
-        let (updates, receiver) = mpsc::channel(WAITING);
+        let (updates, receiver) = mpsc::channel(MAX_QUEUED_MESSAGES);
         let flags = self.flags.clone();
         let host = self.backend.host.clone();
         let mut closing = self.backend.listeners.closing();

@@ -19,10 +19,12 @@ mod subscribers;
 mod usage;
 
 pub use compat::*;
+pub use definitions::MAX_SETS;
 pub use drafts::{Drafts, MAX_DRAFTS};
+pub use error::FlagsError;
 pub use holdfast_flags_state::holds;
 pub use live::{FRESH, LiveFlags, LiveSet, Sets, Witness};
 pub use mutant::Mutant;
-pub use service::{Command, DEFAULT_SET, Flags, FlagsError, MAX_SETS, MAX_VERSIONS};
+pub use service::{Command, DEFAULT_SET, Flags, MAX_VERSIONS};
 
-use holdfast_flags_state::{drafts, mutant, service, usage_tables};
+use holdfast_flags_state::{definitions, drafts, error, mutant, service, usage_tables};

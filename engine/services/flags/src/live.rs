@@ -2,9 +2,9 @@
 
 use crate::{
     Mutant,
+    definitions::{changes, definition_of, sets},
     export::{Export, Written},
     holds::{self, Hold},
-    service::{changes, definition_of, sets},
     subscribers::Subscribers,
     usage::Usage,
     usage_tables::Counts,
@@ -60,7 +60,7 @@ struct State {
 }
 
 /// The outcome of waiting for a change.
-pub(crate) enum Waited {
+pub(crate) enum WaitOutcome {
     Change,
     Nothing,
     /// This node may be missing changes.
@@ -137,7 +137,7 @@ impl LiveSet {
     }
 
     /// Returns the hold of the experiment that gives a context its variant of a flag, if one does.
-    pub(crate) fn enrolling(&self, flag: &Flag, context: &Value, time: u64) -> Option<&Hold> {
+    pub(crate) fn enrolling_hold(&self, flag: &Flag, context: &Value, time: u64) -> Option<&Hold> {
         let hold = self.holds.iter().find(|hold| hold.flag == flag.key());
         hold.filter(|_| flag.is_on() && self.flags.meets_first_condition(flag, context, time))
     }
@@ -209,7 +209,7 @@ impl LiveFlags {
         self.usage()
             .count(&set.name, [(key, evaluation.variant, Counts::SINGLE)]);
         let hold = set
-            .enrolling(flag, context, time)
+            .enrolling_hold(flag, context, time)
             .filter(|_| evaluation.variant.is_some());
         if let Some((hold, witness)) = hold.zip(self.0.witness.get()) {
             witness(&hold.holder, &hold.terms, context);
@@ -349,9 +349,9 @@ impl LiveFlags {
         let mut failures = 0;
         loop {
             match self.wait(changed, &mut failures).await {
-                Waited::Change => return true,
-                Waited::Nothing => {}
-                Waited::Unsure => return false,
+                WaitOutcome::Change => return true,
+                WaitOutcome::Nothing => {}
+                WaitOutcome::Unsure => return false,
             }
         }
     }
@@ -361,21 +361,21 @@ impl LiveFlags {
         &self,
         changed: &mut watch::Receiver<Arc<Sets>>,
         failures: &mut u32,
-    ) -> Waited {
+    ) -> WaitOutcome {
         match self.0.backend.host.timeout(FRESH, changed.changed()).await {
             Ok(Ok(())) => {
                 *failures = 0;
-                return Waited::Change;
+                return WaitOutcome::Change;
             }
-            Ok(Err(_)) => return Waited::Unsure,
+            Ok(Err(_)) => return WaitOutcome::Unsure,
             Err(_) if self.sets().await.is_ok() => *failures = 0,
             Err(_) => *failures += 1,
         }
         // A single failure may just be an election.
         if *failures < 2 {
-            Waited::Nothing
+            WaitOutcome::Nothing
         } else {
-            Waited::Unsure
+            WaitOutcome::Unsure
         }
     }
 

@@ -103,13 +103,13 @@ struct Evaluation<'a> {
     error_code: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     error_details: Option<&'a str>,
-    metadata: Notes<'a>,
+    metadata: FlagMetadata<'a>,
 }
 
 /// The metadata of a flag, and the version of its set.
-struct Notes<'a>(&'a Map<String, Value>, u64);
+struct FlagMetadata<'a>(&'a Map<String, Value>, u64);
 
-impl Serialize for Notes<'_> {
+impl Serialize for FlagMetadata<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         const VERSION: &str = "flagSetVersion";
         let version = self.1.into();
@@ -137,7 +137,7 @@ impl<'a> Evaluation<'a> {
                 .then_some(evaluation.variant.unwrap_or_default()),
             error_code: error.map(|(code, _)| code.as_str()),
             error_details: error.map(|(_, message)| message.as_str()),
-            metadata: Notes(
+            metadata: FlagMetadata(
                 flag.map_or(set.flags.metadata(), Flag::metadata),
                 set.version,
             ),
@@ -183,18 +183,18 @@ pub(crate) fn response(status: StatusCode, body: String) -> Response<ReplyBody> 
     response
 }
 
-/// Returns the set selected by `own` or by the selector header, or else the default set.
-pub(crate) fn selected<'a>(headers: &'a HeaderMap, own: &'a str) -> &'a str {
-    selector(headers, own).unwrap_or(DEFAULT_SET)
+/// Returns the set selected by `explicit` or by the selector header, or else the default set.
+pub(crate) fn selected<'a>(headers: &'a HeaderMap, explicit: &'a str) -> &'a str {
+    selector(headers, explicit).unwrap_or(DEFAULT_SET)
 }
 
 /// Returns the set that a request explicitly selects, if any.
-pub(crate) fn selector<'a>(headers: &'a HeaderMap, own: &'a str) -> Option<&'a str> {
+pub(crate) fn selector<'a>(headers: &'a HeaderMap, explicit: &'a str) -> Option<&'a str> {
     // An unreadable selector names a set that does not exist, not the default one.
     let selector = headers
         .get(SELECTOR)
         .map(|value| value.to_str().unwrap_or("?"));
-    let selectors = [own, selector.unwrap_or_default()].into_iter();
+    let selectors = [explicit, selector.unwrap_or_default()].into_iter();
     let mut names = selectors.map(|text| text.trim().trim_start_matches("flagSetId="));
     names.find(|name| !name.is_empty())
 }
@@ -257,8 +257,11 @@ async fn all(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         .map(|(flag, evaluation)| Evaluation::new(&set, flag.key(), Some(flag), evaluation))
         .collect();
     // Browsers cannot add headers to this request. The stream starts with the changes since this response.
-    let own = percent_encode(name.as_bytes());
-    let events = format!("/ofrep/v1/events?set={own}&version={}", set.version);
+    let encoded_name = percent_encode(name.as_bytes());
+    let events = format!(
+        "/ofrep/v1/events?set={encoded_name}&version={}",
+        set.version
+    );
     let stream = json!({"type": "sse", "endpoint": {"requestUri": events}});
     let body = json!({
         "flags": flags,
@@ -293,10 +296,10 @@ pub(crate) fn tagged(headers: &HeaderMap, body: String) -> Response<ReplyBody> {
 /// Streams a notification whenever the flags change.
 async fn events(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
-    let own = query.text("set")?.unwrap_or_default();
+    let explicit = query.text("set")?.unwrap_or_default();
     let shown = query.number("version")?;
     finish(query)?;
-    let name = selected(&call.head.headers, &own).to_owned();
+    let name = selected(&call.head.headers, &explicit).to_owned();
     call.check_name(&name)?;
     // Browsers never reconnect after an error response, so even a possibly stale node opens the stream, and closes it
     // soon after.

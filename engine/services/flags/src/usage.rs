@@ -115,7 +115,7 @@ impl Usage {
         let local = state
             .recorded
             .iter()
-            .filter(|((own, _), last)| own == set && now.since(**last) < LIBRARY_EXPIRY);
+            .filter(|((set_name, _), last)| set_name == set && now.since(**last) < LIBRARY_EXPIRY);
         names.extend(local.map(|((_, library), _)| library.clone()));
         Ok(Library::ALL
             .into_iter()
@@ -159,7 +159,7 @@ impl Usage {
             counts.extend(
                 variants
                     .into_iter()
-                    .map(|(variant, own)| (flag.clone(), variant, own)),
+                    .map(|(variant, variant_counts)| (flag.clone(), variant, variant_counts)),
             );
         }
         if !flags.is_empty() {

@@ -106,7 +106,7 @@ operations! {
         )
         .with_errors(&[&[P::NotFound], READ])
         .verb("show", &[]),
-        show: described;
+        show: describe_key;
 
     /// Revokes a key.
     Revoke: RevokeRequest => (), at KEY_PATH, by revoke,
@@ -176,7 +176,7 @@ async fn create(context: RequestContext<'_>, request: NewKeyRequest) -> HandlerR
 }
 
 fn show_create(reply: &CreatedKey) -> String {
-    let info = described(&reply.info);
+    let info = describe_key(&reply.info);
     match (&reply.key, &reply.note) {
         // Print the key on its own line, for scripts.
         (Some(key), _) => {
@@ -239,15 +239,17 @@ async fn revoke(
 fn expiry(context: &RequestContext<'_>, requested: Option<&str>) -> Result<Option<u64>, Problem> {
     let requested = requested.map(time::parse).transpose();
     let requested = requested.map_err(|error| invalid("expires_at", &error.to_string()))?;
-    let own = context.identity.expires().map(|time| time.as_nanos());
-    if let Some(own) = own.filter(|own| requested > Some(*own)) {
+    let caller_expiry = context.identity.expires().map(|time| time.as_nanos());
+    if let Some(caller_expiry) =
+        caller_expiry.filter(|caller_expiry| requested > Some(*caller_expiry))
+    {
         let detail = format!(
             "expires_at: a key cannot outlive its creator, which expires at {}",
-            time::format(own)
+            time::format(caller_expiry)
         );
         return Err(Problem::new(P::InsufficientScope, detail));
     }
-    Ok(requested.or(own))
+    Ok(requested.or(caller_expiry))
 }
 
 /// Parses the scopes for a new key. Rejects those that the caller does not have.
@@ -303,7 +305,7 @@ fn row(key: &ApiKeyInfo) -> String {
 }
 
 /// Formats a key on several lines.
-fn described(key: &ApiKeyInfo) -> String {
+fn describe_key(key: &ApiKeyInfo) -> String {
     let some = |time: &Option<String>| time.clone().unwrap_or_default();
     let mut members = vec![
         ("id", key.id.clone()),

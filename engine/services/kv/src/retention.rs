@@ -72,16 +72,16 @@ impl Retention {
         let mean = size.old_bytes / size.old_versions.max(1);
         let by_bytes = excess(size.old_bytes, bounds.history_bytes).div_ceil(mean.max(1));
         let versions = by_bytes.max(excess(size.old_versions, bounds.history_versions));
-        let aged = self.aged(bounds.history_age, store.revision(), now);
-        if versions == 0 && aged <= store.compact_revision() {
+        let revision_at_age = self.revision_at_age(bounds.history_age, store.revision(), now);
+        if versions == 0 && revision_at_age <= store.compact_revision() {
             return None;
         }
-        let revision = store.revision_freeing(versions, aged, STEP_CHANGES);
+        let revision = store.revision_freeing(versions, revision_at_age, STEP_CHANGES);
         (revision > store.compact_revision()).then_some(revision)
     }
 
     /// Returns the store's revision as of `age` ago, or an earlier one.
-    fn aged(&mut self, age: Duration, revision: u64, now: Duration) -> u64 {
+    fn revision_at_age(&mut self, age: Duration, revision: u64, now: Duration) -> u64 {
         if age.is_zero() {
             self.notes.clear();
             return 0;

@@ -127,14 +127,14 @@ impl LocalCluster {
     }
 
     /// Returns a node that has exited unexpectedly. Each exit is reported once.
-    pub fn casualty(&mut self) -> Option<Casualty> {
+    pub fn casualty(&mut self) -> Option<ExitedNode> {
         let mut nodes = (1..).zip(&mut self.nodes);
         let (node, code) =
             nodes.find_map(|(node, child)| Some((node, child.as_mut()?.ended().ok()??)))?;
         self.kill(node);
         let log = fs::read_to_string(self.log(node)).unwrap_or_default();
         let last_words = log.lines().last().unwrap_or_default().to_owned();
-        Some(Casualty {
+        Some(ExitedNode {
             node,
             code,
             last_words,
@@ -143,7 +143,7 @@ impl LocalCluster {
 }
 
 /// A node that has exited unexpectedly.
-pub struct Casualty {
+pub struct ExitedNode {
     pub node: usize,
     /// The shell-style exit code.
     pub code: u8,

@@ -2,7 +2,7 @@
 
 mod cluster;
 
-use self::cluster::{Casualty, LocalCluster, NODES, SHARED_FILE, open_in_browser};
+use self::cluster::{ExitedNode, LocalCluster, NODES, SHARED_FILE, open_in_browser};
 use clap::Args;
 use holdfast_cli::{
     Failure, finish,
@@ -99,7 +99,7 @@ impl Demo {
             First::One(outcome) => {
                 outcome.map_err(|fault| Failure::Incomplete(fault.to_string()))?
             }
-            First::Other(Casualty {
+            First::Other(ExitedNode {
                 node,
                 code,
                 last_words,
@@ -114,7 +114,7 @@ impl Demo {
             return Ok(());
         }
         stage.tell("peers", &format!("the nodes form a private DHT and Gnutella network, where node {NODES} shares `{SHARED_FILE}`"));
-        self.invite(&cluster.borrow())?;
+        self.print_next_steps(&cluster.borrow())?;
         loop {
             let node = casualty(host, &cluster).await.node;
             stage.tell(
@@ -135,7 +135,7 @@ impl Demo {
     }
 
     /// Opens the console and prints commands to try.
-    fn invite(&self, cluster: &LocalCluster) -> io::Result<()> {
+    fn print_next_steps(&self, cluster: &LocalCluster) -> io::Result<()> {
         let console = format!("http://{}/", cluster.address(1));
         if !self.no_open {
             open_in_browser(&console);
@@ -168,7 +168,7 @@ Ctrl-C stops the nodes and removes that directory."
 }
 
 /// Waits until a node exits unexpectedly.
-async fn casualty(host: &Host, cluster: &RefCell<LocalCluster>) -> Casualty {
+async fn casualty(host: &Host, cluster: &RefCell<LocalCluster>) -> ExitedNode {
     loop {
         host.sleep(POLL_INTERVAL).await;
         if let Some(exited) = cluster.borrow_mut().casualty() {

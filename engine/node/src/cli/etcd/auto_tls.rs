@@ -18,7 +18,11 @@ const RENEWAL_MARGIN: Duration = Duration::from_secs(30 * 86_400);
 const PUBLIC_CLUSTER_KEY: &str = "peer-auto-tls-this-key-is-public-and-authenticates-nobody\n";
 
 /// Writes the generated files that the configuration names.
-pub(super) fn write_files(host: &Host, flags: &Flags, config: &EngineConfig) -> Result<(), LaunchError> {
+pub(super) fn write_files(
+    host: &Host,
+    flags: &Flags,
+    config: &EngineConfig,
+) -> Result<(), LaunchError> {
     let [cert, key, cluster_key] =
         [AUTO_CERT, AUTO_KEY, AUTO_CLUSTER_KEY].map(|name| config.node.data.join(name));
     let is_set = |name| flags.switch(name) == Some(true);
@@ -65,5 +69,8 @@ fn write(path: &Path, text: &str) -> Result<(), LaunchError> {
         draft.write(text.as_bytes())?;
         draft.finish()
     };
-    attempt().map_err(|source| LaunchError::Write { path: path.to_owned(), source })
+    attempt().map_err(|source| LaunchError::Write {
+        path: path.to_owned(),
+        source,
+    })
 }

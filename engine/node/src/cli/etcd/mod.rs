@@ -6,11 +6,11 @@ mod error;
 use super::serve::{Launch, live, resolve_paths};
 use clap::Args;
 use error::LaunchError;
-use holdfast_etcd_flags::FlagError;
 use holdfast_cli::{
     LogFormat, finish,
     os::{self, LogOutput, exists, files::read_input},
 };
+use holdfast_etcd_flags::FlagError;
 use holdfast_host::Host;
 use holdfast_kv_cli::records::text_of;
 use holdfast_node::{
@@ -90,7 +90,8 @@ impl Etcd {
                 crate::cli::process::run_node(launcher.log_format, |host| live(host, launcher))
             }
             Err(error) => {
- error.to_string()
+                error
+                    .to_string()
                     .lines()
                     .for_each(|message| eprintln!("error: {message}"));
                 ExitCode::from(2)
@@ -101,8 +102,7 @@ impl Etcd {
     fn read(self) -> Result<Invocation, LaunchError> {
         let arguments = self.flags.into_iter().map(OsString::into_string);
         let arguments: Result<Vec<String>, _> = arguments.collect();
-        let arguments =
-            arguments.map_err(LaunchError::NotUtf8)?;
+        let arguments = arguments.map_err(LaunchError::NotUtf8)?;
         Invocation::read(&arguments, &os::variables()).map_err(LaunchError::Settings)
     }
 }
@@ -175,9 +175,15 @@ fn reject_native_etcd_data(data_dir: &Path) -> Result<(), LaunchError> {
     }
 }
 
-async fn stored_membership(host: &Host, config: &EngineConfig) -> Result<Option<Remembered>, LaunchError> {
+async fn stored_membership(
+    host: &Host,
+    config: &EngineConfig,
+) -> Result<Option<Remembered>, LaunchError> {
     let found = Remembered::find(host, &config.node.data).await;
-    found.map_err(|error| LaunchError::DataDir { message: error.to_string(), advice: error.advice() })
+    found.map_err(|error| LaunchError::DataDir {
+        message: error.to_string(),
+        advice: error.advice(),
+    })
 }
 
 impl Launch for Launcher {
@@ -192,10 +198,12 @@ impl Launch for Launcher {
         } = EtcdSettings::of(flags, &variables).map_err(LaunchError::Settings)?;
         resolve_paths(&mut config)?;
         match stored_membership(host, &config).await? {
-            Some(existing) => members::configure_restart(flags, &mut config, existing).map_err(LaunchError::Settings)?,
+            Some(existing) => members::configure_restart(flags, &mut config, existing)
+                .map_err(LaunchError::Settings)?,
             None => {
                 reject_native_etcd_data(&config.node.data)?;
-                members::configure_first_start(flags, &mut config).map_err(LaunchError::Settings)?;
+                members::configure_first_start(flags, &mut config)
+                    .map_err(LaunchError::Settings)?;
             }
         }
         config.validate()?;
@@ -206,7 +214,9 @@ impl Launch for Launcher {
     async fn prepare(&self, host: &Host, config: &EngineConfig) -> Result<(), LaunchError> {
         auto_tls::write_files(host, &self.flags, config)?;
         if self.is_joining && stored_membership(host, config).await?.is_none() {
-            members::wait_for_cluster(host, config).await.map_err(LaunchError::Join)
+            members::wait_for_cluster(host, config)
+                .await
+                .map_err(LaunchError::Join)
         } else {
             Ok(())
         }

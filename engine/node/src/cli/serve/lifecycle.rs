@@ -117,7 +117,9 @@ pub async fn run(host: Host, serve: Serve) -> ExitCode {
 /// Loads the configuration and reports any errors.
 async fn configuration(host: &Host, launch: &impl Launch) -> Option<EngineConfig> {
     let loaded = launch.load(host).await;
-    let config = loaded.map_err(|error| launch.fail(&error.to_string(), None)).ok()?;
+    let config = loaded
+        .map_err(|error| launch.fail(&error.to_string(), None))
+        .ok()?;
     warn_of_weak_peer_tls(launch, &config);
     Some(config)
 }

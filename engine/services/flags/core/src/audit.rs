@@ -242,7 +242,9 @@ impl Shape {
         let mut neutral = self.neutral.iter();
         known.any(|known| known == name)
             || ["null", "\"\"", "[]", "{}"].contains(&value.get())
-            || neutral.any(|(known, own)| *known == name && value.get().parse() == Ok(*own))
+            || neutral.any(|(known, neutral_value)| {
+                *known == name && value.get().parse() == Ok(*neutral_value)
+            })
     }
 
     /// Returns the error for an unsupported member that is known to affect results.

@@ -105,8 +105,8 @@ impl<'a> Reader<'a> {
         match node {
             Node::If(branches, otherwise) => {
                 for branch in branches {
-                    let own = self.condition(&branch.condition)?;
-                    let both = Condition::All(vec![when.clone(), own]);
+                    let guard = self.condition(&branch.condition)?;
+                    let both = Condition::All(vec![when.clone(), guard]);
                     self.collect(&branch.then, both)?;
                 }
                 self.collect(otherwise, when)
@@ -115,7 +115,7 @@ impl<'a> Reader<'a> {
             Node::Split(split) => {
                 let by = match &split.by {
                     None => "targetingKey",
-                    Some(Node::Attribute(attribute)) => match simple(attribute).as_deref() {
+                    Some(Node::Attribute(attribute)) => match plain_path(attribute).as_deref() {
                         Some([name]) => name,
                         _ => {
                             return Err(Unsupported::SplitKey);
@@ -129,7 +129,7 @@ impl<'a> Reader<'a> {
                 self.push(when.clone(), Then::Split(shares))?;
                 self.push(when, Then::Variant(None))
             }
-            node => match chosen(self.flag, node) {
+            node => match literal_variant(self.flag, node) {
                 Some(name) => self.push(when, Then::Variant(name)),
                 None => Err(Unsupported::ComputedVariant),
             },
@@ -150,9 +150,10 @@ impl<'a> Reader<'a> {
             Node::If(branches, otherwise) if branches.len() <= MAX_CONDITIONAL_BRANCHES => {
                 let mut rest = self.condition(otherwise)?;
                 for branch in branches.iter().rev() {
-                    let own = self.condition(&branch.condition)?;
-                    let matched = Condition::All(vec![self.condition(&branch.then)?, own.clone()]);
-                    let passed = Condition::All(vec![rest, Condition::Not(Box::new(own))]);
+                    let guard = self.condition(&branch.condition)?;
+                    let matched =
+                        Condition::All(vec![self.condition(&branch.then)?, guard.clone()]);
+                    let passed = Condition::All(vec![rest, Condition::Not(Box::new(guard))]);
                     rest = Condition::Any(vec![matched, passed]);
                 }
                 rest
@@ -186,7 +187,7 @@ impl<'a> Reader<'a> {
             },
             Node::Version(versions) => version(versions)?,
             Node::Attribute(attribute) => {
-                let name = simple(attribute).unwrap_or_default().join(".");
+                let name = plain_path(attribute).unwrap_or_default().join(".");
                 return Err(Unsupported::BareAttribute(name));
             }
             Node::VariantOf(name) => return Err(Unsupported::Dependency(name.to_string())),
@@ -200,7 +201,7 @@ fn shares<'a>(flag: &'a Flag, split: &Split, by: &'a str) -> Option<Shares<'a>> 
         return None;
     };
     let parts = split.variants.iter().zip(weights);
-    let parts = parts.map(|(variant, weight)| Some((chosen(flag, variant)??, *weight)));
+    let parts = parts.map(|(variant, weight)| Some((literal_variant(flag, variant)??, *weight)));
     // Libraries disagree on the result when all weights are 0.
     (*total > 0).then_some(())?;
     Some(Shares {
@@ -211,7 +212,7 @@ fn shares<'a>(flag: &'a Flag, split: &Split, by: &'a str) -> Option<Shares<'a>> 
 }
 
 /// Returns the variant that a rule names literally, or `Some(None)` for the default variant.
-fn chosen<'a>(flag: &'a Flag, node: &Node) -> Option<Option<&'a str>> {
+fn literal_variant<'a>(flag: &'a Flag, node: &Node) -> Option<Option<&'a str>> {
     match node {
         Node::Value(Value::Null) => Some(None),
         Node::Variant(index) => Some(Some(&flag.variants[*index].0)),
@@ -229,7 +230,7 @@ fn value(node: &Node) -> Option<&Value> {
 }
 
 /// Returns the path of an attribute that has no default value in the rule.
-fn simple(attribute: &Attribute) -> Option<Vec<&str>> {
+fn plain_path(attribute: &Attribute) -> Option<Vec<&str>> {
     match (&attribute.name, &attribute.or) {
         (Name::Known(path), Node::Value(Value::Null)) if !path.is_empty() => {
             Some(path.iter().map(|name| &**name).collect())
@@ -239,7 +240,7 @@ fn simple(attribute: &Attribute) -> Option<Vec<&str>> {
 }
 
 fn test<'a>(attribute: &'a Attribute, test: Test<'a>) -> Result<Condition<'a>, Unsupported> {
-    let path = simple(attribute).ok_or(Unsupported::ComputedAttribute)?;
+    let path = plain_path(attribute).ok_or(Unsupported::ComputedAttribute)?;
     Ok(Condition::Test(path.join("."), test))
 }
 
@@ -248,7 +249,7 @@ fn compare<'a>(
     left: &'a Node,
     other: &'a Node,
 ) -> Result<Condition<'a>, Unsupported> {
-    let (attribute, constant, is_turned) = match (left, other) {
+    let (attribute, constant, is_swapped) = match (left, other) {
         (Node::Attribute(attribute), constant) => (attribute, constant, false),
         (constant, Node::Attribute(attribute)) => (attribute, constant, true),
         (Node::Timestamp, _) | (_, Node::Timestamp) => {
@@ -260,7 +261,7 @@ fn compare<'a>(
         _ => return Err(Unsupported::ComputedValues),
     };
     let constant = value(constant).ok_or(Unsupported::ComputedValues)?;
-    let range = match (comparison, is_turned) {
+    let range = match (comparison, is_swapped) {
         (Comparison::Like | Comparison::Same, _) => Range::Same,
         (Comparison::Unlike | Comparison::Different, _) => Range::Other,
         (Comparison::Less, false) | (Comparison::More, true) => Range::Below,

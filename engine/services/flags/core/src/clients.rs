@@ -101,17 +101,17 @@ impl FlagSet {
                 }
             }
             (Library::Flagd | Library::FlagdPython, _) => {
-                let mut own = by_name(&mut file);
+                let mut flags_by_name = by_name(&mut file);
                 let (_, left_out) = self.convert(|set, flag| flagd(set, flag, library));
-                own.retain(|key, _| left_out.iter().all(|omitted| omitted.flag != *key));
-                let rules = own
+                flags_by_name.retain(|key, _| left_out.iter().all(|omitted| omitted.flag != *key));
+                let rules = flags_by_name
                     .values_mut()
                     .filter_map(|flag| flag.get_mut("targeting"));
                 rules.for_each(guard);
                 if let Some(shared) = file.get_mut("$evaluators") {
                     guard(shared);
                 }
-                file["flags"] = own.into();
+                file["flags"] = flags_by_name.into();
                 Given { file, left_out }
             }
         }

@@ -2,7 +2,7 @@
 
 use crate::{
     MAX_NAME_BYTES,
-    depend::Need,
+    depend::Dependency,
     list::ConstantList,
     logic::{
         Arithmetic, Attribute, Branch, Comparison, Name, Node, Other, Pass, Side, Split, Versions,
@@ -69,7 +69,7 @@ pub(crate) struct Compiler<'t> {
     names: BTreeMap<String, Shared<'t>>,
     shared: Vec<Node>,
     /// The flags that the most recently compiled flag depends on.
-    pub needs: Vec<Need>,
+    pub needs: Vec<Dependency>,
     /// The path of the member being compiled.
     field: String,
     depth: usize,
@@ -133,7 +133,7 @@ impl<'t> Compiler<'t> {
         let names: Vec<String> = self.names.keys().cloned().collect();
         for name in names {
             // The error is already recorded.
-            let _ = self.refer(&name);
+            let _ = self.shared_rule(&name);
         }
         Ok(())
     }
@@ -293,7 +293,7 @@ impl<'t> Compiler<'t> {
             "fractional" => self.split(raw, arguments),
             "variant_of" => self.other_flag(raw),
             "$ref" => match value(raw) {
-                Value::String(name) => match self.refer(&name) {
+                Value::String(name) => match self.shared_rule(&name) {
                     Ok(index) => Ok(Node::Shared(index)),
                     // The error was already recorded at the shared rule.
                     Err(fault) if matches!(self.names.get(&name), Some(Shared::Broken(_))) => {
@@ -517,7 +517,7 @@ impl<'t> Compiler<'t> {
             )),
             Value::String(name) => {
                 let name: Box<str> = name.into();
-                self.needs.push(Need {
+                self.needs.push(Dependency {
                     flag: name.clone(),
                     location: self.source.fault(raw, self.field.as_str(), ""),
                 });
@@ -528,7 +528,7 @@ impl<'t> Compiler<'t> {
     }
 
     /// Returns the index of a shared rule, compiling it if necessary.
-    fn refer(&mut self, name: &str) -> Result<usize, Broken> {
+    fn shared_rule(&mut self, name: &str) -> Result<usize, Broken> {
         match self.names.get(name).cloned() {
             None => Err(format!("rule `{name}` not found in `$evaluators`")),
             Some(Shared::Broken(fault)) => Err(fault),
@@ -562,7 +562,7 @@ impl<'t> Compiler<'t> {
                     Err(fault) => Shared::Broken(fault),
                 };
                 self.names.insert(name.to_owned(), read);
-                self.refer(name)
+                self.shared_rule(name)
             }
         }
     }

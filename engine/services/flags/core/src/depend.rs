@@ -8,7 +8,7 @@ pub(crate) const MAX_CHAIN: usize = 20;
 
 /// A dependency on another flag.
 #[derive(Debug)]
-pub(crate) struct Need {
+pub(crate) struct Dependency {
     pub flag: Box<str>,
     /// The location of the reference, as an error with an empty reason.
     pub location: Fault,

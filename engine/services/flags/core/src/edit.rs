@@ -223,9 +223,9 @@ fn find<'t>(file: &Members<'t>, key: &str) -> Option<(&'t RawValue, Members<'t>)
     let all = items(flags)?.into_iter();
     let mut all = all.filter_map(|flag| Some((flag, Members::of(flag)?)));
     all.find(|(_, members)| {
-        let own = members.get(name).map(RawValue::get);
-        let own = own.and_then(|own| serde_json::from_str::<String>(own).ok());
-        own.as_deref() == Some(key)
+        let member = members.get(name).map(RawValue::get);
+        let member = member.and_then(|member| serde_json::from_str::<String>(member).ok());
+        member.as_deref() == Some(key)
     })
 }
 

@@ -113,8 +113,8 @@ impl Eligibility {
         numbers: &[usize],
         variants: &[&str],
     ) -> Result<Selection, SelectionError> {
-        let own = self.own.as_ref().unwrap_or(&Value::Null);
-        let rules = rules(own);
+        let base_rules = self.own.as_ref().unwrap_or(&Value::Null);
+        let rules = rules(base_rules);
         let mut numbers = match numbers {
             [] => implied(&rules, variants).ok_or(SelectionError::Unnamed)?,
             named => named.to_vec(),
@@ -130,7 +130,7 @@ impl Eligibility {
         }
 
         let mut number = 0;
-        let condition = mask(own, &mut Vec::new(), &mut |_, _| {
+        let condition = mask(base_rules, &mut Vec::new(), &mut |_, _| {
             number += 1;
             numbers.binary_search(&number).is_ok()
         });
@@ -220,8 +220,8 @@ pub fn eligibility(rules: &Value) -> Value {
 pub fn is_adopted(shipped: &Value, new: &Value, default: Option<&str>) -> Option<bool> {
     let condition = &shipped["if"][0]["and"][1];
     let variant = shipped["if"][1].as_str()?;
-    let own = layers(shipped).last()?;
-    if rules(&own).len() == 1 || !condition["if"].is_array() {
+    let base_rules = layers(shipped).last()?;
+    if rules(&base_rules).len() == 1 || !condition["if"].is_array() {
         return None;
     }
 

@@ -1,6 +1,6 @@
 use crate::{
     Flag, FlagSet, Kind,
-    logic::{Data, MAX_STEPS, Node, Run, TooLong},
+    logic::{Data, MAX_STEPS, Node, Run, StepLimitExceeded},
     set::Rules,
     value::Val,
 };
@@ -163,9 +163,9 @@ impl<'a> FlagEvaluation<'a> {
     #[must_use]
     pub fn of(self, kind: Kind) -> FlagEvaluation<'a> {
         match self.value.and_then(Kind::of) {
-            Some(own) if own != kind => FlagEvaluation::failed(
+            Some(actual) if actual != kind => FlagEvaluation::failed(
                 ErrorCode::TypeMismatch,
-                format!("the flag's values are {own}, not {kind}"),
+                format!("the flag's values are {actual}, not {kind}"),
             ),
             _ => self,
         }
@@ -234,9 +234,9 @@ impl FlagSet {
                     Ok(Some(leaf)) => match run.value(leaf, data) {
                         Ok(Val::Null) => flag.by_default(Reason::Default),
                         Ok(chosen) => flag.resolve(&chosen.into_text(), Reason::TargetingMatch),
-                        Err(TooLong) => FlagEvaluation::too_long(),
+                        Err(StepLimitExceeded) => FlagEvaluation::too_long(),
                     },
-                    Err(TooLong) => FlagEvaluation::too_long(),
+                    Err(StepLimitExceeded) => FlagEvaluation::too_long(),
                 }
             }
             Rules::Unleash(toggle) => toggle.evaluate(self, flag, context, time, rng),

@@ -186,8 +186,8 @@ impl<'t> Reader<'t> {
             }
         };
         let mut metadata = self.metadata.clone();
-        if let Some(own) = members.get("metadata") {
-            metadata.extend(self.metadata(&field("metadata"), own)?);
+        if let Some(flag_metadata) = members.get("metadata") {
+            metadata.extend(self.metadata(&field("metadata"), flag_metadata)?);
         }
         let targeting = members.get("targeting").filter(|rules| !is_empty(rules));
         let raw = |name: &str| variant_index(&variants, name);
@@ -244,12 +244,12 @@ impl<'t> Reader<'t> {
             }
             let read: Value = serde_json::from_str(value.get())
                 .map_err(|_| self.fault(value, &field, "is nested too deeply"))?;
-            let Some(own) = Kind::of(&read) else {
+            let Some(value_kind) = Kind::of(&read) else {
                 let reason = "must be a boolean, a string, a number or an object";
                 return Err(self.fault(value, field, reason));
             };
-            let known = *kind.get_or_insert(own);
-            if own != known {
+            let known = *kind.get_or_insert(value_kind);
+            if value_kind != known {
                 let reason =
                     format!("all variants must have the same type, and the others are {known}");
                 return Err(self.fault(value, field, reason));

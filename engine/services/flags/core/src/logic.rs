@@ -184,7 +184,7 @@ impl<'a> Data<'a, '_> {
 
 /// The evaluation exceeded the step limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct TooLong;
+pub(crate) struct StepLimitExceeded;
 
 /// The state of one evaluation.
 pub(crate) struct Run<'a, 'n> {
@@ -198,12 +198,12 @@ pub(crate) struct Run<'a, 'n> {
     pub notes: Option<&'n mut Vec<Step>>,
 }
 
-type Evaluated<'a> = Result<Val<'a>, TooLong>;
+type Evaluated<'a> = Result<Val<'a>, StepLimitExceeded>;
 
 impl<'a> Run<'a, '_> {
-    fn spend(&mut self, steps: usize) -> Result<(), TooLong> {
+    fn spend(&mut self, steps: usize) -> Result<(), StepLimitExceeded> {
         let steps = u32::try_from(steps).unwrap_or(u32::MAX);
-        self.steps = self.steps.checked_sub(steps).ok_or(TooLong)?;
+        self.steps = self.steps.checked_sub(steps).ok_or(StepLimitExceeded)?;
         Ok(())
     }
 
@@ -212,7 +212,7 @@ impl<'a> Run<'a, '_> {
         &mut self,
         mut node: &'a Node,
         data: Data<'a, '_>,
-    ) -> Result<Option<&'a Node>, TooLong> {
+    ) -> Result<Option<&'a Node>, StepLimitExceeded> {
         loop {
             self.spend(1)?;
             node = match node {
@@ -314,7 +314,11 @@ impl<'a> Run<'a, '_> {
         })
     }
 
-    fn all(&mut self, nodes: &'a [Node], data: Data<'a, '_>) -> Result<Vec<Val<'a>>, TooLong> {
+    fn all(
+        &mut self,
+        nodes: &'a [Node],
+        data: Data<'a, '_>,
+    ) -> Result<Vec<Val<'a>>, StepLimitExceeded> {
         nodes.iter().map(|node| self.evaluate(node, data)).collect()
     }
 
@@ -359,7 +363,7 @@ impl<'a> Run<'a, '_> {
         branches: &'a [Branch],
         otherwise: &'a Node,
         data: Data<'a, '_>,
-    ) -> Result<&'a Node, TooLong> {
+    ) -> Result<&'a Node, StepLimitExceeded> {
         for branch in branches {
             let holds = self.evaluate(&branch.condition, data)?.is_true();
             self.note(|| Step::Condition {
@@ -403,7 +407,11 @@ impl<'a> Run<'a, '_> {
         Ok(Val::Bool(true))
     }
 
-    fn contains(&mut self, parts: &'a [Node; 2], data: Data<'a, '_>) -> Result<bool, TooLong> {
+    fn contains(
+        &mut self,
+        parts: &'a [Node; 2],
+        data: Data<'a, '_>,
+    ) -> Result<bool, StepLimitExceeded> {
         let part = self.evaluate(&parts[0], data)?;
         let haystack = match self.follow(&parts[1], data)? {
             Some(Node::Constants(list)) => return Ok(list.contains(&part)),
@@ -508,9 +516,9 @@ impl<'a> Run<'a, '_> {
         };
         let chosen = match &other.rules {
             Rules::Logic(rules) => {
-                let own = std::mem::replace(&mut self.flag, other);
+                let outer_flag = std::mem::replace(&mut self.flag, other);
                 let chosen = self.evaluate(rules, Data::Context(self.context));
-                self.flag = own;
+                self.flag = outer_flag;
                 chosen?
             }
             _ => Val::Null,
@@ -532,7 +540,11 @@ impl<'a> Run<'a, '_> {
         Ok(variant)
     }
 
-    fn split(&mut self, split: &'a Split, data: Data<'a, '_>) -> Result<Option<&'a Node>, TooLong> {
+    fn split(
+        &mut self,
+        split: &'a Split,
+        data: Data<'a, '_>,
+    ) -> Result<Option<&'a Node>, StepLimitExceeded> {
         let is_flagds = self.set.algorithm == Algorithm::Murmur3;
         let unsalted;
         let (salted, salt, unit) = match &split.by {

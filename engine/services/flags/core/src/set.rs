@@ -1,7 +1,7 @@
 use crate::{
     FlagEvaluation, Reason,
     bucket::{Algorithm, Salted},
-    depend::Need,
+    depend::Dependency,
     flagd, growthbook,
     logic::Node,
     source::{Fault, Members, Source},
@@ -62,7 +62,7 @@ pub struct Flag {
     pub(crate) default: Option<Box<str>>,
     pub(crate) rules: Rules,
     /// The flags that its rules depend on.
-    pub(crate) needs: Vec<Need>,
+    pub(crate) needs: Vec<Dependency>,
     /// The hasher for its percentage rollouts.
     pub(crate) salted: Salted,
     pub(crate) source: Box<str>,

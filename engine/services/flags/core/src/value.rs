@@ -2,12 +2,12 @@ use serde_json::Value;
 use std::{borrow::Cow, cmp::Ordering, fmt::Write};
 
 /// The magnitude from which a double cannot hold every integer.
-const INEXACT_FROM: u64 = 1 << 53;
+const MIN_INEXACT_INTEGER: u64 = 1 << 53;
 
 /// Returns whether a value is an integer that a double may round, such as a 64-bit id.
 pub(crate) fn is_wide(value: &Value) -> bool {
     let size = value.as_u64().or(value.as_i64().map(i64::unsigned_abs));
-    size.is_some_and(|size| size >= INEXACT_FROM)
+    size.is_some_and(|size| size >= MIN_INEXACT_INTEGER)
 }
 
 /// A value in a rule. Numbers are doubles, because some clients can send no other type. A [wide](is_wide) integer is its
@@ -66,12 +66,12 @@ impl<'a> Val<'a> {
     /// Returns the integer whose digits this is, if it is wide.
     pub fn wide(&self) -> Option<i128> {
         let integer: i128 = self.text()?.parse().ok()?;
-        (integer.unsigned_abs() >= INEXACT_FROM.into()).then_some(integer)
+        (integer.unsigned_abs() >= MIN_INEXACT_INTEGER.into()).then_some(integer)
     }
 
     /// Returns whether this is a double that a client may have rounded from a wide integer.
     pub fn is_rounded(&self) -> bool {
-        matches!(self, Val::Number(number) if number.abs() >= INEXACT_FROM as f64)
+        matches!(self, Val::Number(number) if number.abs() >= MIN_INEXACT_INTEGER as f64)
     }
 
     pub fn text(&self) -> Option<&str> {

@@ -20,9 +20,9 @@ use serde::{Deserialize, Serialize};
 use std::{fmt::Write, sync::Arc};
 
 /// Maximum number of attempts to edit a set under concurrent changes.
-pub(super) const TRIES: usize = 10;
+pub(super) const MAX_ATTEMPTS: usize = 10;
 /// The errors that a change to an existing set can return.
-pub(super) const OF_CHANGES: &[&[P]] = &[
+pub(super) const CHANGE_ERRORS: &[&[P]] = &[
     &[
         P::NotFound,
         P::PreconditionFailed,
@@ -98,7 +98,7 @@ operations! {
             Reply::json::<InForceReply>("The active version."),
         )
         .with_body::<Self>("The version to restore.")
-        .with_errors(OF_CHANGES)
+        .with_errors(CHANGE_ERRORS)
         .verb("rollback", &[("version", "")]),
         show: show_apply;
 
@@ -166,8 +166,9 @@ pub(super) async fn apply_reviewed(
         .await
         {
             Err(problem)
-                if problem.kind == P::PreconditionFailed && expected.is_none() && tries < TRIES => {
-            }
+                if problem.kind == P::PreconditionFailed
+                    && expected.is_none()
+                    && tries < MAX_ATTEMPTS => {}
             applied => return applied,
         }
     }
@@ -380,7 +381,7 @@ async fn try_switch(
         )
         .await;
         match applied {
-            Err(problem) if problem.kind == P::PreconditionFailed && tries < TRIES => {}
+            Err(problem) if problem.kind == P::PreconditionFailed && tries < MAX_ATTEMPTS => {}
             applied => return applied,
         }
     }
@@ -390,5 +391,5 @@ const fn switching<T: Typed>(id: &'static str, summary: &'static str) -> Operati
     let reply = Reply::json::<InForceReply>("The active version.");
     Operation::change::<T>(Method::POST, id, WRITES, summary, reply)
         .with_body::<T>("The flag set.")
-        .with_errors(OF_CHANGES)
+        .with_errors(CHANGE_ERRORS)
 }

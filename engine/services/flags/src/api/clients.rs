@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, fmt::Write};
 
 /// Maximum number of flags listed per reason.
-const SHOWN: usize = 10;
+const MAX_LISTED: usize = 10;
 
 /// The flags of a set that are withheld from some client libraries.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -76,11 +76,11 @@ fn show_clients(reply: &ClientsReply) -> String {
     }
     let mut text = String::new();
     for ((library, reason), flags) in alike {
-        let more = match flags.len().saturating_sub(SHOWN) {
+        let more = match flags.len().saturating_sub(MAX_LISTED) {
             0 => String::new(),
             more => format!(" and {more} more"),
         };
-        let flags = flags[..flags.len().min(SHOWN)].join(" ");
+        let flags = flags[..flags.len().min(MAX_LISTED)].join(" ");
         let _ = writeln!(text, "{library}\t{flags}{more}\t{reason}");
     }
     if text.is_empty() {

@@ -22,7 +22,7 @@ use std::fmt::Write;
 /// Maximum number of contexts per comparison.
 const MAX_CONTEXTS: usize = 10_000;
 /// Number of users generated for a comparison without contexts.
-const MADE_UP: usize = 1_000;
+const GENERATED_USERS: usize = 1_000;
 
 /// A request to compare a flag file with the active version.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -142,7 +142,8 @@ pub(super) async fn compare(
     let file = read(definition)?;
     let mut contexts: Vec<Value> = contexts.into_iter().map(Value::Object).collect();
     if contexts.is_empty() {
-        let keys = (1..=MADE_UP).map(|user| json!({"targetingKey": format!("user-{user}")}));
+        let keys =
+            (1..=GENERATED_USERS).map(|user| json!({"targetingKey": format!("user-{user}")}));
         contexts.extend(keys);
     }
     let old = match newest(context, set).await {

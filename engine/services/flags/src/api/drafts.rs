@@ -2,18 +2,17 @@
 
 use super::{
     ComparedReply,
-    apply::{InForceReply, OF_CHANGES, show_apply, switched_on, to_problem},
+    apply::{CHANGE_ERRORS, InForceReply, show_apply, switched_on, to_problem},
     compare::{Compare, compare},
     definition::{check_nodes, read, read_stored},
     effects::{self, Policy},
-    read::find,
     sets::{check_name, default_set},
 };
 use crate::{
+    FlagsError,
     drafts::{self, Command, Draft, DraftError, Drafts, Outcome},
     live::live,
     scopes::{READS, WRITES},
-    service,
 };
 use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope, TypedResponse,
@@ -102,7 +101,7 @@ impl DraftReply {
 
 fn draft_problem(error: DraftError) -> Problem {
     let kind = match error {
-        DraftError::Set(service::FlagsError::OtherVersion(version)) => {
+        DraftError::Set(FlagsError::OtherVersion(version)) => {
             let detail = format!(
                 "the flag set is now at version {version}: review the changes and propose again"
             );
@@ -180,7 +179,7 @@ operations! {
             "Approve and apply a draft",
             Reply::json::<InForceReply>("The active version."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(CHANGE_ERRORS)
         .verb("approve", &[]),
         show: show_apply;
 
@@ -341,7 +340,7 @@ async fn approve(
     };
     // Refresh so that the next read on this node sees the change.
     let _ = live(context.parts).set(&set, Some(version)).await;
-    let applied = find(&context, &set, Some(version)).await?;
+    let applied = super::read::find(&context, &set, Some(version)).await?;
     let (_, flags, warnings) = read_stored(&applied.definition)?;
     let switched_on = switched_on(before.get(&set), &flags);
     let reply = InForceReply {

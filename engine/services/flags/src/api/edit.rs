@@ -2,7 +2,7 @@
 
 use super::{
     InForceReply,
-    apply::{OF_CHANGES, TRIES, apply_reviewed, or_replay, show_apply},
+    apply::{CHANGE_ERRORS, MAX_ATTEMPTS, apply_reviewed, or_replay, show_apply},
     definition::read_stored,
     effects::Policy,
     sets::{check_name, check_unprotected, default_set, newest},
@@ -51,7 +51,7 @@ const fn editing<T: Typed>(id: &'static str, summary: &'static str) -> Operation
     let reply = Reply::json::<InForceReply>("The active version.");
     Operation::change::<T>(Method::POST, id, WRITES, summary, reply)
         .with_body::<T>("The change.")
-        .with_errors(OF_CHANGES)
+        .with_errors(CHANGE_ERRORS)
 }
 
 operations! {
@@ -139,7 +139,7 @@ async fn edit(
         )
         .await
         {
-            Err(problem) if problem.kind == P::PreconditionFailed && tries < TRIES => {}
+            Err(problem) if problem.kind == P::PreconditionFailed && tries < MAX_ATTEMPTS => {}
             applied => return applied,
         }
     }

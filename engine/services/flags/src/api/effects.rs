@@ -179,7 +179,7 @@ fn has_same_variants(old: &Flag, new: &Flag) -> bool {
     old.default_variant() == new.default_variant()
         && old
             .variants()
-            .all(|(name, _)| new.variants().any(|(own, _)| own == name))
+            .all(|(name, _)| new.variants().any(|(candidate, _)| candidate == name))
 }
 
 /// Returns whether a file gives a variant to all users whom its rules do not name.

@@ -2,9 +2,10 @@
 
 use super::sets::default_set;
 use crate::{
+    definitions::{self, Applied, definition_of},
     live::{live, no_set},
     scopes::READS,
-    service::{self, Applied, definition_of},
+    service::MAX_VERSIONS,
 };
 use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, TypedResponse,
@@ -211,10 +212,10 @@ async fn history(
     context.check_name(&request.set)?;
     let set = request.set.clone();
     let read = move |reader: Reader<'_>, from: Option<VersionPosition>, limit| {
-        service::history(reader, &set, from.map(|VersionPosition(last)| last), limit)
+        definitions::history(reader, &set, from.map(|VersionPosition(last)| last), limit)
     };
     let position = |applied: &Applied| VersionPosition(applied.version);
-    let limit = service::MAX_VERSIONS as usize;
+    let limit = MAX_VERSIONS as usize;
     let (found, next) = context.list(&request.list(), limit, read, position).await?;
     let versions = found.into_iter().map(|applied| VersionReply {
         version: applied.version,

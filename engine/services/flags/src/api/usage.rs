@@ -5,10 +5,10 @@ use super::{
     sets::{default_set, newest},
 };
 use crate::{
-    DEFAULT_SET, LiveSet,
+    DEFAULT_SET, LiveSet, definitions,
     live::live,
     scopes::READS,
-    service::{self, MAX_VERSIONS},
+    service::MAX_VERSIONS,
     usage_tables::{self, Stored},
 };
 use holdfast_api::{
@@ -130,13 +130,13 @@ async fn show_usage(
 
 /// Returns the file that was active at a time, or the oldest one if the history no longer reaches it.
 fn definition_at(reader: Reader<'_>, set: &str, time: u64) -> Result<Option<String>, SqlError> {
-    let history = service::history(reader, set, None, MAX_VERSIONS as usize)?;
+    let history = definitions::history(reader, set, None, MAX_VERSIONS as usize)?;
     let oldest = history.last().filter(|oldest| oldest.version > 1);
     let Some(active) = history.iter().find(|applied| applied.at <= time).or(oldest) else {
         return Ok(None);
     };
     Ok(
-        service::definition_of(reader, set, Some(active.version))?
+        definitions::definition_of(reader, set, Some(active.version))?
             .map(|applied| applied.definition),
     )
 }
@@ -214,10 +214,14 @@ fn stale(old: &FlagSet, current: &FlagSet, stored: &[Stored], cutoff: u64) -> Ve
         .filter(|flag| !changed.contains(flag.key()) && !needed.contains(flag.key()));
     let stale = unchanged.filter_map(|flag| {
         let rest = &stored[stored.partition_point(|entry| entry.flag.as_str() < flag.key())..];
-        let own = || rest.iter().take_while(|entry| entry.flag == flag.key());
-        let recent: Vec<&Stored> = own().filter(|entry| entry.updated_at >= cutoff).collect();
+        let flag_entries = || rest.iter().take_while(|entry| entry.flag == flag.key());
+        let recent: Vec<&Stored> = flag_entries()
+            .filter(|entry| entry.updated_at >= cutoff)
+            .collect();
         let reason = match recent[..] {
-            _ if own().all(|entry| entry.evaluated_at < Some(cutoff)) => "not evaluated".to_owned(),
+            _ if flag_entries().all(|entry| entry.evaluated_at < Some(cutoff)) => {
+                "not evaluated".to_owned()
+            }
             [only] if only.variant.is_empty() => "always the caller's default".to_owned(),
             [only] => format!("always `{}`", only.variant),
             _ => return None,

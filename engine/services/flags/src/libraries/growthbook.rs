@@ -70,7 +70,7 @@ pub(super) async fn evaluate(mut call: Call<'_>) -> Result<Response<ReplyBody>, 
         let Some((value, variant)) = evaluation.value.zip(evaluation.variant) else {
             continue;
         };
-        let track = match set.enrolling(flag, &context, flags.time()) {
+        let track = match set.enrolling_hold(flag, &context, flags.time()) {
             Some(hold) => flag.growthbook_exposure(&hold.holder, variant, &context["targetingKey"]),
             None => set.flags.growthbook_tracking(flag, &context),
         };

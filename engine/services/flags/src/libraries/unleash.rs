@@ -198,7 +198,7 @@ pub(super) async fn frontend(mut call: Call<'_>) -> Result<Response<ReplyBody>, 
 
     let toggles = set.flags.flags().filter_map(|flag| {
         let mut toggle = set.flags.unleash_toggle(flag, &context, time, &set.rng)?;
-        if set.enrolling(flag, &context, time).is_some() {
+        if set.enrolling_hold(flag, &context, time).is_some() {
             toggle["impressionData"] = true.into();
         }
         Some(toggle)

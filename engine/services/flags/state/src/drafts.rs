@@ -1,4 +1,10 @@
-use crate::service::{self, New, count, definition_of, put};
+//! Drafts: changes to a flag set that await approval.
+
+use crate::{
+    definitions::definition_of,
+    error::FlagsError,
+    service::{NewVersion, count_change, put},
+};
 use holdfast_tables::{Change, Fault, Migration, Reader, Row, Schema, Service, SqlError, params};
 use serde::{Deserialize, Serialize};
 
@@ -76,7 +82,7 @@ pub enum DraftError {
     TooMany,
     /// The definition could not be applied to the set.
     #[error("{0}")]
-    Set(service::FlagsError),
+    Set(FlagsError),
 }
 
 impl Service for Drafts {
@@ -159,7 +165,7 @@ fn approve(change: &mut Change<'_>, draft: u64, by: &str) -> Result<Outcome, Fau
     } else {
         format!("{}, approved by {by}", found.author)
     };
-    let new = New {
+    let new = NewVersion {
         set: &found.set,
         definition: &found.definition,
         note: &found.note,
@@ -171,7 +177,7 @@ fn approve(change: &mut Change<'_>, draft: u64, by: &str) -> Result<Outcome, Fau
         Fault::Sql(error) => Fault::Sql(error),
     })?;
     if is_new {
-        count(change)?;
+        count_change(change)?;
     }
     delete(change, draft)?;
     Ok(Outcome::InForce {

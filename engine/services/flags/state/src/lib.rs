@@ -3,7 +3,10 @@
 //! `holdfast-flags-service` has the handlers, and re-exports the stable items.
 #![doc(hidden)]
 
+pub mod definitions;
 pub mod drafts;
+pub mod error;
+mod hold_edits;
 pub mod holds;
 pub mod mutant;
 pub mod service;

@@ -17,7 +17,7 @@ macro_rules! select_key {
     };
 }
 
-fn maybe(row: &Row<'_>, column: usize) -> Result<Option<u64>, SqlError> {
+fn optional_u64(row: &Row<'_>, column: usize) -> Result<Option<u64>, SqlError> {
     Ok(row.get::<_, Option<i64>>(column)?.map(i64::cast_unsigned))
 }
 
@@ -30,8 +30,8 @@ fn record(row: &Row<'_>) -> Result<KeyRecord, SqlError> {
         scopes: scopes.split(' ').map(str::to_owned).collect(),
         created_at: row.get::<_, i64>(4)?.cast_unsigned(),
         created_by: row.get(5)?,
-        expires_at: maybe(row, 6)?,
-        revoked_at: maybe(row, 7)?,
+        expires_at: optional_u64(row, 6)?,
+        revoked_at: optional_u64(row, 7)?,
     })
 }
 

@@ -15,7 +15,7 @@ use holdfast_kv::api::leases::{
 use std::{ffi::OsString, time::Duration};
 
 /// The maximum time that one request waits for the lock.
-const TURN: Duration = Duration::from_secs(1);
+const MAX_REQUEST_WAIT: Duration = Duration::from_secs(1);
 /// The interval for polling the child process.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The interval for polling the lock's key.
@@ -152,13 +152,15 @@ impl Lock {
                 lease: lease.clone(),
                 wait: Some(Time::Text(format!(
                     "{}ms",
-                    left.unwrap_or(TURN).min(TURN).as_millis()
+                    left.unwrap_or(MAX_REQUEST_WAIT)
+                        .min(MAX_REQUEST_WAIT)
+                        .as_millis()
                 ))),
             };
             match client.ask::<leases::Lock>(&request).await {
                 Err(error)
                     if error.problem_kind() == Some(ProblemKind::WrongStatus)
-                        && left.is_none_or(|left| left > TURN) => {}
+                        && left.is_none_or(|left| left > MAX_REQUEST_WAIT) => {}
                 result => return Ok(result?),
             }
         }

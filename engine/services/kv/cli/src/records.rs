@@ -63,7 +63,9 @@ enum RecordError {
     Base64(&'static str),
     #[error("the export is truncated: export again without a limit")]
     Truncated,
-    #[error("namespaces are not supported: export each one separately and use its name as a key prefix")]
+    #[error(
+        "namespaces are not supported: export each one separately and use its name as a key prefix"
+    )]
     Namespace,
     #[error("this is output of `--json` or the REST API, not of `engine kv export`")]
     ApiOutput,
@@ -80,7 +82,11 @@ enum RecordError {
 /// Omits the position from a message, because it is relative to the record rather than the file.
 fn without_position(error: &serde_json::Error) -> String {
     let message = error.to_string();
-    message.split(" at line ").next().unwrap_or_default().to_owned()
+    message
+        .split(" at line ")
+        .next()
+        .unwrap_or_default()
+        .to_owned()
 }
 
 /// The encoding of a record's keys.
@@ -90,7 +96,9 @@ enum KeyEncoding {
     Base64,
 }
 
-fn nullable_raw<'de, D: serde::Deserializer<'de>>(de: D) -> Result<Option<&'de RawValue>, D::Error> {
+fn nullable_raw<'de, D: serde::Deserializer<'de>>(
+    de: D,
+) -> Result<Option<&'de RawValue>, D::Error> {
     Deserialize::deserialize(de).map(Some)
 }
 
@@ -105,8 +113,7 @@ impl Record<'_> {
         let before = parsed.pairs.len();
         parsed.pairs.reserve(self.kvs.len());
         for json in self.kvs {
-            let record: Record<'_> =
-                serde_json::from_str(json.get())?;
+            let record: Record<'_> = serde_json::from_str(json.get())?;
             record.add_pair(KeyEncoding::Base64, parsed)?;
         }
         let added = &parsed.pairs[before..];
@@ -134,15 +141,11 @@ impl Record<'_> {
             }
         }
         let decoded = |name: &'static str, text: &str| {
-            BASE64
-                .decode(text)
-                .map_err(|_| RecordError::Base64(name))
+            BASE64.decode(text).map_err(|_| RecordError::Base64(name))
         };
         let is_etcd = encoding == KeyEncoding::Base64;
         if !is_etcd && self.mod_revision.is_some() || !self.kvs.is_empty() {
-            return Err(
-                RecordError::ApiOutput,
-            );
+            return Err(RecordError::ApiOutput);
         }
         let key = match (self.key, self.key_base64) {
             (Some(key), None) if is_etcd => decoded("key", &key)?,

@@ -229,16 +229,16 @@ impl Draft {
             CompareWith::Version(with) => (found.map_or(0, |p| p.version), *with),
             CompareWith::Value(with) => {
                 return match found {
-                    Some(pair) => relates(&pair.value, compare.comparison, with),
+                    Some(pair) => satisfies(&pair.value, compare.comparison, with),
                     None => compare.comparison == Comparison::NotEqual,
                 };
             }
         };
-        relates(&left, compare.comparison, &right)
+        satisfies(&left, compare.comparison, &right)
     }
 }
 
-fn relates<T: Ord>(left: &T, comparison: Comparison, right: &T) -> bool {
+fn satisfies<T: Ord>(left: &T, comparison: Comparison, right: &T) -> bool {
     match comparison {
         Comparison::Equal => left == right,
         Comparison::NotEqual => left != right,

@@ -112,7 +112,7 @@ fn put_part(chunk: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
     chunk[begin - 8..begin].copy_from_slice(&length.to_le_bytes());
 }
 
-fn take_part(source: &mut dyn Read) -> Result<Vec<u8>, CorruptSnapshot> {
+fn read_part(source: &mut dyn Read) -> Result<Vec<u8>, CorruptSnapshot> {
     let len = u64::from_le_bytes(take(source)?);
     // The length is untrusted, so limit the preallocation.
     let mut bytes = Vec::with_capacity(CHUNK_BYTES.min(len as usize));
@@ -158,7 +158,7 @@ pub fn read_with_files(
 ) -> Result<Kv, ReadError> {
     let [version] = take(source)?;
     if version == IN_FILES {
-        return template.open_saved(&take_part(source)?, source.disk(), directory);
+        return template.open_saved(&read_part(source)?, source.disk(), directory);
     }
     let mut kv = read_head(source, version, template)?;
     let mut last = 1;
@@ -183,7 +183,7 @@ fn read_head(source: &mut dyn Read, version: u8, template: &Kv) -> Result<Kv, Co
     }
     let mut kv = template.empty_at(revision, compact_revision);
     if version == WITH_METADATA {
-        let metadata = postcard::from_bytes::<Metadata>(&take_part(source)?);
+        let metadata = postcard::from_bytes::<Metadata>(&read_part(source)?);
         kv.metadata = metadata.map_err(corrupt)?;
         if kv.compact_revision() > revision {
             return Err(corrupt(format!("compacted beyond revision {revision}")));
@@ -201,7 +201,7 @@ fn read_revision(
     kv: &mut Kv,
     last: &mut u64,
 ) -> Result<bool, CorruptSnapshot> {
-    let part = take_part(source)?;
+    let part = read_part(source)?;
     let revision = kv.revision();
     if part.is_empty() {
         return Ok(false);

@@ -41,15 +41,15 @@ pub trait Item: Json + Default {
 
     fn size(&self, tag: u32) -> usize;
 
-    fn take(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken;
+    fn take(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> DecodeResult;
 
     /// Appends the values in one occurrence of a repeated field. Numbers may be packed.
-    fn take_more(
+    fn merge_repeated(
         all: &mut Vec<Self>,
         wire: WireType,
         from: &mut impl Buf,
         depth: DecodeContext,
-    ) -> Taken {
+    ) -> DecodeResult {
         let mut item = Self::default();
         item.take(wire, from, depth)?;
         all.push(item);
@@ -57,7 +57,7 @@ pub trait Item: Json + Default {
     }
 }
 
-pub type Taken = Result<(), DecodeError>;
+pub type DecodeResult = Result<(), DecodeError>;
 
 /// A singular, optional or repeated field.
 pub trait Field: Json {
@@ -68,7 +68,7 @@ pub trait Field: Json {
 
     fn written_len(&self, tag: u32) -> usize;
 
-    fn read(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken;
+    fn read(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> DecodeResult;
 }
 
 /// Implements a singular field that is omitted when it has its default value.
@@ -99,7 +99,7 @@ macro_rules! plain_field {
                 wire: prost::encoding::WireType,
                 from: &mut impl bytes::Buf,
                 depth: prost::encoding::DecodeContext,
-            ) -> $crate::field::Taken {
+            ) -> $crate::field::DecodeResult {
                 $crate::field::Item::take(self, wire, from, depth)
             }
         }
@@ -118,11 +118,11 @@ macro_rules! scalars {
                 encoding::$module::encoded_len(tag, self)
             }
 
-            fn take(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken {
+            fn take(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> DecodeResult {
                 encoding::$module::merge(wire, self, from, depth)
             }
 
-            fn take_more(all: &mut Vec<Self>, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken {
+            fn merge_repeated(all: &mut Vec<Self>, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> DecodeResult {
                 encoding::$module::merge_repeated(wire, all, from, depth)
             }
         }
@@ -148,7 +148,7 @@ impl<T: Item> Field for Option<T> {
         self.as_ref().map_or(0, |item| item.size(tag))
     }
 
-    fn read(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken {
+    fn read(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> DecodeResult {
         self.get_or_insert_default().take(wire, from, depth)
     }
 }
@@ -166,8 +166,8 @@ impl<T: Item> Field for Vec<T> {
         self.iter().map(|item| item.size(tag)).sum()
     }
 
-    fn read(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken {
-        T::take_more(self, wire, from, depth)
+    fn read(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> DecodeResult {
+        T::merge_repeated(self, wire, from, depth)
     }
 }
 
@@ -180,7 +180,7 @@ impl<M: Message + Json + Default> Item for Box<M> {
         encoding::message::encoded_len(tag, &**self)
     }
 
-    fn take(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken {
+    fn take(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> DecodeResult {
         encoding::message::merge(wire, &mut **self, from, depth)
     }
 }
@@ -338,18 +338,18 @@ macro_rules! enumerations {
                 wire: prost::encoding::WireType,
                 from: &mut impl bytes::Buf,
                 depth: prost::encoding::DecodeContext,
-            ) -> $crate::field::Taken {
+            ) -> $crate::field::DecodeResult {
                 self.0.take(wire, from, depth)
             }
 
-            fn take_more(
+            fn merge_repeated(
                 all: &mut Vec<Self>,
                 wire: prost::encoding::WireType,
                 from: &mut impl bytes::Buf,
                 depth: prost::encoding::DecodeContext,
-            ) -> $crate::field::Taken {
+            ) -> $crate::field::DecodeResult {
                 let mut numbers = Vec::new();
-                i32::take_more(&mut numbers, wire, from, depth)?;
+                i32::merge_repeated(&mut numbers, wire, from, depth)?;
                 all.extend(numbers.into_iter().map($name));
                 Ok(())
             }
@@ -381,7 +381,7 @@ macro_rules! messages {
                 wire: prost::encoding::WireType,
                 from: &mut impl bytes::Buf,
                 depth: prost::encoding::DecodeContext,
-            ) -> $crate::field::Taken {
+            ) -> $crate::field::DecodeResult {
                 match tag {
                     $($tag => $crate::field::Field::read(&mut self.$field, wire, from, depth),)*
                     _ => prost::encoding::skip_field(wire, tag, from, depth),
@@ -446,7 +446,7 @@ macro_rules! messages {
                 wire: prost::encoding::WireType,
                 from: &mut impl bytes::Buf,
                 depth: prost::encoding::DecodeContext,
-            ) -> $crate::field::Taken {
+            ) -> $crate::field::DecodeResult {
                 prost::encoding::message::merge(wire, self, from, depth)
             }
         }

@@ -2,6 +2,7 @@
 
 /// An invalid setting. The message names the flag, variable or line.
 #[derive(Debug, thiserror::Error)]
+#[doc(hidden)]
 pub enum FlagError {
     /// A value is invalid. `origin` is the flag, variable or line that set it.
     #[error("{origin} is `{text}`: {reason}")]

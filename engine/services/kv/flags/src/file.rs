@@ -83,31 +83,31 @@ impl<'a> Reader<'a> {
     }
 
     fn document(mut self) -> Result<Flags, FlagError> {
-    let mut has_keys = false;
-    loop {
-        match self.next() {
-            Event::StreamEnd => {
-                let empty = format!("{} is empty; using the defaults", self.file);
-                self.flags.warnings.extend((!has_keys).then_some(empty));
-                return Ok(self.flags);
-            }
-            Event::StreamStart | Event::DocumentStart(_) | Event::DocumentEnd => {}
-            Event::Scalar(text, style, ..) if is_null(&text, style) => {}
-            Event::MappingStart(..) if has_keys => {
-                return Err(self.error("unexpected second YAML document"));
-            }
-            Event::MappingStart(..) => {
-                has_keys = true;
-                self.mapping(None)?;
-            }
-            _ => {
-                return Err(
-                    self.error("expected a YAML mapping with one `flag: value` line per flag")
-                );
+        let mut has_keys = false;
+        loop {
+            match self.next() {
+                Event::StreamEnd => {
+                    let empty = format!("{} is empty; using the defaults", self.file);
+                    self.flags.warnings.extend((!has_keys).then_some(empty));
+                    return Ok(self.flags);
+                }
+                Event::StreamStart | Event::DocumentStart(_) | Event::DocumentEnd => {}
+                Event::Scalar(text, style, ..) if is_null(&text, style) => {}
+                Event::MappingStart(..) if has_keys => {
+                    return Err(self.error("unexpected second YAML document"));
+                }
+                Event::MappingStart(..) => {
+                    has_keys = true;
+                    self.mapping(None)?;
+                }
+                _ => {
+                    return Err(
+                        self.error("expected a YAML mapping with one `flag: value` line per flag")
+                    );
+                }
             }
         }
     }
-}
 
     /// Parses the top-level keys, or those of a section whose flags begin with `prefix`.
     fn mapping(&mut self, prefix: Option<&str>) -> Result<(), FlagError> {

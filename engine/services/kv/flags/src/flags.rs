@@ -84,7 +84,7 @@ impl Invocation {
 }
 
 impl Flags {
-        /// Takes over the warnings of `arguments`, and warns that these flags from a file replace them.
+    /// Takes over the warnings of `arguments`, and warns that these flags from a file replace them.
     pub(crate) fn supersede(&mut self, arguments: &Flags) {
         let others = arguments.values.iter();
         let others = others.filter(|(name, _)| **name != "config-file");
@@ -98,8 +98,7 @@ impl Flags {
 
     /// Returns a message for each given flag that is not supported.
     pub(crate) fn unsupported(&self) -> Vec<String> {
-        self
-            .specified()
+        self.specified()
             .filter_map(|(flag, value)| match flag.class {
                 Class::Refused { unless, reason } if !["", unless].contains(&&value.text[..]) => {
                     Some(format!("{} is not supported: {reason}", value.origin))
@@ -181,13 +180,25 @@ impl Flags {
     pub fn invalid(&self, name: &str, reason: impl ToString) -> FlagError {
         let reason = reason.to_string();
         match self.values.get(name).cloned() {
-            Some(Value { text, origin }) => FlagError::InvalidValue { origin, text, reason },
-            None => FlagError::InvalidDefault { name: name.to_owned(), reason },
+            Some(Value { text, origin }) => FlagError::InvalidValue {
+                origin,
+                text,
+                reason,
+            },
+            None => FlagError::InvalidDefault {
+                name: name.to_owned(),
+                reason,
+            },
         }
     }
 
     /// Type-checks and stores a value, replacing any earlier one.
-    pub(crate) fn insert(&mut self, flag: &'static Flag, text: &str, origin: String) -> Result<(), FlagError> {
+    pub(crate) fn insert(
+        &mut self,
+        flag: &'static Flag,
+        text: &str,
+        origin: String,
+    ) -> Result<(), FlagError> {
         let checked = match flag.kind {
             Kind::Text => Ok(text.to_owned()),
             Kind::Switch => switch(text).map(|on| on.to_string()).ok_or("true or false"),
@@ -201,8 +212,7 @@ impl Flags {
                 None => Err("a duration such as 500ms, 10s or 1h30m"),
             },
         };
-        let text =
-            checked.map_err(|expected| FlagError::InvalidValue {
+        let text = checked.map_err(|expected| FlagError::InvalidValue {
             origin: origin.clone(),
             text: text.to_owned(),
             reason: format!("expected {expected}"),
@@ -231,7 +241,10 @@ impl Flags {
             Flag::named(&name).filter(|_| key == key.to_ascii_uppercase() && !key.contains('-'))
         {
             if self.has(flag) {
-                return Err(FlagError::ShadowedVariable { variable: variable.to_owned(), name });
+                return Err(FlagError::ShadowedVariable {
+                    variable: variable.to_owned(),
+                    name,
+                });
             }
             return self.insert(flag, value, variable.to_owned());
         }
@@ -239,7 +252,10 @@ impl Flags {
             return Ok(());
         }
         if distance <= 1 + usize::from(name.len() >= 8) {
-            return Err(FlagError::UnknownVariable { variable: variable.to_owned(), suggestion: flag.variable() });
+            return Err(FlagError::UnknownVariable {
+                variable: variable.to_owned(),
+                suggestion: flag.variable(),
+            });
         }
         let warning = format!("unrecognized environment variable {variable}");
         self.warnings.push(warning);

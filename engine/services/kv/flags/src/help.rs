@@ -20,9 +20,9 @@ regardless of the --initial-* flags.
 
 /// Returns the output of `--version`.
 pub fn version() -> String {
-    let own = env!("CARGO_PKG_VERSION");
+    let engine_version = env!("CARGO_PKG_VERSION");
     format!(
-        "etcd Version: {ETCD_VERSION}\nThis is Holdfast {own}, which implements etcd's v3 API.\n"
+        "etcd Version: {ETCD_VERSION}\nThis is Holdfast {engine_version}, which implements etcd's v3 API.\n"
     )
 }
 

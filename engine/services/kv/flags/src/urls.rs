@@ -1,7 +1,10 @@
 //! The URLs in etcd's flags.
 
 use super::{error::FlagError, flags::Flags};
-use std::{net::{Ipv4Addr, SocketAddr}, str::FromStr};
+use std::{
+    net::{Ipv4Addr, SocketAddr},
+    str::FromStr,
+};
 
 /// An `http` or `https` URL with a host and a port, and nothing else.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -11,7 +14,7 @@ pub struct Url {
     pub address: String,
 }
 
-    /// The reason that a URL cannot be used.
+/// The reason that a URL cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum UrlError {
     #[error("Unix sockets are not supported")]
@@ -62,7 +65,9 @@ impl Url {
     fn socket(&self) -> Result<SocketAddr, UrlError> {
         let local = self.address.strip_prefix("localhost:");
         let local = local.and_then(|port| Some((Ipv4Addr::LOCALHOST, port.parse().ok()?).into()));
-        local.or(self.address.parse().ok()).ok_or_else(|| UrlError::NotBindable(self.clone()))
+        local
+            .or(self.address.parse().ok())
+            .ok_or_else(|| UrlError::NotBindable(self.clone()))
     }
 }
 

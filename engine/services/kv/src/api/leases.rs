@@ -29,7 +29,7 @@ pub(super) const PATHS: &[Path] = typed_paths!("leases":
 );
 
 /// The problem kinds of any operation here, in addition to those of the replica.
-const OWN: &[P] = &[P::NotFound, P::QuotaReached, P::OutcomeUnknown];
+const LEASE_ERRORS: &[P] = &[P::NotFound, P::QuotaReached, P::OutcomeUnknown];
 
 /// Parses a lease ID: up to 16 hexadecimal digits, as etcdctl prints it.
 pub(super) fn lease_id(text: &str) -> Result<i64, Problem> {
@@ -175,7 +175,7 @@ const fn change<T: Typed>(
 ) -> Operation {
     let reply = Reply::json::<T::Reply>(about);
     let operation = Operation::change::<T>(method, id, Scope::KV_WRITE, summary, reply);
-    operation.taking(&[]).with_errors(&[OWN, COMMAND])
+    operation.taking(&[]).with_errors(&[LEASE_ERRORS, COMMAND])
 }
 
 operations! {
@@ -233,7 +233,7 @@ operations! {
             "The lock was acquired.",
         )
         .with_body::<Self>("The lock and the lease.")
-        .with_errors(&[OWN, &[P::WrongStatus], COMMAND]);
+        .with_errors(&[LEASE_ERRORS, &[P::WrongStatus], COMMAND]);
 
     /// Releases a lock.
     Unlock: UnlockRequest => RevisionReply, at "/v1/kv/unlock", by unlock,

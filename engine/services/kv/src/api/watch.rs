@@ -232,7 +232,7 @@ impl End {
 }
 
 /// An event that wakes a watcher.
-enum Moved {
+enum Wakeup {
     /// A newer state is available.
     To(Kv),
     /// Nothing was sent for a whole progress interval.
@@ -258,20 +258,20 @@ impl Watcher {
         self.catch_up(store).await?;
         loop {
             match self.moved().await? {
-                Moved::To(store) => {
+                Wakeup::To(store) => {
                     self.leaderless_since = None;
                     self.catch_up(store).await?;
                 }
-                Moved::Quiet => {
+                Wakeup::Quiet => {
                     self.refresh().await?;
                     self.check_leader()?;
                     let revision = self.sent_revision;
                     self.send(&WatchLine::Progress { revision }).await?;
                 }
-                Moved::Stopping if self.replica.disk().is_outside() => {
+                Wakeup::Stopping if self.replica.disk().is_outside() => {
                     return Err(End::closing(NO_LEADER));
                 }
-                Moved::Stopping => {
+                Wakeup::Stopping => {
                     // Deliver the changes that were acknowledged before shutdown began.
                     self.refresh().await?;
                     return Err(End::closing("the node is stopping"));
@@ -280,7 +280,7 @@ impl Watcher {
         }
     }
 
-    async fn moved(&mut self) -> Result<Moved, End> {
+    async fn moved(&mut self) -> Result<Wakeup, End> {
         let over = first(
             self.chunks.closed(),
             self.closing.wait_for(|closing| *closing),
@@ -288,19 +288,19 @@ impl Watcher {
         // Measure from the last send, since writes to other keys change the state without producing events.
         let quiet = self.host.now().since(self.sent_at);
         let Some(left) = self.progress.checked_sub(quiet) else {
-            return Ok(Moved::Quiet);
+            return Ok(Wakeup::Quiet);
         };
         let moved = self.host.timeout(left, self.state.changed());
         match first(over, moved).await {
             First::One(First::One(())) => return Err(End::Gone),
-            First::One(First::Other(_)) => return Ok(Moved::Stopping),
-            First::Other(Err(_)) => return Ok(Moved::Quiet),
+            First::One(First::Other(_)) => return Ok(Wakeup::Stopping),
+            First::Other(Err(_)) => return Ok(Wakeup::Quiet),
             First::Other(Ok(Err(_))) => return Err(End::closing("the replica has stopped")),
             First::Other(Ok(Ok(()))) => {}
         }
         // The state was dropped while no watch was open; a newer one exists.
         let state = self.state.borrow_and_update().clone();
-        Ok(state.map_or(Moved::Quiet, Moved::To))
+        Ok(state.map_or(Wakeup::Quiet, Wakeup::To))
     }
 
     /// Ends the watch if this node no longer receives changes, because it is partitioned or was removed.

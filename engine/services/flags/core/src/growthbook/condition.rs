@@ -27,7 +27,7 @@ impl Groups {
         std::mem::take(&mut self.warnings)
     }
 
-    fn doubt(&mut self, reason: String) {
+    fn warn(&mut self, reason: String) {
         self.warnings
             .push(format!("a condition never matches: {reason}"));
     }
@@ -44,7 +44,7 @@ impl Groups {
                 .push(format!("group `{id}` not found; it is treated as empty"));
         }
         if found == Some(None) {
-            self.doubt(format!(
+            self.warn(format!(
                 "the server supports only list groups, and group `{id}` is not a list"
             ));
         }
@@ -126,7 +126,7 @@ pub(super) enum Case {
 impl Condition {
     pub fn read(condition: &Value, groups: &mut Groups) -> Condition {
         let Some(members) = condition.as_object() else {
-            groups.doubt(format!("`{condition}` is not an object"));
+            groups.warn(format!("`{condition}` is not an object"));
             return Condition::Never;
         };
         let mut all = Vec::new();
@@ -286,7 +286,7 @@ impl Test {
             _ => None,
         };
         found.unwrap_or_else(|| {
-            groups.doubt(format!("the server cannot parse `{operator}: {operand}`"));
+            groups.warn(format!("the server cannot parse `{operator}: {operand}`"));
             Test::Never
         })
     }

@@ -397,7 +397,7 @@ impl Rule {
 
     /// Returns the rule's value for a user, or `None` if the rule does not apply.
     fn choose(&self, scope: Scope<'_>) -> Option<&Option<Variant>> {
-        let is_let_in = self.filters.iter().all(|filter| filter.lets_in(scope));
+        let is_let_in = self.filters.iter().all(|filter| filter.admits(scope));
         if !is_let_in || !self.condition.holds(scope) {
             return None;
         }
@@ -444,7 +444,7 @@ impl Unit {
 }
 
 impl Filter {
-    fn lets_in(&self, scope: Scope<'_>) -> bool {
+    fn admits(&self, scope: Scope<'_>) -> bool {
         let attribute = self.attribute.as_deref().unwrap_or("id");
         let hash = hashed(scope, attribute)
             .and_then(|user| growthbook_hash(&self.seed, &user, self.hash_version.unwrap_or(2)));

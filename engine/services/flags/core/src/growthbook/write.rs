@@ -28,17 +28,17 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, Unsupported> 
     // The Python library ignores a rule that forces null, so later rules exclude these users explicitly.
     let mut off: Vec<Value> = Vec::new();
     for case in cases(set, flag)? {
-        let own = condition(&case.when);
+        let guard = condition(&case.when);
         let others = off.iter().map(|off| json!({ "$not": off }));
         let condition = if off.is_empty() {
-            own.clone()
+            guard.clone()
         } else {
-            json!({"$and": others.chain([own.clone()]).collect::<Value>()})
+            json!({"$and": others.chain([guard.clone()]).collect::<Value>()})
         };
         match case.then {
             Then::Variant(name) => match value(name) {
                 Some(value) => rules.push(json!({"condition": condition, "force": value})),
-                None => off.push(own),
+                None => off.push(guard),
             },
             Then::Split(_) if set.algorithm != Algorithm::GrowthBook => {
                 return Err(Unsupported::Bucketing("growthbook"));

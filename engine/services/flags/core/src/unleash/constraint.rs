@@ -1,4 +1,4 @@
-use super::Notes;
+use super::Diagnostics;
 use crate::{
     pattern::{INEXACT, Pattern},
     value::Val,
@@ -148,7 +148,11 @@ enum ConstraintError {
 
 impl Constraint {
     /// Compiles constraints, and warns about those that can never match.
-    pub fn all(files: Vec<ConstraintFile>, field: &str, notes: &mut Notes<'_>) -> Vec<Constraint> {
+    pub fn all(
+        files: Vec<ConstraintFile>,
+        field: &str,
+        diagnostics: &mut Diagnostics<'_>,
+    ) -> Vec<Constraint> {
         let files = files.into_iter().enumerate();
         let read = files.map(|(at, file)| {
             let field = format!("{field}.constraints[{at}]");
@@ -159,10 +163,10 @@ impl Constraint {
             }) = &constraint
                 && pattern.is_inexact()
             {
-                notes.doubt(&field, INEXACT);
+                diagnostics.warn(&field, INEXACT);
             }
             constraint.unwrap_or_else(|error| {
-                notes.doubt(&field, error.to_string());
+                diagnostics.warn(&field, error.to_string());
                 Constraint {
                     field: "".into(),
                     test: Test::Never,

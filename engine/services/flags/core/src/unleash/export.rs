@@ -4,19 +4,19 @@ use crate::Fault;
 use serde_json::{Map, Value, json};
 
 /// The members that distinguish an export from a client API response.
-const OWN: [&str; 2] = ["featureStrategies", "featureEnvironments"];
+const EXPORT_MEMBERS: [&str; 2] = ["featureStrategies", "featureEnvironments"];
 
 /// Converts an export to Unleash's client API format. Returns `None` if the text is not an export.
 ///
 /// # Errors
 /// Fails if the export lacks information needed for targeting.
 pub(crate) fn for_clients(text: &str) -> Option<Result<String, Fault>> {
-    if !OWN.iter().any(|name| text.contains(name)) {
+    if !EXPORT_MEMBERS.iter().any(|name| text.contains(name)) {
         return None;
     }
     let mut file: Map<String, Value> = serde_json::from_str(text).ok()?;
     let features = file.remove("features")?;
-    if !OWN.iter().any(|name| file.contains_key(*name)) {
+    if !EXPORT_MEMBERS.iter().any(|name| file.contains_key(*name)) {
         return None;
     }
     let features = features.as_array()?;

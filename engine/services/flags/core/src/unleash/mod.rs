@@ -23,20 +23,20 @@ use toggle::ToggleFile;
 type Segments = BTreeMap<i64, Vec<Constraint>>;
 
 /// The diagnostics collected while parsing a file.
-struct Notes<'t> {
+struct Diagnostics<'t> {
     source: Source<'t>,
     location: &'t RawValue,
     faults: Vec<Fault>,
 }
 
-impl Notes<'_> {
+impl Diagnostics<'_> {
     fn fault(&mut self, field: &str, reason: impl Into<String>) {
         self.faults
             .push(self.source.fault(self.location, field, reason));
     }
 
     /// Records a warning about a part that behaves as in Unleash's libraries, but probably not as intended.
-    fn doubt(&mut self, field: &str, reason: impl Into<String>) {
+    fn warn(&mut self, field: &str, reason: impl Into<String>) {
         let mut fault = self.source.fault(self.location, field, reason);
         fault.is_doubt = true;
         self.faults.push(fault);
@@ -56,7 +56,7 @@ pub(crate) fn read(
         let reason = format!("has more than {MAX_FLAGS} features");
         return Err(source.fault(location, "features", reason));
     }
-    let mut notes = Notes {
+    let mut diagnostics = Diagnostics {
         source,
         location,
         faults: Vec::new(),
@@ -65,16 +65,16 @@ pub(crate) fn read(
         .get("segments")
         .filter(|location| location.get() != "null");
     let segments = match shared {
-        Some(location) => segments(&mut notes, location)?,
+        Some(location) => segments(&mut diagnostics, location)?,
         None => Segments::new(),
     };
     let mut flags: BTreeMap<String, Flag> = BTreeMap::new();
     for (at, location) in features.into_iter().enumerate() {
-        notes.location = location;
+        diagnostics.location = location;
         let file: ToggleFile = source.typed(location, &format!("features[{at}]"))?;
         let name = file.name.clone();
         let is_on = file.enabled;
-        let toggle = Toggle::new(file, &segments, &mut notes);
+        let toggle = Toggle::new(file, &segments, &mut diagnostics);
         let flag = Flag {
             key: name.as_str().into(),
             is_on,
@@ -98,7 +98,7 @@ pub(crate) fn read(
     set.format = Format::Unleash;
     set.algorithm = Algorithm::Unleash;
     set.shared_source = shared.map_or("", RawValue::get).into();
-    Ok((set, notes.faults))
+    Ok((set, diagnostics.faults))
 }
 
 #[derive(Deserialize)]
@@ -108,12 +108,18 @@ struct SegmentFile {
     constraints: Vec<ConstraintFile>,
 }
 
-fn segments<'t>(notes: &mut Notes<'t>, location: &'t RawValue) -> Result<Segments, Fault> {
-    notes.location = location;
-    let files: Vec<SegmentFile> = notes.source.typed(location, "segments")?;
+fn segments<'t>(
+    diagnostics: &mut Diagnostics<'t>,
+    location: &'t RawValue,
+) -> Result<Segments, Fault> {
+    diagnostics.location = location;
+    let files: Vec<SegmentFile> = diagnostics.source.typed(location, "segments")?;
     let all = files.into_iter().map(|file| {
         let field = format!("segments.{}", file.id);
-        (file.id, Constraint::all(file.constraints, &field, notes))
+        (
+            file.id,
+            Constraint::all(file.constraints, &field, diagnostics),
+        )
     });
     Ok(all.collect())
 }

@@ -1,5 +1,5 @@
 use super::{
-    Notes, Segments,
+    Diagnostics, Segments,
     constraint::{Constraint, ConstraintFile, Context, Network, Text, is_in, networks},
 };
 use crate::{
@@ -134,12 +134,16 @@ pub(crate) enum State<'a> {
 
 impl Toggle {
     /// Compiles a feature, and warns about parts that never match.
-    pub(super) fn new(file: ToggleFile, segments: &Segments, notes: &mut Notes<'_>) -> Toggle {
+    pub(super) fn new(
+        file: ToggleFile,
+        segments: &Segments,
+        diagnostics: &mut Diagnostics<'_>,
+    ) -> Toggle {
         let name = &file.name;
         let strategies = file.strategies.unwrap_or_default().into_iter().enumerate();
         let strategies = strategies.map(|(at, strategy)| {
             let field = format!("features.{name}.strategies[{at}]");
-            Strategy::new(strategy, name, segments, &field, notes)
+            Strategy::new(strategy, name, segments, &field, diagnostics)
         });
         Toggle {
             has_impressions: file.impression_data == true,
@@ -271,7 +275,7 @@ impl Strategy {
         feature: &str,
         segments: &Segments,
         field: &str,
-        notes: &mut Notes<'_>,
+        diagnostics: &mut Diagnostics<'_>,
     ) -> Strategy {
         let parameters = file.parameters.unwrap_or_default();
         let text = |name: &str| {
@@ -311,7 +315,7 @@ impl Strategy {
             "gradualRolloutRandom" => rollout("random"),
             "flexibleRollout" => rollout(&stickiness),
             unknown => {
-                notes.doubt(
+                diagnostics.warn(
                     field,
                     format!("never matches: the server does not support strategy `{unknown}`"),
                 );
@@ -320,15 +324,16 @@ impl Strategy {
         };
         if share.is_none() && matches!(audience, Audience::Share { .. }) {
             let field = format!("{field}.parameters.{percent}");
-            notes.fault(&field, "must be an integer from 0 to 100");
+            diagnostics.fault(&field, "must be an integer from 0 to 100");
         }
-        let mut constraints = Constraint::all(file.constraints.unwrap_or_default(), field, notes);
+        let mut constraints =
+            Constraint::all(file.constraints.unwrap_or_default(), field, diagnostics);
         let mut is_whole = true;
         for id in file.segments.unwrap_or_default() {
             match segments.get(&id) {
                 Some(shared) => constraints.extend(shared.iter().cloned()),
                 None => {
-                    notes.doubt(field, format!("never matches: segment {id} not found"));
+                    diagnostics.warn(field, format!("never matches: segment {id} not found"));
                     is_whole = false;
                 }
             }

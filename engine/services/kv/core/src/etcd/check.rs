@@ -121,8 +121,8 @@ impl<'a> Op<'a> {
     pub fn check(self, max_steps: usize) -> Result<(), Error> {
         self.check_form(max_steps)?;
         if let Op::Txn(txn) = self {
-            Touched::of(&txn.success)?;
-            Touched::of(&txn.failure)?;
+            WriteSet::of(&txn.success)?;
+            WriteSet::of(&txn.failure)?;
         }
         Ok(())
     }
@@ -145,8 +145,10 @@ impl<'a> Op<'a> {
             Op::Put(put) if put.ignore_value && !put.value.is_empty() => Err(Error::VALUE_PROVIDED),
             Op::Put(put) if put.ignore_lease && put.lease != 0 => Err(Error::LEASE_PROVIDED),
             Op::Txn(txn) => {
-                let own = (txn.compare.len().max(txn.success.len())).max(txn.failure.len());
-                let left = max_steps.checked_sub(own).ok_or(Error::TOO_MANY_OPS)?;
+                let step_count = (txn.compare.len().max(txn.success.len())).max(txn.failure.len());
+                let left = max_steps
+                    .checked_sub(step_count)
+                    .ok_or(Error::TOO_MANY_OPS)?;
                 if txn.compare.iter().any(|compare| compare.key.is_empty()) {
                     return Err(Error::EMPTY_KEY);
                 }
@@ -161,40 +163,45 @@ impl<'a> Op<'a> {
 /// The keys that a set of steps may change. A revision and a key identify one version, so no key may be put twice, or
 /// both put and deleted.
 #[derive(Default)]
-struct Touched<'a> {
+struct WriteSet<'a> {
     puts: BTreeSet<&'a Bytes>,
     deleted: Vec<KeyRange>,
 }
 
-impl<'a> Touched<'a> {
-    fn of(branch: &'a [RequestOp]) -> Result<Touched<'a>, Error> {
-        let mut all = Touched::default();
+impl<'a> WriteSet<'a> {
+    fn of(branch: &'a [RequestOp]) -> Result<WriteSet<'a>, Error> {
+        let mut all = WriteSet::default();
         for step in branch {
-            let mut own = Touched::default();
+            let mut step_writes = WriteSet::default();
             match op(step)? {
                 Op::Range(_) => {}
-                Op::Put(put) => own.puts = [&put.key].into(),
-                Op::Delete(delete) => own.deleted.push(span(&delete.key, &delete.range_end)),
+                Op::Put(put) => step_writes.puts = [&put.key].into(),
+                Op::Delete(delete) => step_writes
+                    .deleted
+                    .push(span(&delete.key, &delete.range_end)),
                 // Only one of its branches executes, so they may overlap.
                 Op::Txn(nested) => {
-                    own = Touched::of(&nested.success)?;
-                    own.add(Touched::of(&nested.failure)?);
+                    step_writes = WriteSet::of(&nested.success)?;
+                    step_writes.add(WriteSet::of(&nested.failure)?);
                 }
             }
-            if !own.puts.is_disjoint(&all.puts) || own.deletes(&all) || all.deletes(&own) {
+            if !step_writes.puts.is_disjoint(&all.puts)
+                || step_writes.deletes(&all)
+                || all.deletes(&step_writes)
+            {
                 return Err(Error::DUPLICATE_KEY);
             }
-            all.add(own);
+            all.add(step_writes);
         }
         Ok(all)
     }
 
-    fn add(&mut self, other: Touched<'a>) {
+    fn add(&mut self, other: WriteSet<'a>) {
         self.puts.extend(other.puts);
         self.deleted.extend(other.deleted);
     }
 
-    fn deletes(&self, other: &Touched<'_>) -> bool {
+    fn deletes(&self, other: &WriteSet<'_>) -> bool {
         let mut ranges = self.deleted.iter().filter(|keys| !keys.is_empty());
         !other.puts.is_empty()
             && ranges.any(|keys| other.puts.range::<Bytes, _>(keys.bounds()).next().is_some())

@@ -131,7 +131,7 @@ fn write(response: &impl Message, out: &mut Vec<u8>) {
 
 impl Kv {
     /// Applies an order, and returns its encoded outcome.
-    pub(crate) fn obey(&mut self, order: Order) -> Bytes {
+    pub(crate) fn apply_order(&mut self, order: Order) -> Bytes {
         self.metadata.is_used = true;
         let mut outcome = vec![0; 9];
         match self.act(order, &mut outcome) {

@@ -86,9 +86,9 @@ pub struct Users {
 }
 
 /// The permissions of a user who is not root.
-pub struct Rights<'a>(&'a Users, &'a User);
+pub struct Permissions<'a>(&'a Users, &'a User);
 
-impl Rights<'_> {
+impl Permissions<'_> {
     /// Whether the user's ranges together cover all of `keys`.
     pub fn cover(&self, kind: PermissionType, keys: &KeyRange) -> bool {
         let roles = self
@@ -123,7 +123,7 @@ impl Users {
     }
 
     /// Returns a principal's permissions, or `None` if it has full access.
-    pub fn rights(&self, principal: &Principal) -> Result<Option<Rights<'_>>, Error> {
+    pub fn rights(&self, principal: &Principal) -> Result<Option<Permissions<'_>>, Error> {
         match principal {
             Principal::Node => Ok(None),
             Principal::Anonymous if !self.is_on => Ok(None),
@@ -131,7 +131,7 @@ impl Users {
             Principal::User(name, epoch) => {
                 let user = self.users.get(name).filter(|user| user.epoch == *epoch);
                 let user = user.ok_or(Error::INVALID_TOKEN)?;
-                Ok((self.is_on && !user.roles.contains(ROOT)).then_some(Rights(self, user)))
+                Ok((self.is_on && !user.roles.contains(ROOT)).then_some(Permissions(self, user)))
             }
         }
     }
@@ -155,7 +155,9 @@ impl Users {
             _ => None,
         };
         let rights = self.rights(renewed.as_ref().unwrap_or(principal));
-        rights.is_ok_and(|rights| rights.is_none_or(|own| own.cover(PermissionType::READ, keys)))
+        rights.is_ok_and(|rights| {
+            rights.is_none_or(|granted| granted.cover(PermissionType::READ, keys))
+        })
     }
 
     pub fn permissions(&self, role: &str) -> Result<Vec<Permission>, Error> {

@@ -36,18 +36,18 @@ pub struct Events {
 /// An append-only list that owns the changes to which [`Kv::visit_events`] has returned references. A clone starts
 /// empty.
 #[derive(Debug, Default)]
-pub(super) struct Lent(OnceLock<Box<(Vec<Revision>, Lent)>>);
+pub(super) struct EventArena(OnceLock<Box<(Vec<Revision>, EventArena)>>);
 
-impl Clone for Lent {
+impl Clone for EventArena {
     fn clone(&self) -> Self {
-        Lent::default()
+        EventArena::default()
     }
 }
 
-impl Lent {
+impl EventArena {
     fn keep(&self, revisions: Vec<Revision>) -> &[Revision] {
         let mut end = self;
-        let mut new = Box::new((revisions, Lent::default()));
+        let mut new = Box::new((revisions, EventArena::default()));
         loop {
             let set = end.0.set(new);
             let (stored, next) = &**end.0.get().expect("it is set");
@@ -102,7 +102,7 @@ impl Kv {
         let next = self.visit_page(range, from, limit, |at, change| {
             read.push((at, Arc::from([change.clone()])));
         })?;
-        let read = self.lent.keep(read).iter();
+        let read = self.arena.keep(read).iter();
         read.for_each(|(at, changes)| visit(*at, &changes[0]));
         Ok(next)
     }

@@ -5,7 +5,7 @@
 
 use super::{
     Change, KeyValue, Kv,
-    files::{KeyCursor, sound},
+    files::{KeyCursor, expect_read},
     memory::{Index, Memory},
     version::{Mark, Pair, Version},
 };
@@ -22,34 +22,34 @@ pub(crate) type Revision = (u64, Arc<[Change]>);
 type Indexes<'a> = Peekable<Box<dyn Iterator<Item = (&'a Bytes, &'a Index)> + 'a>>;
 
 /// An iterator over the keys of one layer, in order.
-enum Walker<'a> {
+enum LayerIter<'a> {
     Memory(&'a Memory, Indexes<'a>),
     File(KeyCursor<'a>),
 }
 
-impl<'a> Walker<'a> {
+impl<'a> LayerIter<'a> {
     fn key(&mut self) -> Option<&[u8]> {
         match self {
-            Walker::Memory(_, indexes) => indexes.peek().map(|(key, _)| &key[..]),
-            Walker::File(cursor) => cursor.key(),
+            LayerIter::Memory(_, indexes) => indexes.peek().map(|(key, _)| &key[..]),
+            LayerIter::File(cursor) => cursor.key(),
         }
     }
 
     fn owned_key(&mut self) -> Option<Cow<'a, Bytes>> {
         match self {
-            Walker::Memory(_, indexes) => indexes.peek().map(|(key, _)| Cow::Borrowed(*key)),
-            Walker::File(cursor) => cursor.key().map(Bytes::copy_from_slice).map(Cow::Owned),
+            LayerIter::Memory(_, indexes) => indexes.peek().map(|(key, _)| Cow::Borrowed(*key)),
+            LayerIter::File(cursor) => cursor.key().map(Bytes::copy_from_slice).map(Cow::Owned),
         }
     }
 
     /// Advances past the current key. Returns its latest version in this layer, and its latest at or before `revision`.
     fn pass(&mut self, key: &[u8], revision: u64) -> (Version<'a>, Option<Version<'a>>) {
         match self {
-            Walker::Memory(memory, indexes) => {
+            LayerIter::Memory(memory, indexes) => {
                 let (_, index) = indexes.next().expect("it stands at the key");
                 (index.latest(), memory.version_at(key, index, revision))
             }
-            Walker::File(cursor) => sound(cursor.pass(key, revision)),
+            LayerIter::File(cursor) => expect_read(cursor.pass(key, revision)),
         }
     }
 }
@@ -107,10 +107,10 @@ impl Kv {
             for memory in self.memories() {
                 let indexes: Box<dyn Iterator<Item = _>> =
                     Box::new(memory.keys.range::<_, Bytes>(range.bounds()));
-                walkers.push(Walker::Memory(memory, indexes.peekable()));
+                walkers.push(LayerIter::Memory(memory, indexes.peekable()));
             }
             let files = self.older.iter().flat_map(|older| older.cursors(range));
-            walkers.extend(files.map(Walker::File));
+            walkers.extend(files.map(LayerIter::File));
         }
         std::iter::from_fn(move || {
             loop {

@@ -23,7 +23,7 @@ use crate::{
     Mutant, Put, Step, StepOutcome, Txn, budget::Budget, etcd::order::Order,
 };
 use bytes::Bytes;
-use events::Lent;
+use events::EventArena;
 use files::{MemoryBudget, Older};
 use holdfast_planted::planted;
 use holdfast_replica::{
@@ -137,7 +137,7 @@ pub struct Kv {
     older: Option<Older>,
     /// The memory limit, if any.
     memory_budget: Option<Arc<MemoryBudget>>,
-    lent: Lent,
+    arena: EventArena,
     #[doc(hidden)]
     pub metadata: Metadata,
     #[doc(hidden)]
@@ -166,7 +166,7 @@ impl Default for Kv {
             fresh_bytes: 0,
             older: None,
             memory_budget: None,
-            lent: Lent::default(),
+            arena: EventArena::default(),
             metadata: Metadata::default(),
             mutant: None,
             etcd_mutant: None,
@@ -584,7 +584,7 @@ impl StateMachine for Kv {
 
     fn apply(&mut self, command: Command<'_>) -> Bytes {
         if let Some(order) = Order::decode(command.payload) {
-            return self.obey(order);
+            return self.apply_order(order);
         }
         let outcome = match KvCommand::decode_shared(command.payload) {
             Some(command) => self.execute(&command),

@@ -72,8 +72,8 @@ fn needed(request: &RangeRequest) -> usize {
     }
 }
 
-fn relates(compare: &Compare, pair: &KeyValue) -> bool {
-    let number = |own: i64, operand: Option<i64>| own.cmp(&operand.unwrap_or(0));
+fn satisfies(compare: &Compare, pair: &KeyValue) -> bool {
+    let number = |actual: i64, operand: Option<i64>| actual.cmp(&operand.unwrap_or(0));
     let ordering = match compare.target {
         CompareTarget::VERSION => number(pair.version, compare.version),
         CompareTarget::CREATE => number(pair.create_revision, compare.create_revision),
@@ -209,12 +209,12 @@ impl Kv {
                     CompareTarget::VALUE => self.message(pair),
                     _ => pair.message(Bytes::new()),
                 };
-                holds = Some(relates(compare, &pair));
+                holds = Some(satisfies(compare, &pair));
             }
             Ok(())
         })?;
         Ok(holds.unwrap_or_else(|| {
-            compare.target != CompareTarget::VALUE && relates(compare, &KeyValue::default())
+            compare.target != CompareTarget::VALUE && satisfies(compare, &KeyValue::default())
         }))
     }
 

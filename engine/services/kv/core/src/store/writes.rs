@@ -34,7 +34,7 @@ impl Batch {
 
 impl Kv {
     /// Runs `work` as one revision.
-    fn at_once<T>(
+    fn in_one_revision<T>(
         &mut self,
         budget: Budget,
         work: impl FnOnce(&mut Kv, &mut Batch) -> Result<T, Error>,
@@ -55,7 +55,7 @@ impl Kv {
         } else {
             Bytes::copy_from_slice(&request.value)
         };
-        self.at_once(Budget::of_order(), |store, batch| {
+        self.in_one_revision(Budget::of_order(), |store, batch| {
             store.put_step(request, value, batch)
         })
     }
@@ -64,7 +64,7 @@ impl Kv {
         &mut self,
         request: &DeleteRangeRequest,
     ) -> Result<DeleteRangeResponse, Error> {
-        self.at_once(Budget::of_order(), |store, batch| {
+        self.in_one_revision(Budget::of_order(), |store, batch| {
             store.delete_step(request, batch)
         })
     }

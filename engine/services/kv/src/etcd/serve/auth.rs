@@ -21,7 +21,7 @@ fn rounds(password: &Password) -> NonZeroU32 {
 
 /// Handles a method that reads users or roles; returns `None` for other methods. A user may read its own record and
 /// roles.
-fn inquire(
+fn read_auth(
     method: Method,
     caller: &Caller,
     users: &Users,
@@ -100,7 +100,7 @@ impl Etcd {
                 },
             ));
         }
-        if let Some(response) = inquire(method, caller, &users, request)? {
+        if let Some(response) = read_auth(method, caller, &users, request)? {
             return Ok(self.frame(revision, response.len(), |out| out.extend(&response)));
         }
         let change = Action::Users(self.change_of(method, request).await?);

@@ -32,7 +32,7 @@ const MAX_SWEEP_CHANGES: u64 = 256 * SWEEP_CHANGES;
 const SWEEP_PAUSE: Duration = Duration::from_millis(2);
 
 /// Returns the number of changes per sweep step when there are no writes.
-pub(super) fn least_step(store: &Kv) -> u64 {
+pub(super) fn idle_step(store: &Kv) -> u64 {
     if store.has_files() {
         SWEEP_CHANGES_IN_FILES
     } else {
@@ -94,7 +94,7 @@ impl Etcd {
     pub(super) async fn publish(&self) -> Result<bool, Error> {
         let store = self.current().await?;
         let node = self.parts.node;
-        let card = self.own_card(&store);
+        let card = self.local_attributes(&store);
         let has_changed = store.metadata.cards.get(&node) != Some(&card);
         drop(store);
         if has_changed {
@@ -244,7 +244,7 @@ impl Task for Sweep<'_> {
 
             let store = etcd.local().await?;
             let since = std::mem::replace(&mut self.revision, store.revision());
-            let changes = least_step(&store) + 2 * store.changes_after(since, MAX_SWEEP_CHANGES);
+            let changes = idle_step(&store) + 2 * store.changes_after(since, MAX_SWEEP_CHANGES);
             self.is_done = !store.is_sweeping();
             drop(store);
 

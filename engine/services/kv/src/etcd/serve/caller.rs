@@ -73,13 +73,15 @@ impl Caller {
             _ => Scope::KV_WRITE,
         };
         let identity = self.identity.as_ref();
-        identity.is_none_or(|own| own.check_keys(scope, |p| keys.is_under(p)).is_ok())
+        identity.is_none_or(|caller| caller.check_keys(scope, |p| keys.is_under(p)).is_ok())
     }
 
     /// Rejects an API key that does not have `scope` for any key.
     pub(super) fn check_some(&self, scope: Scope) -> Result<(), Error> {
         match &self.identity {
-            Some(own) if own.check_keys(scope, |_| true).is_err() => Err(Error::PERMISSION_DENIED),
+            Some(caller) if caller.check_keys(scope, |_| true).is_err() => {
+                Err(Error::PERMISSION_DENIED)
+            }
             _ => Ok(()),
         }
     }
@@ -105,7 +107,7 @@ impl Caller {
     /// Rejects a client that is not root and does not have the `admin` scope.
     pub(super) fn check_admin(&self, users: &Users) -> Result<(), Error> {
         match &self.identity {
-            Some(own) => own
+            Some(caller) => caller
                 .check(Scope::ADMIN)
                 .map_err(|_| Error::PERMISSION_DENIED),
             None => users.check_root(&self.principal),

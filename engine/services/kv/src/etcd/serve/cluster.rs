@@ -1,6 +1,6 @@
 //! The Cluster service, backed by the membership of the Raft group.
 
-use super::{Caller, Etcd, RETRY, unanswered};
+use super::{Caller, Etcd, RETRY, to_etcd_error};
 use crate::{
     Card, Kv,
     etcd::{
@@ -16,7 +16,7 @@ use holdfast_replica::{GroupCommand, MemberRole, MemberStatus, MembershipError, 
 use std::time::Duration;
 
 /// The maximum number of times that a request polls for completion, at intervals of [`RETRY`].
-const LOOKS: usize = 40;
+const MAX_POLLS: usize = 40;
 /// The timeout for a member to show that it is reachable.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The time for which a request waits for a removal to take effect. A leader hands over before it is removed.
@@ -44,7 +44,7 @@ impl Etcd {
     ) -> Result<Bytes, Error> {
         let mut added = None;
         if method == Method::MemberList {
-            self.introduce(read(request)?).await?;
+            self.refresh_members(read(request)?).await?;
         } else {
             caller.check_admin(&self.current().await?.metadata.users)?;
         }
@@ -91,7 +91,7 @@ impl Etcd {
             .replica
             .status()
             .await
-            .map_err(unanswered)?
+            .map_err(to_etcd_error)?
             .members;
         members.retain(|member| member.role != MemberRole::Leaving);
         Ok(members)
@@ -99,14 +99,14 @@ impl Etcd {
 
     /// Brings the member list up to date. On the cluster's first use of the etcd API, triggers the members to publish
     /// their names and URLs.
-    async fn introduce(&self, request: MemberListRequest) -> Result<(), Error> {
+    async fn refresh_members(&self, request: MemberListRequest) -> Result<(), Error> {
         if request.linearizable {
             self.current().await?;
         }
         if self.parts.pulse.is_extended() || !self.has_leader() || self.publish().await.is_err() {
             return Ok(());
         }
-        for _ in 0..LOOKS {
+        for _ in 0..MAX_POLLS {
             let members = self.members().await?;
             let cards = self.local().await?.metadata.cards;
             if members.iter().all(|member| cards.contains_key(&member.id)) {
@@ -119,7 +119,7 @@ impl Etcd {
 
     fn describe(&self, store: &Kv, member: &MemberStatus) -> Member {
         let card = if member.id == self.parts.node {
-            self.own_card(store)
+            self.local_attributes(store)
         } else {
             store
                 .metadata
@@ -162,7 +162,7 @@ impl Etcd {
     /// Rejects a removal unless a majority of the other voters is reachable. Otherwise the removal would stall, while
     /// the client assumes that it is done and stops the member.
     async fn check_quorum_without(&self, node: u64) -> Result<(), Error> {
-        let own = self.parts.node;
+        let own_id = self.parts.node;
         let host = self.parts.replica.host();
         let mut voters = self.members().await?;
         voters.retain(|member| member.role == MemberRole::Voter);
@@ -171,9 +171,11 @@ impl Etcd {
         }
         let mut reachable = 0;
         for member in voters.iter().filter(|member| member.id != node) {
-            let contact =
-                host.timeout(CONTACT_TIMEOUT, meet(host, own, member.id, &member.address));
-            reachable += usize::from(member.id == own || matches!(contact.await, Ok(Ok(_))));
+            let contact = host.timeout(
+                CONTACT_TIMEOUT,
+                meet(host, own_id, member.id, &member.address),
+            );
+            reachable += usize::from(member.id == own_id || matches!(contact.await, Ok(Ok(_))));
         }
         match voters.len() {
             1 => Err(Error::NOT_ENOUGH_STARTED),
@@ -189,7 +191,7 @@ impl Etcd {
     async fn await_removal(&self, node: u64) -> Result<(), Error> {
         let deadline = self.host.now().saturating_add(REMOVAL_TIMEOUT);
         while self.host.now() < deadline {
-            let status = self.parts.replica.status().await.map_err(unanswered)?;
+            let status = self.parts.replica.status().await.map_err(to_etcd_error)?;
             let is_listed = status.members.iter().any(|member| member.id == node);
             if !is_listed || node == status.id && status.is_outside {
                 return Ok(());
@@ -237,7 +239,7 @@ impl Etcd {
             self.order(&Principal::Node, Action::Card { node, card }, &[])
         };
         set_learner(false).await?;
-        for _ in 0..LOOKS {
+        for _ in 0..MAX_POLLS {
             if is_voter().await? {
                 return Ok(());
             }
@@ -253,8 +255,8 @@ impl Etcd {
     async fn regroup(&self, command: GroupCommand) -> Result<(), Error> {
         let change = || self.parts.replica.change_group(command.clone());
         // A new leader must first contact all members.
-        for _ in 0..LOOKS {
-            return match self.patiently(change).await? {
+        for _ in 0..MAX_POLLS {
+            return match self.with_retries(change).await? {
                 Ok(()) => Ok(()),
                 Err(MembershipError::NotAble) => {
                     self.host.sleep(3 * RETRY).await;

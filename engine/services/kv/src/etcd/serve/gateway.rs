@@ -20,7 +20,7 @@ use std::{collections::VecDeque, time::Duration};
 use tokio::sync::mpsc;
 
 /// The time within which a healthy node completes a linearizable read.
-const HEALTHY_WITHIN: Duration = Duration::from_secs(1);
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(1);
 
 const fn path(template: &'static str, operations: &'static [Operation]) -> Path {
     Path {
@@ -181,7 +181,7 @@ fn requests(method: Method, body: &[u8]) -> Result<Requests, Error> {
 }
 
 /// Writes each response of a stream as a line of JSON. `head` is its first chunk, if that has been taken.
-async fn transcribe(
+async fn write_json_lines(
     method: Method,
     mut head: Option<Bytes>,
     mut chunks: mpsc::Receiver<Result<Bytes, Error>>,
@@ -246,8 +246,10 @@ impl Etcd {
                     Err(error) => return Ok(error_response(&error)),
                 };
                 let (lines, body) = mpsc::channel(1);
-                self.host
-                    .spawn("etcd-gateway", transcribe(method, head, chunks, lines));
+                self.host.spawn(
+                    "etcd-gateway",
+                    write_json_lines(method, head, chunks, lines),
+                );
                 let mut response = Response::new(ReplyBody::Stream(body));
                 let json = HeaderValue::from_static("application/json");
                 response.headers_mut().insert(header::CONTENT_TYPE, json);
@@ -263,7 +265,7 @@ impl Etcd {
         let store = if has_param("serializable=true") {
             Ok(self.local().await)
         } else {
-            self.host.timeout(HEALTHY_WITHIN, self.current()).await
+            self.host.timeout(HEALTH_TIMEOUT, self.current()).await
         };
         let reason = match store {
             Ok(Ok(store)) => {

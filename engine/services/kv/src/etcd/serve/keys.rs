@@ -1,6 +1,6 @@
 //! The KV service.
 
-use super::{Caller, Etcd, background::least_step};
+use super::{Caller, Etcd, background::idle_step};
 use crate::{
     EtcdMutant, Kv, TOO_MUCH,
     budget::Budget,
@@ -243,7 +243,7 @@ impl Etcd {
             .order(&caller.principal, Action::Compact { revision }, &[])
             .await?;
         let step =
-            |store: Kv| (store.swept_revision() < revision as u64).then(|| least_step(&store));
+            |store: Kv| (store.swept_revision() < revision as u64).then(|| idle_step(&store));
         while physical && let Some(changes) = step(self.local().await?) {
             self.sweep(changes).await?;
         }

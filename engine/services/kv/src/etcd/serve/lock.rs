@@ -88,7 +88,7 @@ fn still_leads(leader: &LeaderKey) -> Compare {
 }
 
 /// Drops the code of a lease-not-found error, as etcd does because its locks are clients of its own store.
-fn passed_on(error: Error) -> Error {
+fn without_lease_code(error: Error) -> Error {
     if error == Error::LEASE_NOT_FOUND {
         Error::new(Code::Unknown, error.text)
     } else {
@@ -162,7 +162,7 @@ impl Etcd {
                 let (revision, won) = self
                     .win(caller, CampaignRequest { name, lease, value }, None)
                     .await
-                    .map_err(passed_on)?;
+                    .map_err(without_lease_code)?;
                 self.reply(
                     revision,
                     &LockResponse {
@@ -173,7 +173,7 @@ impl Etcd {
             }
             Method::Campaign => {
                 let won = self.win(caller, read(request)?, None).await;
-                let (revision, won) = won.map_err(passed_on)?;
+                let (revision, won) = won.map_err(without_lease_code)?;
                 self.reply(
                     revision,
                     &CampaignResponse {

@@ -1,6 +1,6 @@
 //! The Maintenance service.
 
-use super::{Caller, Etcd, RETRY, Reply, ResponseSender, unanswered, watch::send};
+use super::{Caller, Etcd, RETRY, Reply, ResponseSender, to_etcd_error, watch::send};
 use crate::{
     Kv,
     etcd::{
@@ -71,7 +71,7 @@ impl Etcd {
     }
 
     async fn status(&self) -> Result<Bytes, Error> {
-        let status = self.parts.replica.status().await.map_err(unanswered)?;
+        let status = self.parts.replica.status().await.map_err(to_etcd_error)?;
         let store = self.local().await?;
         let alarms = self.alarms(&store).into_iter().map(|member| {
             let kind = if member.alarm == AlarmType::NOSPACE {
@@ -85,7 +85,7 @@ impl Etcd {
             .leader
             .is_none()
             .then(|| Error::NO_LEADER.to_string());
-        let own = status.members.iter().find(|member| member.id == status.id);
+        let local = status.members.iter().find(|member| member.id == status.id);
         let response = StatusResponse {
             header: None,
             version: VERSION.to_owned(),
@@ -96,7 +96,7 @@ impl Etcd {
             raft_term: status.term,
             raft_applied_index: status.applied,
             errors: leaderless.into_iter().chain(alarms).collect(),
-            is_learner: own.is_some_and(|own| own.role == MemberRole::Learner),
+            is_learner: local.is_some_and(|local| local.role == MemberRole::Learner),
         };
         Ok(self.reply(store.revision(), &response))
     }
@@ -159,7 +159,7 @@ impl Etcd {
         self.parts
             .replica
             .transfer_leader(target_id)
-            .map_err(unanswered)?;
+            .map_err(to_etcd_error)?;
         while pulse.leader() != Some(target_id) {
             if self.host.now().since(since) >= self.parts.request_timeout {
                 return Err(Error::TIMED_OUT);

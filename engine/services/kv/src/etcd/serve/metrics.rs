@@ -141,7 +141,10 @@ pub(super) struct Witness<'a> {
 
 impl Witness<'_> {
     pub fn knows(&mut self, caller: &Caller) {
-        self.actor = caller.identity.as_ref().map_or(self.actor, |own| own.actor);
+        self.actor = caller
+            .identity
+            .as_ref()
+            .map_or(self.actor, |identity| identity.actor);
         if let Principal::User(name, _) = &caller.principal {
             self.user = format!("by etcd user {name}");
         }

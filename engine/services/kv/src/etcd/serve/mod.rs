@@ -134,7 +134,7 @@ fn locked_after_panic<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
         .unwrap_or_else(std::sync::PoisonError::into_inner)
 }
 
-fn unanswered(error: RequestError) -> Error {
+fn to_etcd_error(error: RequestError) -> Error {
     match error {
         RequestError::Stopped | RequestError::Rejected(Rejection::NotMember) => Error::STOPPED,
         RequestError::Rejected(Rejection::NoLeader) => Error::NO_LEADER,
@@ -262,7 +262,7 @@ impl Etcd {
 
     /// Sends a request to the replica, retrying while there is no leader. etcd clients expect a request to wait out an
     /// election, and do not retry writes.
-    async fn patiently<T, F: Future<Output = Result<T, RequestError>>>(
+    async fn with_retries<T, F: Future<Output = Result<T, RequestError>>>(
         &self,
         send: impl Fn() -> F,
     ) -> Result<T, Error> {
@@ -270,7 +270,7 @@ impl Etcd {
         loop {
             match send().await {
                 Err(RequestError::Rejected(Rejection::NoLeader | Rejection::LeaderChanged)) => {}
-                result => return result.map_err(unanswered),
+                result => return result.map_err(to_etcd_error),
             }
             let now = self.host.now();
             if now.since(*since.get_or_insert(now)) >= self.parts.request_timeout {
@@ -291,7 +291,7 @@ impl Etcd {
     }
 
     async fn read(&self, consistency: Consistency) -> Result<Kv, Error> {
-        self.patiently(|| self.parts.replica.read(consistency))
+        self.with_retries(|| self.parts.replica.read(consistency))
             .await
     }
 
@@ -306,7 +306,7 @@ impl Etcd {
         }
         match self.parts.backend.tables.require(SINCE_VERSION).await {
             Ok(()) => {}
-            Err(CallError::Request(error)) => return Err(unanswered(error)),
+            Err(CallError::Request(error)) => return Err(to_etcd_error(error)),
             Err(_) => {
                 let text = "etcdserver: not capable: before leases or the etcd API are first used, every member must report a \
                     version that supports them. Start or upgrade all members";
@@ -337,7 +337,7 @@ impl Etcd {
         let replica = &self.parts.replica;
         backend.begin_proposal().map_err(|_| Error::STOPPED)?;
         match self
-            .patiently(|| replica.propose(None, order.clone()))
+            .with_retries(|| replica.propose(None, order.clone()))
             .await
         {
             Ok((_, Outcome::Applied(outcome))) => Applied::decode(outcome),
@@ -352,7 +352,7 @@ impl Etcd {
     }
 
     /// Returns this node's member attributes, from its configuration.
-    fn own_card(&self, store: &Kv) -> Card {
+    fn local_attributes(&self, store: &Kv) -> Card {
         let known = store.metadata.cards.get(&self.parts.node);
         Card {
             name: self.parts.config.name.clone(),

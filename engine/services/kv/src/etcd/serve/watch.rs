@@ -91,7 +91,7 @@ impl Stream {
             watchers.check_rights(&users);
             let checked = checked_keys(&keys, self.etcd.parts.mutant);
             let is_allowed = users.rights(&caller.principal).map(|rights| {
-                rights.is_none_or(|own| own.cover(PermissionType::READ, &checked))
+                rights.is_none_or(|granted| granted.cover(PermissionType::READ, &checked))
                     && caller.has_scope(PermissionType::READ, &keys)
             });
             match is_allowed {
@@ -206,14 +206,14 @@ impl Etcd {
         let wake = self.feeder.get_or_init(|| {
             let wake = Arc::new(Notify::new());
             self.host
-                .spawn("etcd-feed", self.clone().keep_feeding(wake.clone()));
+                .spawn("etcd-feed", self.clone().feed_watchers(wake.clone()));
             wake
         });
         wake.notify_one();
     }
 
     /// Delivers each applied state to the watchers, with one read for all of them. Runs until the replica stops.
-    async fn keep_feeding(self, wake: Arc<Notify>) {
+    async fn feed_watchers(self, wake: Arc<Notify>) {
         let pulse = &self.parts.pulse;
         let mut applied = self.parts.replica.applied();
         while !matches!(

@@ -30,7 +30,11 @@ fn shape(keys: &KeyRange) -> Shape {
     }
 }
 
-fn take_out<K: Ord>(map: &mut BTreeMap<K, BTreeSet<WatcherKey>>, key: &K, watcher_key: WatcherKey) {
+fn remove_from<K: Ord>(
+    map: &mut BTreeMap<K, BTreeSet<WatcherKey>>,
+    key: &K,
+    watcher_key: WatcherKey,
+) {
     let watchers = map.get_mut(key).expect("it was inserted");
     watchers.remove(&watcher_key);
     if watchers.is_empty() {
@@ -55,15 +59,15 @@ impl Index {
     pub fn remove(&mut self, keys: &KeyRange, watcher_key: WatcherKey) {
         let start = keys.start();
         match shape(keys) {
-            Shape::Key => take_out(&mut self.keys, start, watcher_key),
+            Shape::Key => remove_from(&mut self.keys, start, watcher_key),
             Shape::Prefix => {
                 let of_length = self.prefixes.entry(start.len()).or_default();
-                take_out(of_length, start, watcher_key);
+                remove_from(of_length, start, watcher_key);
                 if of_length.is_empty() {
                     self.prefixes.remove(&start.len());
                 }
             }
-            Shape::Other => take_out(
+            Shape::Other => remove_from(
                 &mut self.ranges,
                 &(start.clone(), keys.end().cloned()),
                 watcher_key,

@@ -25,7 +25,7 @@ use std::{
 use tokio::sync::Notify;
 
 /// The watch ID of responses that are not for a specific watcher.
-const NOBODY: i64 = -1;
+const NO_WATCH_ID: i64 = -1;
 /// The maximum number of changes scanned per catch-up round.
 const TURN_CHANGES: usize = 4096;
 /// A change counts once more for each multiple of this size, since it may have to be read from a file.
@@ -170,7 +170,7 @@ impl Watchers {
     /// Rejects a request to create a watcher. `now` is the store's revision.
     pub fn reject(&mut self, stream: u64, cancel_reason: String, now: u64) {
         let response = WatchResponse {
-            watch_id: NOBODY,
+            watch_id: NO_WATCH_ID,
             created: true,
             canceled: true,
             cancel_reason,
@@ -264,7 +264,7 @@ impl Watchers {
         let is_hasty = planted!(self.mutant, EtcdMutant::ProgressAheadOfEvents);
         let stream = self.stream(stream);
         if is_hasty || stream.watchers.is_empty() {
-            stream.outbox.push_response(progress_of(NOBODY), now)
+            stream.outbox.push_response(progress_of(NO_WATCH_ID), now)
         } else {
             stream.progress = Some(now);
         }
@@ -297,7 +297,9 @@ impl Watchers {
                 .all(|watcher| watcher.next <= revision + 1)
         {
             stream.progress = None;
-            stream.outbox.push_response(progress_of(NOBODY), revision);
+            stream
+                .outbox
+                .push_response(progress_of(NO_WATCH_ID), revision);
         }
         let outbox = std::mem::take(&mut stream.outbox);
         (outbox, !stream.behind.is_empty())

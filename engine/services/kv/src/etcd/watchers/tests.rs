@@ -35,8 +35,8 @@ fn drain(watchers: &mut Watchers, stream: u64, store: &Kv) -> Vec<WatchResponse>
 }
 
 fn revisions(responses: &[WatchResponse], id: i64) -> Vec<i64> {
-    let own = responses.iter().filter(|response| response.watch_id == id);
-    let pairs = own
+    let matching = responses.iter().filter(|response| response.watch_id == id);
+    let pairs = matching
         .flat_map(|response| &response.events)
         .flat_map(|event| &event.kv);
     pairs.map(|pair| pair.mod_revision).collect()
@@ -72,7 +72,10 @@ fn a_full_stream_holds_little_and_misses_nothing() {
         assert_eq!(revisions(&responses, id), expected.collect::<Vec<_>>());
     }
     let last = responses.last().expect("answers");
-    assert_eq!(last.watch_id, NOBODY, "the progress comes after all events");
+    assert_eq!(
+        last.watch_id, NO_WATCH_ID,
+        "the progress comes after all events"
+    );
     assert_eq!(
         last.header.as_ref().map(|header| header.revision),
         Some(101)

@@ -1,6 +1,6 @@
 //! A store with files against one in memory: whenever files are written, merged and opened again, both answer alike.
 
-use super::{apply, everything, obey, play, snapshot};
+use super::{apply, apply_order, everything, play, snapshot};
 use crate::{KeyRange, Kv, KvCommand, RangeLimits, budget::Budget, etcd::order::Action};
 use holdfast_etcd::messages::*;
 use holdfast_host::{Disk, OpenMode, tokio_host, write_all_at};
@@ -204,7 +204,7 @@ fn fill(large: &mut Large, disk: &mut dyn Disk, keys: impl Iterator<Item = u32>)
             value: vec![key as u8; 1_000].into(),
             ..PutRequest::default()
         };
-        obey(&mut large.live, Action::Put, &put).expect("put");
+        apply_order(&mut large.live, Action::Put, &put).expect("put");
         if large.live.wants_snapshot() {
             large.settle(disk);
         }

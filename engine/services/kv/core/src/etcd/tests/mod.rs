@@ -24,7 +24,7 @@ fn apply(store: &mut Kv, payload: &Bytes) -> Bytes {
     })
 }
 
-fn obey(store: &mut Kv, action: Action, request: &impl Message) -> Result<Applied, Error> {
+fn apply_order(store: &mut Kv, action: Action, request: &impl Message) -> Result<Applied, Error> {
     let order = Order::encode(&Principal::Node, &action, &request.encode_to_vec());
     Applied::decode(apply(store, &order))
 }
@@ -65,10 +65,10 @@ fn play(store: &mut Kv, (kind, key, lease): (u8, u8, i64)) -> Result<(u64, Bytes
         ..TxnRequest::default()
     };
     let applied = match kind {
-        0..3 => obey(store, Action::Put, &put(key, lease)),
-        3 => obey(store, Action::Delete, &delete),
-        4 => obey(store, Action::Txn, &both),
-        5 => obey(
+        0..3 => apply_order(store, Action::Put, &put(key, lease)),
+        3 => apply_order(store, Action::Delete, &delete),
+        4 => apply_order(store, Action::Txn, &both),
+        5 => apply_order(
             store,
             Action::Grant {
                 id: lease + 1,
@@ -76,8 +76,8 @@ fn play(store: &mut Kv, (kind, key, lease): (u8, u8, i64)) -> Result<(u64, Bytes
             },
             &Empty {},
         ),
-        6 => obey(store, Action::Revoke { id: lease }, &Empty {}),
-        _ => obey(store, Action::Compact { revision }, &Empty {}),
+        6 => apply_order(store, Action::Revoke { id: lease }, &Empty {}),
+        _ => apply_order(store, Action::Compact { revision }, &Empty {}),
     };
     applied.map(|applied| (applied.revision, applied.response))
 }
@@ -123,8 +123,8 @@ fn the_snapshot_stays_that_of_version_one_until_the_first_order() {
     });
     apply(&mut store, &command.encode());
     assert_eq!(snapshot(&store)[0], 1);
-    obey(&mut store, Action::Grant { id: 7, ttl: 5 }, &Empty {}).expect("granted");
-    obey(&mut store, Action::Put, &put(0, 7)).expect("put");
+    apply_order(&mut store, Action::Grant { id: 7, ttl: 5 }, &Empty {}).expect("granted");
+    apply_order(&mut store, Action::Put, &put(0, 7)).expect("put");
     assert_eq!((snapshot(&store)[0], store.lease_of(b"a")), (2, Some(7)));
     // A put without a lease takes the key from its lease, through either interface.
     apply(&mut store, &command.encode());
@@ -231,13 +231,13 @@ fn ranges_of_several_roles_cover_what_they_leave_no_gap_in() {
 #[test]
 fn the_commands_of_a_recovery_skip_revisions_even_if_the_store_is_full() {
     let mut store = Kv::new();
-    obey(&mut store, Action::Put, &put(0, 0)).unwrap();
+    apply_order(&mut store, Action::Put, &put(0, 0)).unwrap();
     let alarm = Action::Alarm {
         node: 2,
         kind: AlarmType::NOSPACE.0,
         is_raised: true,
     };
-    obey(&mut store, alarm, &PutRequest::default()).unwrap();
+    apply_order(&mut store, alarm, &PutRequest::default()).unwrap();
     let before = store.revision();
 
     for command in store.skip_commands(1000) {

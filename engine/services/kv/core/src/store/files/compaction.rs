@@ -3,9 +3,9 @@
 
 use super::{
     Older, entries,
-    flush::{Sieve, write_history},
+    flush::{VersionFilter, write_history},
     read_all,
-    run::{Courtesy, Draft, Kind, Name, Run, Span, names_in, remove},
+    run::{Draft, Kind, Name, Run, Span, Yielder, names_in, remove},
 };
 use crate::{EtcdMutant, Kv};
 use holdfast_host::Disk;
@@ -23,7 +23,7 @@ use std::{
 };
 
 /// The minimum number of files for a merge that only reduces the file count.
-const LEAST_MERGED: usize = 4;
+const MIN_MERGED_FILES: usize = 4;
 /// The maximum number of half-obsolete files per step. Removing many at once stalls the file system's journal, and with
 /// it the log.
 const MAX_SPARSE: usize = 3;
@@ -35,12 +35,12 @@ pub(super) fn clear_up(
     directory: &Path,
 ) -> io::Result<()> {
     let runs = older.iter().flat_map(|older| older.layers.runs.all());
-    let own: BTreeSet<String> = runs.map(|run| run.name.to_string()).collect();
+    let in_use: BTreeSet<String> = runs.map(|run| run.name.to_string()).collect();
     // A merged file may have been renamed just before the process exited.
     disk.sync_dir(directory)?;
     for name in disk.list(directory)? {
         let is_ours = Name::parse(name.strip_suffix(".tmp").unwrap_or(&name)).is_some();
-        if is_ours && !own.contains(&name) {
+        if is_ours && !in_use.contains(&name) {
             remove(disk, &directory.join(name))?;
         }
     }
@@ -107,9 +107,9 @@ fn remove_other_families(
     directory: &Path,
     index: u64,
 ) -> io::Result<bool> {
-    let own = older.map(|older| older.layers.latest.family);
+    let current_family = older.map(|older| older.layers.latest.family);
     for name in names_in(disk, directory)? {
-        if Some(name.family) != own && name.family.born < index {
+        if Some(name.family) != current_family && name.family.born < index {
             remove(disk, &name.path(directory))?;
         }
     }
@@ -134,7 +134,7 @@ fn choose_keys(runs: &[Arc<Run>], versions: u64) -> Option<Range<usize>> {
         newer -= run.file.entries();
         run.file.entries() <= newer
     })?;
-    (runs.len() - first >= LEAST_MERGED).then_some(first..runs.len())
+    (runs.len() - first >= MIN_MERGED_FILES).then_some(first..runs.len())
 }
 
 /// Chooses adjacent history files that fit into one: those that are over half obsolete, or else several small ones.
@@ -167,7 +167,7 @@ fn choose_history(older: &Older) -> Option<Range<usize>> {
             2 * largest <= all
         });
         let chosen = first..ends.last()? + 1;
-        (chosen.len() >= LEAST_MERGED).then_some(chosen)
+        (chosen.len() >= MIN_MERGED_FILES).then_some(chosen)
     })
 }
 
@@ -183,7 +183,7 @@ fn merge_keys(
     let span = span_of(inputs);
     let cursors: io::Result<_> = inputs.iter().map(|run| run.file.seek(&[], 0)).collect();
     let mut merged = Merged::new(cursors?);
-    let mut sieve = Sieve::new(store, span);
+    let mut filter = VersionFilter::new(store, span);
     let entries: u64 = inputs.iter().map(|run| run.file.entries()).sum();
     let sizing = (
         entries.min(store.counts.versions).max(1),
@@ -196,13 +196,13 @@ fn merge_keys(
         sizing,
         store.etcd_mutant,
         |draft| {
-            let mut courtesy = Courtesy::default();
+            let mut yielder = Yielder::default();
             while let Some(entry) = merged.entry() {
-                courtesy.after(Courtesy::ENTRY_BYTES + entry.key.len());
+                yielder.after(Yielder::ENTRY_BYTES + entry.key.len());
                 if stop.load(Ordering::Relaxed) {
                     return Err(io::Error::other("the replica is stopping"));
                 }
-                if sieve.keeps(entry.key, entries::describe(&entry)) {
+                if filter.keeps(entry.key, entries::describe(&entry)) {
                     draft.add(entry.key, entry.number, &[entry.value])?;
                 }
                 merged.advance()?;
@@ -222,7 +222,7 @@ fn merge_history(
     let span = span_of(inputs);
     let marks = older.marks_from(store.compact_revision.max(span.after + 1));
     let marks = marks.take_while(|(at, _)| *at <= span.last);
-    let mut courtesy = Courtesy::default();
+    let mut yielder = Yielder::default();
     let is_needed = |run: &&Arc<Run>| older.retained(run.name.span) > 0;
     let changes = inputs.iter().filter(is_needed);
     let changes = changes.flat_map(|run| read_all(entries::changes_in(&run.file, 0)));
@@ -232,8 +232,8 @@ fn merge_history(
         let work = revision
             .1
             .iter()
-            .map(|change| Courtesy::LOOKUP_BYTES + change.bytes());
-        courtesy.after(work.sum());
+            .map(|change| Yielder::LOOKUP_BYTES + change.bytes());
+        yielder.after(work.sum());
         if are_whole {
             Some(revision)
         } else {

@@ -121,16 +121,16 @@ impl<'a> KeyCursor<'a> {
         let last = self.version_of(key)?.expect("it stands at the key");
         let mut found = Some(last);
         if last.modified > revision {
-            self.go_to(key, revision)?;
+            self.skip_to(key, revision)?;
             found = self.version_of(key)?;
         }
         // No change has revision 0.
-        self.go_to(key, 0)?;
+        self.skip_to(key, 0)?;
         Ok((last, found))
     }
 
     /// Skips the key's versions after `revision`.
-    fn go_to(&mut self, key: &[u8], revision: u64) -> io::Result<()> {
+    fn skip_to(&mut self, key: &[u8], revision: u64) -> io::Result<()> {
         for _ in 0..WALKED_VERSIONS {
             match self.cursor.entry() {
                 Some(entry) if entry.key == key && !entry.number > revision => {

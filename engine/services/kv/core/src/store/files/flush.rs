@@ -2,7 +2,7 @@
 
 use super::{
     LatestFiles, Older, Sealed, compaction,
-    run::{Courtesy, Draft, Kind, Run, Span, names_in},
+    run::{Draft, Kind, Run, Span, Yielder, names_in},
 };
 use crate::{
     EtcdMutant, Kv,
@@ -25,7 +25,7 @@ use std::{
 const MAX_UNMERGED: usize = 16;
 
 /// Filters the versions for a new key file. Versions must arrive in key order, newest first within each key.
-pub(super) struct Sieve {
+pub(super) struct VersionFilter {
     /// The oldest readable revision.
     floor: u64,
     /// Whether there is no older file with versions that a tombstone must shadow.
@@ -34,9 +34,9 @@ pub(super) struct Sieve {
     done: Option<Vec<u8>>,
 }
 
-impl Sieve {
-    pub fn new(store: &Kv, span: Span) -> Sieve {
-        Sieve {
+impl VersionFilter {
+    pub fn new(store: &Kv, span: Span) -> VersionFilter {
+        VersionFilter {
             floor: store.compact_revision,
             is_oldest: span.after == 0
                 || planted!(store.etcd_mutant, EtcdMutant::DeletionMergedAway),
@@ -74,14 +74,14 @@ pub(super) fn flush(
         let keys = write_keys(store, latest, sealed, disk, directory)?;
         let readable = sealed.memory.changes.range(store.compact_revision..);
         let marks = readable.map(|(at, changes)| (*at, changes.iter().map(Change::mark).collect()));
-        let mut courtesy = Courtesy::default();
+        let mut yielder = Yielder::default();
         // Do not yield to clients once memory is overfull, or they could starve the flush.
         let has_time = sealed.weight <= latest.memory_budget.file_bytes();
         let changes = older.retained_in(store, sealed, 0).inspect(|(_, changes)| {
             let work = changes
                 .iter()
-                .map(|change| Courtesy::LOOKUP_BYTES + change.bytes());
-            courtesy.after(if has_time { work.sum() } else { 0 });
+                .map(|change| Yielder::LOOKUP_BYTES + change.bytes());
+            yielder.after(if has_time { work.sum() } else { 0 });
         });
         let content = (marks, changes);
         let history = write_history(store, latest, sealed.span, content, disk, directory)?;
@@ -113,7 +113,7 @@ fn write_keys(
         sealed.memory.keys.len().max(1) as u64,
         &latest.memory_budget.cache,
     );
-    let mut sieve = Sieve::new(store, sealed.span);
+    let mut filter = VersionFilter::new(store, sealed.span);
     Draft::write(
         disk,
         (directory, name),
@@ -121,7 +121,7 @@ fn write_keys(
         store.etcd_mutant,
         |draft| {
             for (key, Reverse(at), change) in versions {
-                if sieve.keeps(key, (at, change.stored.is_none())) {
+                if filter.keeps(key, (at, change.stored.is_none())) {
                     draft.add_version(at, change)?;
                 }
             }
@@ -179,7 +179,7 @@ impl Kv {
             return Ok(());
         }
         if let (None, Some(memory_budget)) = (&self.older, &self.memory_budget) {
-            memory_budget.go_on_after(&names_in(disk, directory)?);
+            memory_budget.advance_past(&names_in(disk, directory)?);
         }
         self.seal_through(last, index);
         let older = self.older.as_ref().expect("it was sealed");

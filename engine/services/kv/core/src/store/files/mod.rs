@@ -42,7 +42,7 @@ const REMEDY: &str = "A member repairs itself from the others, unless scrub.repa
 
 /// Unwraps the result of a file read. The store cannot respond without it, and a replica that continued would diverge
 /// from the others.
-pub(super) fn sound<T>(read: io::Result<T>) -> T {
+pub(super) fn expect_read<T>(read: io::Result<T>) -> T {
     read.unwrap_or_else(|error| panic!("the key-value store cannot continue: {error}. {REMEDY}"))
 }
 
@@ -50,8 +50,8 @@ pub(super) fn sound<T>(read: io::Result<T>) -> T {
 fn read_all<T>(
     reader: io::Result<impl FnMut() -> io::Result<Option<T>>>,
 ) -> impl Iterator<Item = T> {
-    let mut next = sound(reader);
-    std::iter::from_fn(move || sound(next()))
+    let mut next = expect_read(reader);
+    std::iter::from_fn(move || expect_read(next()))
 }
 
 /// The memory budget and cache shared by all stores of one replica.
@@ -82,7 +82,7 @@ impl MemoryBudget {
     }
 
     /// Ensures that new numbers are greater than those of existing files.
-    fn go_on_after(&self, names: &[Name]) {
+    fn advance_past(&self, names: &[Name]) {
         let used = names.iter().map(|name| name.serial).max();
         self.numbers.fetch_max(used.unwrap_or(0), Ordering::Relaxed);
     }
@@ -175,14 +175,16 @@ impl Older {
             let hash = KeyHash::of(key);
             let runs = self.layers.runs.keys.iter().rev();
             runs.filter(|run| run.name.span.after < revision && run.file.may_have(hash))
-                .find_map(|run| sound(sound(run.keys_from(key, revision)).version_of(key)))
+                .find_map(|run| {
+                    expect_read(expect_read(run.keys_from(key, revision)).version_of(key))
+                })
         })
     }
 
     /// Returns a cursor over a range for each key file, newest first.
     pub fn cursors(&self, range: &KeyRange) -> Vec<KeyCursor<'_>> {
         let runs = self.layers.runs.keys.iter().rev();
-        let cursors = runs.map(|run| sound(run.keys_from(range.start(), u64::MAX)));
+        let cursors = runs.map(|run| expect_read(run.keys_from(range.start(), u64::MAX)));
         Vec::from_iter(cursors.map(|cursor| cursor.until(range.end().cloned())))
     }
 
@@ -197,7 +199,7 @@ impl Older {
         let history = &run
             .expect("both kinds of files cover the same revisions")
             .file;
-        sound(entries::value_in(history, pair.modified, &pair.key))
+        expect_read(entries::value_in(history, pair.modified, &pair.key))
     }
 
     /// Returns the marks in the files from a revision onward.

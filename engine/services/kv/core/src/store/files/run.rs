@@ -186,18 +186,18 @@ pub(super) fn remove(disk: &mut dyn Disk, path: &Path) -> io::Result<()> {
 /// Yields to other threads after about every 0.1 ms of work. Otherwise a command waits for a whole scheduler time slice
 /// whenever all CPUs are busy.
 #[derive(Default)]
-pub(super) struct Courtesy(usize);
+pub(super) struct Yielder(usize);
 
-impl Courtesy {
+impl Yielder {
     /// The bytes that can be copied in that time.
-    const TURN_BYTES: usize = 128 << 10;
+    const YIELD_BYTES: usize = 128 << 10;
     /// The costs of scanning an entry and of looking up a key, as the equivalent number of bytes copied.
     pub const ENTRY_BYTES: usize = 128;
     pub const LOOKUP_BYTES: usize = 4 << 10;
 
     pub fn after(&mut self, bytes: usize) {
         self.0 += bytes;
-        if self.0 >= Self::TURN_BYTES {
+        if self.0 >= Self::YIELD_BYTES {
             self.0 = 0;
             holdfast_host::yield_thread();
         }

@@ -56,7 +56,7 @@ impl Kv {
         let memory_budget = self.memory_budget.clone();
         let memory_budget =
             memory_budget.unwrap_or_else(|| MemoryBudget::new(DEFAULT_MEMORY_BYTES));
-        memory_budget.go_on_after(&names_in(disk, directory)?);
+        memory_budget.advance_past(&names_in(disk, directory)?);
         let runs = match Runs::open(
             disk,
             directory,
