@@ -61,7 +61,7 @@ struct Shared {
     node: u64,
     configured_peers: BTreeMap<u64, String>,
     data: PathBuf,
-    own: Mutex<Report>,
+    local: Mutex<Report>,
     /// The result of the last poll of each other member.
     reports: Mutex<BTreeMap<u64, Option<Report>>>,
     requires_keys: Arc<AtomicBool>,
@@ -80,14 +80,14 @@ impl Agreement {
         settings: Settings,
         is_new: bool,
     ) -> io::Result<Agreement> {
-        let own = Report {
+        let local = Report {
             cluster: config.cluster.identity(),
             settings,
             is_disk_full: false,
             summary: None,
         };
         let data = config.node.data.clone();
-        let has_auth = own.has_auth();
+        let has_auth = local.has_auth();
         let was_required = replica.host().blocking(move |disk| has_marker(disk, &data));
         let was_required = was_required.await?;
         let agreement = Agreement(Arc::new(Shared {
@@ -95,7 +95,7 @@ impl Agreement {
             node: config.node.id,
             configured_peers: config.members(),
             data: config.node.data.clone(),
-            own: Mutex::new(own),
+            local: Mutex::new(local),
             reports: Mutex::default(),
             requires_keys: Arc::new(was_required.into()),
             is_new: is_new.into(),
@@ -117,21 +117,21 @@ impl Agreement {
 
     /// Replaces the values of settings that were reloaded.
     pub fn update(&self, settings: Settings) {
-        lock(&self.0.own).settings.extend(settings);
+        lock(&self.0.local).settings.extend(settings);
     }
 
     /// Makes this node's current report available to the other members.
     pub(crate) fn publish(&self, summary: Option<Summary>) {
         let replica = &self.0.replica;
-        let mut own = lock(&self.0.own);
-        own.summary = summary;
-        own.is_disk_full = Budgets::of(replica.host()).disk.is_full();
-        replica.set_report(serde_json::to_vec(&*own).expect("a report encodes"));
+        let mut local = lock(&self.0.local);
+        local.summary = summary;
+        local.is_disk_full = Budgets::of(replica.host()).disk.is_full();
+        replica.set_report(serde_json::to_vec(&*local).expect("a report encodes"));
     }
 
     /// Whether this node requires keys although it has no `[auth]` section.
     fn lacks_auth(&self) -> bool {
-        self.0.requires_keys.load(Relaxed) && !lock(&self.0.own).has_auth()
+        self.0.requires_keys.load(Relaxed) && !lock(&self.0.local).has_auth()
     }
 
     /// Polls the members, and passes their summaries and this node's to `sample` at the regular interval.
@@ -153,7 +153,7 @@ impl Agreement {
     }
 
     fn summaries(&self) -> BTreeMap<u64, Summary> {
-        let own = lock(&self.0.own)
+        let local = lock(&self.0.local)
             .summary
             .clone()
             .map(|summary| (self.0.node, summary));
@@ -161,7 +161,7 @@ impl Agreement {
         let others = reports
             .iter()
             .filter_map(|(peer, report)| Some((*peer, report.as_ref()?.summary.clone()?)));
-        others.chain(own).collect()
+        others.chain(local).collect()
     }
 
     /// Returns the other members that respond now, each with its summary if it has one.
@@ -210,7 +210,7 @@ impl Agreement {
             query_report(host, self.0.node, peer, address),
         );
         let report: Report = serde_json::from_slice(&queried.await.ok()?.ok()?).ok()?;
-        (report.cluster == lock(&self.0.own).cluster).then_some(report)
+        (report.cluster == lock(&self.0.local).cluster).then_some(report)
     }
 
     async fn poll(&self) -> io::Result<()> {
@@ -233,7 +233,7 @@ impl Agreement {
             .0
             .is_new
             .fetch_and(!has_response && !is_complete, Relaxed);
-        if lock(&self.0.own).has_auth() {
+        if lock(&self.0.local).has_auth() {
             Ok(())
         } else if peer_has_auth && was_new {
             self.require_keys(true).await
@@ -286,7 +286,7 @@ impl Agreement {
     }
 
     pub(crate) fn alarms(&self) -> Vec<Alarm> {
-        let own = lock(&self.0.own).clone();
+        let local = lock(&self.0.local).clone();
         let mut details = Vec::new();
         if self.lacks_auth() {
             details.push(
@@ -298,7 +298,7 @@ impl Agreement {
         for (peer, report) in lock(&self.0.reports).iter() {
             let differences = report
                 .iter()
-                .flat_map(|report| differences(&own.settings, &report.settings));
+                .flat_map(|report| differences(&local.settings, &report.settings));
             let differences = Vec::from_iter(differences).join(", ");
             if !differences.is_empty() {
                 details.push(format!("node {peer} has different settings: {differences}. They must be the same on all members"));

@@ -205,7 +205,7 @@ pub fn persist_data_id(
         };
         if data_id != identity.data_id() {
             let written = inner.blocking(move |disk| {
-                Identity::update(disk, &path, |own| own.with_data_id(data_id))
+                Identity::update(disk, &path, |stored| stored.with_data_id(data_id))
             });
             if let Err(error) = written.await {
                 tracing::warn!(%error, "cannot write the data ID to the identity file");

@@ -129,7 +129,7 @@ fn write(
         Reader::with(disk, backup, keys, |reader, head| {
             fill(reader, &head, target, catalog, reset).map_err(|error| {
                 match error.downcast() {
-                    Ok(own) => *own,
+                    Ok(stored) => *stored,
                     Err(other) => write_error(&*other),
                 }
             })?;

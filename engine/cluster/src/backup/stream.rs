@@ -19,7 +19,7 @@ pub(crate) struct Backups {
     pub node: Maintenance,
     origin: Origin,
     /// Held while a backup is being sent.
-    turn: Arc<tokio::sync::Mutex<()>>,
+    in_progress: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Backups {
@@ -31,7 +31,7 @@ impl Backups {
                 cluster_id: config.cluster.identity(),
                 has_auth: config.has_auth,
             },
-            turn: Arc::default(),
+            in_progress: Arc::default(),
         }
     }
 
@@ -42,7 +42,7 @@ impl Backups {
         consistency: Consistency,
         blobs: Option<Arc<dyn BlobSource>>,
     ) -> Result<mpsc::Receiver<Result<Bytes, BrokenOff>>, Problem> {
-        let Ok(turn) = self.turn.clone().try_lock_owned() else {
+        let Ok(in_progress) = self.in_progress.clone().try_lock_owned() else {
             let detail = "another backup is in progress on this node";
             return Err(Problem::new(ProblemKind::Overloaded, detail));
         };
@@ -70,7 +70,7 @@ impl Backups {
             }
             clean_up(&node).await;
             // Release the lock before the response ends, so that the client can request another backup immediately.
-            drop(turn);
+            drop(in_progress);
             drop(chunks);
         });
         let stopped = Problem::new(ProblemKind::Unavailable, "the node is stopping");

@@ -40,16 +40,16 @@ impl FlagSet {
             }
         };
 
-        let mut own = json!({
+        let mut variant_json = json!({
             "name": variant.as_ref().map_or("disabled", |(name, _)| name),
             "enabled": variant.is_some(),
             "feature_enabled": true,
         });
         if let Some((_, payload)) = variant.filter(|(_, payload)| !payload.is_null()) {
-            own["payload"] = payload;
+            variant_json["payload"] = payload;
         }
         Some(
-            json!({"name": flag.key, "enabled": true, "variant": own, "impressionData": has_impressions}),
+            json!({"name": flag.key, "enabled": true, "variant": variant_json, "impressionData": has_impressions}),
         )
     }
 

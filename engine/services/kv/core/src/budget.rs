@@ -28,7 +28,7 @@ impl Budget {
     }
 
     /// Returns the budget of an etcd API command, whose clients expect no limit.
-    pub fn of_order() -> Self {
+    pub fn of_etcd_command() -> Self {
         Budget {
             overhead: NUMBERS_BYTES,
             ..Budget::within(1_000_000, 64 << 20)

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::etcd::{
     Etcd,
-    order::Action,
+    command::Action,
     serve::{Caller, MAX_TTL},
 };
 use holdfast_api::{

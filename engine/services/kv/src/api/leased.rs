@@ -9,7 +9,7 @@ use crate::{
     Compare, CompareWith, Comparison, KeyValue, Put,
     etcd::{
         check::Op,
-        order::{Action, Applied, Order, read},
+        command::{Action, Applied, EtcdCommand, read},
         serve::{Caller, gateway::etcd},
         users::Principal,
     },
@@ -69,9 +69,9 @@ impl KvApi {
                 success: vec![put.into()],
                 failure: Vec::new(),
             };
-            let order = Order::encode(&Principal::Node, &Action::Txn, &txn.encode_to_vec());
+            let command = EtcdCommand::encode(&Principal::Node, &Action::Txn, &txn.encode_to_vec());
             let applied =
-                Applied::decode(self.propose(session, order).await?).map_err(to_problem)?;
+                Applied::decode(self.propose(session, command).await?).map_err(to_problem)?;
             let response = read::<etcd::TxnResponse>(&applied.response);
             let Some(step) = response
                 .map_err(|error| unexpected(&error))?

@@ -159,10 +159,10 @@ impl Condition {
 
     fn group(reference: &Value, groups: &mut Groups) -> Condition {
         let id = reference.get("id").unwrap_or(&Value::Null);
-        let own = groups.groups.get(id.as_str().unwrap_or_default());
+        let saved_group = groups.groups.get(id.as_str().unwrap_or_default());
         let key = reference
             .get("attributeKey")
-            .or_else(|| own?.get("attributeKey"));
+            .or_else(|| saved_group?.get("attributeKey"));
         let key: Option<Box<str>> = key.and_then(Value::as_str).map(Box::from);
         match (key, groups.values(id)) {
             (Some(key), Some(values)) => {

@@ -350,13 +350,13 @@ impl Rule {
                 let weights = file.weights.as_deref();
                 let ranges = || ranges(variations.len(), file.coverage.unwrap_or(1.0), weights);
                 let tracked = |(index, value): (usize, &Value)| {
-                    let own = file
+                    let declared_key = file
                         .meta
                         .iter()
                         .flatten()
                         .nth(index)
                         .and_then(|meta| meta.key.as_str());
-                    let key = own.map_or_else(|| index.to_string(), str::to_owned);
+                    let key = declared_key.map_or_else(|| index.to_string(), str::to_owned);
                     let details = track(
                         feature,
                         (&experiment, &variations),

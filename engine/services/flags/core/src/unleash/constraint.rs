@@ -32,8 +32,8 @@ impl<'c> Context<'c> {
     /// Returns a field as a string, or `None` if it is missing or empty.
     pub fn get(self, name: &str) -> Option<Cow<'c, str>> {
         let find = |name: &str| {
-            let own = self.all.get(name);
-            own.or_else(|| self.all.get("properties")?.get(name))
+            let top_level = self.all.get(name);
+            top_level.or_else(|| self.all.get("properties")?.get(name))
         };
         let value = match name {
             "userId" => find(name).or_else(|| find("targetingKey")),

@@ -40,8 +40,8 @@ fn fault(field: String, reason: impl Into<String>) -> Fault {
 /// Returns the entries of `list` that belong to a feature.
 fn parts<'f>(file: &'f Map<String, Value>, list: &str, key: &str, name: &Value) -> Vec<&'f Value> {
     let all = file.get(list).and_then(Value::as_array);
-    let own = all.into_iter().flatten();
-    own.filter(|entry| entry[key] == *name).collect()
+    let entries = all.into_iter().flatten();
+    entries.filter(|entry| entry[key] == *name).collect()
 }
 
 fn feature(file: &Map<String, Value>, exported: &Value) -> Result<Value, Fault> {

@@ -156,9 +156,11 @@ impl Toggle {
     /// Returns the names and values of the variants of the feature and its strategies, or `on` and `off` if there are
     /// none.
     pub fn variants(&self) -> Box<[(Box<str>, Value)]> {
-        let own = self.strategies.iter().map(|strategy| &strategy.variants);
-        let own = own.chain([&self.variants]).flat_map(|draw| &draw.variants);
-        let mut all: BTreeMap<Box<str>, Value> = own
+        let of_strategies = self.strategies.iter().map(|strategy| &strategy.variants);
+        let of_strategies = of_strategies
+            .chain([&self.variants])
+            .flat_map(|draw| &draw.variants);
+        let mut all: BTreeMap<Box<str>, Value> = of_strategies
             .map(|(variant, ..)| (variant.name.clone(), variant.value.clone()))
             .collect();
         if all.is_empty() {
@@ -172,8 +174,9 @@ impl Toggle {
     }
 
     fn has_variants(&self) -> bool {
-        let own = self.strategies.iter().map(|strategy| &strategy.variants);
-        own.chain([&self.variants])
+        let of_strategies = self.strategies.iter().map(|strategy| &strategy.variants);
+        of_strategies
+            .chain([&self.variants])
             .any(|draw| !draw.variants.is_empty())
     }
 
@@ -227,7 +230,7 @@ impl Toggle {
             return State::Off;
         }
         let mut strategies = self.strategies.iter();
-        let own = if self.strategies.is_empty() {
+        let of_strategy = if self.strategies.is_empty() {
             None
         } else {
             match strategies.find(|strategy| strategy.holds(context)) {
@@ -235,7 +238,7 @@ impl Toggle {
                 None => return State::Off,
             }
         };
-        State::On(own.or_else(|| self.variants.choose(context)))
+        State::On(of_strategy.or_else(|| self.variants.choose(context)))
     }
 }
 
@@ -389,7 +392,7 @@ fn unit<'c>(context: Context<'c>, by: &str, usual: &[&str]) -> Option<Cow<'c, st
 impl Draw {
     fn new(files: Option<Vec<VariantFile>>, group: &str, by: Option<String>) -> Draw {
         let files = files.unwrap_or_default();
-        let own = files.first().and_then(|file| file.stickiness.clone());
+        let stickiness = files.first().and_then(|file| file.stickiness.clone());
         let variants = files.into_iter().map(|file| {
             let details = file
                 .payload
@@ -415,7 +418,7 @@ impl Draw {
         let variants: Vec<_> = variants.collect();
         Draw {
             group: group.to_owned(),
-            by: own.or(by).unwrap_or_else(|| "default".to_owned()),
+            by: stickiness.or(by).unwrap_or_else(|| "default".to_owned()),
             total: variants
                 .iter()
                 .fold(0, |sum: u32, (_, weight, _)| sum.saturating_add(*weight)),

@@ -2,7 +2,7 @@
 
 use super::{Batch, Kv, SearchScope, Stored, lookup::NOW};
 use crate::etcd::{
-    order::{Action, Order},
+    command::{Action, EtcdCommand},
     users::Principal,
 };
 use bytes::Bytes;
@@ -36,7 +36,7 @@ impl Kv {
             revision: MAX_REVISION.min(self.revision + revisions),
             leases: Vec::new(),
         };
-        let encode = |action| Order::encode(&Principal::Node, &action, &[]);
+        let encode = |action| EtcdCommand::encode(&Principal::Node, &action, &[]);
         disarm.chain([import]).map(encode).collect()
     }
 

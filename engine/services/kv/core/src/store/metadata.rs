@@ -12,7 +12,7 @@ use std::{
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[doc(hidden)]
 pub struct Metadata {
-    /// Whether an [`Order`](crate::etcd::order::Order) was applied. Until then, releases before data version 14 can
+    /// Whether an [`EtcdCommand`](crate::etcd::command::Order) was applied. Until then, releases before data version 14 can
     /// read the snapshots.
     pub is_used: bool,
     /// The revision of the last compaction. Earlier versions are removed incrementally afterwards.

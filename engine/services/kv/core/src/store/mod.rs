@@ -20,7 +20,7 @@ pub use reads::TOO_MUCH;
 
 use crate::{
     Compare, CompareWith, Comparison, Delete, EtcdMutant, KeyRange, KvCommand, KvError, KvOutcome,
-    Mutant, Put, Step, StepOutcome, Txn, budget::Budget, etcd::order::Order,
+    Mutant, Put, Step, StepOutcome, Txn, budget::Budget, etcd::command::EtcdCommand,
 };
 use bytes::Bytes;
 use events::EventArena;
@@ -583,8 +583,8 @@ impl StateMachine for Kv {
     }
 
     fn apply(&mut self, command: Command<'_>) -> Bytes {
-        if let Some(order) = Order::decode(command.payload) {
-            return self.apply_order(order);
+        if let Some(etcd_command) = EtcdCommand::decode(command.payload) {
+            return self.apply_etcd(etcd_command);
         }
         let outcome = match KvCommand::decode_shared(command.payload) {
             Some(command) => self.execute(&command),

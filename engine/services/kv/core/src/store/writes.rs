@@ -55,7 +55,7 @@ impl Kv {
         } else {
             Bytes::copy_from_slice(&request.value)
         };
-        self.in_one_revision(Budget::of_order(), |store, batch| {
+        self.in_one_revision(Budget::of_etcd_command(), |store, batch| {
             store.put_step(request, value, batch)
         })
     }
@@ -64,7 +64,7 @@ impl Kv {
         &mut self,
         request: &DeleteRangeRequest,
     ) -> Result<DeleteRangeResponse, Error> {
-        self.in_one_revision(Budget::of_order(), |store, batch| {
+        self.in_one_revision(Budget::of_etcd_command(), |store, batch| {
             store.delete_step(request, batch)
         })
     }

@@ -2,7 +2,7 @@
 
 use super::{Caller, Etcd, locked};
 use crate::etcd::{
-    order::{Action, read},
+    command::{Action, read},
     users::{Grant, Password, Principal, UserChange, Users},
 };
 use bytes::Bytes;
@@ -29,7 +29,7 @@ fn read_auth(
 ) -> Result<Option<Vec<u8>>, Error> {
     let header = None;
     let is_admin = caller.check_admin(users);
-    let own = match &caller.principal {
+    let caller_user = match &caller.principal {
         Principal::User(name, _) if is_admin == Err(Error::PERMISSION_DENIED) => {
             users.users.get_key_value(name)
         }
@@ -38,7 +38,7 @@ fn read_auth(
     Ok(Some(match method {
         Method::UserGet => {
             let Name { name } = read(request)?;
-            if own.is_none_or(|(own, _)| *own != name) {
+            if caller_user.is_none_or(|(caller_user, _)| *caller_user != name) {
                 is_admin?;
             }
             let user = users.users.get(&name).ok_or(Error::USER_NOT_FOUND)?;
@@ -47,7 +47,7 @@ fn read_auth(
         }
         Method::RoleGet => {
             let RoleName { role } = read(request)?;
-            if own.is_none_or(|(_, user)| !user.roles.contains(&role)) {
+            if caller_user.is_none_or(|(_, user)| !user.roles.contains(&role)) {
                 is_admin?;
             }
             let perm = users.permissions(&role)?;
@@ -104,7 +104,7 @@ impl Etcd {
             return Ok(self.frame(revision, response.len(), |out| out.extend(&response)));
         }
         let change = Action::Users(self.change_of(method, request).await?);
-        Ok(self.reply_applied(&self.order(&caller.principal, change, &[]).await?))
+        Ok(self.reply_applied(&self.replicate(&caller.principal, change, &[]).await?))
     }
 
     async fn change_of(&self, method: Method, request: &Bytes) -> Result<UserChange, Error> {

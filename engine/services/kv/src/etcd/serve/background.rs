@@ -4,7 +4,7 @@
 use super::{Etcd, locked};
 use crate::{
     EtcdMutant, Kv,
-    etcd::{order::Action, users::Principal},
+    etcd::{command::Action, users::Principal},
 };
 use holdfast_etcd::Error;
 use holdfast_host::{BoxFuture, Moment, race::both};
@@ -98,7 +98,7 @@ impl Etcd {
         let has_changed = store.metadata.cards.get(&node) != Some(&card);
         drop(store);
         if has_changed {
-            self.order(&Principal::Node, Action::Card { node, card }, &[])
+            self.replicate(&Principal::Node, Action::Card { node, card }, &[])
                 .await?;
         }
         Ok(has_changed)
@@ -120,7 +120,7 @@ impl Etcd {
     pub(super) async fn sweep(&self, changes: u64) -> Result<(), Error> {
         let changes = changes.min(MAX_SWEEP_CHANGES) as u32;
         let began = self.host.now();
-        self.order(&Principal::Node, Action::Sweep { changes }, &[])
+        self.replicate(&Principal::Node, Action::Sweep { changes }, &[])
             .await?;
         let elapsed = self.host.now().since(began);
         self.host
@@ -193,7 +193,7 @@ impl Task for LeaseExpiry<'_> {
             let due = locked(&etcd.lessor).due(&leases, now, EXPIRIES);
             if may_expire && !due.is_empty() {
                 if self.has_quorum().await {
-                    etcd.order(&Principal::Node, Action::Expire(due), &[])
+                    etcd.replicate(&Principal::Node, Action::Expire(due), &[])
                         .await?;
                 }
                 return Ok(Next::Now);
@@ -201,7 +201,7 @@ impl Task for LeaseExpiry<'_> {
             if may_expire && host.now().since(self.checkpointed) >= CHECKPOINT {
                 let all = locked(&etcd.lessor).long_lived(now, CHECKPOINT);
                 for some in all.chunks(CHECKPOINTS) {
-                    etcd.order(&Principal::Node, Action::Checkpoint(some.to_vec()), &[])
+                    etcd.replicate(&Principal::Node, Action::Checkpoint(some.to_vec()), &[])
                         .await?;
                 }
                 self.checkpointed = host.now();

@@ -4,9 +4,8 @@ use super::{Caller, Etcd, RETRY, to_etcd_error};
 use crate::{
     Card, Kv,
     etcd::{
-        member_id,
-        order::{Action, read},
-        peer_address,
+        command::{Action, read},
+        member_id, peer_address,
         users::Principal,
     },
 };
@@ -153,7 +152,7 @@ impl Etcd {
             was_learner: request.is_learner,
             ..Card::default()
         };
-        self.order(&Principal::Node, Action::Card { node, card }, &[])
+        self.replicate(&Principal::Node, Action::Card { node, card }, &[])
             .await?;
         self.regroup(GroupCommand::Add { node, address }).await?;
         Ok(node)
@@ -236,7 +235,7 @@ impl Etcd {
                 was_learner,
                 ..card.clone()
             };
-            self.order(&Principal::Node, Action::Card { node, card }, &[])
+            self.replicate(&Principal::Node, Action::Card { node, card }, &[])
         };
         set_learner(false).await?;
         for _ in 0..MAX_POLLS {

@@ -6,7 +6,7 @@ use crate::{
     budget::Budget,
     etcd::{
         check::{Need, Op, check_one_request_per_step},
-        order::{Action, Applied, read},
+        command::{Action, Applied, read},
         users::Principal,
     },
 };
@@ -170,7 +170,7 @@ impl Etcd {
             Op::Delete(_) => Action::Delete,
             Op::Txn(_) | Op::Range(_) => Action::Txn,
         };
-        self.order(&caller.principal, action, request).await
+        self.replicate(&caller.principal, action, request).await
     }
 
     /// Replicates an [`Action::Import`] of these keys, subject to the quotas. Returns the store's revision.
@@ -200,7 +200,10 @@ impl Etcd {
         let keys = holdfast_etcd::Message::encode_to_vec(&keys);
         let admitted = self.parts.keeper.admit_to_disk(keys.len()).await;
         admitted.map_err(|_| Error::NO_SPACE)?;
-        Ok(self.order(&Principal::Node, action, &keys).await?.revision)
+        Ok(self
+            .replicate(&Principal::Node, action, &keys)
+            .await?
+            .revision)
     }
 
     /// Checks a change against the scopes of an API key, and against the quota.
@@ -240,7 +243,7 @@ impl Etcd {
             Need::Write(&Bytes::new(), &Bytes::from_static(&[0])),
         )?;
         let applied = self
-            .order(&caller.principal, Action::Compact { revision }, &[])
+            .replicate(&caller.principal, Action::Compact { revision }, &[])
             .await?;
         let step =
             |store: Kv| (store.swept_revision() < revision as u64).then(|| idle_step(&store));

@@ -5,7 +5,7 @@ use crate::{
     EtcdMutant, Kv,
     etcd::{
         check::{Need, SINGLE, span},
-        order::{Action, read},
+        command::{Action, read},
     },
 };
 use bytes::{Buf, Bytes};
@@ -78,7 +78,7 @@ impl Etcd {
             id,
             ttl: ttl as u64,
         };
-        let applied = self.order(&caller.principal, action, &[]).await?;
+        let applied = self.replicate(&caller.principal, action, &[]).await?;
         let header = None;
         Ok((applied.revision, LeaseResponse { header, id, ttl }))
     }
@@ -90,7 +90,7 @@ impl Etcd {
             caller.check_scope(&self.current().await?, Need::Lease(id))?;
         }
         let applied = self
-            .order(&caller.principal, Action::Revoke { id }, &[])
+            .replicate(&caller.principal, Action::Revoke { id }, &[])
             .await?;
         Ok(applied.revision)
     }
@@ -104,7 +104,7 @@ impl Etcd {
         caller.check_some(Scope::KV_WRITE)?;
         self.check_renewal(caller, &ids).await?;
         let mut applied = self
-            .order(&caller.principal, Action::Renew(ids), &[])
+            .replicate(&caller.principal, Action::Renew(ids), &[])
             .await?;
         let times = std::iter::from_fn(|| applied.response.try_get_i64_le().ok()).collect();
         Ok((applied.revision, times))

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     EtcdMutant, KeyRange, Kv,
     budget::Budget,
-    etcd::{check::Op, order::read, users::Principal},
+    etcd::{check::Op, command::read, users::Principal},
 };
 use bytes::Bytes;
 use holdfast_etcd::{Code, Error, Message, Method, messages::*};
@@ -110,7 +110,7 @@ fn queue(name: &[u8]) -> RangeRequest {
 
 fn first_of(store: &Kv, request: &RangeRequest) -> Result<Option<KeyValue>, Error> {
     Ok(store
-        .execute_range(request, &mut Budget::of_order())?
+        .execute_range(request, &mut Budget::of_etcd_command())?
         .kvs
         .pop())
 }
@@ -282,21 +282,21 @@ impl Etcd {
 
     async fn wait_for_turn(
         &self,
-        own: &LeaderKey,
+        claim: &LeaderKey,
         timeout: Option<Duration>,
     ) -> Result<u64, Error> {
         let mut end = timeout.map(|time| self.host.sleep(time));
         let before = RangeRequest {
             sort_order: SortOrder::DESCEND,
-            max_create_revision: own.rev - 1,
-            ..queue(&own.name)
+            max_create_revision: claim.rev - 1,
+            ..queue(&claim.name)
         };
         let mut has_waited = false;
         loop {
             // The local state has the candidate's key, and therefore all older ones, which can only be deleted.
             let store = self.local().await?;
-            let is_own = |pair: crate::KeyValue| pair.create_revision == own.rev as u64;
-            if !store.get(&own.key).is_some_and(is_own) {
+            let is_own = |pair: crate::KeyValue| pair.create_revision == claim.rev as u64;
+            if !store.get(&claim.key).is_some_and(is_own) {
                 return Err(Error::SESSION_EXPIRED);
             }
             let is_hasty = has_waited && planted!(self.parts.mutant, EtcdMutant::LockWaitsOnce);
@@ -304,14 +304,14 @@ impl Etcd {
             let Some(other) = first_of(&store, &before)?.filter(|_| !is_hasty) else {
                 // This node may be lagging, and the lease may have ended in the meantime.
                 let store = self.current().await?;
-                let is_present = store.get(&own.key).is_some_and(is_own);
+                let is_present = store.get(&claim.key).is_some_and(is_own);
                 return is_present
                     .then(|| store.revision())
                     .ok_or(Error::SESSION_EXPIRED);
             };
             drop(store);
             let stream = Stream::open(self, Principal::Node);
-            for key in [other.key, own.key.clone()] {
+            for key in [other.key, claim.key.clone()] {
                 stream.follow(KeyRange::key(key), after(revision, vec![FilterType::NOPUT]));
             }
             let woken = match &mut end {

@@ -5,7 +5,7 @@ use crate::{
     Kv,
     etcd::{
         VERSION,
-        order::{Action, read},
+        command::{Action, read},
     },
 };
 use bytes::Bytes;
@@ -135,7 +135,7 @@ impl Etcd {
                 kind: request.alarm.0,
                 is_raised: request.action == AlarmAction::ACTIVATE,
             };
-            return Ok(self.reply_applied(&self.order(&caller.principal, action, &[]).await?));
+            return Ok(self.reply_applied(&self.replicate(&caller.principal, action, &[]).await?));
         }
         Ok(self.reply(store.revision(), &response))
     }

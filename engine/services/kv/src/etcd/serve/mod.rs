@@ -21,8 +21,8 @@ pub use maintenance::Backups;
 
 use super::{
     EtcdSection,
+    command::{Action, Applied, EtcdCommand, read},
     lessor::Lessor,
-    order::{Action, Applied, Order, read},
     users::Principal,
     watchers::{Bounds, Watchers},
 };
@@ -45,7 +45,7 @@ use std::{
 };
 use tokio::sync::{Notify, mpsc};
 
-/// The data version that introduced [`Order`]s.
+/// The data version that introduced [`EtcdCommand`]s.
 const SINCE_VERSION: u32 = 14;
 const _: () = assert!(SINCE_VERSION <= DATA_VERSION);
 /// The delay before retrying a request that found no leader.
@@ -295,7 +295,7 @@ impl Etcd {
             .await
     }
 
-    /// Rejects the cluster's first order until all members run a version that can apply it.
+    /// Rejects the cluster's first [`EtcdCommand`] until all members run a version that can apply it.
     pub(crate) async fn check_versions(&self) -> Result<(), Error> {
         if self.parts.pulse.is_extended() {
             return Ok(());
@@ -314,12 +314,12 @@ impl Etcd {
             }
         }
         // Record the result in the log, so that waiting requests skip the check.
-        let first = Order::encode(&Principal::Node, &Action::Sweep { changes: 0 }, &[]);
+        let first = EtcdCommand::encode(&Principal::Node, &Action::Sweep { changes: 0 }, &[]);
         self.propose(first).await.map(drop)
     }
 
-    /// Replicates an order.
-    async fn order(
+    /// Replicates a command.
+    async fn replicate(
         &self,
         principal: &Principal,
         action: Action,
@@ -328,16 +328,16 @@ impl Etcd {
         if !self.parts.pulse.is_extended() {
             Box::pin(self.check_versions()).await?;
         }
-        self.propose(Order::encode(principal, &action, request))
+        self.propose(EtcdCommand::encode(principal, &action, request))
             .await
     }
 
-    async fn propose(&self, order: Bytes) -> Result<Applied, Error> {
+    async fn propose(&self, command: Bytes) -> Result<Applied, Error> {
         let backend = &self.parts.backend;
         let replica = &self.parts.replica;
         backend.begin_proposal().map_err(|_| Error::STOPPED)?;
         match self
-            .with_retries(|| replica.propose(None, order.clone()))
+            .with_retries(|| replica.propose(None, command.clone()))
             .await
         {
             Ok((_, Outcome::Applied(outcome))) => Applied::decode(outcome),

@@ -5,7 +5,7 @@ use crate::{
     KeyRange,
     etcd::{
         check::span,
-        order::read,
+        command::read,
         users::Principal,
         watchers::{Watchers, checked_keys, reason},
     },

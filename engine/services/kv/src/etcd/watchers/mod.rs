@@ -374,12 +374,16 @@ impl Watchers {
         hits.sort_unstable();
         // Each event's encoding, without and with the previous pair.
         let mut events: Vec<[Option<Bytes>; 2]> = vec![[None, None]; changes.len()];
-        for own in hits.chunk_by(|a, b| a.0 == b.0) {
-            let (number, id) = own[0].0;
+        for watcher_hits in hits.chunk_by(|a, b| a.0 == b.0) {
+            let (number, id) = watcher_hits[0].0;
             let stream = self.streams.get_mut(&number).expect("it is indexed");
             let watcher = stream.watchers.get_mut(&id).expect("it is indexed");
             let is_match = |at: &usize| watcher.wants(&changes[*at]);
-            let mut matching = own.iter().map(|hit| hit.1).filter(is_match).peekable();
+            let mut matching = watcher_hits
+                .iter()
+                .map(|hit| hit.1)
+                .filter(is_match)
+                .peekable();
             if watcher.is_behind || revision < watcher.next || matching.peek().is_none() {
                 continue;
             }

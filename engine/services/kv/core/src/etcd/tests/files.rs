@@ -1,7 +1,7 @@
 //! A store with files against one in memory: whenever files are written, merged and opened again, both answer alike.
 
-use super::{apply, apply_order, everything, play, snapshot};
-use crate::{KeyRange, Kv, KvCommand, RangeLimits, budget::Budget, etcd::order::Action};
+use super::{apply, apply_etcd, everything, play, snapshot};
+use crate::{KeyRange, Kv, KvCommand, RangeLimits, budget::Budget, etcd::command::Action};
 use holdfast_etcd::messages::*;
 use holdfast_host::{Disk, OpenMode, tokio_host, write_all_at};
 use holdfast_replica::{ReadError, SnapshotSource, StateFiles, StateMachine};
@@ -164,8 +164,8 @@ fn a_store_with_files_responds_like_one_in_memory() {
                 // Half of the seeds compact seldom, and so keep many versions of a key.
                 let may_compact = seed % 2 == 0 || below(30) == 0;
                 let kind = below(7 + u32::from(may_compact));
-                let order = (kind, below(12), i64::from(below(3)));
-                assert_eq!(play(&mut plain, order), play(&mut large.live, order));
+                let command = (kind, below(12), i64::from(below(3)));
+                assert_eq!(play(&mut plain, command), play(&mut large.live, command));
                 let index = large.index;
                 match below(24) {
                     0..4 => large.take_snapshot(disk),
@@ -204,7 +204,7 @@ fn fill(large: &mut Large, disk: &mut dyn Disk, keys: impl Iterator<Item = u32>)
             value: vec![key as u8; 1_000].into(),
             ..PutRequest::default()
         };
-        apply_order(&mut large.live, Action::Put, &put).expect("put");
+        apply_etcd(&mut large.live, Action::Put, &put).expect("put");
         if large.live.wants_snapshot() {
             large.settle(disk);
         }

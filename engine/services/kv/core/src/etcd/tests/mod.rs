@@ -1,10 +1,10 @@
-//! Orders on a store, and the deadlines of leases.
+//! etcd's commands on a store, and the deadlines of leases.
 
 mod files;
 
 use super::{
+    command::{Action, Applied, EtcdCommand},
     lessor::Lessor,
-    order::{Action, Applied, Order},
     users::{Grant, Principal, UserChange, Users},
 };
 use crate::{KeyRange, Kv, KvCommand, budget::Budget};
@@ -24,9 +24,9 @@ fn apply(store: &mut Kv, payload: &Bytes) -> Bytes {
     })
 }
 
-fn apply_order(store: &mut Kv, action: Action, request: &impl Message) -> Result<Applied, Error> {
-    let order = Order::encode(&Principal::Node, &action, &request.encode_to_vec());
-    Applied::decode(apply(store, &order))
+fn apply_etcd(store: &mut Kv, action: Action, request: &impl Message) -> Result<Applied, Error> {
+    let command = EtcdCommand::encode(&Principal::Node, &action, &request.encode_to_vec());
+    Applied::decode(apply(store, &command))
 }
 
 fn put(key: u8, lease: i64) -> PutRequest {
@@ -52,7 +52,7 @@ fn everything(store: &Kv, revision: i64) -> Result<RangeResponse, Error> {
     store.execute_range(&request, &mut Budget::unlimited())
 }
 
-/// Carries out the order that three numbers stand for.
+/// Applies the command that three numbers encode.
 fn play(store: &mut Kv, (kind, key, lease): (u8, u8, i64)) -> Result<(u64, Bytes), Error> {
     let delete = DeleteRangeRequest {
         key: put(key, 0).key,
@@ -65,10 +65,10 @@ fn play(store: &mut Kv, (kind, key, lease): (u8, u8, i64)) -> Result<(u64, Bytes
         ..TxnRequest::default()
     };
     let applied = match kind {
-        0..3 => apply_order(store, Action::Put, &put(key, lease)),
-        3 => apply_order(store, Action::Delete, &delete),
-        4 => apply_order(store, Action::Txn, &both),
-        5 => apply_order(
+        0..3 => apply_etcd(store, Action::Put, &put(key, lease)),
+        3 => apply_etcd(store, Action::Delete, &delete),
+        4 => apply_etcd(store, Action::Txn, &both),
+        5 => apply_etcd(
             store,
             Action::Grant {
                 id: lease + 1,
@@ -76,8 +76,8 @@ fn play(store: &mut Kv, (kind, key, lease): (u8, u8, i64)) -> Result<(u64, Bytes
             },
             &Empty {},
         ),
-        6 => apply_order(store, Action::Revoke { id: lease }, &Empty {}),
-        _ => apply_order(store, Action::Compact { revision }, &Empty {}),
+        6 => apply_etcd(store, Action::Revoke { id: lease }, &Empty {}),
+        _ => apply_etcd(store, Action::Compact { revision }, &Empty {}),
     };
     applied.map(|applied| (applied.revision, applied.response))
 }
@@ -87,12 +87,12 @@ proptest! {
 
     #[test]
     fn sweeps_and_snapshots_change_nothing_that_a_client_sees(
-        orders in prop::collection::vec((0..8_u8, 0..5_u8, 0..3_i64), 1..60),
+        commands in prop::collection::vec((0..8_u8, 0..5_u8, 0..3_i64), 1..60),
     ) {
         let (mut plain, mut stirred) = (Kv::new(), Kv::new());
-        for order in orders {
-            prop_assert_eq!(play(&mut plain, order), play(&mut stirred, order));
-            stirred.sweep(order.1.into());
+        for command in commands {
+            prop_assert_eq!(play(&mut plain, command), play(&mut stirred, command));
+            stirred.sweep(command.1.into());
             stirred = stirred.read_snapshot(&mut &snapshot(&stirred)[..]).expect("it was written");
             for revision in 0..=plain.revision() as i64 {
                 prop_assert_eq!(everything(&plain, revision), everything(&stirred, revision));
@@ -114,7 +114,7 @@ proptest! {
 }
 
 #[test]
-fn the_snapshot_stays_that_of_version_one_until_the_first_order() {
+fn the_snapshot_stays_that_of_version_one_until_the_first_etcd_command() {
     let mut store = Kv::new();
     let command = KvCommand::Put(crate::Put {
         key: "a".into(),
@@ -123,8 +123,8 @@ fn the_snapshot_stays_that_of_version_one_until_the_first_order() {
     });
     apply(&mut store, &command.encode());
     assert_eq!(snapshot(&store)[0], 1);
-    apply_order(&mut store, Action::Grant { id: 7, ttl: 5 }, &Empty {}).expect("granted");
-    apply_order(&mut store, Action::Put, &put(0, 7)).expect("put");
+    apply_etcd(&mut store, Action::Grant { id: 7, ttl: 5 }, &Empty {}).expect("granted");
+    apply_etcd(&mut store, Action::Put, &put(0, 7)).expect("put");
     assert_eq!((snapshot(&store)[0], store.lease_of(b"a")), (2, Some(7)));
     // A put without a lease takes the key from its lease, through either interface.
     apply(&mut store, &command.encode());
@@ -231,13 +231,13 @@ fn ranges_of_several_roles_cover_what_they_leave_no_gap_in() {
 #[test]
 fn the_commands_of_a_recovery_skip_revisions_even_if_the_store_is_full() {
     let mut store = Kv::new();
-    apply_order(&mut store, Action::Put, &put(0, 0)).unwrap();
+    apply_etcd(&mut store, Action::Put, &put(0, 0)).unwrap();
     let alarm = Action::Alarm {
         node: 2,
         kind: AlarmType::NOSPACE.0,
         is_raised: true,
     };
-    apply_order(&mut store, alarm, &PutRequest::default()).unwrap();
+    apply_etcd(&mut store, alarm, &PutRequest::default()).unwrap();
     let before = store.revision();
 
     for command in store.skip_commands(1000) {

@@ -1,11 +1,11 @@
-//! Orders: the log commands introduced in data version 14, and the code that applies them.
+//! The log commands of etcd's API, introduced in data version 14, and the code that applies them.
 //!
 //! ```text
-//! order:    0x40 | postcard (who, action) | etcd's request in protobuf, for actions on keys
-//! outcome:  0 | revision u64 | etcd's answer without its header, or what the action says
+//! command:  0x40 | postcard (principal, action) | etcd's request in protobuf, for actions on keys
+//! outcome:  0 | revision u64 | etcd's response without its header, or the action's result
 //!           code of the error | its text
 //! ```
-//! A [`KvCommand`](crate::KvCommand) begins with a byte below 4. All random values are generated before an order is
+//! A [`KvCommand`](crate::KvCommand) begins with a byte below 4. All random values are generated before a command is
 //! proposed.
 
 use super::{
@@ -66,20 +66,20 @@ pub enum Action {
 }
 
 #[derive(Debug)]
-pub struct Order {
+pub struct EtcdCommand {
     principal: Principal,
     action: Action,
     request: Bytes,
 }
 
-/// The outcome of a successfully applied order.
+/// The outcome of a successfully applied command.
 #[derive(Clone, Debug, Default)]
 pub struct Applied {
     pub revision: u64,
     pub response: Bytes,
 }
 
-impl Order {
+impl EtcdCommand {
     pub fn encode(principal: &Principal, action: &Action, request: &[u8]) -> Bytes {
         let mut bytes = Vec::with_capacity(16 + request.len());
         bytes.push(MARK);
@@ -88,12 +88,12 @@ impl Order {
         bytes.into()
     }
 
-    /// Decodes an order. Returns `None` for anything else.
-    pub fn decode(bytes: &Bytes) -> Option<Order> {
+    /// Decodes a command. Returns `None` for anything else.
+    pub fn decode(bytes: &Bytes) -> Option<EtcdCommand> {
         let head = bytes.strip_prefix(&[MARK])?;
         let ((principal, action), request) = postcard::take_from_bytes(head).ok()?;
         let request = bytes.slice(bytes.len() - request.len()..);
-        Some(Order {
+        Some(EtcdCommand {
             principal,
             action,
             request,
@@ -130,21 +130,21 @@ fn write(response: &impl Message, out: &mut Vec<u8>) {
 }
 
 impl Kv {
-    /// Applies an order, and returns its encoded outcome.
-    pub(crate) fn apply_order(&mut self, order: Order) -> Bytes {
+    /// Applies a command, and returns its encoded outcome.
+    pub(crate) fn apply_etcd(&mut self, command: EtcdCommand) -> Bytes {
         self.metadata.is_used = true;
         let mut outcome = vec![0; 9];
-        match self.act(order, &mut outcome) {
+        match self.act(command, &mut outcome) {
             Ok(()) => outcome[1..9].copy_from_slice(&self.revision().to_le_bytes()),
             Err(error) => outcome = [&[error.code as u8], error.text.as_bytes()].concat(),
         }
         outcome.into()
     }
 
-    fn act(&mut self, order: Order, out: &mut Vec<u8>) -> Result<(), Error> {
-        let principal = &order.principal;
-        let request = &order.request;
-        match order.action {
+    fn act(&mut self, command: EtcdCommand, out: &mut Vec<u8>) -> Result<(), Error> {
+        let principal = &command.principal;
+        let request = &command.request;
+        match command.action {
             Action::Put => {
                 let put = read(request)?;
                 self.admit(principal, Op::Put(&put))?;
@@ -158,7 +158,7 @@ impl Kv {
             Action::Txn => {
                 let txn = read(request)?;
                 self.admit(principal, Op::Txn(&txn))?;
-                write(&self.execute_txn(&txn, Budget::of_order())?, out);
+                write(&self.execute_txn(&txn, Budget::of_etcd_command())?, out);
             }
             Action::Compact { revision } => {
                 let all = Bytes::from_static(&[0]);
