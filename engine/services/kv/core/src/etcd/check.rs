@@ -62,7 +62,7 @@ fn steps(txn: &TxnRequest) -> impl Iterator<Item = Op<'_>> {
 
 /// A permission that a request requires.
 #[derive(Clone, Copy)]
-pub enum Need<'a> {
+pub enum Requirement<'a> {
     Read(&'a Bytes, &'a Bytes),
     Write(&'a Bytes, &'a Bytes),
     /// Write permission on all keys attached to this lease.
@@ -92,26 +92,29 @@ impl<'a> Op<'a> {
     }
 
     /// Calls `allow` for each permission that the request requires, in all branches.
-    pub fn needs(self, allow: &mut impl FnMut(Need<'_>) -> Result<(), Error>) -> Result<(), Error> {
+    pub fn needs(
+        self,
+        allow: &mut impl FnMut(Requirement<'_>) -> Result<(), Error>,
+    ) -> Result<(), Error> {
         let (key, end, returns_previous) = match self {
-            Op::Range(range) => return allow(Need::Read(&range.key, &range.range_end)),
+            Op::Range(range) => return allow(Requirement::Read(&range.key, &range.range_end)),
             Op::Txn(txn) => {
                 for compare in &txn.compare {
-                    allow(Need::Read(&compare.key, &compare.range_end))?;
+                    allow(Requirement::Read(&compare.key, &compare.range_end))?;
                 }
                 return steps(txn).try_for_each(|step| step.needs(allow));
             }
             Op::Put(put) => (&put.key, &SINGLE, put.prev_kv),
             Op::Delete(delete) => (&delete.key, &delete.range_end, delete.prev_kv),
         };
-        allow(Need::Write(key, end))?;
+        allow(Requirement::Write(key, end))?;
         if let Op::Put(PutRequest { lease, .. }) = self
             && *lease != 0
         {
-            allow(Need::Lease(*lease))?;
+            allow(Requirement::Lease(*lease))?;
         }
         if returns_previous {
-            allow(Need::Read(key, end))
+            allow(Requirement::Read(key, end))
         } else {
             Ok(())
         }

@@ -9,7 +9,7 @@
 //! proposed.
 
 use super::{
-    check::{Need, Op},
+    check::{Op, Requirement},
     users::{Principal, UserChange},
 };
 use crate::{Kv, budget::Budget, store::Card};
@@ -162,7 +162,7 @@ impl Kv {
             }
             Action::Compact { revision } => {
                 let all = Bytes::from_static(&[0]);
-                self.allow(principal, Need::Write(&all, &all))?;
+                self.allow(principal, Requirement::Write(&all, &all))?;
                 self.raise_floor(revision)?;
             }
             Action::Sweep { changes } => self.sweep(changes as usize),
@@ -208,7 +208,7 @@ impl Kv {
                 self.metadata.leases.grant(id, ttl)?;
             }
             Action::Revoke { id } => {
-                self.allow(principal, Need::Lease(id))?;
+                self.allow(principal, Requirement::Lease(id))?;
                 self.revoke(id)?;
             }
             Action::Renew(ids) => {
@@ -280,7 +280,7 @@ impl Kv {
 
     /// Rejects a user who lacks a permission.
     #[doc(hidden)]
-    pub fn allow(&self, principal: &Principal, need: Need<'_>) -> Result<(), Error> {
+    pub fn allow(&self, principal: &Principal, need: Requirement<'_>) -> Result<(), Error> {
         let Some(rights) = self.metadata.users.rights(principal)? else {
             return Ok(());
         };
@@ -295,14 +295,14 @@ impl Kv {
     #[doc(hidden)]
     pub fn has_right(
         &self,
-        need: Need<'_>,
+        need: Requirement<'_>,
         covers: &dyn Fn(PermissionType, &crate::KeyRange) -> bool,
     ) -> bool {
         let span = super::check::span;
         match need {
-            Need::Read(key, end) => covers(PermissionType::READ, &span(key, end)),
-            Need::Write(key, end) => covers(PermissionType::WRITE, &span(key, end)),
-            Need::Lease(id) => {
+            Requirement::Read(key, end) => covers(PermissionType::READ, &span(key, end)),
+            Requirement::Write(key, end) => covers(PermissionType::WRITE, &span(key, end)),
+            Requirement::Lease(id) => {
                 let mut keys = self
                     .metadata
                     .leases

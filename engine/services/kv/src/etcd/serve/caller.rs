@@ -8,7 +8,7 @@ use super::{Etcd, locked};
 use crate::{
     KeyRange, Kv,
     etcd::{
-        check::{Need, Op},
+        check::{Op, Requirement},
         users::{Principal, User, Users},
     },
 };
@@ -87,7 +87,7 @@ impl Caller {
     }
 
     /// Rejects an API key that lacks a permission. The store checks the permissions of etcd users.
-    pub(super) fn check_scope(&self, store: &Kv, need: Need<'_>) -> Result<(), Error> {
+    pub(super) fn check_scope(&self, store: &Kv, need: Requirement<'_>) -> Result<(), Error> {
         if store.has_right(need, &|kind, keys| self.has_scope(kind, keys)) {
             Ok(())
         } else {

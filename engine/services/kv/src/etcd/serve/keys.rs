@@ -5,7 +5,7 @@ use crate::{
     EtcdMutant, Kv, TOO_MUCH,
     budget::Budget,
     etcd::{
-        check::{Need, Op, check_one_request_per_step},
+        check::{Op, Requirement, check_one_request_per_step},
         command::{Action, Applied, read},
         users::Principal,
     },
@@ -240,7 +240,7 @@ impl Etcd {
         let CompactionRequest { revision, physical } = read(request)?;
         caller.check_scope(
             &Kv::new(),
-            Need::Write(&Bytes::new(), &Bytes::from_static(&[0])),
+            Requirement::Write(&Bytes::new(), &Bytes::from_static(&[0])),
         )?;
         let applied = self
             .replicate(&caller.principal, Action::Compact { revision }, &[])

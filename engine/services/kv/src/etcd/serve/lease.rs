@@ -4,7 +4,7 @@ use super::{Caller, Etcd, Reply, ResponseSender, grpc::Requests, locked, watch::
 use crate::{
     EtcdMutant, Kv,
     etcd::{
-        check::{Need, SINGLE, span},
+        check::{Requirement, SINGLE, span},
         command::{Action, read},
     },
 };
@@ -87,7 +87,7 @@ impl Etcd {
     pub(crate) async fn revoke(&self, caller: &Caller, id: i64) -> Result<u64, Error> {
         if caller.identity.is_some() {
             caller.check_some(Scope::KV_WRITE)?;
-            caller.check_scope(&self.current().await?, Need::Lease(id))?;
+            caller.check_scope(&self.current().await?, Requirement::Lease(id))?;
         }
         let applied = self
             .replicate(&caller.principal, Action::Revoke { id }, &[])
@@ -122,8 +122,8 @@ impl Etcd {
 
         let store = self.current().await?;
         ids.iter().try_for_each(|&id| {
-            store.allow(&caller.principal, Need::Lease(id))?;
-            caller.check_scope(&store, Need::Lease(id))
+            store.allow(&caller.principal, Requirement::Lease(id))?;
+            caller.check_scope(&store, Requirement::Lease(id))
         })
     }
 
@@ -154,8 +154,8 @@ impl Etcd {
             response.ttl = left.min(lease.ttl.saturating_sub(1)) as i64;
             response.granted_ttl = lease.ttl as i64;
             for key in lease.keys.iter().filter(|_| request.keys) {
-                store.allow(&caller.principal, Need::Read(key, &SINGLE))?;
-                caller.check_scope(&store, Need::Read(key, &SINGLE))?;
+                store.allow(&caller.principal, Requirement::Read(key, &SINGLE))?;
+                caller.check_scope(&store, Requirement::Read(key, &SINGLE))?;
                 response.keys.push(key.clone());
             }
         }
