@@ -113,8 +113,8 @@ impl Eligibility {
         numbers: &[usize],
         variants: &[&str],
     ) -> Result<Selection, SelectionError> {
-        let own = self.own.as_ref().unwrap_or(&Value::Null);
-        let rules = rules(own);
+        let base_rules = self.own.as_ref().unwrap_or(&Value::Null);
+        let rules = rules(base_rules);
         let mut numbers = match numbers {
             [] => implied(&rules, variants).ok_or(SelectionError::Unnamed)?,
             named => named.to_vec(),
@@ -130,7 +130,7 @@ impl Eligibility {
         }
 
         let mut number = 0;
-        let condition = mask(own, &mut Vec::new(), &mut |_, _| {
+        let condition = mask(base_rules, &mut Vec::new(), &mut |_, _| {
             number += 1;
             numbers.binary_search(&number).is_ok()
         });
@@ -204,13 +204,24 @@ impl Eligibility {
     }
 }
 
+/// Returns the condition for reaching a flag's percentage splits: `true` if it has no conditions, and `false` if an
+/// experiment would have to name the rule that it replaces.
+pub fn eligibility(rules: &Value) -> Value {
+    let state = Eligibility {
+        own: layers(rules).last(),
+        ..Eligibility::default()
+    };
+    let selection = state.select(&[], &[]);
+    selection.map_or(false.into(), |selection| selection.condition)
+}
+
 /// Returns whether the targeting `new` serves a shipped variant to all users of the rules that it replaced, or `None` if
 /// it was not restricted to some rules. `shipped` is the targeting with the overlay, and `default` the new default variant.
 pub fn is_adopted(shipped: &Value, new: &Value, default: Option<&str>) -> Option<bool> {
     let condition = &shipped["if"][0]["and"][1];
     let variant = shipped["if"][1].as_str()?;
-    let own = layers(shipped).last()?;
-    if rules(&own).len() == 1 || !condition["if"].is_array() {
+    let base_rules = layers(shipped).last()?;
+    if rules(&base_rules).len() == 1 || !condition["if"].is_array() {
         return None;
     }
 

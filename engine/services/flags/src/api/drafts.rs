@@ -1,18 +1,18 @@
 //! Drafts: flag files that await approval.
 
 use super::{
-    ComparedReply, WRITES,
-    apply::{
-        InForceReply, OF_CHANGES, check_name, check_nodes, read, read_stored, show_apply,
-        switched_on, to_problem,
-    },
+    ComparedReply,
+    apply::{CHANGE_ERRORS, InForceReply, show_apply, switched_on, to_problem},
     compare::{Compare, compare},
-    default_set,
+    definition::{check_nodes, read, read_stored},
     effects::{self, Policy},
+    sets::{check_name, default_set},
 };
 use crate::{
+    FlagsError,
     drafts::{self, Command, Draft, DraftError, Drafts, Outcome},
-    service,
+    live::live,
+    scopes::{READS, WRITES},
 };
 use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope, TypedResponse,
@@ -101,7 +101,7 @@ impl DraftReply {
 
 fn draft_problem(error: DraftError) -> Problem {
     let kind = match error {
-        DraftError::Set(service::FlagsError::OtherVersion(version)) => {
+        DraftError::Set(FlagsError::OtherVersion(version)) => {
             let detail = format!(
                 "the flag set is now at version {version}: review the changes and propose again"
             );
@@ -150,7 +150,7 @@ operations! {
     ListDrafts: ListDraftsRequest => DraftsReply, at ProposeFile::PATH, by list_drafts,
         Operation::read::<Self>(
             "flagsDrafts",
-            super::READS,
+            READS,
             "List drafts awaiting approval",
             "The drafts.",
         )
@@ -162,7 +162,7 @@ operations! {
     Review: DraftRequest => ReviewReply, at "/v1/flags/drafts/{draft}", by review,
         Operation::read::<Self>(
             "flagsReview",
-            super::READS,
+            READS,
             "Show a draft and how it would change evaluations",
             "The draft.",
         )
@@ -179,7 +179,7 @@ operations! {
             "Approve and apply a draft",
             Reply::json::<InForceReply>("The active version."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(CHANGE_ERRORS)
         .verb("approve", &[]),
         show: show_apply;
 
@@ -324,7 +324,7 @@ async fn approve(
     request: DraftRequest,
 ) -> HandlerResult<InForceReply> {
     check_access(&context, request.draft).await?;
-    let before = super::live(context.parts).sets().await?;
+    let before = live(context.parts).sets().await?;
     let command = Command::Approve {
         draft: request.draft,
         by: context.identity.actor.to_string(),
@@ -339,7 +339,7 @@ async fn approve(
         unreachable!("an approval applies a version");
     };
     // Refresh so that the next read on this node sees the change.
-    let _ = super::live(context.parts).set(&set, Some(version)).await;
+    let _ = live(context.parts).set(&set, Some(version)).await;
     let applied = super::read::find(&context, &set, Some(version)).await?;
     let (_, flags, warnings) = read_stored(&applied.definition)?;
     let switched_on = switched_on(before.get(&set), &flags);

@@ -1,14 +1,13 @@
 //! Operations that edit one flag, without a flag file.
 
 use super::{
-    InForceReply, WRITES,
-    apply::{
-        OF_CHANGES, TRIES, apply_reviewed, check_name, check_unprotected, newest, or_replay,
-        read_stored, show_apply,
-    },
-    default_set,
+    InForceReply,
+    apply::{CHANGE_ERRORS, MAX_ATTEMPTS, apply_reviewed, or_replay, show_apply},
+    definition::read_stored,
     effects::Policy,
+    sets::{check_name, check_unprotected, default_set, newest},
 };
+use crate::scopes::WRITES;
 use holdfast_api::{
     HandlerResult, Problem, ProblemKind as P, RequestContext, Typed, operations,
     table::{Operation, Reply},
@@ -52,7 +51,7 @@ const fn editing<T: Typed>(id: &'static str, summary: &'static str) -> Operation
     let reply = Reply::json::<InForceReply>("The active version.");
     Operation::change::<T>(Method::POST, id, WRITES, summary, reply)
         .with_body::<T>("The change.")
-        .with_errors(OF_CHANGES)
+        .with_errors(CHANGE_ERRORS)
 }
 
 operations! {
@@ -140,7 +139,7 @@ async fn edit(
         )
         .await
         {
-            Err(problem) if problem.kind == P::PreconditionFailed && tries < TRIES => {}
+            Err(problem) if problem.kind == P::PreconditionFailed && tries < MAX_ATTEMPTS => {}
             applied => return applied,
         }
     }

@@ -1,11 +1,10 @@
 //! Finds what a change would do besides the obvious: undo a shipped variant, or take a flag away from a library.
 
 use super::{
-    FaultReply,
-    apply::{Checked, newest, read_stored},
-    live,
+    definition::{Checked, FaultReply, read_stored},
+    sets::newest,
 };
-use crate::{LiveSet, export::Export};
+use crate::{LiveSet, export::Export, live::live};
 use holdfast_api::{Problem, ProblemKind as P, RequestContext};
 use holdfast_flags::{
     Flag, FlagSet, Library,
@@ -180,7 +179,7 @@ fn has_same_variants(old: &Flag, new: &Flag) -> bool {
     old.default_variant() == new.default_variant()
         && old
             .variants()
-            .all(|(name, _)| new.variants().any(|(own, _)| own == name))
+            .all(|(name, _)| new.variants().any(|(candidate, _)| candidate == name))
 }
 
 /// Returns whether a file gives a variant to all users whom its rules do not name.

@@ -15,11 +15,11 @@ use holdfast_kv::api::leases::{
 use std::{ffi::OsString, time::Duration};
 
 /// The maximum time that one request waits for the lock.
-const TURN: Duration = Duration::from_secs(1);
+const MAX_REQUEST_WAIT: Duration = Duration::from_secs(1);
 /// The interval for polling the child process.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The interval for polling the lock's key.
-const KEY_LOOK: Duration = Duration::from_millis(250);
+const KEY_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Acquire a lock and hold it while a command runs, or until Ctrl-C.
 ///
@@ -152,13 +152,15 @@ impl Lock {
                 lease: lease.clone(),
                 wait: Some(Time::Text(format!(
                     "{}ms",
-                    left.unwrap_or(TURN).min(TURN).as_millis()
+                    left.unwrap_or(MAX_REQUEST_WAIT)
+                        .min(MAX_REQUEST_WAIT)
+                        .as_millis()
                 ))),
             };
             match client.ask::<leases::Lock>(&request).await {
                 Err(error)
                     if error.problem_kind() == Some(ProblemKind::WrongStatus)
-                        && left.is_none_or(|left| left > TURN) => {}
+                        && left.is_none_or(|left| left > MAX_REQUEST_WAIT) => {}
                 result => return Ok(result?),
             }
         }
@@ -168,7 +170,7 @@ impl Lock {
 /// Completes when the lock's key is deleted.
 async fn deletion(host: &Host, client: &Client, lock: &LockReply) {
     loop {
-        host.sleep(KEY_LOOK).await;
+        host.sleep(KEY_POLL_INTERVAL).await;
         let found = client.get(&lock.key.0, None, Consistency::Linearizable);
         // If the read fails, rely on the lease to detect a lost lock.
         if let Ok(found) = found.await

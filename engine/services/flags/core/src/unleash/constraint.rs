@@ -1,4 +1,4 @@
-use super::Notes;
+use super::Diagnostics;
 use crate::{
     pattern::{INEXACT, Pattern},
     value::Val,
@@ -32,8 +32,8 @@ impl<'c> Context<'c> {
     /// Returns a field as a string, or `None` if it is missing or empty.
     pub fn get(self, name: &str) -> Option<Cow<'c, str>> {
         let find = |name: &str| {
-            let own = self.all.get(name);
-            own.or_else(|| self.all.get("properties")?.get(name))
+            let top_level = self.all.get(name);
+            top_level.or_else(|| self.all.get("properties")?.get(name))
         };
         let value = match name {
             "userId" => find(name).or_else(|| find("targetingKey")),
@@ -137,9 +137,22 @@ enum Case {
     Folded,
 }
 
+/// The reason that a constraint never matches.
+#[derive(Debug, thiserror::Error)]
+enum ConstraintError {
+    #[error("never matches: `{value}` is not a valid {kind}")]
+    InvalidValue { value: String, kind: &'static str },
+    #[error("never matches: unknown operator `{0}`")]
+    UnknownOperator(String),
+}
+
 impl Constraint {
     /// Compiles constraints, and warns about those that can never match.
-    pub fn all(files: Vec<ConstraintFile>, field: &str, notes: &mut Notes<'_>) -> Vec<Constraint> {
+    pub fn all(
+        files: Vec<ConstraintFile>,
+        field: &str,
+        diagnostics: &mut Diagnostics<'_>,
+    ) -> Vec<Constraint> {
         let files = files.into_iter().enumerate();
         let read = files.map(|(at, file)| {
             let field = format!("{field}.constraints[{at}]");
@@ -150,10 +163,10 @@ impl Constraint {
             }) = &constraint
                 && pattern.is_inexact()
             {
-                notes.doubt(&field, INEXACT);
+                diagnostics.warn(&field, INEXACT);
             }
-            constraint.unwrap_or_else(|reason| {
-                notes.doubt(&field, reason);
+            constraint.unwrap_or_else(|error| {
+                diagnostics.warn(&field, error.to_string());
                 Constraint {
                     field: "".into(),
                     test: Test::Never,
@@ -164,7 +177,7 @@ impl Constraint {
         read.collect()
     }
 
-    fn new(file: ConstraintFile) -> Result<Constraint, String> {
+    fn new(file: ConstraintFile) -> Result<Constraint, ConstraintError> {
         let values = file.values.unwrap_or_default().into_iter();
         let values: Vec<String> = values
             .map(|Text(value)| value.trim().to_owned())
@@ -176,7 +189,10 @@ impl Constraint {
         } else {
             Case::Exact
         };
-        let no = |kind: &str| format!("never matches: `{value}` is not a valid {kind}");
+        let invalid = |kind| ConstraintError::InvalidValue {
+            value: value.clone(),
+            kind,
+        };
         let (kind, range) = match file.operator.split_once('_') {
             Some((kind @ ("NUM" | "DATE" | "SEMVER"), range)) => (kind, comparison(range)),
             _ => ("", None),
@@ -187,24 +203,26 @@ impl Constraint {
             ("STR_ENDS_WITH", ..) => Test::Text(Part::End, values, case),
             ("STR_CONTAINS", ..) => Test::Text(Part::Any, values, case),
             (_, "NUM", Some(range)) => {
-                Test::Number(range, value.trim().parse().map_err(|_| no("number"))?)
+                Test::Number(range, value.trim().parse().map_err(|_| invalid("number"))?)
             }
-            (_, "DATE", Some(range)) => {
-                Test::Date(range, date(&value).ok_or_else(|| no("RFC 3339 timestamp"))?)
-            }
-            (_, "SEMVER", Some(range)) => {
-                Test::Version(range, Version::parse(&value).map_err(|_| no("version"))?)
-            }
+            (_, "DATE", Some(range)) => Test::Date(
+                range,
+                date(&value).ok_or_else(|| invalid("RFC 3339 timestamp"))?,
+            ),
+            (_, "SEMVER", Some(range)) => Test::Version(
+                range,
+                Version::parse(&value).map_err(|_| invalid("version"))?,
+            ),
             ("REGEX", ..) => {
                 let pattern = match case {
                     Case::Exact => Pattern::exact(&value),
                     Case::Folded => Pattern::ignoring_case(&value),
                 };
-                Test::Regex(pattern.ok_or_else(|| no("regular expression"))?)
+                Test::Regex(pattern.ok_or_else(|| invalid("regular expression"))?)
             }
             ("IN_CIDR", ..) => Test::Network(networks(values.iter().map(String::as_str))),
             (unknown, ..) => {
-                return Err(format!("never matches: unknown operator `{unknown}`"));
+                return Err(ConstraintError::UnknownOperator(unknown.to_owned()));
             }
         };
         Ok(Constraint {

@@ -1,5 +1,5 @@
 use super::{
-    Notes, Segments,
+    Diagnostics, Segments,
     constraint::{Constraint, ConstraintFile, Context, Network, Text, is_in, networks},
 };
 use crate::{
@@ -134,12 +134,16 @@ pub(crate) enum State<'a> {
 
 impl Toggle {
     /// Compiles a feature, and warns about parts that never match.
-    pub(super) fn new(file: ToggleFile, segments: &Segments, notes: &mut Notes<'_>) -> Toggle {
+    pub(super) fn new(
+        file: ToggleFile,
+        segments: &Segments,
+        diagnostics: &mut Diagnostics<'_>,
+    ) -> Toggle {
         let name = &file.name;
         let strategies = file.strategies.unwrap_or_default().into_iter().enumerate();
         let strategies = strategies.map(|(at, strategy)| {
             let field = format!("features.{name}.strategies[{at}]");
-            Strategy::new(strategy, name, segments, &field, notes)
+            Strategy::new(strategy, name, segments, &field, diagnostics)
         });
         Toggle {
             has_impressions: file.impression_data == true,
@@ -152,9 +156,11 @@ impl Toggle {
     /// Returns the names and values of the variants of the feature and its strategies, or `on` and `off` if there are
     /// none.
     pub fn variants(&self) -> Box<[(Box<str>, Value)]> {
-        let own = self.strategies.iter().map(|strategy| &strategy.variants);
-        let own = own.chain([&self.variants]).flat_map(|draw| &draw.variants);
-        let mut all: BTreeMap<Box<str>, Value> = own
+        let of_strategies = self.strategies.iter().map(|strategy| &strategy.variants);
+        let of_strategies = of_strategies
+            .chain([&self.variants])
+            .flat_map(|draw| &draw.variants);
+        let mut all: BTreeMap<Box<str>, Value> = of_strategies
             .map(|(variant, ..)| (variant.name.clone(), variant.value.clone()))
             .collect();
         if all.is_empty() {
@@ -168,8 +174,9 @@ impl Toggle {
     }
 
     fn has_variants(&self) -> bool {
-        let own = self.strategies.iter().map(|strategy| &strategy.variants);
-        own.chain([&self.variants])
+        let of_strategies = self.strategies.iter().map(|strategy| &strategy.variants);
+        of_strategies
+            .chain([&self.variants])
             .any(|draw| !draw.variants.is_empty())
     }
 
@@ -223,7 +230,7 @@ impl Toggle {
             return State::Off;
         }
         let mut strategies = self.strategies.iter();
-        let own = if self.strategies.is_empty() {
+        let of_strategy = if self.strategies.is_empty() {
             None
         } else {
             match strategies.find(|strategy| strategy.holds(context)) {
@@ -231,7 +238,7 @@ impl Toggle {
                 None => return State::Off,
             }
         };
-        State::On(own.or_else(|| self.variants.choose(context)))
+        State::On(of_strategy.or_else(|| self.variants.choose(context)))
     }
 }
 
@@ -271,7 +278,7 @@ impl Strategy {
         feature: &str,
         segments: &Segments,
         field: &str,
-        notes: &mut Notes<'_>,
+        diagnostics: &mut Diagnostics<'_>,
     ) -> Strategy {
         let parameters = file.parameters.unwrap_or_default();
         let text = |name: &str| {
@@ -311,7 +318,7 @@ impl Strategy {
             "gradualRolloutRandom" => rollout("random"),
             "flexibleRollout" => rollout(&stickiness),
             unknown => {
-                notes.doubt(
+                diagnostics.warn(
                     field,
                     format!("never matches: the server does not support strategy `{unknown}`"),
                 );
@@ -320,15 +327,16 @@ impl Strategy {
         };
         if share.is_none() && matches!(audience, Audience::Share { .. }) {
             let field = format!("{field}.parameters.{percent}");
-            notes.fault(&field, "must be an integer from 0 to 100");
+            diagnostics.fault(&field, "must be an integer from 0 to 100");
         }
-        let mut constraints = Constraint::all(file.constraints.unwrap_or_default(), field, notes);
+        let mut constraints =
+            Constraint::all(file.constraints.unwrap_or_default(), field, diagnostics);
         let mut is_whole = true;
         for id in file.segments.unwrap_or_default() {
             match segments.get(&id) {
                 Some(shared) => constraints.extend(shared.iter().cloned()),
                 None => {
-                    notes.doubt(field, format!("never matches: segment {id} not found"));
+                    diagnostics.warn(field, format!("never matches: segment {id} not found"));
                     is_whole = false;
                 }
             }
@@ -384,7 +392,7 @@ fn unit<'c>(context: Context<'c>, by: &str, usual: &[&str]) -> Option<Cow<'c, st
 impl Draw {
     fn new(files: Option<Vec<VariantFile>>, group: &str, by: Option<String>) -> Draw {
         let files = files.unwrap_or_default();
-        let own = files.first().and_then(|file| file.stickiness.clone());
+        let stickiness = files.first().and_then(|file| file.stickiness.clone());
         let variants = files.into_iter().map(|file| {
             let details = file
                 .payload
@@ -410,7 +418,7 @@ impl Draw {
         let variants: Vec<_> = variants.collect();
         Draw {
             group: group.to_owned(),
-            by: own.or(by).unwrap_or_else(|| "default".to_owned()),
+            by: stickiness.or(by).unwrap_or_else(|| "default".to_owned()),
             total: variants
                 .iter()
                 .fold(0, |sum: u32, (_, weight, _)| sum.saturating_add(*weight)),

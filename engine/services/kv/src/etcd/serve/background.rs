@@ -4,7 +4,7 @@
 use super::{Etcd, locked};
 use crate::{
     EtcdMutant, Kv,
-    etcd::{order::Action, users::Principal},
+    etcd::{command::Action, users::Principal},
 };
 use holdfast_etcd::Error;
 use holdfast_host::{BoxFuture, Moment, race::both};
@@ -32,7 +32,7 @@ const MAX_SWEEP_CHANGES: u64 = 256 * SWEEP_CHANGES;
 const SWEEP_PAUSE: Duration = Duration::from_millis(2);
 
 /// Returns the number of changes per sweep step when there are no writes.
-pub(super) fn least_step(store: &Kv) -> u64 {
+pub(super) fn idle_step(store: &Kv) -> u64 {
     if store.has_files() {
         SWEEP_CHANGES_IN_FILES
     } else {
@@ -94,11 +94,11 @@ impl Etcd {
     pub(super) async fn publish(&self) -> Result<bool, Error> {
         let store = self.current().await?;
         let node = self.parts.node;
-        let card = self.own_card(&store);
+        let card = self.local_attributes(&store);
         let has_changed = store.metadata.cards.get(&node) != Some(&card);
         drop(store);
         if has_changed {
-            self.order(&Principal::Node, Action::Card { node, card }, &[])
+            self.replicate(&Principal::Node, Action::Card { node, card }, &[])
                 .await?;
         }
         Ok(has_changed)
@@ -120,7 +120,7 @@ impl Etcd {
     pub(super) async fn sweep(&self, changes: u64) -> Result<(), Error> {
         let changes = changes.min(MAX_SWEEP_CHANGES) as u32;
         let began = self.host.now();
-        self.order(&Principal::Node, Action::Sweep { changes }, &[])
+        self.replicate(&Principal::Node, Action::Sweep { changes }, &[])
             .await?;
         let elapsed = self.host.now().since(began);
         self.host
@@ -193,7 +193,7 @@ impl Task for LeaseExpiry<'_> {
             let due = locked(&etcd.lessor).due(&leases, now, EXPIRIES);
             if may_expire && !due.is_empty() {
                 if self.has_quorum().await {
-                    etcd.order(&Principal::Node, Action::Expire(due), &[])
+                    etcd.replicate(&Principal::Node, Action::Expire(due), &[])
                         .await?;
                 }
                 return Ok(Next::Now);
@@ -201,7 +201,7 @@ impl Task for LeaseExpiry<'_> {
             if may_expire && host.now().since(self.checkpointed) >= CHECKPOINT {
                 let all = locked(&etcd.lessor).long_lived(now, CHECKPOINT);
                 for some in all.chunks(CHECKPOINTS) {
-                    etcd.order(&Principal::Node, Action::Checkpoint(some.to_vec()), &[])
+                    etcd.replicate(&Principal::Node, Action::Checkpoint(some.to_vec()), &[])
                         .await?;
                 }
                 self.checkpointed = host.now();
@@ -244,7 +244,7 @@ impl Task for Sweep<'_> {
 
             let store = etcd.local().await?;
             let since = std::mem::replace(&mut self.revision, store.revision());
-            let changes = least_step(&store) + 2 * store.changes_after(since, MAX_SWEEP_CHANGES);
+            let changes = idle_step(&store) + 2 * store.changes_after(since, MAX_SWEEP_CHANGES);
             self.is_done = !store.is_sweeping();
             drop(store);
 

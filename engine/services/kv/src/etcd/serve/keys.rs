@@ -1,12 +1,12 @@
 //! The KV service.
 
-use super::{Caller, Etcd, background::least_step};
+use super::{Caller, Etcd, background::idle_step};
 use crate::{
     EtcdMutant, Kv, TOO_MUCH,
     budget::Budget,
     etcd::{
-        check::{Need, Op, check_one_request_per_step},
-        order::{Action, Applied, read},
+        check::{Op, Requirement, check_one_request_per_step},
+        command::{Action, Applied, read},
         users::Principal,
     },
 };
@@ -170,7 +170,7 @@ impl Etcd {
             Op::Delete(_) => Action::Delete,
             Op::Txn(_) | Op::Range(_) => Action::Txn,
         };
-        self.order(&caller.principal, action, request).await
+        self.replicate(&caller.principal, action, request).await
     }
 
     /// Replicates an [`Action::Import`] of these keys, subject to the quotas. Returns the store's revision.
@@ -200,7 +200,10 @@ impl Etcd {
         let keys = holdfast_etcd::Message::encode_to_vec(&keys);
         let admitted = self.parts.keeper.admit_to_disk(keys.len()).await;
         admitted.map_err(|_| Error::NO_SPACE)?;
-        Ok(self.order(&Principal::Node, action, &keys).await?.revision)
+        Ok(self
+            .replicate(&Principal::Node, action, &keys)
+            .await?
+            .revision)
     }
 
     /// Checks a change against the scopes of an API key, and against the quota.
@@ -237,13 +240,13 @@ impl Etcd {
         let CompactionRequest { revision, physical } = read(request)?;
         caller.check_scope(
             &Kv::new(),
-            Need::Write(&Bytes::new(), &Bytes::from_static(&[0])),
+            Requirement::Write(&Bytes::new(), &Bytes::from_static(&[0])),
         )?;
         let applied = self
-            .order(&caller.principal, Action::Compact { revision }, &[])
+            .replicate(&caller.principal, Action::Compact { revision }, &[])
             .await?;
         let step =
-            |store: Kv| (store.swept_revision() < revision as u64).then(|| least_step(&store));
+            |store: Kv| (store.swept_revision() < revision as u64).then(|| idle_step(&store));
         while physical && let Some(changes) = step(self.local().await?) {
             self.sweep(changes).await?;
         }

@@ -4,8 +4,8 @@ use super::{Caller, Etcd, Reply, ResponseSender, grpc::Requests, locked, watch::
 use crate::{
     EtcdMutant, Kv,
     etcd::{
-        check::{Need, SINGLE, span},
-        order::{Action, read},
+        check::{Requirement, SINGLE, span},
+        command::{Action, read},
     },
 };
 use bytes::{Buf, Bytes};
@@ -78,7 +78,7 @@ impl Etcd {
             id,
             ttl: ttl as u64,
         };
-        let applied = self.order(&caller.principal, action, &[]).await?;
+        let applied = self.replicate(&caller.principal, action, &[]).await?;
         let header = None;
         Ok((applied.revision, LeaseResponse { header, id, ttl }))
     }
@@ -87,10 +87,10 @@ impl Etcd {
     pub(crate) async fn revoke(&self, caller: &Caller, id: i64) -> Result<u64, Error> {
         if caller.identity.is_some() {
             caller.check_some(Scope::KV_WRITE)?;
-            caller.check_scope(&self.current().await?, Need::Lease(id))?;
+            caller.check_scope(&self.current().await?, Requirement::Lease(id))?;
         }
         let applied = self
-            .order(&caller.principal, Action::Revoke { id }, &[])
+            .replicate(&caller.principal, Action::Revoke { id }, &[])
             .await?;
         Ok(applied.revision)
     }
@@ -104,7 +104,7 @@ impl Etcd {
         caller.check_some(Scope::KV_WRITE)?;
         self.check_renewal(caller, &ids).await?;
         let mut applied = self
-            .order(&caller.principal, Action::Renew(ids), &[])
+            .replicate(&caller.principal, Action::Renew(ids), &[])
             .await?;
         let times = std::iter::from_fn(|| applied.response.try_get_i64_le().ok()).collect();
         Ok((applied.revision, times))
@@ -122,8 +122,8 @@ impl Etcd {
 
         let store = self.current().await?;
         ids.iter().try_for_each(|&id| {
-            store.allow(&caller.principal, Need::Lease(id))?;
-            caller.check_scope(&store, Need::Lease(id))
+            store.allow(&caller.principal, Requirement::Lease(id))?;
+            caller.check_scope(&store, Requirement::Lease(id))
         })
     }
 
@@ -154,8 +154,8 @@ impl Etcd {
             response.ttl = left.min(lease.ttl.saturating_sub(1)) as i64;
             response.granted_ttl = lease.ttl as i64;
             for key in lease.keys.iter().filter(|_| request.keys) {
-                store.allow(&caller.principal, Need::Read(key, &SINGLE))?;
-                caller.check_scope(&store, Need::Read(key, &SINGLE))?;
+                store.allow(&caller.principal, Requirement::Read(key, &SINGLE))?;
+                caller.check_scope(&store, Requirement::Read(key, &SINGLE))?;
                 response.keys.push(key.clone());
             }
         }

@@ -21,8 +21,8 @@ pub use maintenance::Backups;
 
 use super::{
     EtcdSection,
+    command::{Action, Applied, EtcdCommand, read},
     lessor::Lessor,
-    order::{Action, Applied, Order, read},
     users::Principal,
     watchers::{Bounds, Watchers},
 };
@@ -45,7 +45,7 @@ use std::{
 };
 use tokio::sync::{Notify, mpsc};
 
-/// The data version that introduced [`Order`]s.
+/// The data version that introduced [`EtcdCommand`]s.
 const SINCE_VERSION: u32 = 14;
 const _: () = assert!(SINCE_VERSION <= DATA_VERSION);
 /// The delay before retrying a request that found no leader.
@@ -134,7 +134,7 @@ fn locked_after_panic<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
         .unwrap_or_else(std::sync::PoisonError::into_inner)
 }
 
-fn unanswered(error: RequestError) -> Error {
+fn to_etcd_error(error: RequestError) -> Error {
     match error {
         RequestError::Stopped | RequestError::Rejected(Rejection::NotMember) => Error::STOPPED,
         RequestError::Rejected(Rejection::NoLeader) => Error::NO_LEADER,
@@ -262,7 +262,7 @@ impl Etcd {
 
     /// Sends a request to the replica, retrying while there is no leader. etcd clients expect a request to wait out an
     /// election, and do not retry writes.
-    async fn patiently<T, F: Future<Output = Result<T, RequestError>>>(
+    async fn with_retries<T, F: Future<Output = Result<T, RequestError>>>(
         &self,
         send: impl Fn() -> F,
     ) -> Result<T, Error> {
@@ -270,7 +270,7 @@ impl Etcd {
         loop {
             match send().await {
                 Err(RequestError::Rejected(Rejection::NoLeader | Rejection::LeaderChanged)) => {}
-                result => return result.map_err(unanswered),
+                result => return result.map_err(to_etcd_error),
             }
             let now = self.host.now();
             if now.since(*since.get_or_insert(now)) >= self.parts.request_timeout {
@@ -291,11 +291,11 @@ impl Etcd {
     }
 
     async fn read(&self, consistency: Consistency) -> Result<Kv, Error> {
-        self.patiently(|| self.parts.replica.read(consistency))
+        self.with_retries(|| self.parts.replica.read(consistency))
             .await
     }
 
-    /// Rejects the cluster's first order until all members run a version that can apply it.
+    /// Rejects the cluster's first [`EtcdCommand`] until all members run a version that can apply it.
     pub(crate) async fn check_versions(&self) -> Result<(), Error> {
         if self.parts.pulse.is_extended() {
             return Ok(());
@@ -306,7 +306,7 @@ impl Etcd {
         }
         match self.parts.backend.tables.require(SINCE_VERSION).await {
             Ok(()) => {}
-            Err(CallError::Request(error)) => return Err(unanswered(error)),
+            Err(CallError::Request(error)) => return Err(to_etcd_error(error)),
             Err(_) => {
                 let text = "etcdserver: not capable: before leases or the etcd API are first used, every member must report a \
                     version that supports them. Start or upgrade all members";
@@ -314,12 +314,12 @@ impl Etcd {
             }
         }
         // Record the result in the log, so that waiting requests skip the check.
-        let first = Order::encode(&Principal::Node, &Action::Sweep { changes: 0 }, &[]);
+        let first = EtcdCommand::encode(&Principal::Node, &Action::Sweep { changes: 0 }, &[]);
         self.propose(first).await.map(drop)
     }
 
-    /// Replicates an order.
-    async fn order(
+    /// Replicates a command.
+    async fn replicate(
         &self,
         principal: &Principal,
         action: Action,
@@ -328,16 +328,16 @@ impl Etcd {
         if !self.parts.pulse.is_extended() {
             Box::pin(self.check_versions()).await?;
         }
-        self.propose(Order::encode(principal, &action, request))
+        self.propose(EtcdCommand::encode(principal, &action, request))
             .await
     }
 
-    async fn propose(&self, order: Bytes) -> Result<Applied, Error> {
+    async fn propose(&self, command: Bytes) -> Result<Applied, Error> {
         let backend = &self.parts.backend;
         let replica = &self.parts.replica;
         backend.begin_proposal().map_err(|_| Error::STOPPED)?;
         match self
-            .patiently(|| replica.propose(None, order.clone()))
+            .with_retries(|| replica.propose(None, command.clone()))
             .await
         {
             Ok((_, Outcome::Applied(outcome))) => Applied::decode(outcome),
@@ -352,7 +352,7 @@ impl Etcd {
     }
 
     /// Returns this node's member attributes, from its configuration.
-    fn own_card(&self, store: &Kv) -> Card {
+    fn local_attributes(&self, store: &Kv) -> Card {
         let known = store.metadata.cards.get(&self.parts.node);
         Card {
             name: self.parts.config.name.clone(),

@@ -25,7 +25,7 @@ use std::{
 use tokio::sync::Notify;
 
 /// The watch ID of responses that are not for a specific watcher.
-const NOBODY: i64 = -1;
+const NO_WATCH_ID: i64 = -1;
 /// The maximum number of changes scanned per catch-up round.
 const TURN_CHANGES: usize = 4096;
 /// A change counts once more for each multiple of this size, since it may have to be read from a file.
@@ -170,7 +170,7 @@ impl Watchers {
     /// Rejects a request to create a watcher. `now` is the store's revision.
     pub fn reject(&mut self, stream: u64, cancel_reason: String, now: u64) {
         let response = WatchResponse {
-            watch_id: NOBODY,
+            watch_id: NO_WATCH_ID,
             created: true,
             canceled: true,
             cancel_reason,
@@ -264,7 +264,7 @@ impl Watchers {
         let is_hasty = planted!(self.mutant, EtcdMutant::ProgressAheadOfEvents);
         let stream = self.stream(stream);
         if is_hasty || stream.watchers.is_empty() {
-            stream.outbox.push_response(progress_of(NOBODY), now)
+            stream.outbox.push_response(progress_of(NO_WATCH_ID), now)
         } else {
             stream.progress = Some(now);
         }
@@ -297,7 +297,9 @@ impl Watchers {
                 .all(|watcher| watcher.next <= revision + 1)
         {
             stream.progress = None;
-            stream.outbox.push_response(progress_of(NOBODY), revision);
+            stream
+                .outbox
+                .push_response(progress_of(NO_WATCH_ID), revision);
         }
         let outbox = std::mem::take(&mut stream.outbox);
         (outbox, !stream.behind.is_empty())
@@ -372,12 +374,16 @@ impl Watchers {
         hits.sort_unstable();
         // Each event's encoding, without and with the previous pair.
         let mut events: Vec<[Option<Bytes>; 2]> = vec![[None, None]; changes.len()];
-        for own in hits.chunk_by(|a, b| a.0 == b.0) {
-            let (number, id) = own[0].0;
+        for watcher_hits in hits.chunk_by(|a, b| a.0 == b.0) {
+            let (number, id) = watcher_hits[0].0;
             let stream = self.streams.get_mut(&number).expect("it is indexed");
             let watcher = stream.watchers.get_mut(&id).expect("it is indexed");
             let is_match = |at: &usize| watcher.wants(&changes[*at]);
-            let mut matching = own.iter().map(|hit| hit.1).filter(is_match).peekable();
+            let mut matching = watcher_hits
+                .iter()
+                .map(|hit| hit.1)
+                .filter(is_match)
+                .peekable();
             if watcher.is_behind || revision < watcher.next || matching.peek().is_none() {
                 continue;
             }

@@ -1,15 +1,15 @@
-//! Orders: the log commands introduced in data version 14, and the code that applies them.
+//! The log commands of etcd's API, introduced in data version 14, and the code that applies them.
 //!
 //! ```text
-//! order:    0x40 | postcard (who, action) | etcd's request in protobuf, for actions on keys
-//! outcome:  0 | revision u64 | etcd's answer without its header, or what the action says
+//! command:  0x40 | postcard (principal, action) | etcd's request in protobuf, for actions on keys
+//! outcome:  0 | revision u64 | etcd's response without its header, or the action's result
 //!           code of the error | its text
 //! ```
-//! A [`KvCommand`](crate::KvCommand) begins with a byte below 4. All random values are generated before an order is
+//! A [`KvCommand`](crate::KvCommand) begins with a byte below 4. All random values are generated before a command is
 //! proposed.
 
 use super::{
-    check::{Need, Op},
+    check::{Op, Requirement},
     users::{Principal, UserChange},
 };
 use crate::{Kv, budget::Budget, store::Card};
@@ -66,20 +66,20 @@ pub enum Action {
 }
 
 #[derive(Debug)]
-pub struct Order {
+pub struct EtcdCommand {
     principal: Principal,
     action: Action,
     request: Bytes,
 }
 
-/// The outcome of a successfully applied order.
+/// The outcome of a successfully applied command.
 #[derive(Clone, Debug, Default)]
 pub struct Applied {
     pub revision: u64,
     pub response: Bytes,
 }
 
-impl Order {
+impl EtcdCommand {
     pub fn encode(principal: &Principal, action: &Action, request: &[u8]) -> Bytes {
         let mut bytes = Vec::with_capacity(16 + request.len());
         bytes.push(MARK);
@@ -88,12 +88,12 @@ impl Order {
         bytes.into()
     }
 
-    /// Decodes an order. Returns `None` for anything else.
-    pub fn decode(bytes: &Bytes) -> Option<Order> {
+    /// Decodes a command. Returns `None` for anything else.
+    pub fn decode(bytes: &Bytes) -> Option<EtcdCommand> {
         let head = bytes.strip_prefix(&[MARK])?;
         let ((principal, action), request) = postcard::take_from_bytes(head).ok()?;
         let request = bytes.slice(bytes.len() - request.len()..);
-        Some(Order {
+        Some(EtcdCommand {
             principal,
             action,
             request,
@@ -130,21 +130,21 @@ fn write(response: &impl Message, out: &mut Vec<u8>) {
 }
 
 impl Kv {
-    /// Applies an order, and returns its encoded outcome.
-    pub(crate) fn obey(&mut self, order: Order) -> Bytes {
+    /// Applies a command, and returns its encoded outcome.
+    pub(crate) fn apply_etcd(&mut self, command: EtcdCommand) -> Bytes {
         self.metadata.is_used = true;
         let mut outcome = vec![0; 9];
-        match self.act(order, &mut outcome) {
+        match self.act(command, &mut outcome) {
             Ok(()) => outcome[1..9].copy_from_slice(&self.revision().to_le_bytes()),
             Err(error) => outcome = [&[error.code as u8], error.text.as_bytes()].concat(),
         }
         outcome.into()
     }
 
-    fn act(&mut self, order: Order, out: &mut Vec<u8>) -> Result<(), Error> {
-        let principal = &order.principal;
-        let request = &order.request;
-        match order.action {
+    fn act(&mut self, command: EtcdCommand, out: &mut Vec<u8>) -> Result<(), Error> {
+        let principal = &command.principal;
+        let request = &command.request;
+        match command.action {
             Action::Put => {
                 let put = read(request)?;
                 self.admit(principal, Op::Put(&put))?;
@@ -158,11 +158,11 @@ impl Kv {
             Action::Txn => {
                 let txn = read(request)?;
                 self.admit(principal, Op::Txn(&txn))?;
-                write(&self.execute_txn(&txn, Budget::of_order())?, out);
+                write(&self.execute_txn(&txn, Budget::of_etcd_command())?, out);
             }
             Action::Compact { revision } => {
                 let all = Bytes::from_static(&[0]);
-                self.allow(principal, Need::Write(&all, &all))?;
+                self.allow(principal, Requirement::Write(&all, &all))?;
                 self.raise_floor(revision)?;
             }
             Action::Sweep { changes } => self.sweep(changes as usize),
@@ -208,7 +208,7 @@ impl Kv {
                 self.metadata.leases.grant(id, ttl)?;
             }
             Action::Revoke { id } => {
-                self.allow(principal, Need::Lease(id))?;
+                self.allow(principal, Requirement::Lease(id))?;
                 self.revoke(id)?;
             }
             Action::Renew(ids) => {
@@ -280,7 +280,7 @@ impl Kv {
 
     /// Rejects a user who lacks a permission.
     #[doc(hidden)]
-    pub fn allow(&self, principal: &Principal, need: Need<'_>) -> Result<(), Error> {
+    pub fn allow(&self, principal: &Principal, need: Requirement<'_>) -> Result<(), Error> {
         let Some(rights) = self.metadata.users.rights(principal)? else {
             return Ok(());
         };
@@ -295,14 +295,14 @@ impl Kv {
     #[doc(hidden)]
     pub fn has_right(
         &self,
-        need: Need<'_>,
+        need: Requirement<'_>,
         covers: &dyn Fn(PermissionType, &crate::KeyRange) -> bool,
     ) -> bool {
         let span = super::check::span;
         match need {
-            Need::Read(key, end) => covers(PermissionType::READ, &span(key, end)),
-            Need::Write(key, end) => covers(PermissionType::WRITE, &span(key, end)),
-            Need::Lease(id) => {
+            Requirement::Read(key, end) => covers(PermissionType::READ, &span(key, end)),
+            Requirement::Write(key, end) => covers(PermissionType::WRITE, &span(key, end)),
+            Requirement::Lease(id) => {
                 let mut keys = self
                     .metadata
                     .leases
