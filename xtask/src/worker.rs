@@ -7,7 +7,7 @@
 use crate::XtaskError;
 use holdfast_record::coverage::Inventory;
 use holdfast_record::worker::{MutantInfo, ScenarioInfo, Shrunk, Varied};
-use holdfast_record::{Failure, Lane, SeedRecord};
+use holdfast_record::{Failure, Lane, SeedRecord, Timeline};
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{BufRead, BufReader, Read};
@@ -95,6 +95,24 @@ impl Job {
             Order::Down => self.seeds.clone().rev().collect(),
         }
     }
+}
+
+/// Creates a temporary file for a worker's timeline. It is deleted on drop.
+pub(crate) fn timeline_file() -> Result<tempfile::NamedTempFile, XtaskError> {
+    tempfile::NamedTempFile::new().map_err(XtaskError::io("create a temporary file"))
+}
+
+/// Reads the timeline that a worker wrote; `None` if it died before it wrote one.
+pub(crate) fn read_timeline(path: &Path) -> Result<Option<Timeline>, XtaskError> {
+    let bytes = std::fs::read(path).map_err(XtaskError::io("read a timeline"))?;
+    if bytes.is_empty() {
+        return Ok(None);
+    }
+    let timeline = serde_json::from_slice(&bytes).map_err(|e| XtaskError::Io {
+        operation: "parse a timeline".into(),
+        source: e.into(),
+    })?;
+    Ok(Some(timeline))
 }
 
 /// The worker binary.

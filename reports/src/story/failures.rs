@@ -1,6 +1,10 @@
 //! Groups failed requests by cause and time.
 
-use super::{Line, Run, SECOND, calls::Call, seconds, truncate, without_numbers};
+use super::{
+    Line, Run, SECOND,
+    call::{Call, without_boilerplate},
+    seconds, truncate, without_numbers,
+};
 use std::{cmp::Reverse, collections::BTreeMap};
 
 /// The maximum number of groups that are shown.
@@ -50,20 +54,6 @@ pub(super) fn cause(call: &Call<'_>) -> Option<String> {
             is_failure.then(|| result.to_owned())
         }
     }
-}
-
-/// Reduces a problem document (RFC 9457) in a result to its detail. The document may be truncated.
-pub(super) fn without_boilerplate(result: &str) -> String {
-    let shortened = || {
-        let (start, document) = result.split_once("{\"type\":\"urn:")?;
-        let (_, detail) = document.split_once("\"detail\":\"")?;
-        let end = [detail.find("\",\""), detail.find("\"}")]
-            .into_iter()
-            .flatten()
-            .min();
-        Some(format!("{start}{}", &detail[..end.unwrap_or(detail.len())]))
-    };
-    shortened().unwrap_or_else(|| result.to_owned())
 }
 
 /// Returns the largest groups, the largest first.

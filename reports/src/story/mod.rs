@@ -3,6 +3,7 @@
 //! A story ends at the first violation. It has all faults, the calls that concern the violation's subject, the failed
 //! requests in groups, and the internal events that are most likely to be causes.
 
+mod call;
 mod calls;
 mod failures;
 mod faults;

@@ -1,6 +1,6 @@
 //! Concurrent `OPTIMIZE TABLE` statements delete the same expired rows. None of them may report a conflict.
 
-use super::full::{Rows, execute};
+use super::client::{Rows, execute};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use holdfast_columns::api::SQL_PATH;

@@ -1,26 +1,18 @@
 //! Clients insert batches with idempotency keys, delete them, and count them on other nodes. They also race for the
 //! same unique keys and sequence values.
 
-use super::{NAME, expiry};
-use bytes::Bytes;
-use holdfast_columns::{
-    api::{ChangeReply, SQL_PATH},
-    columnar::Mutant,
+use super::{
+    NAME,
+    client::{Rows, execute},
+    expiry,
 };
+use holdfast_columns::{api::ChangeReply, columnar::Mutant};
 use holdfast_harness::{
     FullLane, Run, client::TestClient, cluster, events::EventMenu, record::own_bug,
 };
-use holdfast_node::{
-    config::EngineConfig,
-    http::{
-        client::{Call, Effect},
-        idempotency::IDEMPOTENCY_KEY_HEADER,
-    },
-};
+use holdfast_node::config::EngineConfig;
 use holdfast_sim::{full::World, plan::Action};
 use holdfast_worker::machine::mismatch;
-use http::{HeaderName, Method};
-use serde::{Deserialize, de::DeserializeOwned};
 use std::collections::BTreeMap;
 
 pub(super) const MARKS: &[&str] = &["earlier-version-read", "key-claimed", "sent-again"];
@@ -100,32 +92,12 @@ pub async fn work(world: World) -> u64 {
 /// The number of rows in each batch.
 type Batches = BTreeMap<u32, u64>;
 
-#[derive(Deserialize)]
-pub(super) struct Rows {
-    pub rows: Vec<(u32, u64)>,
-}
-
 /// The batches of one writer. No other client changes them, and each change is retried until it gets a response.
 struct Model {
     writer: u32,
     batches: Batches,
     /// The batches at earlier versions.
     earlier: Vec<(u64, Batches)>,
-}
-
-/// Sends statements to `node`, or to random nodes, until one responds. Returns `None` if the run has failed.
-pub(crate) async fn execute<T: DeserializeOwned>(
-    client: &mut TestClient,
-    node: Option<usize>,
-    sql: &str,
-    key: Option<String>,
-) -> Option<T> {
-    let mut call = Call::new(Method::POST, SQL_PATH, Effect::Command);
-    let header = HeaderName::from_static(IDEMPOTENCY_KEY_HEADER);
-    call.headers.extend(key.map(|key| (header, key)));
-    call.body = Bytes::from(sql.to_owned()).into();
-    let body = client.insist(node, &call).await?;
-    Some(serde_json::from_slice(&body).expect("the node responds in JSON"))
 }
 
 /// Creates the table of claims, and returns whether it did. Its key is rejected during an upgrade, so only the first writer

@@ -4,6 +4,7 @@
 //! The fast lane runs overlapping transactions on one replica, interleaved with merges, saves, copies and crashes. The
 //! full lane uses full nodes over HTTP.
 
+mod client;
 mod expiry;
 mod fast;
 #[doc(hidden)]

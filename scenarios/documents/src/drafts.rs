@@ -2,7 +2,7 @@
 //!
 //! A session's edits are merged whole or not at all, so a draft that was withdrawn must never appear.
 
-use super::full::read;
+use super::client::read;
 use holdfast_harness::cluster::local::{self, Copies};
 use holdfast_host::Host;
 use holdfast_sim::full::World;

@@ -4,7 +4,11 @@
 //! At the end, all editors and nodes must have the same document, and it must contain each acknowledged change of a
 //! program exactly once. [`visitors`] also write without a majority.
 
-use super::{NAME, visitors};
+use super::{
+    NAME,
+    client::{ATTEMPT, NOTES, message, read},
+    visitors,
+};
 use bytes::Bytes;
 use futures_util::{
     SinkExt, StreamExt,
@@ -14,11 +18,7 @@ use holdfast_api::ProblemKind;
 use holdfast_client::{Call, Client, ClientConfig, Effect};
 use holdfast_crdt::{Document, Malformed, Reader, StateVector, TypeRef, put_buffer, put_number};
 use holdfast_documents::DocumentsSection;
-use holdfast_documents::{
-    Mutant,
-    api::{Get, GetRequest},
-    content,
-};
+use holdfast_documents::{Mutant, content};
 use holdfast_harness::{
     FullLane, Run,
     cluster::{self, CLIENT_PORT, endpoints, local, name},
@@ -70,11 +70,8 @@ const PROGRAMS: u32 = 2;
 const MAX_BURST: u64 = 6;
 /// The time allowed for convergence after the last fault. Longer than the timeout for a silent node.
 const SETTLING: Duration = Duration::from_secs(45);
-/// The timeout for one connection attempt or request.
-pub(super) const ATTEMPT: Duration = Duration::from_secs(2);
 /// The idle timeout after which an editor disconnects from a node, as Yjs clients do.
 const SILENCE: Duration = Duration::from_secs(30);
-pub(super) const NOTES: &str = "notes";
 /// The number of a planted bug in the service. Bugs in the CRDT itself have lower numbers.
 pub(super) const MERGED_NOT_BROADCAST: u8 = 100;
 /// The first [`Domain::Workload`] entity of the RNG streams for the editors' connections.
@@ -388,12 +385,6 @@ fn has_pastes(plan: &FaultPlan) -> bool {
     is_wide && SeededRng::new(plan.seed, Domain::Workload, PASTES).chance(PASTING.0)
 }
 
-pub(super) fn message(kind: &[u8], body: &[u8]) -> Bytes {
-    let mut out = kind.to_vec();
-    put_buffer(&mut out, body);
-    out.into()
-}
-
 /// Inserts numbers into an array through API requests. Returns whether each was acknowledged.
 async fn change(world: World, host: Host, number: u32) -> BTreeMap<u64, bool> {
     let mut config = ClientConfig::single_attempt(endpoints(world.plan().nodes));
@@ -457,28 +448,6 @@ fn insert(value: u64, is_invalid: bool) -> Call {
         format!("insert-{value}"),
     ));
     call
-}
-
-/// Reads a document after the last fault.
-pub(super) async fn read(
-    host: &Host,
-    node: u32,
-    document: &str,
-) -> Result<Map<String, Value>, (&'static str, String)> {
-    let config = ClientConfig::new(vec![format!("{}:{CLIENT_PORT}", name(node))]);
-    let request = GetRequest {
-        name: document.to_owned(),
-        consistency: Default::default(),
-        version: None,
-    };
-    match Client::new(host, config).ask::<Get>(&request).await {
-        Ok(reply) => Ok(reply.content),
-        Err(error) if error.problem_kind() == Some(ProblemKind::NotFound) => Ok(Map::new()),
-        Err(error) => Err((
-            "liveness",
-            format!("expected to read the document long after the last fault, got: {error}"),
-        )),
-    }
 }
 
 /// Compares a node's final document with those of the editors, and with the programs' inserts.

@@ -6,6 +6,7 @@
 //! At the end, every replica has every edit. Their encodings must then be byte-identical, and the array must contain
 //! exactly the numbers that were inserted and not deleted.
 
+mod client;
 mod drafts;
 #[doc(hidden)]
 pub mod full;

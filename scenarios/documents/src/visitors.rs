@@ -4,8 +4,8 @@
 //! The [`drafts`] run beside them.
 
 use super::{
+    client::{ATTEMPT, NOTES, message, read},
     drafts::{self, Drafts},
-    full::{ATTEMPT, NOTES, message, read},
 };
 use futures_util::{SinkExt, StreamExt};
 use holdfast_crdt::{Any, Document, Reader, StateVector};

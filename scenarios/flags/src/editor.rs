@@ -2,7 +2,7 @@
 
 use super::{
     ENTITY, FRESH,
-    generate::{self, FLAGS, UNKNOWN_VARIANT},
+    generate::{self, FLAGS, UNKNOWN_VARIANT, YAML, definition},
     inspect,
     model::{
         Format, mentions,
@@ -26,8 +26,6 @@ use http::Method;
 use serde_json::{Value, json};
 use std::{sync::Arc, time::Duration};
 
-/// The entry of [`Content::reformatted`] for a file that is sent as YAML.
-const YAML: &str = "(YAML)";
 /// A draft number that is never assigned.
 const NO_DRAFT: u64 = 1_000_000;
 
@@ -388,15 +386,6 @@ fn is_withheld(warning: &Value) -> bool {
     warning["reason"]
         .as_str()
         .is_some_and(|reason| reason.starts_with("is withheld from"))
-}
-
-/// Returns the text in which a file is sent.
-pub(super) fn definition(content: &Content) -> String {
-    if content.reformatted.contains(YAML) {
-        generate::yaml(&content.file, 0)
-    } else {
-        content.file.to_string()
-    }
 }
 
 /// Picks a draft of the set: mostly the newest, sometimes an older, deleted or unknown one.

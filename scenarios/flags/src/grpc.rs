@@ -3,7 +3,7 @@
 use super::{
     exports,
     model::{Format, evaluate, flags, values::text},
-    reader::{Observation, Query, expect_result},
+    observation::{Observation, Query, expect_result},
     transport::NodeClient,
 };
 use holdfast_harness::{

@@ -1,8 +1,7 @@
 //! Linearizable reads of a set that is not being changed, compared with its model.
 
 use super::{
-    editor::definition,
-    generate,
+    generate::{self, definition},
     model::{
         Format, evaluate, flags,
         sets::{Content, LIMIT, Set},

@@ -12,6 +12,7 @@ mod generate;
 mod grpc;
 mod inspect;
 mod model;
+mod observation;
 mod race;
 mod reader;
 mod transport;

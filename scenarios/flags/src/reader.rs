@@ -11,6 +11,7 @@ use super::{
         sets::Sets,
         values::{items, members, text},
     },
+    observation::{Observation, Query, expect_result},
     transport::{HttpResponse, NodeClient, SELECTOR},
 };
 use holdfast_harness::{
@@ -25,26 +26,6 @@ use url::form_urlencoded::byte_serialize;
 
 /// The tolerance added to the staleness bound for clock drift.
 const SLACK: Duration = Duration::from_millis(50);
-
-/// Checks a response against a flag file, or against the absence of the set.
-pub(super) type Comparison = Box<dyn Fn(Option<&Value>) -> Checked + Send>;
-
-/// A response that remains to be checked.
-pub(super) struct Observation {
-    /// The version that the response names.
-    pub version: Option<u64>,
-    pub compare: Comparison,
-}
-
-/// The parameters of one read.
-#[derive(Clone)]
-pub(super) struct Query {
-    pub set: String,
-    pub flag: &'static str,
-    pub context: Value,
-    /// The contexts with which an exported file is evaluated.
-    pub samples: Vec<Value>,
-}
 
 pub(super) struct Reader {
     client: NodeClient,
@@ -263,7 +244,7 @@ impl Reader {
             .await?;
 
         let version = response.body["metadata"]["flagSetVersion"].as_u64();
-        Some(Observation::of_set(version, response, move |file, body| {
+        Some(observe_set(version, response, move |file, body| {
             let results = items(&body["flags"]);
             let keys = Vec::from_iter(results.iter().map(|result| text(&result["key"])));
             expect_equal(
@@ -289,14 +270,14 @@ impl Reader {
         if rng.chance(0.5) {
             let target = format!("/v1/flags/clients?set={}", query.set);
             let response = self.client.http(&target, &[], None).await?;
-            return Some(Observation::of_set(None, response, exports::check_withheld));
+            return Some(observe_set(None, response, exports::check_withheld));
         }
 
         let response = self
             .client
             .http(&format!("/v1/flags?set={}", query.set), &[], None)
             .await?;
-        Some(Observation::of_set(None, response, |file, body| {
+        Some(observe_set(None, response, |file, body| {
             let listed = items(&body["flags"]);
             expect_equal(
                 "answers",
@@ -339,7 +320,7 @@ impl Reader {
         let response = self.cached(set, &target, Vec::new(), None).await?;
 
         let version = response.body["flagSetVersion"].as_u64();
-        Some(Observation::of_set(version, response, move |file, body| {
+        Some(observe_set(version, response, move |file, body| {
             exports::check(file, library, body, prefix, &query.samples)
         }))
     }
@@ -369,30 +350,20 @@ impl Reader {
     }
 }
 
-impl Observation {
-    pub fn new(
-        version: Option<u64>,
-        compare: impl Fn(Option<&Value>) -> Checked + Send + 'static,
-    ) -> Observation {
-        let compare = Box::new(compare);
-        Observation { version, compare }
-    }
-
-    /// For a response that is 404 without the set. Otherwise `compare` checks the body against the flag file.
-    fn of_set(
-        version: Option<u64>,
-        response: HttpResponse,
-        compare: impl Fn(&Value, &Value) -> Checked + Send + 'static,
-    ) -> Observation {
-        Observation::new(version, move |file| {
-            expect_status(
-                "the set",
-                if file.is_some() { 200 } else { 404 },
-                response.status,
-            )?;
-            file.map_or(Ok(()), |file| compare(file, &response.body))
-        })
-    }
+/// For a response that is 404 without the set. Otherwise `compare` checks the body against the flag file.
+fn observe_set(
+    version: Option<u64>,
+    response: HttpResponse,
+    compare: impl Fn(&Value, &Value) -> Checked + Send + 'static,
+) -> Observation {
+    Observation::new(version, move |file| {
+        expect_status(
+            "the set",
+            if file.is_some() { 200 } else { 404 },
+            response.status,
+        )?;
+        file.map_or(Ok(()), |file| compare(file, &response.body))
+    })
 }
 
 fn selector(set: &str) -> Vec<(&'static str, String)> {
@@ -406,26 +377,6 @@ fn expect_status(subject: &str, expected: u16, actual: u16) -> Checked {
         expected,
         actual,
     )
-}
-
-/// Checks the fields of one evaluation.
-pub(super) fn expect_result(
-    file: Option<&Value>,
-    key: &str,
-    context: &Value,
-    expected: &Value,
-    actual: &Value,
-) -> Checked {
-    expect_fields("answers", format_args!("`{key}`"), expected, actual).map_err(|violation| {
-        let flag = file
-            .and_then(|file| flags(file).remove(key))
-            .unwrap_or(&Value::Null);
-        let message = format!(
-            "{}; the context is {context} and the flag is {flag}",
-            violation.message
-        );
-        Violation::new("answers", message)
-    })
 }
 
 fn expect_ofrep(file: &Value, key: &str, context: &Value, actual: &Value) -> Checked {

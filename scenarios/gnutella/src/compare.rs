@@ -2,7 +2,7 @@
 
 use crate::{
     MILLISECOND, MINUTE, dht, oracle,
-    workload::{Inquiry, Makeup, Workload},
+    workload::{Inquiry, Makeup, Question, Workload},
 };
 use holdfast_gnutella::{Rate, SECOND, SearchCriteria, Strategy, USUAL_RESULTS};
 use holdfast_record::comparison::{Comparison, SearchOutcome, Way};
@@ -35,12 +35,6 @@ pub const WAYS: [(Strategy, &str, &str); 4] = [
         "Dynamic querying with query routing. This is how Holdfast searches.",
     ),
 ];
-
-/// A query and the node that issues it. Each node issues at most one.
-pub(crate) struct Question {
-    pub requester: u32,
-    pub criteria: SearchCriteria,
-}
 
 /// A network without churn, and its queries.
 pub struct Stage {

@@ -4,7 +4,10 @@
 //! eMule's Kad does, and then queries the holders directly. Lookups and announcements run on the production DHT core.
 //! The direct queries are computed rather than simulated: one request, plus one response if the holder has a match.
 
-use crate::{MILLISECOND, compare::Question, oracle, workload::Workload};
+use crate::{
+    MILLISECOND, oracle,
+    workload::{Question, Workload},
+};
 use holdfast_gnutella::{SECOND, SearchCriteria};
 use holdfast_kademlia::{Config, Event, Id, Request};
 use holdfast_record::comparison::{SearchOutcome, Way};

@@ -58,6 +58,12 @@ impl Makeup {
     }
 }
 
+/// A query and the node that issues it. Each node issues at most one.
+pub(crate) struct Question {
+    pub requester: u32,
+    pub criteria: SearchCriteria,
+}
+
 /// A search and its results.
 pub(crate) struct Inquiry {
     /// The number assigned by the caller.

@@ -6,6 +6,7 @@
 //! become overdue and subscriptions renew.
 
 mod api;
+mod bank_account;
 mod business;
 mod check;
 mod einvoice;

@@ -4,7 +4,9 @@
 //! end, every node must have exactly what the models have.
 
 use super::{
-    NAME, mock_server,
+    NAME,
+    client::{Checked, settings},
+    mock_server,
     rest::RestClient,
     session::{CLUSTER, PORT},
     tigerbeetle_client::LedgerClient,
@@ -14,19 +16,10 @@ use holdfast_ledger_fast_lane::model::SECOND;
 use holdfast_ledger_service::LedgerConfig;
 use holdfast_ledger_service::{LedgerTestHooks, Mutant};
 use holdfast_runtime::ServiceList;
-use holdfast_sim::{
-    check::Violation,
-    draw::{Domain, SeededRng},
-    full::World,
-    plan::FaultPlan,
-};
-use std::{net::SocketAddr, time::Duration};
+use holdfast_sim::{full::World, plan::FaultPlan};
+use std::net::SocketAddr;
 
 const MAX_CLIENTS: u8 = 2;
-/// The time within which a request must succeed once there are no faults.
-const RECOVERY: Duration = Duration::from_secs(60);
-/// The first [`Domain::Workload`] entity of the settings: the scenario's, then each client's.
-const SETTINGS: u64 = 1 << 38;
 
 const MARKS: &[&str] = &[
     "closing-entry-booked",
@@ -53,13 +46,6 @@ pub(super) static FULL: FullLane = FullLane {
     max_clock_error_ns: None,
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
-
-pub(super) type Checked<T = ()> = Result<T, Violation>;
-
-/// Returns the random stream for the settings of client `number`, counted from 1, or of the scenario.
-pub(super) fn settings(seed: u64, number: u8) -> SeededRng {
-    SeededRng::new(seed, Domain::Workload, SETTINGS + u64::from(number))
-}
 
 fn faults(seed: u64) -> FaultPlan {
     let mut plan = cluster::faults(seed, &cluster::menu(NAME, 15 * SECOND, 120 * SECOND));
@@ -131,23 +117,4 @@ pub async fn work(world: World) -> u64 {
 
 fn report<T>(world: &World, result: Checked<T>) -> Option<T> {
     result.map_err(|violation| world.report(violation)).ok()
-}
-
-/// Fails if a request that began at `began` has had enough time without faults to succeed.
-pub(super) fn check_liveness(world: &World, began: Duration, last_error: &str) -> Checked {
-    if cluster::time_since_faults(world).min(world.now() - began) < RECOVERY {
-        return Ok(());
-    }
-    let message =
-        format!("expected a response within {RECOVERY:?} without faults, got {last_error}");
-    Err(Violation::new("liveness", message))
-}
-
-/// Returns the wall clocks of the healthy nodes, in nanoseconds.
-pub(super) fn clocks(world: &World) -> Vec<u64> {
-    let clock = |node| world.clock(node, |clock, now| clock.wall(now).as_nanos());
-    cluster::healthy_nodes(world)
-        .into_iter()
-        .map(clock)
-        .collect()
 }

@@ -3,6 +3,7 @@
 //! Both lanes compare it with an independent model. The fast lane runs one replica's state machine on a disk. The full
 //! lane uses full nodes, over the TigerBeetle protocol and HTTP.
 
+mod client;
 #[doc(hidden)]
 pub mod full;
 mod mock_server;

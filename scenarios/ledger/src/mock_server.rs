@@ -1,7 +1,7 @@
 //! A TigerBeetle server on loopback that responds from the model, but unreliably. It checks the service's own [`Client`].
 
 use super::{
-    full::Checked,
+    client::Checked,
     session::{
         CLUSTER, EVICTION, EVICTION_REASON, REPLY, REPLY_COMMIT, REPLY_CONTEXT,
         REPLY_REQUEST_CHECKSUM, REQUEST, REQUEST_CLIENT, REQUEST_NUMBER, REQUEST_OPERATION,

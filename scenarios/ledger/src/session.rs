@@ -1,6 +1,6 @@
 //! A client of TigerBeetle's protocol that checks every header, and can send invalid frames.
 
-use super::full::{Checked, check_liveness};
+use super::client::{Checked, check_liveness};
 use holdfast_harness::cluster::name;
 use holdfast_host::{Host, Stream};
 use holdfast_ledger_fast_lane::{

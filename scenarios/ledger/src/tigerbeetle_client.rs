@@ -1,7 +1,7 @@
 //! A TigerBeetle client, which checks every response against the model of its own accounts.
 
 use super::{
-    full::{Checked, clocks, settings},
+    client::{Checked, clocks, settings},
     session::{CLUSTER, PORT, Session, TIMEOUT},
 };
 use holdfast_harness::cluster::name;

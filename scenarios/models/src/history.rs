@@ -1,19 +1,12 @@
 //! The history of client operations, and its checks.
 
-use super::{
-    files::{fault, file},
-    workload::{MODEL, draw, lock},
-};
+use super::files::{fault, file};
 use holdfast_flags::bucket::{Algorithm, bucket};
 use holdfast_harness::client::TestClient;
-use holdfast_inference::{
-    Parameter, Reply,
-    rest::{read_examples, read_reply},
-};
-use holdfast_models::{Repeated, api::Logged};
+use holdfast_inference::{Parameter, Reply, rest::read_examples};
+use holdfast_models::api::Logged;
 use holdfast_tensor::Tensor;
 use holdfast_worker::machine::mismatch;
-use http::Method;
 use serde_json::json;
 use sha2::{Digest, Sha256};
 use std::{
@@ -22,8 +15,7 @@ use std::{
     sync::Mutex,
 };
 
-/// The number of predictions that are replayed at the end.
-const REPEATED: usize = 10;
+pub(super) const MODEL: &str = "m";
 
 /// The expected routing of requests to versions.
 #[derive(Clone, Debug, Default)]
@@ -67,6 +59,10 @@ pub(super) struct History {
     pub seen: Vec<Seen>,
     /// Error messages reporting that a node is missing a file.
     pub without_file: Vec<String>,
+}
+
+pub(super) fn lock(history: &Mutex<History>) -> std::sync::MutexGuard<'_, History> {
+    history.lock().expect("no panic under this lock")
 }
 
 impl Seen {
@@ -220,78 +216,4 @@ impl History {
 
 fn differs<T: PartialEq + Debug>(field: &str, expected: &T, got: &T) -> Option<String> {
     (expected != got).then(|| format!("{field}: {}", mismatch(expected, got)))
-}
-
-/// Waits until a node serves the latest revision to requests without a minimum revision.
-async fn await_last_revision(
-    client: &mut TestClient,
-    history: &Mutex<History>,
-    node: usize,
-) -> Option<()> {
-    let last = *lock(history).routes.last_key_value()?.0;
-    loop {
-        let request = Inference {
-            version: String::new(),
-            min_revision: 0,
-            ..draw(client, history, "last".to_owned())
-        };
-        if request.is_valid() {
-            let response = client.insist(Some(node), &request.call()).await?;
-            let seen = Seen::of(request, read_reply(&response, None).expect("it is a reply"));
-            lock(history).check(client, &seen)?;
-            if seen.revision == last {
-                return Some(());
-            }
-        }
-        client.check(client.is_early(), "liveness", || {
-            format!(
-                "expected node-{} to serve revision {last}, got an earlier one",
-                node + 1
-            )
-        })?;
-        client.pause(500).await;
-    }
-}
-
-/// Checks all replies and the log, and that each node reaches the latest revision.
-pub(super) async fn audit(client: &mut TestClient, history: &Mutex<History>) -> Option<()> {
-    lock(history).check_all(client)?;
-    let log = client
-        .send(
-            None,
-            Method::GET,
-            &format!("/v1/models/{MODEL}/predictions?last=1000"),
-            String::new(),
-        )
-        .await?;
-    let log: Logged = serde_json::from_slice(&log).expect("it is a log");
-    lock(history).check_log(client, &log)?;
-    let retained = lock(history).routes.last_key_value()?.1.versions.clone();
-    for entry in log
-        .items
-        .iter()
-        .filter(|entry| retained.contains(&entry.version))
-        .step_by(log.items.len() / REPEATED + 1)
-    {
-        let response = client
-            .send(
-                None,
-                Method::GET,
-                &format!("/v1/models/{MODEL}/predictions/{}/repeat", entry.id),
-                String::new(),
-            )
-            .await?;
-        let again: Repeated = serde_json::from_slice(&response).expect("it is a repetition");
-        client.check(again.is_identical, "same-bytes", || {
-            format!(
-                "expected a replay of prediction {} to be identical, got {again:?}",
-                entry.id
-            )
-        })?;
-        client.world.mark("repeated");
-    }
-    for node in 0..client.clients.len() {
-        await_last_revision(client, history, node).await?;
-    }
-    Some(())
 }

@@ -1,6 +1,7 @@
 //! `models`: versions are switched under load while nodes fail. Every reply reports the single version that computed
 //! it, a replay returns the same bytes, and each request gets one response.
 
+mod audit;
 mod files;
 mod history;
 mod workload;
@@ -201,7 +202,7 @@ pub async fn work(world: World) -> u64 {
     let own = world.clone();
     let checker = world.client("checker", move |host| async move {
         let mut client = TestClient::new(own, host, PROGRAMS + 1);
-        history::audit(&mut client, &history).await;
+        audit::run(&mut client, &history).await;
         client.requests
     });
     requests + checker.await.unwrap_or(0)

@@ -2,7 +2,7 @@
 
 use super::{
     files::{FEATURES, PICKS, SPLIT, file},
-    history::{History, Inference, Routes, Seen},
+    history::{History, Inference, MODEL, Routes, Seen, lock},
 };
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -22,13 +22,8 @@ use http::{HeaderName, Method, header::CONTENT_TYPE};
 use serde_json::{Value, json};
 use std::{sync::Mutex, time::Duration};
 
-pub(super) const MODEL: &str = "m";
 /// The maximum time that a request may wait at a node.
 const TIMEOUT: Duration = Duration::from_secs(2);
-
-pub(super) fn lock(history: &Mutex<History>) -> std::sync::MutexGuard<'_, History> {
-    history.lock().expect("no panic under this lock")
-}
 
 /// Makes changes sequentially, retrying each until its outcome is known, and tracks the expected routes.
 pub(super) struct Operator<'a> {

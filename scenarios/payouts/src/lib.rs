@@ -183,8 +183,8 @@ fn configure(config: &mut EngineConfig) {
     config.auth.keys = (0..=LIMITED_USER).map(auth_key).collect();
     config.ledger.enabled = true;
     config.payouts.enabled = true;
-    config.payouts.outbox = Some(format!("{}/out", server::URL));
-    config.payouts.inbox = Some(format!("{}/in", server::URL));
+    config.payouts.outbox = Some(format!("{}/out", webdav::URL));
+    config.payouts.inbox = Some(format!("{}/in", webdav::URL));
     config.payouts.user = Some(server::USER.to_owned());
     config.payouts.password = serde_json::from_value(server::PASSWORD.into()).expect("a string");
 }

@@ -21,7 +21,6 @@ use std::{
     time::Duration,
 };
 
-pub(super) const URL: &str = "http://bank:80";
 pub(super) const WEBHOOK_KEY: &[u8] = b"a key that signs the webhooks";
 pub(super) const USER: &str = "treasury";
 pub(super) const PASSWORD: &str = "pass:word";

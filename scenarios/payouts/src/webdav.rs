@@ -2,11 +2,11 @@
 //!
 //! They reject a missing parent, a `Depth` other than 1, a relative `Destination`, and overwriting with `Overwrite: F`.
 
-use super::server::URL;
 use bytes::Bytes;
 use http::{StatusCode, Uri, request::Parts};
 use std::collections::{BTreeMap, BTreeSet};
 
+pub(super) const URL: &str = "http://bank:80";
 /// A directory in the inbox, which the service must ignore.
 pub(super) const SUBDIRECTORY: &str = "/in/archive";
 /// The statuses with which servers reject the renaming of a missing file.

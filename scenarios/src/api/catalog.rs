@@ -162,6 +162,17 @@ impl Endpoint {
         }
     }
 
+    /// Returns the relative frequency of the operation. Changes are more frequent than reads, and deletions less so.
+    pub fn weight(&self, profile: &Profile) -> usize {
+        let default = match self.operation.method.as_str() {
+            "GET" => 6,
+            "DELETE" => 4,
+            _ => 10,
+        };
+        let weight = profile.weights.get(self.operation.id);
+        weight.copied().unwrap_or(default)
+    }
+
     pub fn id(&self) -> &'static str {
         self.operation.id
     }

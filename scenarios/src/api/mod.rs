@@ -168,7 +168,7 @@ fn select_operations(catalog: &Catalog, rng: &mut SeededRng) -> Vec<&'static str
         }
         ids.push(id);
         if operations.is_empty() || rng.chance(share) {
-            let weight = catalog.profile(endpoint).weight(endpoint);
+            let weight = endpoint.weight(catalog.profile(endpoint));
             operations.extend(std::iter::repeat_n(id, weight));
         }
     }

@@ -5,7 +5,6 @@
 //! A request is written as `METHOD target body`. In requests, bodies and values, `${key}` stands for a value of that
 //! [key](Profile::values), `${unique}` for a number that no other step uses, and `${now}` and `${today}` for the time.
 
-use super::catalog::Endpoint;
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -63,7 +62,7 @@ pub(super) struct Profile {
     /// The operations that only send their examples.
     pub examples_only: Names,
     /// The relative frequencies of operations, where they differ from the default.
-    weights: BTreeMap<String, usize>,
+    pub weights: BTreeMap<String, usize>,
     /// The response fields that depend on the node or on the time. No comparison includes them.
     pub volatile: Names,
     /// The response fields that background tasks change. Only simultaneous responses are compared in them.
@@ -112,16 +111,5 @@ impl Profile {
         let found = PROFILES.iter().find(|(name, _)| *name == service);
         let text = found.map_or("", |(_, text)| text);
         toml::from_str(text).unwrap_or_else(|error| panic!("invalid profile `{service}`: {error}"))
-    }
-
-    /// Returns the relative frequency of an operation. Changes are more frequent than reads, and deletions less so.
-    pub fn weight(&self, endpoint: &Endpoint) -> usize {
-        let default = match endpoint.operation.method.as_str() {
-            "GET" => 6,
-            "DELETE" => 4,
-            _ => 10,
-        };
-        let weight = self.weights.get(endpoint.operation.id);
-        weight.copied().unwrap_or(default)
     }
 }

@@ -4,6 +4,8 @@
 //! Endpoints are numbered nodes first, then clients. Every directed link has its own random counters, so links are
 //! independent. The caller assigns fault ids: overlapping faults compose, and healing one leaves the others in place.
 
+pub use crate::plan::fault::Disturbance;
+
 use crate::{
     draw::{Domain, SeededRng, exponential, unit},
     plan::{NetworkProfile, PacketOrder},
@@ -21,54 +23,6 @@ pub const RETRANSMIT_NS: u64 = 200_000_000;
 
 /// Maximum number of consecutive losses of the same stream data.
 const RETRANSMISSIONS: u32 = 6;
-
-/// A network fault, with its targets resolved to endpoints.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Disturbance {
-    /// Nodes inside and outside `side` cannot communicate. Unlisted clients reach both sides, as is common in real
-    /// clusters, so a deposed leader still receives requests.
-    Partition {
-        /// One side.
-        side: Vec<u32>,
-    },
-    /// The same, except that `bridge` reaches both sides.
-    Bridge {
-        /// One side.
-        side: Vec<u32>,
-        /// The node that reaches both sides.
-        bridge: u32,
-    },
-    /// These endpoints cannot communicate with any other endpoint, including clients and each other.
-    Isolate {
-        /// The isolated endpoints.
-        endpoints: Vec<u32>,
-    },
-    /// Packets from `from` to `to` are dropped; the other direction works.
-    OneWay {
-        /// Senders.
-        from: Vec<u32>,
-        /// Receivers.
-        to: Vec<u32>,
-    },
-    /// Packets from `from` to `to` are held, then all delivered at once.
-    Hold {
-        /// Senders.
-        from: Vec<u32>,
-        /// Receivers.
-        to: Vec<u32>,
-        /// The time at which they are released.
-        until: u64,
-    },
-    /// Packets from `from` to `to` are lost with this probability, in addition to the profile's loss.
-    Loss {
-        /// Senders.
-        from: Vec<u32>,
-        /// Receivers.
-        to: Vec<u32>,
-        /// In `0..=1`.
-        probability: f64,
-    },
-}
 
 /// The outcome of sending a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,7 +1,6 @@
 //! Describes faults briefly, for the timeline.
 
-use super::{Loss, Strike};
-use crate::link::Disturbance;
+use super::{Loss, Strike, fault::Disturbance};
 
 /// Names nodes and clients by their numbers.
 #[cfg(feature = "engine")]

@@ -1,9 +1,6 @@
 //! Individual faults: their kinds and targets, and their resolution to nodes once the leader is known.
 
-use crate::{
-    draw::{Domain, SeededRng},
-    link::Disturbance,
-};
+use crate::draw::{Domain, SeededRng};
 use serde::{Deserialize, Serialize};
 
 /// The target of a fault. It is resolved to nodes when the fault begins.
@@ -241,6 +238,54 @@ pub enum Strike {
         nodes: Vec<u32>,
         /// Parts per million.
         drift_ppm: i32,
+    },
+}
+
+/// A network fault, with its targets resolved to endpoints.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Disturbance {
+    /// Nodes inside and outside `side` cannot communicate. Unlisted clients reach both sides, as is common in real
+    /// clusters, so a deposed leader still receives requests.
+    Partition {
+        /// One side.
+        side: Vec<u32>,
+    },
+    /// The same, except that `bridge` reaches both sides.
+    Bridge {
+        /// One side.
+        side: Vec<u32>,
+        /// The node that reaches both sides.
+        bridge: u32,
+    },
+    /// These endpoints cannot communicate with any other endpoint, including clients and each other.
+    Isolate {
+        /// The isolated endpoints.
+        endpoints: Vec<u32>,
+    },
+    /// Packets from `from` to `to` are dropped; the other direction works.
+    OneWay {
+        /// Senders.
+        from: Vec<u32>,
+        /// Receivers.
+        to: Vec<u32>,
+    },
+    /// Packets from `from` to `to` are held, then all delivered at once.
+    Hold {
+        /// Senders.
+        from: Vec<u32>,
+        /// Receivers.
+        to: Vec<u32>,
+        /// The time at which they are released.
+        until: u64,
+    },
+    /// Packets from `from` to `to` are lost with this probability, in addition to the profile's loss.
+    Loss {
+        /// Senders.
+        from: Vec<u32>,
+        /// Receivers.
+        to: Vec<u32>,
+        /// In `0..=1`.
+        probability: f64,
     },
 }
 

@@ -9,7 +9,7 @@ mod check;
 pub(crate) mod display;
 mod draw;
 mod event;
-mod fault;
+pub(crate) mod fault;
 mod menu;
 mod partition;
 mod profile;

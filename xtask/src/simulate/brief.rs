@@ -31,7 +31,14 @@ const FINDS: usize = 8;
 
 /// A short summary of a run: the scenarios, faults and checks, the report to open, and suggested next commands.
 #[derive(Debug)]
-pub struct Brief<'a>(pub(super) &'a Outcome);
+pub struct Brief<'a>(&'a Outcome);
+
+impl Outcome {
+    /// Returns the short summary, which still shows problems in full.
+    pub fn brief(&self) -> Brief<'_> {
+        Brief(self)
+    }
+}
 
 impl fmt::Display for Brief<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

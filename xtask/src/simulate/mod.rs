@@ -7,6 +7,7 @@
 mod brief;
 mod coverage;
 pub(crate) mod file;
+mod finish;
 mod hunt;
 mod junit;
 pub mod merge;
@@ -20,10 +21,11 @@ mod stages;
 
 pub use brief::Brief;
 pub use hunt::{Hunt, sample};
-pub use outcome::{Broken, Determinism, Divergence, Outcome, Page, RunDirectory, Unreached};
+pub use outcome::{
+    Broken, Determinism, Divergence, Outcome, Page, RunDirectory, Smaller, Unreached,
+};
 pub use search::Search;
 pub use shard::Shard;
-pub use shrink::Smaller;
 
 use crate::build::{self, Build, CORE, Level};
 use crate::changes::Changes;

@@ -3,9 +3,9 @@
 use super::outcome::{Outcome, RunDirectory};
 use super::{Arguments, Target, known, reproduce};
 use crate::XtaskError;
-use crate::worker::{AfterFailure, Job, Order, Worker};
+use crate::worker::{AfterFailure, Job, Order, Worker, read_timeline, timeline_file};
 use holdfast_record::worker::ScenarioInfo;
-use holdfast_record::{SeedRecord, Timeline, text::decode};
+use holdfast_record::{SeedRecord, text::decode};
 use std::path::Path;
 use std::time::Instant;
 
@@ -147,22 +147,4 @@ pub(super) fn scenario_of(plan: &Path) -> Result<String, XtaskError> {
     name.map(String::from).ok_or_else(|| {
         problem("has no \"scenario\" field: specify the scenario on the command line".into())
     })
-}
-
-/// Creates a temporary file for a worker's timeline. It is deleted on drop.
-pub(super) fn timeline_file() -> Result<tempfile::NamedTempFile, XtaskError> {
-    tempfile::NamedTempFile::new().map_err(XtaskError::io("create a temporary file"))
-}
-
-/// Reads the timeline that a worker wrote; `None` if it died before it wrote one.
-pub(super) fn read_timeline(path: &Path) -> Result<Option<Timeline>, XtaskError> {
-    let bytes = std::fs::read(path).map_err(XtaskError::io("read a timeline"))?;
-    if bytes.is_empty() {
-        return Ok(None);
-    }
-    let timeline = serde_json::from_slice(&bytes).map_err(|e| XtaskError::Io {
-        operation: "parse a timeline".into(),
-        source: e.into(),
-    })?;
-    Ok(Some(timeline))
 }

@@ -1,20 +1,16 @@
 //! The result of a simulation: its report files, JSON document and text output.
 
-use super::brief::Brief;
-use super::shrink::{Smaller, smaller};
 use super::{Search, Target, coverage, reproduce};
 use crate::XtaskError;
-use crate::worker::{Cause, Source, Worker};
 use holdfast_record::coverage::{Gaps, Inventory};
 use holdfast_record::{Lane, SeedRecord, Timeline};
 use holdfast_reports::html;
-use holdfast_reports::summary::{self, Summary};
+use holdfast_reports::summary::Summary;
 use holdfast_reports::table::grouped;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 /// The number of failing seeds printed per property. The JSON document lists all of them.
 const MAX_PRINTED_SEEDS: usize = 3;
@@ -99,10 +95,25 @@ pub struct Outcome {
     #[serde(default)]
     pub(super) inventory: Inventory,
     #[serde(skip)]
-    records: Vec<SeedRecord>,
+    pub(super) records: Vec<SeedRecord>,
     /// The scenarios and lanes that ran, in order.
     #[serde(skip)]
     targets: Vec<Target>,
+}
+
+/// A shrunk run. Pairs of numbers are before and after shrinking.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Smaller {
+    /// The number of faults.
+    pub faults: (usize, usize),
+    /// The number of client calls.
+    pub calls: (usize, usize),
+    /// The events of the run, one line each.
+    pub story: Vec<String>,
+    /// The path of the run's HTML report, relative to the workspace root.
+    pub page: PathBuf,
+    /// The command that reproduces the run.
+    pub reproduce: String,
 }
 
 /// A seed that violated a property.
@@ -264,51 +275,6 @@ impl Outcome {
         first.max_by_key(|r| (kinds(r), std::cmp::Reverse(r.seed)))
     }
 
-    /// Shrinks the first failure of a scenario and lane.
-    pub(super) fn shrink_first_failure(
-        &mut self,
-        worker: &Worker,
-        target: &Target,
-        plan: Option<&Path>,
-    ) -> Result<(), XtaskError> {
-        let matches_target = |broken: &&Broken| target.holds(&broken.scenario, broken.lane);
-        let Some(first) = self
-            .failures
-            .iter()
-            .filter(matches_target)
-            .min_by_key(|b| b.seed)
-        else {
-            return Ok(());
-        };
-        let scenario = first.scenario.clone();
-        let lane = first.lane;
-        let seed = first.seed;
-        let cause = Cause {
-            scenario,
-            lane,
-            mutant: self.mutant.clone(),
-            source: match plan {
-                Some(plan) => Source::Plan(plan.to_owned()),
-                None => Source::Seed(seed),
-            },
-        };
-        let name = format!("{}-{lane}-smaller", cause.scenario);
-        let smaller = smaller(worker, &cause, &name, self)?;
-        if smaller.is_none() {
-            eprintln!(
-                "cannot shrink {} {lane} seed {seed}: it has no fault plan, or its worker crashes",
-                cause.scenario
-            );
-        }
-        let mut failures = self.failures.iter_mut();
-        let this = |b: &&mut Broken| target.holds(&b.scenario, b.lane) && b.seed == seed;
-        failures
-            .find(this)
-            .expect("the failure is recorded")
-            .smaller = smaller;
-        Ok(())
-    }
-
     /// Writes a seed's HTML report and plan. Does nothing without a timeline, which a crashed worker does not write.
     pub(super) fn write_page(
         &mut self,
@@ -344,40 +310,10 @@ impl Outcome {
         });
         Ok(())
     }
-
-    /// Aggregates the results, and writes the records and the summary.
-    pub(super) fn finish(mut self, elapsed: Duration) -> Result<Self, XtaskError> {
-        self.seconds = elapsed.as_secs_f64();
-        self.summary = summary::aggregate(&self.records)?;
-        let has_full_lane = self.records.iter().any(|record| record.lane == Lane::Full);
-        if has_full_lane && !self.inventory.operations.is_empty() {
-            let gaps = self.gaps.insert(self.inventory.gaps(&self.records));
-            self.folder
-                .write(COVERAGE, coverage::lists(gaps).as_bytes())?;
-        }
-        let diverged = self.determinism.iter().any(|d| !d.divergences.is_empty());
-        let missing = self.unreached.iter().any(|mark| mark.required);
-        self.passed = self.failures.is_empty() && !diverged && !missing;
-        let lines = self
-            .records
-            .iter()
-            .map(|record| serde_json::to_string(record).expect("records have string keys") + "\n");
-        let lines: String = lines.collect();
-        self.folder.write("records.jsonl", lines.as_bytes())?;
-        let parquet = self.folder.path("records.parquet");
-        holdfast_reports::frame::write_parquet(&self.records, &parquet)?;
-        let summary = crate::json(&self) + "\n";
-        self.folder.write("summary.json", summary.as_bytes())?;
-        let junit = super::junit::xml(&self).map_err(XtaskError::io("write JUnit XML"))?;
-        self.folder.write("junit.xml", &junit)?;
-        let overview = super::brief::overview(&self);
-        self.folder.write(OVERVIEW, overview.as_bytes())?;
-        Ok(self)
-    }
 }
 
 /// The file name of the HTML overview.
-const OVERVIEW: &str = "index.html";
+pub(super) const OVERVIEW: &str = "index.html";
 /// The file name of the list of everything that never ran.
 pub(super) const COVERAGE: &str = "coverage.txt";
 
@@ -419,11 +355,6 @@ impl fmt::Display for Outcome {
 }
 
 impl Outcome {
-    /// Returns the short summary, which still shows problems in full.
-    pub fn brief(&self) -> Brief<'_> {
-        Brief(self)
-    }
-
     /// Returns the path of the HTML overview, relative to the workspace root.
     pub fn overview(&self) -> PathBuf {
         self.folder.relative().join(OVERVIEW)
@@ -561,5 +492,25 @@ impl fmt::Display for Broken {
             Some(smaller) => write!(f, "\n{smaller}"),
             None => Ok(()),
         }
+    }
+}
+
+impl fmt::Display for Smaller {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let faults = self.faults;
+        let calls = self.calls;
+        writeln!(
+            f,
+            "  shrunk to {} of {} faults and {} of {} calls:",
+            faults.1, faults.0, calls.1, calls.0
+        )?;
+        for line in &self.story {
+            writeln!(f, "  | {line}")?;
+        }
+        writeln!(f, "  reproduce the shrunk run: {}", self.reproduce)?;
+        write!(
+            f,
+            "  to add a regression test, copy that plan to scenarios/regressions; `cargo xtask test` runs it"
+        )
     }
 }

@@ -1,33 +1,63 @@
 //! Shrinks a failed run to a minimal one that violates the same property, and describes it in a few lines.
 
-use super::one::{read_timeline, timeline_file};
-use super::outcome::Outcome;
+use super::Target;
+use super::outcome::{Broken, Outcome, Smaller};
 use crate::XtaskError;
-use crate::worker::{Cause, Worker};
+use crate::worker::{Cause, Source, Worker, read_timeline, timeline_file};
 use holdfast_record::TimelineEvent;
 use holdfast_reports::story::{story, turning};
-use serde::{Deserialize, Serialize};
-use std::fmt;
-use std::path::PathBuf;
+use std::path::Path;
 
-/// A shrunk run. Pairs of numbers are before and after shrinking.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Smaller {
-    /// The number of faults.
-    pub faults: (usize, usize),
-    /// The number of client calls.
-    pub calls: (usize, usize),
-    /// The events of the run, one line each.
-    pub story: Vec<String>,
-    /// The path of the run's HTML report, relative to the workspace root.
-    pub page: PathBuf,
-    /// The command that reproduces the run.
-    pub reproduce: String,
+impl Outcome {
+    /// Shrinks the first failure of a scenario and lane.
+    pub(super) fn shrink_first_failure(
+        &mut self,
+        worker: &Worker,
+        target: &Target,
+        plan: Option<&Path>,
+    ) -> Result<(), XtaskError> {
+        let matches_target = |broken: &&Broken| target.holds(&broken.scenario, broken.lane);
+        let Some(first) = self
+            .failures
+            .iter()
+            .filter(matches_target)
+            .min_by_key(|b| b.seed)
+        else {
+            return Ok(());
+        };
+        let scenario = first.scenario.clone();
+        let lane = first.lane;
+        let seed = first.seed;
+        let cause = Cause {
+            scenario,
+            lane,
+            mutant: self.mutant.clone(),
+            source: match plan {
+                Some(plan) => Source::Plan(plan.to_owned()),
+                None => Source::Seed(seed),
+            },
+        };
+        let name = format!("{}-{lane}-smaller", cause.scenario);
+        let smaller = smaller(worker, &cause, &name, self)?;
+        if smaller.is_none() {
+            eprintln!(
+                "cannot shrink {} {lane} seed {seed}: it has no fault plan, or its worker crashes",
+                cause.scenario
+            );
+        }
+        let mut failures = self.failures.iter_mut();
+        let this = |b: &&mut Broken| target.holds(&b.scenario, b.lane) && b.seed == seed;
+        failures
+            .find(this)
+            .expect("the failure is recorded")
+            .smaller = smaller;
+        Ok(())
+    }
 }
 
 /// Shrinks a failed run and writes the HTML report of the result as `name`. Returns `None` if the run has no plan or
 /// cannot be shrunk.
-pub(super) fn smaller(
+fn smaller(
     worker: &Worker,
     cause: &Cause,
     name: &str,
@@ -67,24 +97,4 @@ pub(super) fn smaller(
         page: page.page.clone(),
         reproduce,
     }))
-}
-
-impl fmt::Display for Smaller {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let faults = self.faults;
-        let calls = self.calls;
-        writeln!(
-            f,
-            "  shrunk to {} of {} faults and {} of {} calls:",
-            faults.1, faults.0, calls.1, calls.0
-        )?;
-        for line in &self.story {
-            writeln!(f, "  | {line}")?;
-        }
-        writeln!(f, "  reproduce the shrunk run: {}", self.reproduce)?;
-        write!(
-            f,
-            "  to add a regression test, copy that plan to scenarios/regressions; `cargo xtask test` runs it"
-        )
-    }
 }

@@ -1,6 +1,6 @@
 //! A cluster of three member processes, with their CPU and memory usage.
 
-use crate::{limit::Limit, load, measure::Result};
+use crate::{client, limit::Limit, measure::Result};
 use holdfast_fixtures::free_ports;
 use holdfast_host::Host;
 use holdfast_http::grpc::Channel;
@@ -146,7 +146,7 @@ impl Cluster {
 
     async fn probe(&self) -> Result<()> {
         for channel in self.connect(MEMBERS).await? {
-            let put = load::put(&channel, "ready".into(), "yes".into());
+            let put = client::put(&channel, "ready".into(), "yes".into());
             tokio::time::timeout(Duration::from_secs(2), put).await??;
         }
         Ok(())

@@ -2,8 +2,9 @@
 
 use crate::{
     Figure, Options,
+    client::{self, put_request, send},
     cluster::Cluster,
-    load::{self, CONNECTIONS, VALUE, send},
+    load::{self, CONNECTIONS, VALUE},
     measure::{Result, percentile},
 };
 use bytes::Bytes;
@@ -56,7 +57,7 @@ async fn write_history(channels: &[Channel], options: &Options) -> Result<()> {
         tasks.spawn(async move {
             for first in (writer * batch..old + keys).step_by(writers * batch) {
                 let key = |number| format!("/bench/history/{:08}", number % keys).into();
-                let put = |number| load::put_request(key(number), value.clone()).into();
+                let put = |number| put_request(key(number), value.clone()).into();
                 let success = (first..first + batch).map(put).collect();
                 write(
                     &channel,
@@ -101,7 +102,7 @@ pub async fn round(cluster: &Cluster, time: Duration, options: &Options) -> Resu
 
 /// Compacts all history. If `freed` is given, also waits until 90% of that many megabytes are freed on disk.
 async fn compact(cluster: &Cluster, channel: &Channel, freed: Option<f64>) -> Result<Duration> {
-    let last = load::put(channel, "last".into(), Bytes::new()).await?;
+    let last = client::put(channel, "last".into(), Bytes::new()).await?;
     let request = CompactionRequest {
         revision: last.header.ok_or("the response has no header")?.revision,
         physical: true,

@@ -3,9 +3,10 @@
 
 use crate::{
     Figure, Options,
+    client::{put_request, send},
     cluster::Cluster,
     compaction::{self, settle, write},
-    load::{self, CONNECTIONS, milliseconds, send},
+    load::{CONNECTIONS, milliseconds},
     measure::{Result, percentile},
 };
 use bytes::Bytes;
@@ -75,7 +76,7 @@ async fn rewrite(channel: &Channel, keys: u64, bytes: &mut u64) -> Box<dyn Error
 }
 
 fn puts(numbers: impl Iterator<Item = u64>) -> TxnRequest {
-    let put = |number| load::put_request(key(number), value(number)).into();
+    let put = |number| put_request(key(number), value(number)).into();
     TxnRequest {
         success: numbers.map(put).collect(),
         ..TxnRequest::default()

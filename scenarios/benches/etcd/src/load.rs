@@ -2,11 +2,12 @@
 
 use crate::{
     Figure,
+    client::{put, send},
     cluster::Cluster,
     measure::{Result, cpu_seconds, percentile},
 };
 use bytes::Bytes;
-use holdfast_etcd::{Call, Message, Method, messages::*};
+use holdfast_etcd::{Call, messages::*};
 use holdfast_http::grpc::Channel;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
@@ -18,27 +19,6 @@ const WRITERS: usize = 256;
 const READERS: usize = 64;
 /// A prime stride that visits all keys in a scattered order.
 const STRIDE: usize = 7919;
-
-pub async fn send<Q: Message, A: Message + Default>(
-    channel: &Channel,
-    call: Call<Q, A>,
-    request: Q,
-) -> Result<A> {
-    let response = channel.call(call.method.path(), &request.encode_to_vec());
-    Ok(A::decode(response.await?)?)
-}
-
-pub fn put_request(key: Bytes, value: Bytes) -> PutRequest {
-    PutRequest {
-        key,
-        value,
-        ..PutRequest::default()
-    }
-}
-
-pub async fn put(channel: &Channel, key: Bytes, value: Bytes) -> Result<PutResponse> {
-    send(channel, Call::PUT, put_request(key, value)).await
-}
 
 pub fn key(number: usize) -> Bytes {
     format!("/bench/key/{:08}", number * STRIDE % KEYS).into()

@@ -6,6 +6,7 @@
     reason = "it measures real processes in real time"
 )]
 
+mod client;
 mod cluster;
 mod compaction;
 mod large;

@@ -4,7 +4,7 @@
 mod bucket;
 mod reader;
 
-use crate::full::execute;
+use crate::client::execute;
 use bucket::Bucket;
 use holdfast_columns::{api::ChangeReply, publish::Mutant};
 use holdfast_harness::{

@@ -6,10 +6,12 @@ mod foreign;
 
 pub(super) use flagd::{UNKNOWN_VARIANT, edit, invalid};
 
-use super::model::{Format, values::members};
+use super::model::{Format, sets::Content, values::members};
 use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 
+/// The entry of [`Content::reformatted`] for a file that is sent as YAML.
+pub(super) const YAML: &str = "(YAML)";
 /// The names of all flags. A flag depends only on earlier ones.
 pub(super) const FLAGS: [&str; 6] = [
     "banner",
@@ -95,6 +97,15 @@ pub(super) fn irregular_context(rng: &mut SeededRng) -> Value {
         context["age"] = json!(rng.pick(&["18", "9", "old"]));
     }
     context
+}
+
+/// Returns the text in which a file is sent.
+pub(super) fn definition(content: &Content) -> String {
+    if content.reformatted.contains(YAML) {
+        yaml(&content.file, 0)
+    } else {
+        content.file.to_string()
+    }
 }
 
 /// Writes objects as YAML block mappings, and other values in flow style.

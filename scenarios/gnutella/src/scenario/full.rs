@@ -3,30 +3,18 @@
 //! A completed download must have the correct content, even after a power cut, and every node must eventually get every
 //! file.
 
-use super::{NAME, sources};
-use holdfast_gnutella_service::{
-    DownloadState, Gnutella, GnutellaSection, Mutant, Role, Settings, Sha1, SourceState,
+use super::{
+    NAME, sources,
+    stage::{CHUNK_BYTES, FILES, File, PAUSE, Stage},
 };
-use holdfast_harness::{
-    FullLane, cluster,
-    corruption::{self, LocalFiles},
-    events::EventMenu,
-};
-use holdfast_host::{Host, write_durably};
+use holdfast_gnutella_service::Mutant;
+use holdfast_harness::{FullLane, cluster, corruption, events::EventMenu};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
     plan::{FaultPlan, Menu, Recipe},
 };
-use sha1::Digest;
-use std::{
-    collections::BTreeMap,
-    io,
-    net::{Ipv4Addr, SocketAddrV4},
-    path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 pub(super) const MARKS: &[&str] = &[
     "changed-file-refused",
@@ -37,39 +25,7 @@ pub(super) const MARKS: &[&str] = &[
     "resumed",
 ];
 
-pub(super) const PORT: u16 = 6346;
 const SECOND: u64 = 1_000_000_000;
-const ULTRAPEERS: u32 = 2;
-/// The last file is available only from a source that ignores `Range`.
-const FILES: usize = 5;
-const CHUNK_BYTES: u64 = 4 << 10;
-const PAUSE: Duration = Duration::from_millis(500);
-
-pub(super) struct File {
-    pub name: String,
-    pub bytes: Vec<u8>,
-    pub hash: Sha1,
-}
-
-impl File {
-    pub fn new(name: String, length: u64, rng: &mut SeededRng) -> File {
-        let bytes: Vec<u8> = (0..length).map(|_| rng.bits() as u8).collect();
-        File {
-            name,
-            hash: Sha1(sha1::Sha1::digest(&bytes).into()),
-            bytes,
-        }
-    }
-}
-
-/// The state shared by all processes of a run.
-pub(super) struct Stage {
-    pub world: World,
-    pub files: Vec<File>,
-    mutant: Option<Mutant>,
-    /// The path of each download that a node has reported as done.
-    done: Mutex<BTreeMap<(u32, usize), PathBuf>>,
-}
 
 pub(super) static FULL: FullLane = FullLane {
     name: NAME,
@@ -106,12 +62,7 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         )
     };
     let files = (0..FILES).map(file).collect();
-    let stage = Arc::new(Stage {
-        world: world.clone(),
-        files,
-        mutant,
-        done: Mutex::default(),
-    });
+    let stage = Arc::new(Stage::new(world.clone(), files, mutant));
     for node in 0..plan.nodes {
         let stage = stage.clone();
         // A process exits when its disk fails, and is restarted.
@@ -138,182 +89,4 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         world.sleep(PAUSE).await;
     }
     stage.done().len() as u64
-}
-
-impl LocalFiles for Stage {
-    fn is_checked(&self, path: &Path) -> bool {
-        // A finished download belongs to the user, as the shared files do.
-        path.starts_with("/gnutella") && !path.starts_with("/gnutella/downloads")
-    }
-
-    fn note_changed(&self, node: u32, path: &Path) {
-        self.done()
-            .retain(|(owner, _), done| *owner != node || done != path);
-    }
-}
-
-impl Stage {
-    fn done(&self) -> MutexGuard<'_, BTreeMap<(u32, usize), PathBuf>> {
-        self.done.lock().expect("no panic under this lock")
-    }
-
-    /// Whether a node starts with a file. Most files are on two nodes.
-    fn has_file(&self, node: u32, file: usize) -> bool {
-        let nodes = self.world.plan().nodes as usize;
-        file < FILES - 1
-            && (node as usize == nodes - 1 - file || (file > 0 && node as usize == file - 1))
-    }
-
-    fn missing_files(&self, node: u32) -> impl Iterator<Item = usize> {
-        (0..FILES).filter(move |file| !self.has_file(node, *file))
-    }
-
-    /// Writes these files to the shared directory and starts the service, as a leaf unless `configure` changes the
-    /// role.
-    pub async fn start(
-        &self,
-        host: &Host,
-        files: &[&File],
-        configure: impl FnOnce(&mut GnutellaSection),
-    ) -> io::Result<Gnutella> {
-        let files: Vec<_> = files
-            .iter()
-            .map(|file| (file.name.clone(), file.bytes.clone()))
-            .collect();
-        let written = host.blocking(move |disk| {
-            disk.create_dir(Path::new("/shared"))?;
-            files.iter().try_for_each(|(name, bytes)| {
-                write_durably(disk, Path::new("/shared"), name, bytes)
-            })
-        });
-        written.await?;
-        let mut section = GnutellaSection {
-            listen: Some(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, PORT)),
-            role: Role::Leaf,
-            peers: (0..ULTRAPEERS)
-                .map(|node| format!("{}:{PORT}", cluster::name(node)))
-                .collect(),
-            folders: vec!["/shared".into()],
-            piece_bytes: CHUNK_BYTES,
-            ..GnutellaSection::default()
-        };
-        configure(&mut section);
-        let settings = Settings {
-            mutant: self.mutant,
-            ..Settings::new(section, "/gnutella".into())
-        };
-        Gnutella::start(host, settings)
-            .await
-            .map_err(io::Error::other)
-    }
-
-    async fn live(&self, host: &Host, node: u32) -> io::Result<()> {
-        let shared: Vec<&File> = (0..FILES)
-            .filter(|file| self.has_file(node, *file))
-            .map(|file| &self.files[file])
-            .collect();
-        let configure = |section: &mut GnutellaSection| {
-            section.role = if node < ULTRAPEERS {
-                Role::Ultrapeer
-            } else {
-                Role::Leaf
-            };
-            section.firewalled = node == self.world.plan().nodes - 1;
-        };
-        let service = self.start(host, &shared, configure).await?;
-        for file in self.missing_files(node) {
-            let status = service.download_status(self.files[file].hash);
-            if let Some(path) = status.ok().and_then(|status| status.path) {
-                self.check(node, file, Path::new(&path));
-            }
-            let path = self.done().get(&(node, file)).cloned();
-            if let Some(path) = path {
-                self.check(node, file, &path);
-                self.world.mark("kept-over-a-restart");
-            } else if service
-                .download_status(self.files[file].hash)
-                .is_ok_and(|status| status.bytes > 0 && !status.state.is_over())
-            {
-                self.world.mark("resumed");
-            }
-        }
-        let mut rng = host.rng("downloads");
-        loop {
-            for file in self.missing_files(node) {
-                // Keep downloads running while faults are being injected.
-                let is_again = self.world.now() + 5 * PAUSE < self.world.horizon()
-                    && rand::Rng::random_bool(&mut rng, 0.05);
-                if is_again && self.done().remove(&(node, file)).is_some() {
-                    service
-                        .remove_download(self.files[file].hash)
-                        .await
-                        .map_err(io::Error::other)?;
-                }
-                if !self.done().contains_key(&(node, file)) {
-                    self.fetch(&service, node, file).await?;
-                }
-            }
-            host.sleep(PAUSE).await;
-        }
-    }
-
-    /// Requests a file, and verifies it if the download is complete.
-    async fn fetch(&self, service: &Gnutella, node: u32, file: usize) -> io::Result<()> {
-        let status = service
-            .download(self.files[file].hash, None)
-            .await
-            .map_err(io::Error::other)?;
-        let (DownloadState::Done, Some(path)) = (status.state, status.path) else {
-            return Ok(());
-        };
-        self.done().insert((node, file), path.clone().into());
-        self.check(node, file, Path::new(&path));
-        let firewalled = World::ip(self.world.plan().nodes - 1);
-        let is_honest = |address: &str| {
-            (0..self.world.plan().nodes)
-                .any(|node| address == format!("{}:{PORT}", World::ip(node)))
-        };
-        for source in status.sources.iter().filter(|source| source.bytes > 0) {
-            match source.state {
-                SourceState::Lied if is_honest(&source.address) => {
-                    self.world.fail(
-                        "honest-blamed",
-                        format!(
-                            "honest source {} was wrongly flagged as malicious",
-                            source.address
-                        ),
-                        Some(node),
-                    );
-                }
-                SourceState::Lied => self.world.mark("liar-named"),
-                _ if source.address == format!("{firewalled}:{PORT}") => {
-                    self.world.mark("fetched-by-push")
-                }
-                _ if source.bytes < status.bytes => self.world.mark("fetched-from-several"),
-                _ => {}
-            }
-        }
-        Ok(())
-    }
-
-    fn check(&self, node: u32, file: usize, path: &Path) {
-        let read = self.world.disk(node, |disk| disk.contents(path));
-        let File { name, bytes, .. } = &self.files[file];
-        match read {
-            Ok(read) if read == *bytes => {}
-            Ok(read) => self.world.fail(
-                "download",
-                format!(
-                    "download of {name} completed with the wrong content ({} bytes)",
-                    read.len()
-                ),
-                Some(node),
-            ),
-            Err(error) => self.world.fail(
-                "download",
-                format!("download of {name} completed, but the file cannot be read: {error}"),
-                Some(node),
-            ),
-        }
-    }
 }

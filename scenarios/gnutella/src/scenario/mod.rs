@@ -5,6 +5,7 @@
 
 mod full;
 mod sources;
+mod stage;
 
 use crate::trial;
 use holdfast_gnutella::Mutant;

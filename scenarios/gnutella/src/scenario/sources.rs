@@ -1,6 +1,6 @@
 //! Misbehaving sources. Each runs the real service to generate query hits, which point to its own HTTP server.
 
-use super::full::{File, PORT, Stage};
+use super::stage::{File, PORT, Stage};
 use holdfast_host::{Host, Stream, write_durably};
 use holdfast_sim::draw::{Domain, SeededRng};
 use std::{io, net::SocketAddr, path::Path, sync::Arc, time::Duration};

@@ -5,6 +5,7 @@
 
 mod bench;
 mod disk;
+mod fixture;
 mod journal;
 mod member;
 mod panics;

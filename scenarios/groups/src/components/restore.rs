@@ -2,9 +2,10 @@
 
 use super::{
     directory, ensure,
+    fixture::options,
     journal::Journal,
     member::{ELECTION_TIMEOUT, Member, REQUEST_TIMEOUT, cannot_start, config, empty_disk},
-    store::{options, run_tool},
+    store::run_tool,
 };
 use crate::drills::expect;
 use holdfast_harness::expect::Checked;

@@ -2,7 +2,7 @@
 
 use super::{
     CLUSTER, directory, ensure,
-    store::{Stored, open, options, state_at},
+    fixture::{Stored, open, options, state_at},
 };
 use crate::drills::{expect, violation};
 use bytes::Bytes;

@@ -1,5 +1,6 @@
 //! The simulated cluster that most full-lane scenarios share: its nodes, its fault menu and its operator.
 
+mod actions;
 mod audit;
 mod backup;
 mod convergence;
@@ -12,9 +13,9 @@ mod operator;
 mod procedures;
 mod process;
 
+pub use actions::operate;
 pub use audit::check_audit_trail;
 pub use key_rotation::{KeyRotation, NEW_KEY, OLD_KEY};
-pub use operator::operate;
 pub use procedures::Procedures;
 pub use process::SCRUB_INTERVAL;
 pub use process::{Lifecycle, Process, start_processes};

@@ -1,9 +1,6 @@
-//! The operator: performs a plan's operator actions during the faults, by the procedures in the manual.
+//! The operator, and its procedures from the manual.
 
-use super::{
-    Cluster, PEER_PORT, Phase, audit, backup, convergence, corruption, divergence, endpoints,
-    minority::Minority, name,
-};
+use super::{Cluster, PEER_PORT, endpoints, name};
 use holdfast_api::ProblemKind;
 use holdfast_client::{
     Client, ClientConfig, ClientError,
@@ -17,7 +14,6 @@ use holdfast_replica::{Consistency, MembershipError};
 use holdfast_sim::{
     check::Violation,
     full::{FaultEffect, World},
-    plan::Action,
 };
 use std::{convert::Infallible, future::pending, sync::Arc, time::Duration};
 
@@ -36,101 +32,8 @@ pub(super) struct Operator {
     pub cluster: Arc<Cluster>,
 }
 
-/// Runs the operator until the cluster has [settled](super::settle). Does nothing in a world without a cluster.
-pub async fn operate(world: &World) {
-    let cluster = world.shared::<Cluster>();
-    if !cluster.has_begun() {
-        return;
-    }
-    let outside = world.clone();
-    let operator = world.client("admin", move |host| async move {
-        let operator = Operator {
-            world: outside,
-            host,
-            cluster,
-        };
-        if let Err(violation) = operator.run().await {
-            operator.world.report(violation);
-        }
-    });
-    operator.await;
-}
-
 impl Operator {
-    async fn run(&self) -> Result<(), Violation> {
-        let world = &self.world;
-        let fork_ns = world.plan().fork.map_or(u64::MAX, |fork| fork.at_ns);
-        let mut restore_from = None;
-        let mut diverging = None;
-        let mut minority = None;
-        let mut transfers = 0;
-        for (index, event) in world.events().into_iter().enumerate() {
-            world.sleep_until(Duration::from_nanos(event.at_ns)).await;
-            if !event.action.needs_operator() {
-                continue;
-            }
-            let is_late = world.now() >= world.horizon() || event.at_ns > fork_ns;
-            let unfinished = "the run ended before the operator had finished";
-            world.note_event_effect(index, FaultEffect::Partial(unfinished.to_owned()));
-            let deferred =
-                || skipped("a later one replaced it, or the final checks were not reached");
-            let effect = match event.action {
-                Action::Diverge { .. } | Action::FaultyMember { .. } if self.nodes().len() < 3 => {
-                    skipped("it needs at least three nodes")
-                }
-                Action::Restore { node } => {
-                    restore_from = Some((index, node));
-                    deferred()
-                }
-                Action::Diverge { node } => {
-                    diverging = Some((index, node));
-                    deferred()
-                }
-                Action::Upgrade { from } => self.upgrade(from).await.map(|()| FaultEffect::Full)?,
-                Action::FaultyMember { node, fault } => {
-                    let faulty = Minority::new(world, &self.host, node, fault.into());
-                    minority.insert(faulty).inject_after_bootstrap().await?
-                }
-                _ if is_late => skipped(TOO_LATE),
-                Action::Restart { node } => self.restart(node).await?,
-                Action::TransferLeadership { node } => {
-                    let effect = self.transfer_leadership(node).await;
-                    transfers += u32::from(effect == FaultEffect::Full);
-                    effect
-                }
-                Action::ReplaceMember { node } => self.replace(node).await?,
-                Action::Backup { node } => backup::verify(self, node).await?,
-                Action::Corrupt { node, kind } => {
-                    corruption::inject(self, node, kind, event.at_ns).await?
-                }
-                _ => skipped("the operator has no such procedure"),
-            };
-            world.note_event_effect(index, effect);
-        }
-        world.sleep_until(world.horizon()).await;
-        self.cluster.note_healed(world.now());
-
-        self.cluster.reached(Phase::Settling).await;
-        if let Some(minority) = minority {
-            minority.repair().await?;
-        }
-        audit::check_transfers(self, transfers).await?;
-        if let Some((index, node)) = restore_from {
-            world.note_event_effect(index, FaultEffect::Full);
-            backup::restore_cluster(self, node).await?;
-        }
-        convergence::check(self).await?;
-        if let Some((index, node)) = diverging {
-            world.note_event_effect(index, FaultEffect::Full);
-            divergence::inject(self, node).await?;
-            convergence::check(self).await?;
-        }
-        self.cluster.note_healed(world.now());
-        self.cluster.enter(Phase::Settled);
-        Ok(())
-    }
-
-    async fn restart(&self, node: u32) -> Result<FaultEffect, Violation> {
+    pub(super) async fn restart(&self, node: u32) -> Result<FaultEffect, Violation> {
         if !self.world.is_running(node) {
             return Ok(skipped(format!("{} was already down", name(node))));
         }
@@ -139,7 +42,7 @@ impl Operator {
         Ok(FaultEffect::Full)
     }
 
-    async fn transfer_leadership(&self, node: u32) -> FaultEffect {
+    pub(super) async fn transfer_leadership(&self, node: u32) -> FaultEffect {
         self.note(
             "transfer_leadership",
             node,
@@ -207,7 +110,7 @@ impl Operator {
     }
 
     /// Restarts the nodes in turn, each with its real version.
-    async fn upgrade(&self, from: u32) -> Result<(), Violation> {
+    pub(super) async fn upgrade(&self, from: u32) -> Result<(), Violation> {
         for node in self.nodes() {
             self.check_required_version(node, from).await?;
             self.note("upgrade", node, "upgrades");
@@ -247,7 +150,7 @@ impl Operator {
     }
 
     /// Removes a member, erases its disk, and adds it again.
-    async fn replace(&self, node: u32) -> Result<FaultEffect, Violation> {
+    pub(super) async fn replace(&self, node: u32) -> Result<FaultEffect, Violation> {
         if !self.world.reserve_disk_loss(node) {
             return Ok(skipped(NO_MAJORITY));
         }

@@ -2,14 +2,13 @@
 //!
 //! Nothing here reads a response of the engine. The account names are those of the manuals.
 
-use super::{
-    DAY,
-    bank::{OPENING_BALANCE, Purpose, Transfer},
-    cards::EXCHANGE_RATE,
-};
-use crate::model::{
-    calendar::{Day, parts},
-    text,
+use super::{DAY, cards::EXCHANGE_RATE};
+use crate::{
+    bank_account::{OPENING_BALANCE, Purpose, Transfer},
+    model::{
+        calendar::{Day, parts},
+        text,
+    },
 };
 use serde_json::Value;
 use std::collections::BTreeMap;

@@ -8,12 +8,9 @@
 //! Some seeds run the scripts of a [`migration`] instead.
 
 mod accounting;
-mod bank;
 mod bookkeeper;
 mod cards;
 mod migration;
-
-pub use bank::camt_file;
 
 use super::{
     MAX_CLOCK_ERROR, SECOND,

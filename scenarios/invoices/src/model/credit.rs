@@ -6,21 +6,12 @@ use super::{
     calendar::{date, day_of},
     compose::Document,
     conflict, invalid,
-    invoice::sale,
+    invoice::{LineCredit, sale},
     items,
     lifecycle::{amount, check_unambiguous},
     require, text,
 };
 use serde_json::{Value, json};
-
-/// A credit for one line of an invoice.
-#[derive(Clone)]
-pub struct LineCredit {
-    index: usize,
-    /// The quantity, unless the credit has a price of its own.
-    quantity: Option<i64>,
-    amount: i64,
-}
 
 /// Returns whether the credits for a line stay within its quantity and, if one has its own price, within its amount.
 fn fits_line(document: &Document, index: usize, credits: &[&LineCredit]) -> bool {

@@ -60,6 +60,15 @@ pub struct Charge {
     pub is_prepared: bool,
 }
 
+/// A credit for one line of an invoice.
+#[derive(Clone)]
+pub struct LineCredit {
+    pub(super) index: usize,
+    /// The quantity, unless the credit has a price of its own.
+    pub(super) quantity: Option<i64>,
+    pub(super) amount: i64,
+}
+
 #[derive(Clone, Default)]
 pub struct Invoice {
     pub id: String,
@@ -80,7 +89,7 @@ pub struct Invoice {
     /// The amounts that have not been credited.
     pub creditable: BTreeMap<Rate, Subtotal>,
     /// The credits for single lines.
-    pub line_credits: Vec<super::credit::LineCredit>,
+    pub line_credits: Vec<LineCredit>,
     pub sent_on: Option<Day>,
     pub sent_to: Vec<String>,
     pub reminders: i64,

@@ -22,7 +22,7 @@
 use super::{
     SECOND,
     api::{Api, Backoff, Response, node_seconds},
-    business::camt_file,
+    bank_account::camt_file,
     check::{Check, Violation, compare, ensure},
     model::text,
     outside::Outside,

@@ -1,6 +1,6 @@
 //! The final checks, once no task is pending.
 
-use super::{User, drafts::CURRENCIES, files::PROFILES, reads::Filter, text_output};
+use super::{User, files::PROFILES, reads::Filter, text_output, values::CURRENCIES};
 use crate::{
     api::{Api, Backoff},
     check::{Check, Violation, compare, ensure},

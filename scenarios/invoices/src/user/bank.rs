@@ -4,8 +4,8 @@
 
 use super::{
     User,
-    drafts::offset,
     statements::{self, Statement},
+    values::offset,
 };
 use crate::{
     api::upload,

@@ -2,7 +2,7 @@
 
 use super::{
     User,
-    drafts::{CURRENCIES, maybe, offset, one_of, price, tax},
+    values::{CURRENCIES, maybe, offset, one_of, price, tax},
 };
 use crate::{
     SECOND,

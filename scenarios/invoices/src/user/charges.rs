@@ -2,8 +2,8 @@
 
 use super::{
     User,
-    drafts::{offset, one_of},
     invoices::Verb,
+    values::{offset, one_of},
 };
 use crate::{
     api::Backoff,

@@ -2,7 +2,7 @@
 
 use super::{
     User,
-    drafts::{maybe, offset, one_of, tax},
+    values::{maybe, offset, one_of, tax},
 };
 use crate::{
     api::call,

@@ -20,6 +20,7 @@ mod statements;
 mod subscriptions;
 pub mod text_output;
 mod time;
+mod values;
 
 use super::{
     SWARM,

@@ -1,6 +1,6 @@
 //! The steps that read invoices, lists and events.
 
-use super::{User, catalog::CUSTOMERS, drafts::offset, is_own};
+use super::{User, catalog::CUSTOMERS, is_own, values::offset};
 use crate::{
     api::call,
     check::{Check, agree, compare, ensure},

@@ -1,6 +1,6 @@
 //! The steps that read the receivables and the taxes.
 
-use super::{User, catalog::CUSTOMERS, drafts::offset, text_output};
+use super::{User, catalog::CUSTOMERS, text_output, values::offset};
 use crate::{
     api::call,
     check::{Check, agree, compare, ensure},

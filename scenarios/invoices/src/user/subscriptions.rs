@@ -2,8 +2,9 @@
 
 use super::{
     User,
-    drafts::{lines, maybe, offset, one_of},
+    drafts::lines,
     is_own,
+    values::{maybe, offset, one_of},
 };
 use crate::{
     api::Backoff,

@@ -1,6 +1,6 @@
 //! The steps that pause billing and move the nodes' clocks.
 
-use super::{User, drafts::offset, invoices::Verb};
+use super::{User, invoices::Verb, values::offset};
 use crate::{
     SECOND,
     check::{Check, agree},

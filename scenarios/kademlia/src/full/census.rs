@@ -1,15 +1,15 @@
 //! Queries every node directly, without a lookup, for the items that it stores.
 
-use super::{choose::PORTS, stage::Stage};
+use super::{
+    choose::{address_of, node_at},
+    stage::Stage,
+};
 use holdfast_host::{Datagrams, Host};
 use holdfast_kademlia::{
     Id, Message,
     krpc::{Body, Call, ITEM_REPLY_LIMIT_BYTES, Query},
 };
-use holdfast_sim::{
-    draw::{Domain, SeededRng},
-    full::World,
-};
+use holdfast_sim::draw::{Domain, SeededRng};
 use std::{
     collections::BTreeMap,
     net::{Ipv4Addr, Ipv6Addr, SocketAddr},
@@ -26,27 +26,6 @@ const PAUSE_NS: u64 = 8_000_000_000;
 const MEMORY: Duration = Duration::from_secs(100 * 60);
 /// Entities of [`Domain::Workload`].
 const WATCH: u64 = 1 << 50;
-
-/// Returns the node that listens on an address.
-pub(super) fn node_at(address: SocketAddr) -> Option<u32> {
-    let number = match address {
-        SocketAddr::V4(v4) => u32::from(*v4.ip()) & 0xff_ffff,
-        SocketAddr::V6(v6) => (u128::from(*v6.ip()) >> 64) as u32,
-    };
-    let number = number.checked_sub(1)?;
-    let index = usize::from(address.is_ipv6());
-    let is_there = address.ip() == address_of(number, index).ip() && address.port() == PORTS[index];
-    is_there.then_some(number)
-}
-
-/// Returns a node's IPv4 or IPv6 address.
-pub(super) fn address_of(node: u32, family: usize) -> SocketAddr {
-    let ip = match family {
-        0 => World::ip(node),
-        _ => World::ip6(node),
-    };
-    SocketAddr::new(ip, PORTS[family])
-}
 
 /// The item that a node's process stores under a target, in one address family.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use holdfast_sim::{
     full::World,
     plan::{FaultPlan, Menu, Recipe},
 };
-use std::{net::SocketAddr, time::Duration};
+use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 const SECOND: u64 = 1_000_000_000;
 const MINUTE: u64 = 60 * SECOND;
@@ -190,4 +190,30 @@ impl Chosen {
             mutant,
         }
     }
+}
+
+/// Returns the node that listens on an address.
+pub(super) fn node_at(address: SocketAddr) -> Option<u32> {
+    let number = match address {
+        SocketAddr::V4(v4) => u32::from(*v4.ip()) & 0xff_ffff,
+        SocketAddr::V6(v6) => (u128::from(*v6.ip()) >> 64) as u32,
+    };
+    let number = number.checked_sub(1)?;
+    let index = usize::from(address.is_ipv6());
+    let is_there = address.ip() == address_of(number, index).ip() && address.port() == PORTS[index];
+    is_there.then_some(number)
+}
+
+/// Returns a node's IPv4 or IPv6 address.
+pub(super) fn address_of(node: u32, family: usize) -> SocketAddr {
+    let ip = match family {
+        0 => World::ip(node),
+        _ => World::ip6(node),
+    };
+    SocketAddr::new(ip, PORTS[family])
+}
+
+/// Returns the path of a node's routing table file.
+pub(super) fn table_path() -> PathBuf {
+    PathBuf::from(DIRECTORY).join("node-0.dht")
 }

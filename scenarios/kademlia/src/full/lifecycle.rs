@@ -1,7 +1,7 @@
 //! The lifecycle of a node's process, and its local invariants.
 
 use super::{
-    choose::DIRECTORY,
+    choose::table_path,
     stage::{NodeHandle, Stage, TableFile},
 };
 use holdfast_harness::corruption::LocalFiles;
@@ -11,7 +11,7 @@ use holdfast_host::{
 };
 use holdfast_kademlia::{MAX_REPLACEMENTS, MAX_UNDER_WAY};
 use holdfast_peers::{Dht, DhtError, Settings, Status};
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 use tokio::sync::Notify;
 
 /// The interval between checks of a node.
@@ -25,11 +25,6 @@ const OWN_LOOKUPS: usize = 161;
 /// The memory limit of a core in bytes, excluding records stored for others: a full table and the maximum number of
 /// in-flight queries.
 const CORE_BYTES: usize = 1 << 20;
-
-/// Returns the path of a node's routing table file.
-pub(super) fn table_path() -> PathBuf {
-    PathBuf::from(DIRECTORY).join("node-0.dht")
-}
 
 /// Runs a node.
 pub(super) async fn live(

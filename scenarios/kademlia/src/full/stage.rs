@@ -1,6 +1,9 @@
 //! The shared state of a run: node handles, current and past node ids, disk contents, and fault durations.
 
-use super::{choose::Chosen, ledger::Ledger, lifecycle::table_path};
+use super::{
+    choose::{Chosen, node_at, table_path},
+    ledger::Ledger,
+};
 use holdfast_harness::corruption::LocalFiles;
 use holdfast_host::Host;
 use holdfast_kademlia::{Distance, Id, Saved};
@@ -339,7 +342,7 @@ impl Stage {
             }
             let seen = lock(&self.seen);
             let unknown_node = report.closest.iter().find(|node| {
-                let number = super::census::node_at(node.address);
+                let number = node_at(node.address);
                 number.is_none_or(|number| !seen.ids.contains(&(number, node.id)))
             });
             if let Some(unknown_node) = unknown_node {

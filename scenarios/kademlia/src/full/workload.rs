@@ -1,8 +1,7 @@
 //! Clients that send requests to nodes, and an operator that manages the machines.
 
 use super::{
-    census::address_of,
-    choose::{LATE_NAME, PORTS},
+    choose::{LATE_NAME, PORTS, address_of, node_at},
     ledger::{Owner, Placed, Process},
     stage::{NodeHandle, Stage},
 };
@@ -334,7 +333,7 @@ impl TestClient {
         let target = item.target();
         stage.ledger().offer(target, owner, value, sequence);
         let starts = |address: SocketAddr| {
-            let node = super::census::node_at(address)?;
+            let node = node_at(address)?;
             Some((node, stage.start_of(node)))
         };
         let before: Vec<Process> = (0..stage.world.plan().nodes)

@@ -1,13 +1,14 @@
 //! Compares the ledger with the model. Every check does nothing while the process is down.
 
 use crate::{
+    expected::{Checked, Entry, violation},
     model::MAX_BATCH,
-    request::{Batch, encode},
+    request::{Batch, execute},
     sessions::Response,
-    world::{Checked, Entry, World, violation},
+    world::World,
 };
 use holdfast_host::UnixTime;
-use holdfast_ledger::{AccountFilter, ChangeEventsFilter, History, Ledger, QueryFilter};
+use holdfast_ledger::{AccountFilter, ChangeEventsFilter, Ledger, QueryFilter};
 use holdfast_ledger_books::Whole;
 use holdfast_replica::DiskMachine;
 use holdfast_sim::draw::bytes_hash;
@@ -207,17 +208,4 @@ fn difference(entry: &Entry, actual: Option<Response>) -> String {
         .as_ref()
         .map_or("a malformed response".to_owned(), describe);
     format!("expected {}, got {actual}", describe(&entry.expected))
-}
-
-pub(crate) fn execute<H: History>(ledger: &Ledger<H>, batch: &Batch) -> Vec<u8> {
-    match batch {
-        Batch::LookupAccounts(ids) => encode!(ledger.lookup_accounts(ids)),
-        Batch::LookupTransfers(ids) => encode!(ledger.lookup_transfers(ids)),
-        Batch::GetAccountTransfers(filter) => encode!(ledger.get_account_transfers(filter)),
-        Batch::GetAccountBalances(filter) => encode!(ledger.get_account_balances(filter)),
-        Batch::QueryAccounts(filter) => encode!(ledger.query_accounts(filter)),
-        Batch::QueryTransfers(filter) => encode!(ledger.query_transfers(filter)),
-        Batch::GetChangeEvents(filter) => encode!(ledger.get_change_events(filter)),
-        Batch::CreateAccounts(_) | Batch::CreateTransfers(_) => unreachable!("not a read"),
-    }
 }

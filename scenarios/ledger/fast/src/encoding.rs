@@ -1,9 +1,9 @@
 //! The encoding of the in-memory state, below the checksums of its files: corrupt bytes, and sources and sinks that fail.
 
 use crate::{
+    expected::{Checked, Entry, violation},
     generate::{plain_account, plain_transfer},
     request::Batch,
-    world::{Checked, Entry, violation},
 };
 use holdfast_ledger::{BalanceLimits, History, Ledger, Memory, ReadError, Transfer};
 use holdfast_sim::draw::SeededRng;

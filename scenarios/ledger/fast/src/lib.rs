@@ -5,6 +5,7 @@
 
 mod checks;
 mod encoding;
+mod expected;
 pub mod frame;
 pub mod generate;
 mod marks;
@@ -31,6 +32,9 @@ use world::World;
 
 /// The name of the scenario.
 pub const NAME: &str = "ledger";
+
+/// The directory of the ledger's files.
+const BOOKS: &str = "books";
 
 /// Describes the scenario and its fast lane.
 pub fn info() -> ScenarioInfo {

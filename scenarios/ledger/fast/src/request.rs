@@ -3,7 +3,7 @@
 use crate::model::{MAX_BATCH, Model};
 use holdfast_ledger::{
     Account, AccountBalance, AccountFilter, AccountStatus, ChangeEvent, ChangeEventsFilter,
-    CreateResult, QueryFilter, Transfer, TransferStatus,
+    CreateResult, History, Ledger, QueryFilter, Transfer, TransferStatus,
 };
 use std::fmt::{self, Debug};
 
@@ -290,5 +290,18 @@ impl fmt::Display for Request {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let batches: Vec<String> = self.0.iter().map(Batch::to_string).collect();
         f.write_str(&batches.join(" and "))
+    }
+}
+
+pub(crate) fn execute<H: History>(ledger: &Ledger<H>, batch: &Batch) -> Vec<u8> {
+    match batch {
+        Batch::LookupAccounts(ids) => encode!(ledger.lookup_accounts(ids)),
+        Batch::LookupTransfers(ids) => encode!(ledger.lookup_transfers(ids)),
+        Batch::GetAccountTransfers(filter) => encode!(ledger.get_account_transfers(filter)),
+        Batch::GetAccountBalances(filter) => encode!(ledger.get_account_balances(filter)),
+        Batch::QueryAccounts(filter) => encode!(ledger.query_accounts(filter)),
+        Batch::QueryTransfers(filter) => encode!(ledger.query_transfers(filter)),
+        Batch::GetChangeEvents(filter) => encode!(ledger.get_change_events(filter)),
+        Batch::CreateAccounts(_) | Batch::CreateTransfers(_) => unreachable!("not a read"),
     }
 }

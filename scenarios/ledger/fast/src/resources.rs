@@ -1,10 +1,10 @@
 //! The files, handles and disk operations that a growing ledger uses on a healthy disk.
 
 use crate::{
-    checks::execute,
+    BOOKS,
+    expected::{Checked, violation},
     generate::{plain_account, plain_transfer},
-    request::Batch,
-    world::{BOOKS, Checked, violation},
+    request::{Batch, execute},
 };
 use holdfast_host::{Disk, UnixTime};
 use holdfast_ledger::{AccountFilter, QueryFilter};

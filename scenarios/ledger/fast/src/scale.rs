@@ -1,11 +1,10 @@
 //! An in-memory ledger that is large enough for its indexes to be built in batches, and its hash tables to collide.
 
 use crate::{
-    checks::execute,
+    expected::{Checked, violation},
     generate::{Generator, plain_account},
     model::{MAX_BATCH, Model},
-    request::{Batch, encode},
-    world::{Checked, violation},
+    request::{Batch, encode, execute},
 };
 use holdfast_ledger::{Account, Ledger, Memory};
 use holdfast_sim::draw::SeededRng;

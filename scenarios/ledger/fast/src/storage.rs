@@ -1,6 +1,10 @@
 //! The life of the ledger's files: restarts, checkpoints, corruption and repair, and snapshots.
 
-use crate::world::{BOOKS, Checked, World, violation};
+use crate::{
+    BOOKS,
+    expected::{Checked, violation},
+    world::World,
+};
 use holdfast_host::{Disk, OpenMode, UnixTime, read_file, write_all_at};
 use holdfast_ledger_books::Books;
 use holdfast_replica::{DiskMachine, DiskMachineError, KnownParts, PinnedPart};

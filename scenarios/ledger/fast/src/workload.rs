@@ -1,11 +1,12 @@
 //! The commands of the log: changes without a session, and the messages of TigerBeetle clients.
 
 use crate::{
+    expected::{Checked, Entry},
     marks,
     model::{MAX_TIMESTAMP, SECOND},
     request::{Batch, Request, brief},
     sessions::{MAX_SESSIONS, Message, Response},
-    world::{Checked, Entry, World},
+    world::World,
 };
 use holdfast_ledger::{AccountStatus, CreateResult, TransferStatus};
 use holdfast_ledger_books::Change;

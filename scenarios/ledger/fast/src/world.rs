@@ -1,18 +1,16 @@
 //! The state of a run, and its steps.
 
 use crate::{
-    encoding,
+    BOOKS, encoding,
+    expected::{Checked, Entry, violation},
     generate::Generator,
     marks,
     model::{MAX_TIMESTAMP, Model, SECOND},
-    request::Request,
     resources, scale,
-    sessions::{Response, Sessions},
+    sessions::Sessions,
 };
 use holdfast_ledger_books::{Books, BooksOptions, Mutant};
-use holdfast_replica::DiskCommand;
 use holdfast_sim::{
-    check::Violation,
     disk::DiskFault,
     draw::{Domain, SeededRng},
     plan::{DiskProfile, FaultPlan},
@@ -21,8 +19,6 @@ use holdfast_sim::{
 use holdfast_worker::machine::Machine;
 use std::{collections::BTreeMap, path::PathBuf};
 
-/// The directory of the ledger's files.
-pub(crate) const BOOKS: &str = "books";
 const IDENTITY: u64 = 7;
 const STEP_NS: u64 = SECOND / 10;
 /// The [`Domain::Workload`] entity of the choices after the last step.
@@ -31,19 +27,6 @@ const FINAL_CHECKS: u64 = 1;
 const SEPARATE_CHECKS: u64 = 2;
 /// The maximum number of steps in a run with large batches, each of which makes all later steps slow.
 const BULK_STEPS: u64 = 40;
-
-pub(crate) type Checked<T = ()> = Result<T, Violation>;
-
-pub(crate) fn violation<T>(property: &'static str, message: impl Into<String>) -> Checked<T> {
-    Err(Violation::new(property, message.into()).at(0))
-}
-
-/// A command of the log, with the model's prediction.
-pub(crate) struct Entry {
-    pub command: DiskCommand,
-    pub request: Option<Request>,
-    pub expected: Response,
-}
 
 /// The shares of the steps that a seed spends on optional actions.
 pub(crate) struct Rates {

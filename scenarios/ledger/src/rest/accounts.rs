@@ -7,7 +7,7 @@ use super::{
     http::{Request, Response},
     time::parse_time,
 };
-use crate::full::Checked;
+use crate::client::Checked;
 use holdfast_api::ProblemKind::{self, BadRequest, WrongStatus};
 use holdfast_ledger::{Account, AccountStatus, BalanceLimits};
 use holdfast_ledger_fast_lane::generate::pick_stable;

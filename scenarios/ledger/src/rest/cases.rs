@@ -7,7 +7,6 @@ use super::{
     http::{Http, Request, Response},
     time::date,
 };
-use crate::full::Checked;
 use holdfast_api::{
     ProblemKind::{self, BadRequest, NotFound, WrongStatus},
     Typed,
@@ -32,6 +31,7 @@ enum Expected {
     Shows(fn(&Value) -> String, &'static str),
 }
 
+use crate::client::Checked;
 use Expected::{Fails, Has, Shows};
 
 type Case = (Request, Expected);

@@ -6,7 +6,7 @@ use super::{
     http::{Outcome, Request, Response},
     time::{parse_time, time},
 };
-use crate::full::Checked;
+use crate::client::Checked;
 use serde_json::{Value, json};
 
 /// Returns whether an account, a transfer, a change or a transaction is in one of the client's ledgers.

@@ -1,6 +1,6 @@
 //! HTTP requests that are retried until they get a definite response, and the comparison of responses.
 
-use crate::full::{Checked, check_liveness};
+use crate::client::{Checked, check_liveness};
 use holdfast_api::{Problem, ProblemKind};
 use holdfast_client::{Call, Client, ClientConfig, ClientError, Effect};
 use holdfast_harness::cluster::endpoints;

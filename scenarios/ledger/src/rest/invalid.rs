@@ -1,7 +1,7 @@
 //! Requests that must be rejected in every state.
 
 use super::{CURRENCY, RestClient, http::Request};
-use crate::full::Checked;
+use crate::client::Checked;
 use holdfast_api::ProblemKind::{BadRequest, InvalidCursor, NotFound};
 use holdfast_sim::draw::SeededRng;
 use http::Method;

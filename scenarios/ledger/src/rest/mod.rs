@@ -19,7 +19,7 @@ mod transactions;
 mod transfers;
 
 use self::http::Http;
-use super::full::{Checked, clocks, settings};
+use super::client::{Checked, clocks, settings};
 use books::Books;
 use holdfast_host::Host;
 use holdfast_sim::{draw::SeededRng, full::World};

@@ -8,7 +8,7 @@ use super::{
     text_output,
     time::{DAY, DISTANT_DAY, date, time},
 };
-use crate::full::Checked;
+use crate::client::Checked;
 use holdfast_api::ProblemKind::{BadRequest, NotFound};
 use holdfast_ledger::Account;
 use holdfast_ledger_fast_lane::{generate::pick_stable, model::Event};

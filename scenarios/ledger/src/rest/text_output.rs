@@ -1,7 +1,7 @@
 //! The text that the CLI must print for reports and lists. Only its words and line breaks count.
 
 use super::{CURRENCY, http::Response};
-use crate::full::Checked;
+use crate::client::Checked;
 use holdfast_api::Typed;
 use holdfast_ledger_service::api::{
     Accounts, BalanceSheetReport, IncomeReport, Journal, TrialBalanceReport,

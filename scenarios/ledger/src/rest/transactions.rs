@@ -8,7 +8,7 @@ use super::{
     reports::earnings,
     time::{DISTANT_DAY, date, parse_time, time},
 };
-use crate::full::Checked;
+use crate::client::Checked;
 use holdfast_api::ProblemKind::{self, BadRequest, WrongStatus};
 use holdfast_ledger::{Account, Transfer};
 use holdfast_ledger_fast_lane::generate::pick_stable;

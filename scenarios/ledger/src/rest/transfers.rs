@@ -8,7 +8,7 @@ use super::{
     http::{Request, Response, without_nulls},
     time::{parse_time, time},
 };
-use crate::full::Checked;
+use crate::client::Checked;
 use holdfast_api::ProblemKind::{self, BadRequest, NotFound, WrongStatus};
 use holdfast_ledger::{CreateResult, Transfer, TransferStatus as S};
 use holdfast_ledger_fast_lane::generate::pick_stable;

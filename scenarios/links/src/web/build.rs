@@ -2,7 +2,6 @@
 
 use super::{
     Certificate, Conduct, Link, LinkLocation, Model, Origin,
-    cases::Case,
     expected::{Truth, Verdict, normal},
     response::{Behaviour, Reply},
     text,
@@ -27,6 +26,29 @@ pub(super) enum Role {
     Refusing,
     /// The host name does not resolve.
     Nowhere,
+}
+
+/// Whether a case has a fault to find.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Nature {
+    /// Exactly one target that a checker must report.
+    Fault,
+    /// Nothing to report, although naive checkers report a false positive.
+    Fine,
+    /// Correct checkers may disagree, but must not crash or hang.
+    Open,
+}
+
+/// One kind of situation that occurs on the web.
+#[derive(Clone, Copy)]
+pub(super) struct Case {
+    pub(super) name: &'static str,
+    pub(super) nature: Nature,
+    /// Whether a client must wait for several seconds, or until its own timeout.
+    pub(super) is_slow: bool,
+    /// The role of an origin that the case requires.
+    pub(super) needs: Option<Role>,
+    pub(super) build: fn(&mut Scene<'_>),
 }
 
 /// An origin under construction.

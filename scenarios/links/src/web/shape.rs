@@ -2,8 +2,8 @@
 
 use super::{
     Certificate, Model, Web,
-    build::{Builder, Role},
-    cases::{self, Case, Nature, Policy},
+    build::{Builder, Case, Nature, Role},
+    cases::{self, Policy},
 };
 use rand::{Rng, seq::SliceRandom};
 use std::{net::SocketAddr, sync::Arc};

@@ -16,7 +16,7 @@ use super::{
 };
 use bytes::Bytes;
 use holdfast_harness::expect::{Checked, expect_equal};
-use holdfast_sim::check::Violation;
+use holdfast_sim::{check::Violation, draw::SeededRng};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use statements::Books;
@@ -294,6 +294,16 @@ impl Bank {
         if let Some(transfer) = self.transfers.get_mut(&id) {
             transfer.state = state;
         }
+    }
+}
+
+/// Returns an end-to-end id as the bank writes it, which is sometimes in lower case.
+fn echo(model: &Model, rng: &mut SeededRng, id: AttemptId) -> String {
+    let end_to_end = model.end_to_end(id);
+    if rng.chance(0.2) {
+        end_to_end.to_lowercase()
+    } else {
+        end_to_end
     }
 }
 

@@ -1,6 +1,6 @@
 //! The bank's decisions: paying, rejecting, returning and correcting transfers, and contradicting itself.
 
-use super::{Bank, Message, State, nacha, statements::Booking, xml};
+use super::{Bank, Message, State, echo, nacha, statements::Booking, xml};
 use crate::{
     catalog::{EUR, Scheme},
     model::{AttemptId, Correction, Fact, Model, Status, StatusUpdate},
@@ -81,16 +81,6 @@ fn code_of(update: StatusUpdate) -> Option<&'static str> {
     match update {
         StatusUpdate::Rejected(code) | StatusUpdate::Returned(code) => code,
         _ => None,
-    }
-}
-
-/// Returns an end-to-end id as the bank writes it, which is sometimes in lower case.
-pub(super) fn echo(model: &Model, rng: &mut SeededRng, id: AttemptId) -> String {
-    let end_to_end = model.end_to_end(id);
-    if rng.chance(0.2) {
-        end_to_end.to_lowercase()
-    } else {
-        end_to_end
     }
 }
 

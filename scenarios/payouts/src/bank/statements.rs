@@ -4,8 +4,7 @@
 //! match other lines about payouts or leave them to the operator.
 
 use super::{
-    Bank, Message,
-    responses::echo,
+    Bank, Message, echo,
     xml::{self, Entry},
 };
 use crate::{

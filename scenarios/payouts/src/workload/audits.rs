@@ -9,8 +9,8 @@ use crate::{
     calendar::{DAY, MINUTE, date},
     json::{expect_fields, items, text},
     model::{Attempt, Status},
-    server::URL,
     text_output,
+    webdav::URL,
 };
 use holdfast_harness::expect::{Checked, expect_equal};
 use serde_json::{Value, json};

@@ -8,7 +8,7 @@ use crate::{
     catalog::{EEA_PAYEES, Rail},
     json::expect_fields,
     model::{CONFLICT, Prediction, Rule},
-    server::URL,
+    webdav::URL,
 };
 use holdfast_harness::expect::Checked;
 use holdfast_node::{

@@ -7,7 +7,8 @@ use crate::{
     catalog::{ACCOUNTS, Account, COMPANY_ID, Currency, RAILS, Rail, Scheme},
     json::expect_fields,
     model::CONFLICT,
-    server::{URL, WEBHOOK_KEY},
+    server::WEBHOOK_KEY,
+    webdav::URL,
 };
 use data_encoding::BASE64;
 use holdfast_harness::{cluster, expect::Checked};

@@ -2,10 +2,8 @@
 
 use super::Bookkeeper;
 use crate::{
-    business::{
-        accounting::{BANK_FEES, EUR, RATES, Sale, USD, in_euros},
-        bank::{Purpose, Transfer},
-    },
+    bank_account::{Purpose, Transfer},
+    business::accounting::{BANK_FEES, EUR, RATES, Sale, USD, in_euros},
     check::Check,
     model::{
         amounts::decimal,

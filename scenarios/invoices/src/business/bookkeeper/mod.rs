@@ -9,12 +9,12 @@ mod upgrade;
 use super::{
     DAY,
     accounting::{EUR, Sale, TAXES},
-    bank::{Account, Format, IBAN, Purpose, Transfer},
     cards::{self, Stripe},
 };
 use crate::{
     SECOND, SWARM,
     api::{Api, Backoff},
+    bank_account::{Account, Format, IBAN, Purpose, Transfer},
     check::{Check, Violation, ensure},
     model::{
         amounts::{decimal, fixed},

@@ -3,10 +3,10 @@
 use super::Bookkeeper;
 use crate::{
     api::Backoff,
+    bank_account::{Purpose, Transfer},
     business::{
         DAY,
         accounting::{self, EUR, Movement, STRIPE_TRANSIT, Sale},
-        bank::{Purpose, Transfer},
         cards::{self, Link, Payment},
     },
     check::{Check, Violation, agree, compare, ensure},

@@ -3,10 +3,8 @@
 
 use super::{Bookkeeper, CUSTOMERS, THIRD_PARTY};
 use crate::{
-    business::{
-        RELEASED,
-        bank::{Format, Purpose, Transfer},
-    },
+    bank_account::{Format, Purpose, Transfer},
+    business::RELEASED,
     check::{Check, compare},
 };
 use bytes::Bytes;

@@ -10,30 +10,7 @@ mod urls;
 
 pub(super) use robots::{Policy, set as set_robots};
 
-use super::build::{Role, Scene};
-
-/// Whether a case has a fault to find.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Nature {
-    /// Exactly one target that a checker must report.
-    Fault,
-    /// Nothing to report, although naive checkers report a false positive.
-    Fine,
-    /// Correct checkers may disagree, but must not crash or hang.
-    Open,
-}
-
-/// One kind of situation that occurs on the web.
-#[derive(Clone, Copy)]
-pub(super) struct Case {
-    pub(super) name: &'static str,
-    pub(super) nature: Nature,
-    /// Whether a client must wait for several seconds, or until its own timeout.
-    pub(super) is_slow: bool,
-    /// The role of an origin that the case requires.
-    pub(super) needs: Option<Role>,
-    pub(super) build: fn(&mut Scene<'_>),
-}
+use super::build::{Case, Nature, Role, Scene};
 
 const fn case(name: &'static str, nature: Nature, build: fn(&mut Scene<'_>)) -> Case {
     Case {

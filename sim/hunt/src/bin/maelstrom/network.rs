@@ -1,6 +1,9 @@
 //! Runs the nodes, the network between them, and the clients.
 
-use crate::{services::Service, workload::Workload};
+use crate::{
+    services::Service,
+    workload::{Operation, Response, Workload, node_name},
+};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     heap::{EventHeap, Ties},
@@ -61,28 +64,6 @@ pub struct Message {
     src: String,
     dest: String,
     pub body: Value,
-}
-
-/// A client request and its response.
-pub struct Operation {
-    pub client: u32,
-    /// The node that received the request.
-    pub node: u32,
-    pub request: Value,
-    pub response: Response,
-    /// Whether it is one of the final reads.
-    pub is_last: bool,
-    /// Positions in the sequence of all invocations and responses, starting at 1.
-    pub called: usize,
-    pub ended: Option<usize>,
-}
-
-pub enum Response {
-    Done(Value),
-    /// A definite failure: the operation did not take effect.
-    Rejected(u64),
-    /// The outcome is indeterminate.
-    Unknown,
 }
 
 enum Event {
@@ -513,10 +494,6 @@ fn check_response(request: &Value, Message { src, body, .. }: &Message) -> Resul
         return Err(format!("response from {src} is missing `value`: {body}"));
     }
     Ok(())
-}
-
-pub fn node_name(node: u32) -> String {
-    format!("n{node}")
 }
 
 fn read(node: u32, line: &str) -> Result<Message, String> {

@@ -1,6 +1,5 @@
 //! Workloads: the client requests and the checkers for their responses.
 
-use crate::network::{Operation, Response, node_name};
 use holdfast_hunt::history::{self, Level, Outcome};
 use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
@@ -32,6 +31,32 @@ const NAMES: [(&str, Workload); 9] = [
 const KEYS: u64 = 5;
 /// Error codes of the protocol.
 const KEY_DOES_NOT_EXIST: u64 = 20;
+
+/// A client request and its response.
+pub struct Operation {
+    pub client: u32,
+    /// The node that received the request.
+    pub node: u32,
+    pub request: Value,
+    pub response: Response,
+    /// Whether it is one of the final reads.
+    pub is_last: bool,
+    /// Positions in the sequence of all invocations and responses, starting at 1.
+    pub called: usize,
+    pub ended: Option<usize>,
+}
+
+pub enum Response {
+    Done(Value),
+    /// A definite failure: the operation did not take effect.
+    Rejected(u64),
+    /// The outcome is indeterminate.
+    Unknown,
+}
+
+pub fn node_name(node: u32) -> String {
+    format!("n{node}")
+}
 
 impl std::str::FromStr for Workload {
     type Err = String;
