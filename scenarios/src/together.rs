@@ -41,9 +41,9 @@ const SECOND: u64 = 1_000_000_000;
 pub const DAYS_FROM: u64 = 1_000_000_000_000;
 const DAY_NS: u64 = 86_400 * SECOND;
 /// The duration of a fault burst, and of the rush, which coincides with the last burst.
-const BOUT_NS: u64 = 20 * SECOND;
+const BURST_NS: u64 = 20 * SECOND;
 /// The interval between fault bursts in a day-long run.
-const BOUTS_APART_NS: u64 = 1_800 * SECOND;
+const BURST_INTERVAL_NS: u64 = 1_800 * SECOND;
 /// An upper bound on the number of clients in all workloads.
 const CLIENTS: u32 = 100;
 const NODES: u32 = 3;
@@ -51,9 +51,9 @@ const NODES: u32 = 3;
 const OVERLAYS_HEAL: Duration = Duration::from_secs(70);
 const GNUTELLA_PORT: u16 = 6346;
 /// The [`Domain::Workload`] RNG streams for fault bursts, node settings and the shop's delays.
-const BOUTS: u64 = 1 << 58;
-const SETTINGS: u64 = BOUTS + 1;
-const SHOP: u64 = BOUTS + 2;
+const BURSTS: u64 = 1 << 58;
+const SETTINGS: u64 = BURSTS + 1;
+const SHOP: u64 = BURSTS + 2;
 
 const MARKS: &[&str] = &["shop-traded-in-the-rush"];
 
@@ -91,7 +91,7 @@ impl Scenario for Together {
 
 /// Generates fault bursts, each like the plan of another scenario: one at the start, and one during the rush.
 fn plan(seed: u64) -> FaultPlan {
-    let mut menu = cluster::menu(NAME, BOUT_NS, 600 * SECOND);
+    let mut menu = cluster::menu(NAME, BURST_NS, 600 * SECOND);
     // Use milder faults: each workload's deadlines assume a dedicated cluster, and clock steps accumulate over a day.
     (menu.max_delay_ns, menu.max_loss, menu.max_step_ns) = (2_000_000, 0.01, 20 * SECOND);
     menu.node_counts = vec![NODES];
@@ -99,16 +99,16 @@ fn plan(seed: u64) -> FaultPlan {
     plan.network.bytes_per_second = None;
     plan.faults.clear();
     let short = plan.clone();
-    let mut rng = SeededRng::new(seed, Domain::Workload, BOUTS);
+    let mut rng = SeededRng::new(seed, Domain::Workload, BURSTS);
     plan.horizon_ns = if seed < DAYS_FROM {
-        2 * BOUT_NS
+        2 * BURST_NS
     } else {
         DAY_NS
     };
-    let rush = plan.horizon_ns - BOUT_NS;
-    for start in (0..rush).step_by(BOUTS_APART_NS as usize).chain([rush]) {
+    let rush = plan.horizon_ns - BURST_NS;
+    for start in (0..rush).step_by(BURST_INTERVAL_NS as usize).chain([rush]) {
         for fault in short.vary(&menu, 0, rng.range(0, u64::MAX)).faults {
-            let until = fault.kind.lasts().then(|| start + fault.ends(BOUT_NS));
+            let until = fault.kind.lasts().then(|| start + fault.ends(BURST_NS));
             plan.add(start + fault.at_ns, until, fault.kind);
         }
     }
@@ -184,7 +184,7 @@ async fn simulate(world: World) -> u64 {
 fn rush(world: &World) -> Duration {
     world
         .horizon()
-        .saturating_sub(Duration::from_nanos(BOUT_NS))
+        .saturating_sub(Duration::from_nanos(BURST_NS))
 }
 
 /// Checks that the nodes have reconnected in the DHT and in Gnutella after the last fault. Returns the number of
@@ -274,10 +274,10 @@ impl Pauses<'_> {
     async fn next(&mut self) -> bool {
         let now = self.world.now().as_nanos() as u64;
         let rush = rush(self.world).as_nanos() as u64;
-        let is_calm = now < rush && now % BOUTS_APART_NS > BOUT_NS;
+        let is_calm = now < rush && now % BURST_INTERVAL_NS > BURST_NS;
         let pause = if is_calm {
-            let next_bout = now.next_multiple_of(BOUTS_APART_NS).min(rush);
-            self.rng.range(1, 120 * SECOND).min(next_bout - now)
+            let next_burst = now.next_multiple_of(BURST_INTERVAL_NS).min(rush);
+            self.rng.range(1, 120 * SECOND).min(next_burst - now)
         } else {
             self.rng.range(1, SECOND)
         };

@@ -26,6 +26,6 @@ pub(crate) async fn execute<T: DeserializeOwned>(
     let header = HeaderName::from_static(IDEMPOTENCY_KEY_HEADER);
     call.headers.extend(key.map(|key| (header, key)));
     call.body = Bytes::from(sql.to_owned()).into();
-    let body = client.insist(node, &call).await?;
+    let body = client.send_until_ok(node, &call).await?;
     Some(serde_json::from_slice(&body).expect("the node responds in JSON"))
 }

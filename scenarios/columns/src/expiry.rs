@@ -41,7 +41,7 @@ pub(super) async fn check(world: World, host: Host, client_number: u64) -> Optio
     let endpoint = format!("{}:{CLICKHOUSE_PORT}", cluster::name(0));
     let config = ClientConfig::single_attempt(vec![endpoint]);
     clickhouse.clients = vec![Client::new(&host, config)];
-    clickhouse.insist(None, &post("/", CREATE)).await?;
+    clickhouse.send_until_ok(None, &post("/", CREATE)).await?;
 
     let mut client = TestClient::new(world, host, client_number);
     execute::<Value>(&mut client, None, INSERT, Some("brief".into())).await?;

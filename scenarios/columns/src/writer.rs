@@ -44,7 +44,7 @@ impl World {
     pub(super) fn write(&mut self, process: &mut Process) -> Result<(), Stop> {
         let slot = self.machine.draws.range(0, 3) as usize;
         let commits = self.machine.draws.chance(0.5);
-        let is_doomed = self.machine.draws.chance(0.05);
+        let should_fail = self.machine.draws.chance(0.05);
         let mut writer = if let Some(writer) = process.writers[slot].take() {
             writer
         } else {
@@ -67,7 +67,7 @@ impl World {
         writer.effects.push(effect);
 
         if commits && !writer.draft.is_empty() {
-            let extra_step = is_doomed.then(|| Step::Drop(Name::new(Name::PUBLIC, "none")));
+            let extra_step = should_fail.then(|| Step::Drop(Name::new(Name::PUBLIC, "none")));
             return self.commit(writer, extra_step, process);
         }
         process.writers[slot] = Some(writer);
@@ -190,9 +190,9 @@ impl World {
         failing_step: Option<Step>,
         process: &mut Process,
     ) -> Result<(), Stop> {
-        let is_doomed = failing_step.is_some();
+        let should_fail = failing_step.is_some();
         self.machine.log.call(|| {
-            let suffix = if is_doomed {
+            let suffix = if should_fail {
                 ", with a last step that fails"
             } else {
                 ""
@@ -221,7 +221,7 @@ impl World {
         let oldest = table.versions().next().map_or(0, |oldest| oldest.number);
         let is_delete = |step: &Step| matches!(step, Step::Delete(..));
         let is_expired = writer.base < oldest && transaction.steps.iter().any(is_delete);
-        let succeeds = fits && !is_doomed && !is_expired;
+        let succeeds = fits && !should_fail && !is_expired;
 
         // Update the model first: the command is in the log even if the process crashes while applying it.
         let command = Command::Commit(transaction);
@@ -234,12 +234,12 @@ impl World {
         self.machine.log.result(|| describe(&outcome));
         let expected = match &outcome {
             Ok(done) if succeeds && done.version == version && !done.is_replayed => return Ok(()),
-            Err(error) if !succeeds && (is_doomed || error.kind == ErrorKind::Conflict) => {
+            Err(error) if !succeeds && (should_fail || error.kind == ErrorKind::Conflict) => {
                 self.machine.note("refused");
                 return Ok(());
             }
             _ if succeeds => format!("new version {version}"),
-            _ if is_doomed => "an error".to_owned(),
+            _ if should_fail => "an error".to_owned(),
             _ => "a conflict".to_owned(),
         };
         let message = format!("expected {expected}, got {}", describe(&outcome));

@@ -5,7 +5,7 @@ use super::{
     choose::{BLOBS, CLIENT_PORT, Chosen, ITEMS_EXPIRED},
     member::DiskUsage,
     neighbour::{client, mark_fetched},
-    stage::{NodeHandle, Stage},
+    shared::{NodeHandle, SharedState},
     workload::{TestClient, provider},
 };
 use holdfast_blobs::{BlobId, fetch};
@@ -37,22 +37,22 @@ const PAUSE: Duration = Duration::from_millis(500);
 
 /// Runs all checks. Returns the number of requests.
 pub(super) async fn check(
-    stage: Stage,
+    shared: SharedState,
     host: Host,
     number: u32,
     mutant: Option<holdfast_blobs::Mutant>,
 ) -> u64 {
     let mut checker = Checker {
-        client: TestClient::new(&stage, &host, number),
+        client: TestClient::new(&shared, &host, number),
         http: client(&host),
-        stage,
+        shared,
         host,
         mutant,
         writes: 0,
     };
     checker.check_all("after the last fault").await;
     checker.quotas().await;
-    if checker.stage.chosen.is_forgotten {
+    if checker.shared.chosen.is_forgotten {
         checker.forget().await;
         checker.check_all("after the DHT lost its records").await;
     }
@@ -60,7 +60,7 @@ pub(super) async fn check(
 }
 
 struct Checker {
-    stage: Stage,
+    shared: SharedState,
     host: Host,
     client: TestClient,
     http: HttpClient,
@@ -70,7 +70,7 @@ struct Checker {
 
 impl Checker {
     fn fail(&self, property: &str, message: String, node: Option<u32>) {
-        self.stage.world.fail(property, message, node);
+        self.shared.world.fail(property, message, node);
     }
 
     async fn check_all(&mut self, when: &str) {
@@ -78,7 +78,7 @@ impl Checker {
         let sequence = self.members_know(when);
         self.others_find(sequence, when).await;
         self.cluster_serves(when).await;
-        for member in 0..self.stage.chosen.count() {
+        for member in 0..self.shared.chosen.count() {
             for blob in 0..BLOBS {
                 self.client.get(member, blob).await;
             }
@@ -88,8 +88,8 @@ impl Checker {
     }
 
     fn all_run(&self, when: &str) {
-        for node in 0..self.stage.world.plan().nodes {
-            if self.stage.handle(node).is_none() {
+        for node in 0..self.shared.world.plan().nodes {
+            if self.shared.handle(node).is_none() {
                 let message = format!("the node is not running long {when}");
                 self.fail("recovery", message, Some(node));
             }
@@ -99,9 +99,9 @@ impl Checker {
     /// Checks that every member knows every member's address. Returns the sequence number of their list.
     fn members_know(&self, when: &str) -> Option<i64> {
         let mut numbers = BTreeSet::new();
-        for (handle, member) in self.stage.members() {
+        for (handle, member) in self.shared.members() {
             let state = member.discovery.state();
-            self.stage.check_known(handle.node, &state);
+            self.shared.check_known(handle.node, &state);
             let Some(known) = &state.known else {
                 let message = format!("the node has no member list long {when}: {:?}", state.error);
                 self.fail("members-known", message, Some(handle.node));
@@ -110,10 +110,10 @@ impl Checker {
             numbers.insert(known.sequence());
             for (&number, addresses) in known.roster().members() {
                 let other = number as u32 - 1;
-                let kind = self.stage.chosen.members[other as usize];
-                let start = self.stage.start_of(other);
+                let kind = self.shared.chosen.members[other as usize];
+                let start = self.shared.start_of(other);
                 let peer = if kind.writes {
-                    self.stage.chosen.peer_address(other, start).to_string()
+                    self.shared.chosen.peer_address(other, start).to_string()
                 } else {
                     // This member does not publish its address.
                     Chosen::static_address(other)
@@ -138,7 +138,7 @@ impl Checker {
 
     /// Returns up to `count` random neighbours.
     fn some(&mut self, count: usize) -> Vec<NodeHandle> {
-        let mut handles = self.stage.neighbours();
+        let mut handles = self.shared.neighbours();
         self.client.rng.shuffle(&mut handles);
         handles.truncate(count);
         handles
@@ -146,7 +146,7 @@ impl Checker {
 
     /// Checks that a DHT lookup finds the list that the members have.
     async fn others_find(&mut self, sequence: Option<i64>, when: &str) {
-        let item = self.stage.item.clone();
+        let item = self.shared.item.clone();
         for handle in self.some(LOOKING) {
             let mut found = None;
             for _ in 0..LOOKS {
@@ -158,7 +158,7 @@ impl Checker {
                 self.client.requests += 1;
                 let looked = handle.dht.run(0, request).await;
                 let list = looked.ok().and_then(|outcome| outcome.item);
-                let list = list.and_then(|list| self.stage.check_found(handle.node, &list));
+                let list = list.and_then(|list| self.shared.check_found(handle.node, &list));
                 found = list.map(|list| list.sequence());
                 if found == sequence {
                     break;
@@ -192,7 +192,7 @@ impl Checker {
             self.fail("cluster-serves", message, None);
             return;
         }
-        for member in 0..self.stage.chosen.count() {
+        for member in 0..self.shared.chosen.count() {
             self.client.requests += 1;
             let client = at(member);
             let read = client.get(b"judge", None, Consistency::Linearizable);
@@ -213,7 +213,7 @@ impl Checker {
 
     /// Checks that each member announces exactly the blobs that it has.
     async fn announcements(&mut self, when: &str) {
-        for (handle, member) in self.stage.members() {
+        for (handle, member) in self.shared.members() {
             let Some(listed) = self.client.list(handle.node).await else {
                 let message = format!("the node cannot list its blobs long {when}");
                 self.fail("blob-list", message, Some(handle.node));
@@ -257,14 +257,14 @@ impl Checker {
     /// Checks that a neighbour can find and fetch every blob that a member must have.
     async fn blobs_are_found(&mut self, when: &str) {
         for blob in 0..BLOBS {
-            let holders = self.stage.ledger().holders(blob);
+            let holders = self.shared.ledger().holders(blob);
             let Some(handle) = self.some(1).pop() else {
                 return;
             };
             if holders.is_empty() {
                 continue;
             }
-            let id = self.stage.blobs[blob].id;
+            let id = self.shared.blobs[blob].id;
             let mut providers = Vec::new();
             for _ in 0..LOOKS {
                 self.client.requests += 1;
@@ -280,9 +280,9 @@ impl Checker {
             }
             self.client.rng.shuffle(&mut providers);
             let target = PathBuf::from(id.to_string());
-            let settings = self.stage.chosen.fetching(TIMEOUT, self.mutant);
+            let settings = self.shared.chosen.fetching(TIMEOUT, self.mutant);
             let fetched = fetch(&self.host, &self.http, id, &providers, &target, &settings).await;
-            mark_fetched(&self.stage, &fetched);
+            mark_fetched(&self.shared, &fetched);
             if let Err(error) = fetched {
                 let message = format!(
                     "long {when}, {id} cannot be fetched although members {holders:?} have it (known providers: \
@@ -291,13 +291,13 @@ impl Checker {
                 self.fail("blob-found", message, Some(handle.node));
                 continue;
             }
-            let max_bytes = self.stage.chosen.limits.blob_bytes;
+            let max_bytes = self.shared.chosen.limits.blob_bytes;
             let read = self.host.blocking(move |disk| {
                 let bytes = read_file(disk, &target, max_bytes);
                 disk.remove(&target)?;
                 bytes
             });
-            let right = &self.stage.blobs[blob].content;
+            let right = &self.shared.blobs[blob].content;
             if !read.await.is_ok_and(|bytes| bytes == *right) {
                 let message = format!("{id} was fetched with the wrong content");
                 self.fail("fetched-bytes", message, Some(handle.node));
@@ -307,19 +307,19 @@ impl Checker {
 
     /// Checks that abandoned uploads use no quota: a blob that fits is accepted, and no orphaned files remain.
     async fn quotas(&mut self) {
-        for member in 0..self.stage.chosen.count() {
+        for member in 0..self.shared.chosen.count() {
             let mut has_begun = false;
             for blob in 0..BLOBS {
                 let Some(listed) = self.client.list(member).await else {
                     continue;
                 };
-                let id = self.stage.blobs[blob].id.to_string();
-                let length = self.stage.blobs[blob].bytes();
+                let id = self.shared.blobs[blob].id.to_string();
+                let length = self.shared.blobs[blob].bytes();
                 let used: u64 = listed.iter().map(|entry| entry.bytes).sum();
-                let limits = self.stage.chosen.limits;
+                let limits = self.shared.chosen.limits;
                 let is_there = listed.iter().any(|entry| entry.id == id);
                 let has_room = used + length <= limits.store_bytes && listed.len() < limits.blobs;
-                if is_there || self.stage.chosen.is_too_large(blob) {
+                if is_there || self.shared.chosen.is_too_large(blob) {
                     continue;
                 }
                 let status = self.client.put(member, blob).await;
@@ -338,7 +338,7 @@ impl Checker {
                 }
             }
             // The last put created a temporary file, which removed those of earlier abandoned uploads.
-            let drafts = DiskUsage::by(&self.stage, member).drafts;
+            let drafts = DiskUsage::by(&self.shared, member).drafts;
             if has_begun && drafts.len() > 1 {
                 let message = format!("orphaned temporary files remain: {drafts:?}");
                 self.fail("drafts-left", message, Some(member));
@@ -348,12 +348,12 @@ impl Checker {
 
     /// Powers off all members until their list has expired from the DHT, then restarts them.
     async fn forget(&mut self) {
-        let world = self.stage.world.clone();
-        for member in 0..self.stage.chosen.count() {
+        let world = self.shared.world.clone();
+        for member in 0..self.shared.chosen.count() {
             world.power_cut(member);
         }
         world.sleep_until(world.now() + ITEMS_EXPIRED).await;
-        let item = self.stage.item.clone();
+        let item = self.shared.item.clone();
         for handle in self.some(1) {
             let request = Request::Get {
                 target: item.target(),
@@ -368,10 +368,10 @@ impl Checker {
                 }
             }
         }
-        for member in 0..self.stage.chosen.count() {
+        for member in 0..self.shared.chosen.count() {
             world.restart(member);
         }
-        let settling = self.stage.chosen.settling();
+        let settling = self.shared.chosen.settling();
         world.sleep_until(world.now() + settling).await;
     }
 }

@@ -47,7 +47,7 @@ const ANNOUNCED: Duration = Duration::from_secs(17 * 60);
 /// The time a discovery round may take beyond its interval, including one retry after a conflicting update.
 const ROUND: Duration = Duration::from_secs(4 * 60);
 /// The additional time that the checker needs.
-const JUDGEMENT: Duration = Duration::from_secs(12 * 60);
+const CHECK_TIME: Duration = Duration::from_secs(12 * 60);
 /// The time after which items that were not republished have expired everywhere, assuming accurate clocks.
 pub(super) const ITEMS_EXPIRED: Duration = Duration::from_secs(126 * 60);
 
@@ -116,9 +116,9 @@ pub(super) fn plan(seed: u64) -> FaultPlan {
         }
     }
     let chosen = choose(&plan);
-    let mut liveness = chosen.settling() + JUDGEMENT;
+    let mut liveness = chosen.settling() + CHECK_TIME;
     if chosen.is_forgotten {
-        liveness += ITEMS_EXPIRED + chosen.settling() + JUDGEMENT;
+        liveness += ITEMS_EXPIRED + chosen.settling() + CHECK_TIME;
     }
     plan.liveness_ns = liveness.as_nanos() as u64;
     plan

@@ -7,7 +7,7 @@ const LINGERS: Duration = Duration::from_secs(180);
 
 /// The known state of one blob on one member.
 #[derive(Clone, Debug, Default)]
-struct Holding {
+struct BlobState {
     /// Whether a put was acknowledged and nothing since can have removed the blob.
     is_certain: bool,
     /// Whether a put was ever sent.
@@ -23,12 +23,12 @@ struct Holding {
 /// The expected state of all blobs, derived from the responses to clients.
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
-    holdings: BTreeMap<(u32, usize), Holding>,
+    blob_states: BTreeMap<(u32, usize), BlobState>,
 }
 
 /// An in-flight put or read, with the known state at its start.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Begun {
+pub(super) struct PendingOperation {
     member: u32,
     blob: usize,
     /// The number of deletes started before it.
@@ -37,47 +37,48 @@ pub(super) struct Begun {
 }
 
 impl Ledger {
-    fn holding(&mut self, member: u32, blob: usize) -> &mut Holding {
-        self.holdings.entry((member, blob)).or_default()
+    fn blob_state(&mut self, member: u32, blob: usize) -> &mut BlobState {
+        self.blob_states.entry((member, blob)).or_default()
     }
 
     /// Records the start of a read.
-    pub(super) fn looks(&mut self, member: u32, blob: usize) -> Begun {
-        let holding = self.holding(member, blob);
-        Begun {
+    pub(super) fn looks(&mut self, member: u32, blob: usize) -> PendingOperation {
+        let blob_state = self.blob_state(member, blob);
+        PendingOperation {
             member,
             blob,
-            removals: holding.begun,
-            is_certain: holding.is_certain,
+            removals: blob_state.begun,
+            is_certain: blob_state.is_certain,
         }
     }
 
     /// Records the start of a put.
-    pub(super) fn puts(&mut self, member: u32, blob: usize) -> Begun {
-        self.holding(member, blob).was_put = true;
+    pub(super) fn puts(&mut self, member: u32, blob: usize) -> PendingOperation {
+        self.blob_state(member, blob).was_put = true;
         self.looks(member, blob)
     }
 
     /// Records that a put was acknowledged.
-    pub(super) fn stored(&mut self, begun: Begun, now: Duration) {
-        let holding = self.holding(begun.member, begun.blob);
-        let is_disputed =
-            holding.removals > 0 || holding.begun != begun.removals || now < holding.lingering;
-        holding.is_certain |= !is_disputed;
+    pub(super) fn stored(&mut self, begun: PendingOperation, now: Duration) {
+        let blob_state = self.blob_state(begun.member, begun.blob);
+        let is_disputed = blob_state.removals > 0
+            || blob_state.begun != begun.removals
+            || now < blob_state.lingering;
+        blob_state.is_certain |= !is_disputed;
     }
 
     /// Whether the blob must have existed continuously since the read started.
-    pub(super) fn must_be_there(&mut self, begun: Begun) -> bool {
-        let holding = self.holding(begun.member, begun.blob);
-        begun.is_certain && holding.is_certain && holding.begun == begun.removals
+    pub(super) fn must_be_there(&mut self, begun: PendingOperation) -> bool {
+        let blob_state = self.blob_state(begun.member, begun.blob);
+        begun.is_certain && blob_state.is_certain && blob_state.begun == begun.removals
     }
 
     /// Records the start of a delete.
     pub(super) fn removes(&mut self, member: u32, blob: usize) {
-        let holding = self.holding(member, blob);
-        holding.is_certain = false;
-        holding.removals += 1;
-        holding.begun += 1;
+        let blob_state = self.blob_state(member, blob);
+        blob_state.is_certain = false;
+        blob_state.removals += 1;
+        blob_state.begun += 1;
     }
 
     /// Records that a delete completed or was abandoned.
@@ -88,38 +89,38 @@ impl Ledger {
         is_acknowledged: bool,
         now: Duration,
     ) {
-        let holding = self.holding(member, blob);
-        holding.removals -= 1;
+        let blob_state = self.blob_state(member, blob);
+        blob_state.removals -= 1;
         if !is_acknowledged {
-            holding.lingering = now + LINGERS;
+            blob_state.lingering = now + LINGERS;
         }
     }
 
     /// Records that a blob was corrupted on disk. It stops being served at an unknown time, when the corruption is
     /// detected.
     pub(super) fn corrupted(&mut self, member: u32, blob: usize) {
-        let holding = self.holding(member, blob);
-        holding.is_certain = false;
-        holding.begun += 1;
+        let blob_state = self.blob_state(member, blob);
+        blob_state.is_certain = false;
+        blob_state.begun += 1;
     }
 
     /// Whether the member must have the blob.
     pub(super) fn is_certain(&self, member: u32, blob: usize) -> bool {
-        let holding = self.holdings.get(&(member, blob));
-        holding.is_some_and(|holding| holding.is_certain)
+        let blob_state = self.blob_states.get(&(member, blob));
+        blob_state.is_some_and(|blob_state| blob_state.is_certain)
     }
 
     /// Whether the member may have the blob.
     pub(super) fn was_put(&self, member: u32, blob: usize) -> bool {
-        let holding = self.holdings.get(&(member, blob));
-        holding.is_some_and(|holding| holding.was_put)
+        let blob_state = self.blob_states.get(&(member, blob));
+        blob_state.is_some_and(|blob_state| blob_state.was_put)
     }
 
     /// Returns the members that must have a blob.
     pub(super) fn holders(&self, blob: usize) -> Vec<u32> {
-        let holding = self.holdings.iter();
-        holding
-            .filter(|((_, of), holding)| *of == blob && holding.is_certain)
+        let blob_state = self.blob_states.iter();
+        blob_state
+            .filter(|((_, of), blob_state)| *of == blob && blob_state.is_certain)
             .map(|((member, _), _)| *member)
             .collect()
     }

@@ -6,7 +6,7 @@
 //! Clients store, read and delete blobs through the API. Untrusted peers falsely claim to have blobs, replay old member
 //! lists, and serve lists not signed by the cluster's key.
 //!
-//! [`choose`] derives the parameters from the seed, [`stage`] holds the shared state, and [`ledger`] tracks which blobs
+//! [`choose`] derives the parameters from the seed, [`shared`] holds the shared state, and [`ledger`] tracks which blobs
 //! a member must have. [`check`] runs the final checks.
 
 mod check;
@@ -15,7 +15,7 @@ mod ledger;
 mod member;
 mod neighbour;
 mod planted_bugs;
-mod stage;
+mod shared;
 mod untrusted_peers;
 mod workload;
 
@@ -29,7 +29,7 @@ use holdfast_harness::{
 use holdfast_node::TestHooks;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::full::World;
-use stage::Stage;
+use shared::SharedState;
 use std::sync::Arc;
 use tokio::sync::Notify;
 
@@ -131,74 +131,74 @@ fn start(world: World, run: Run) -> LocalBoxFuture<'static, u64> {
         node: run.mutant.and_then(|planted| planted.node()),
     };
     let chosen = choose::choose(&world.plan());
-    Box::pin(simulate(Stage::new(world, chosen), mutants))
+    Box::pin(simulate(SharedState::new(world, chosen), mutants))
 }
 
 /// Runs a seed. Returns the number of requests.
-async fn simulate(stage: Stage, mutants: Mutants) -> u64 {
-    let world = stage.world.clone();
+async fn simulate(shared: SharedState, mutants: Mutants) -> u64 {
+    let world = shared.world.clone();
     let nodes = world.plan().nodes;
     let stops: Arc<Vec<Notify>> = Arc::new((0..nodes).map(|_| Notify::new()).collect());
     for node in 0..nodes {
-        let stage = stage.clone();
+        let shared = shared.clone();
         let stops = stops.clone();
-        if node < stage.chosen.count() {
+        if node < shared.chosen.count() {
             let hooks = TestHooks {
                 blobs_mutant: mutants.blobs,
                 node_mutant: mutants.node,
-                observer: Some(stage.observer(node)),
+                observer: Some(shared.observer(node)),
                 ..TestHooks::default()
             };
             world.machine(&name(node), move |host| {
-                member::live(stage.clone(), host, node, hooks.clone(), stops.clone())
+                member::live(shared.clone(), host, node, hooks.clone(), stops.clone())
             });
         } else {
             world.machine(&name(node), move |host| {
-                neighbour::live(stage.clone(), host, node, mutants.blobs, stops.clone())
+                neighbour::live(shared.clone(), host, node, mutants.blobs, stops.clone())
             });
         }
     }
     // Clients are numbered after the machines, in this order.
     let mut machine = nodes;
-    for number in 0..stage.chosen.dishonest_providers {
-        let stage = stage.clone();
+    for number in 0..shared.chosen.dishonest_providers {
+        let shared = shared.clone();
         drop(
             world.client(&format!("stranger-{}", number + 1), move |host| {
-                untrusted_peers::lie(stage, host, number, machine)
+                untrusted_peers::lie(shared, host, number, machine)
             }),
         );
         machine += 1;
     }
-    if stage.chosen.forges {
-        let stage = stage.clone();
+    if shared.chosen.forges {
+        let shared = shared.clone();
         drop(world.client("forger", move |host| {
-            untrusted_peers::forge(stage, host, machine)
+            untrusted_peers::forge(shared, host, machine)
         }));
     }
     let clients: Vec<_> = (0..CLIENTS)
         .map(|number| {
-            let stage = stage.clone();
+            let shared = shared.clone();
             world.client(&format!("person-{}", number + 1), move |host| {
-                workload::run_client(stage, host, number)
+                workload::run_client(shared, host, number)
             })
         })
         .collect();
     let operator = {
-        let stage = stage.clone();
+        let shared = shared.clone();
         let stops = stops.clone();
-        world.client("operator", move |_| workload::operate(stage, stops))
+        world.client("operator", move |_| workload::operate(shared, stops))
     };
-    corruption::inject_all(&world, &stage).await;
+    corruption::inject_all(&world, &shared).await;
     let mut operations = 0;
     for client in clients {
         operations += client.await.unwrap_or(0);
     }
     operator.await;
     world
-        .sleep_until(world.horizon() + stage.chosen.settling())
+        .sleep_until(world.horizon() + shared.chosen.settling())
         .await;
     let checker = world.client("judge", move |host| {
-        check::check(stage, host, CLIENTS, mutants.blobs)
+        check::check(shared, host, CLIENTS, mutants.blobs)
     });
     operations + checker.await.unwrap_or(0)
 }

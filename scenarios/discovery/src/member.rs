@@ -2,7 +2,7 @@
 
 use super::{
     choose::{CLUSTER_SEED, KEY_FILE, blobs_directory},
-    stage::{MemberHandle, NodeHandle, Stage},
+    shared::{MemberHandle, NodeHandle, SharedState},
 };
 use holdfast_blobs::MAX_DRAFTS;
 use holdfast_harness::cluster::Lifecycle;
@@ -25,27 +25,27 @@ const DRAIN: Duration = Duration::from_secs(2);
 
 /// Runs a member.
 pub(super) async fn live(
-    stage: Stage,
+    shared: SharedState,
     host: Host,
     node: u32,
     hooks: TestHooks,
     stops: Arc<Vec<Notify>>,
 ) {
-    let world = &stage.world;
-    let start = stage.process_began(node);
-    stage.corrupt(node, start);
+    let world = &shared.world;
+    let start = shared.process_began(node);
+    shared.corrupt(node, start);
     let lifecycle = Lifecycle::begin(world, node);
     if host.blocking(write_key).await.is_err() {
         // The disk has failed; a supervisor restarts the process.
         return;
     }
-    let chosen = stage.chosen.clone();
-    stage.is_at(node, chosen.peer_address(node, start).to_string());
+    let chosen = shared.chosen.clone();
+    shared.is_at(node, chosen.peer_address(node, start).to_string());
     let kind = chosen.members[node as usize];
     if start == 1 && kind.has_static_peers {
         host.sleep(chosen.late).await;
     }
-    let drafts = DiskUsage::by(&stage, node).drafts;
+    let drafts = DiskUsage::by(&shared, node).drafts;
     let config = holdfast_node_harness::for_runtime(&chosen.config(node, start));
     let started = Node::launch(host.clone(), config, hooks.for_runtime()).await;
     let started = match started.map_err(NodeError::from) {
@@ -58,7 +58,7 @@ pub(super) async fn live(
         }
         Err(error) => return lifecycle.cannot_start(&error),
     };
-    let left = DiskUsage::by(&stage, node).drafts;
+    let left = DiskUsage::by(&shared, node).drafts;
     if let Some(left) = drafts.intersection(&left).next() {
         let message = format!("orphaned temporary file {left} remains after a restart");
         world.fail("drafts-left", message, Some(node));
@@ -81,21 +81,21 @@ pub(super) async fn live(
         discovery: discovery.clone(),
         blobs: blobs.clone(),
     };
-    stage.add_handle(NodeHandle {
+    shared.add_handle(NodeHandle {
         node,
         start,
         dht: dht.clone(),
         member: Some(member.clone()),
     });
     let reason = loop {
-        inspect(&stage, node, &member);
+        inspect(&shared, node, &member);
         let ended = lifecycle.last(&started, &stops[node as usize]);
         match first(ended, host.sleep(INSPECT_INTERVAL)).await {
             First::One(reason) => break reason,
             First::Other(()) => {}
         }
     };
-    stage.remove_handle(node);
+    shared.remove_handle(node);
     lifecycle.end(started, reason, DRAIN).await;
 }
 
@@ -113,11 +113,11 @@ fn write_key(disk: &mut dyn Disk) -> io::Result<()> {
 }
 
 /// Checks the invariants that must always hold.
-fn inspect(stage: &Stage, node: u32, member: &MemberHandle) {
-    stage.check_known(node, &member.discovery.state());
-    let usage = DiskUsage::by(stage, node);
-    let limits = stage.chosen.limits;
-    let fail = |message: String| stage.world.fail("blob-quota", message, Some(node));
+fn inspect(shared: &SharedState, node: u32, member: &MemberHandle) {
+    shared.check_known(node, &member.discovery.state());
+    let usage = DiskUsage::by(shared, node);
+    let limits = shared.chosen.limits;
+    let fail = |message: String| shared.world.fail("blob-quota", message, Some(node));
     if usage.bytes > limits.store_bytes {
         let limit = limits.store_bytes;
         fail(format!(
@@ -147,9 +147,9 @@ pub(super) struct DiskUsage {
 
 impl DiskUsage {
     /// Measures the current usage.
-    pub(super) fn by(stage: &Stage, node: u32) -> DiskUsage {
+    pub(super) fn by(shared: &SharedState, node: u32) -> DiskUsage {
         let directory = blobs_directory().display().to_string();
-        let files = stage.world.disk(node, |disk| disk.files());
+        let files = shared.world.disk(node, |disk| disk.files());
         let mut usage = DiskUsage::default();
         for (path, length) in files {
             let name = path.trim_start_matches('/');

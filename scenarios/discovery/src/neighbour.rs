@@ -3,7 +3,7 @@
 
 use super::{
     choose::DOWNLOADS,
-    stage::{NodeHandle, Stage},
+    shared::{NodeHandle, SharedState},
 };
 use holdfast_blobs::{BlobId, FetchError, Fetched, ProviderError, fetch};
 use holdfast_host::{Host, read_file};
@@ -27,15 +27,15 @@ const NEIGHBOUR: u64 = 1 << 51;
 
 /// Runs a neighbour.
 pub(super) async fn live(
-    stage: Stage,
+    shared: SharedState,
     host: Host,
     node: u32,
     mutant: Option<holdfast_blobs::Mutant>,
     stops: Arc<Vec<Notify>>,
 ) {
-    let world = &stage.world;
-    let start = stage.process_began(node);
-    let dht = match Dht::start(&host, stage.chosen.dht(node, true)).await {
+    let world = &shared.world;
+    let start = shared.process_began(node);
+    let dht = match Dht::start(&host, shared.chosen.dht(node, true)).await {
         Ok(dht) => dht,
         Err(error) => {
             let message = format!("a DHT node failed to start: {error}");
@@ -43,7 +43,7 @@ pub(super) async fn live(
             return;
         }
     };
-    stage.add_handle(NodeHandle {
+    shared.add_handle(NodeHandle {
         node,
         start,
         dht: dht.clone(),
@@ -53,7 +53,7 @@ pub(super) async fn live(
     let downloader = Downloader {
         rng: SeededRng::new(world.plan().seed, Domain::Workload, entity),
         client: client(&host),
-        stage: stage.clone(),
+        shared: shared.clone(),
         host,
         node,
         dht: dht.clone(),
@@ -61,7 +61,7 @@ pub(super) async fn live(
     };
     let stop = stops[node as usize].notified();
     if let First::One(()) = first(stop, downloader.run()).await {
-        stage.remove_handle(node);
+        shared.remove_handle(node);
         dht.shutdown().await;
         world.mark("shut-down-in-order");
     }
@@ -81,8 +81,8 @@ pub(super) fn client(host: &Host) -> Client {
 }
 
 /// Records the marks for the result of a fetch.
-pub(super) fn mark_fetched(stage: &Stage, fetched: &Result<Fetched, FetchError>) {
-    let world = &stage.world;
+pub(super) fn mark_fetched(shared: &SharedState, fetched: &Result<Fetched, FetchError>) {
+    let world = &shared.world;
     let failed = match fetched {
         Ok(fetched) => {
             world.mark("blob-fetched");
@@ -104,7 +104,7 @@ pub(super) fn mark_fetched(stage: &Stage, fetched: &Result<Fetched, FetchError>)
 }
 
 struct Downloader {
-    stage: Stage,
+    shared: SharedState,
     host: Host,
     node: u32,
     dht: DhtHandle,
@@ -115,25 +115,25 @@ struct Downloader {
 
 impl Downloader {
     fn fail(&self, property: &str, message: String) {
-        self.stage.world.fail(property, message, Some(self.node));
+        self.shared.world.fail(property, message, Some(self.node));
     }
 
     /// Fetches blobs while faults are being injected, then idles until the process exits.
     async fn run(mut self) {
-        let errors = self.stage.disk_errors(self.node);
+        let errors = self.shared.disk_errors(self.node);
         if let Err(error) = self.check_downloads().await
-            && self.stage.disk_errors(self.node) == errors
+            && self.shared.disk_errors(self.node) == errors
         {
             self.fail(
                 "download",
                 format!("cannot access the fetched files: {error}"),
             );
         }
-        let pause = self.stage.chosen.pause.as_nanos() as u64 * 2;
+        let pause = self.shared.chosen.pause.as_nanos() as u64 * 2;
         loop {
             let pause = Duration::from_nanos(self.rng.exponential(pause));
             self.host.sleep(pause).await;
-            if self.stage.world.now() >= self.stage.world.horizon() {
+            if self.shared.world.now() >= self.shared.world.horizon() {
                 // The checker covers the time after the last fault.
                 return std::future::pending().await;
             }
@@ -143,7 +143,7 @@ impl Downloader {
 
     /// Checks that each file named after a blob has that blob's content, even after a power cut.
     async fn check_downloads(&self) -> io::Result<()> {
-        let max_bytes = self.stage.chosen.limits.blob_bytes;
+        let max_bytes = self.shared.chosen.limits.blob_bytes;
         let problem = self.host.blocking(move |disk| {
             let directory = Path::new(DOWNLOADS);
             disk.create_dir(directory)?;
@@ -166,24 +166,24 @@ impl Downloader {
     }
 
     async fn fetch_some(&mut self) {
-        let blob = self.rng.range(0, self.stage.blobs.len() as u64) as usize;
-        let id = self.stage.blobs[blob].id;
+        let blob = self.rng.range(0, self.shared.blobs.len() as u64) as usize;
+        let id = self.shared.blobs[blob].id;
         let Ok(found) = self.dht.get_peers(0, id.key()).await else {
             return;
         };
         let mut providers: Vec<SocketAddr> = found.peers;
         self.rng.shuffle(&mut providers);
         let target = PathBuf::from(DOWNLOADS).join(id.to_string());
-        let settings = self.stage.chosen.fetching(TIMEOUT, self.mutant);
-        let errors = self.stage.disk_errors(self.node);
+        let settings = self.shared.chosen.fetching(TIMEOUT, self.mutant);
+        let errors = self.shared.disk_errors(self.node);
         let host = &self.host;
         let client = &self.client;
         let fetched = fetch(host, client, id, &providers, &target, &settings).await;
-        mark_fetched(&self.stage, &fetched);
+        mark_fetched(&self.shared, &fetched);
         match fetched {
             Ok(_) => self.check_fetched(blob, target).await,
             Err(FetchError::Disk { path, error }) => {
-                if self.stage.disk_errors(self.node) == errors {
+                if self.shared.disk_errors(self.node) == errors {
                     self.fail("download", format!("{}: {error}", path.display()));
                 }
             }
@@ -201,8 +201,8 @@ impl Downloader {
     /// Verifies a fetched blob, and sometimes deletes it so that it is fetched again later.
     async fn check_fetched(&mut self, blob: usize, target: PathBuf) {
         let goes = self.rng.chance(0.6);
-        let max_bytes = self.stage.chosen.limits.blob_bytes;
-        let errors = self.stage.disk_errors(self.node);
+        let max_bytes = self.shared.chosen.limits.blob_bytes;
+        let errors = self.shared.disk_errors(self.node);
         let read = self.host.blocking(move |disk| {
             let bytes = read_file(disk, &target, max_bytes);
             if goes && bytes.is_ok() {
@@ -210,7 +210,7 @@ impl Downloader {
             }
             bytes
         });
-        let right = &self.stage.blobs[blob];
+        let right = &self.shared.blobs[blob];
         match read.await {
             Ok(bytes) if bytes == right.content => {}
             Ok(bytes) => {
@@ -221,7 +221,7 @@ impl Downloader {
                 );
                 self.fail("fetched-bytes", message);
             }
-            Err(_) if self.stage.disk_errors(self.node) > errors => {}
+            Err(_) if self.shared.disk_errors(self.node) > errors => {}
             Err(error) => {
                 let message = format!("{} was fetched but cannot be read: {error}", right.id);
                 self.fail("download", message);

@@ -3,7 +3,7 @@
 
 use super::{
     choose::{CLIENT_PORT, dht_address},
-    stage::Stage,
+    shared::SharedState,
 };
 use holdfast_host::{Host, Stream};
 use holdfast_kademlia::{
@@ -31,30 +31,30 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 /// The maximum interval between an untrusted peer's attempts to replay an old list.
 const PAUSE: Duration = Duration::from_secs(20);
 /// The interval between the queries with which the forger makes itself known.
-const KNOCK: Duration = Duration::from_secs(15);
+const QUERY_INTERVAL: Duration = Duration::from_secs(15);
 /// The maximum request size.
 const MAX_REQUEST: usize = 8 << 10;
 /// The time for which a hanging peer stays silent.
 const HANGS: Duration = Duration::from_secs(40);
 /// The number of misbehaviour variants. Half of them flip a bit.
-const MANNERS: u64 = 10;
+const MISBEHAVIOURS: u64 = 10;
 /// Entities of [`Domain::Workload`].
 const OUTSIDER: u64 = 1 << 54;
 const FORGER: u64 = 1 << 55;
 
 /// Announces every blob and serves wrong responses for it. In some seeds, the first such peer also replays old lists.
-pub(super) async fn lie(stage: Stage, host: Host, number: u32, machine: u32) {
-    let seed = stage.world.plan().seed;
+pub(super) async fn lie(shared: SharedState, host: Host, number: u32, machine: u32) {
+    let seed = shared.world.plan().seed;
     let entity = OUTSIDER + (u64::from(number) << 40);
     let address = SocketAddr::new(World::ip(machine), CLIENT_PORT);
     let Ok(mut listener) = host.network.listen(address).await else {
         return;
     };
-    let Ok(dht) = Dht::start(&host, stage.chosen.dht(machine, false)).await else {
+    let Ok(dht) = Dht::start(&host, shared.chosen.dht(machine, false)).await else {
         return;
     };
     let announcer = dht.clone();
-    let blobs = stage.blobs.clone();
+    let blobs = shared.blobs.clone();
     drop(host.spawn("claim", async move {
         for blob in blobs.iter() {
             let request = Request::Announce {
@@ -67,19 +67,19 @@ pub(super) async fn lie(stage: Stage, host: Host, number: u32, machine: u32) {
         }
     }));
     let mut requests = 0;
-    let replays = stage.chosen.replays && number == 0;
+    let replays = shared.chosen.replays && number == 0;
     loop {
         match first(listener.accept(), host.sleep(PAUSE)).await {
             First::One(Ok((stream, _))) => {
                 requests += 1;
                 let mut rng = SeededRng::new(seed, Domain::Workload, entity + requests);
-                let teller = Teller {
-                    stage: stage.clone(),
+                let handler = DishonestHandler {
+                    shared: shared.clone(),
                     host: host.clone(),
-                    manner: rng.chance(0.5).then(|| rng.range(0, MANNERS)),
+                    misbehaviour: rng.chance(0.5).then(|| rng.range(0, MISBEHAVIOURS)),
                     rng,
                 };
-                drop(host.spawn("lie", teller.respond(stream)));
+                drop(host.spawn("lie", handler.respond(stream)));
             }
             First::One(Err(_)) => return,
             First::Other(()) => {}
@@ -88,25 +88,25 @@ pub(super) async fn lie(stage: Stage, host: Host, number: u32, machine: u32) {
             continue;
         }
         let request = Request::Get {
-            target: stage.item.target(),
-            salt: stage.item.salt.as_bytes().to_vec(),
+            target: shared.item.target(),
+            salt: shared.item.salt.as_bytes().to_vec(),
             is_mutable: true,
         };
         if let Ok(outcome) = dht.run(0, request).await
             && let Some(found) = outcome.item
         {
             // The results of an untrusted peer's lookups are checked too.
-            let _ = stage.check_found(machine, &found);
+            let _ = shared.check_found(machine, &found);
         }
-        if let Some(old) = stage.old_list() {
+        if let Some(old) = shared.old_list() {
             let Some((sequence, signature)) = old.version else {
                 continue;
             };
             let put = NewItem::of(PutRequest {
                 value: old.value,
                 mutable: Some(SignedPut {
-                    key: stage.item.key.0,
-                    salt: stage.item.salt.as_bytes().to_vec(),
+                    key: shared.item.key.0,
+                    salt: shared.item.salt.as_bytes().to_vec(),
                     sequence,
                     signature,
                     cas: None,
@@ -115,22 +115,22 @@ pub(super) async fn lie(stage: Stage, host: Host, number: u32, machine: u32) {
             if let Ok(outcome) = dht.put(0, put).await
                 && outcome.stored() > 0
             {
-                stage.world.mark("old-list-stored-again");
+                shared.world.mark("old-list-stored-again");
             }
         }
     }
 }
 
 /// The handler for one connection to a dishonest provider.
-struct Teller {
-    stage: Stage,
+struct DishonestHandler {
+    shared: SharedState,
     host: Host,
     rng: SeededRng,
     /// The misbehaviour used for every request, or `None` to pick one each time.
-    manner: Option<u64>,
+    misbehaviour: Option<u64>,
 }
 
-impl Teller {
+impl DishonestHandler {
     async fn respond(mut self, mut stream: Stream) {
         // An error means that the client has disconnected.
         let _ = self.converse(&mut stream).await;
@@ -151,12 +151,12 @@ impl Teller {
             let Some((id, first, last)) = parse_request(&text) else {
                 return Ok(());
             };
-            let blob = id.parse().ok().and_then(|id| self.stage.blob_of(id));
+            let blob = id.parse().ok().and_then(|id| self.shared.blob_of(id));
             let Some(blob) = blob else {
                 return Ok(());
             };
-            self.stage.world.mark("stranger-asked");
-            let content = self.stage.blobs[blob].content.clone();
+            self.shared.world.mark("stranger-asked");
+            let content = self.shared.blobs[blob].content.clone();
             let all = content.len() as u64;
             if all == 0 || first >= all {
                 let head = "HTTP/1.1 416 Range Not Satisfiable\r\nContent-Length: 0\r\n\r\n";
@@ -167,8 +167,8 @@ impl Teller {
             let mut chunk = content[first as usize..=last as usize].to_vec();
             let mut reported_size = all;
             let mut status = "206 Partial Content";
-            let other = self.rng.range(0, MANNERS);
-            match self.manner.unwrap_or(other) {
+            let other = self.rng.range(0, MISBEHAVIOURS);
+            match self.misbehaviour.unwrap_or(other) {
                 // Flip one bit.
                 0..5 => {
                     let at = self.rng.range(0, chunk.len() as u64) as usize;
@@ -205,22 +205,22 @@ fn parse_request(request: &str) -> Option<(&str, u64, u64)> {
 }
 
 /// Joins the DHT next to the cluster's item, and serves lists not signed by the cluster's key.
-pub(super) async fn forge(stage: Stage, host: Host, machine: u32) {
-    let mut rng = SeededRng::new(stage.world.plan().seed, Domain::Workload, FORGER);
+pub(super) async fn forge(shared: SharedState, host: Host, machine: u32) {
+    let mut rng = SeededRng::new(shared.world.plan().seed, Domain::Workload, FORGER);
     let Ok(socket) = host.network.bind(dht_address(machine).into()).await else {
         return;
     };
-    let target = stage.item.target();
+    let target = shared.item.target();
     // Closer to the target than any random id.
     let id = target.with_flipped(8 * Id::LEN as u32 - 1);
-    let forged = Forged::new(&stage, machine);
+    let forged = Forged::new(&shared, machine);
     let mut buffer = vec![0; 4 << 10];
     let mut bytes = Vec::new();
-    let mut knock = host.now();
+    let mut next_query = host.now();
     loop {
-        if host.now() >= knock {
-            knock = host.now().saturating_add(KNOCK);
-            for node in 0..stage.world.plan().nodes {
+        if host.now() >= next_query {
+            next_query = host.now().saturating_add(QUERY_INTERVAL);
+            for node in 0..shared.world.plan().nodes {
                 bytes.clear();
                 let call = Call::FindNode {
                     target: id,
@@ -232,7 +232,7 @@ pub(super) async fn forge(stage: Stage, host: Host, machine: u32) {
                 let _ = socket.try_send_to(&bytes, dht_address(node).into());
             }
         }
-        let until = host.clock.sleep_until(knock);
+        let until = host.clock.sleep_until(next_query);
         let (length, from) = match first(socket.receive(&mut buffer), until).await {
             First::One(Ok(received)) => received,
             First::One(Err(_)) => return,
@@ -260,14 +260,14 @@ pub(super) async fn forge(stage: Stage, host: Host, machine: u32) {
                 reply.nodes = Some(Contacts::from(&nobody[..]));
                 reply.token = Some(b"forged");
                 if requested == target {
-                    stage.world.mark("forged-list-told");
+                    shared.world.mark("forged-list-told");
                     own = forged.signature(number);
                     reply.item.value = Raw::parse(&forged.value).ok();
                     reply.item.sequence = Some(number);
                     reply.item.signature = Some(&own);
                     // Use either the cluster's key or the key that made the signature.
                     reply.item.key = Some(if rng.chance(0.5) {
-                        &stage.item.key.0
+                        &shared.item.key.0
                     } else {
                         forged.secret.public()
                     });
@@ -289,12 +289,12 @@ struct Forged {
 }
 
 impl Forged {
-    fn new(stage: &Stage, machine: u32) -> Forged {
+    fn new(shared: &SharedState, machine: u32) -> Forged {
         let ip = match World::ip(machine) {
             std::net::IpAddr::V4(ip) => ip,
             std::net::IpAddr::V6(_) => Ipv4Addr::LOCALHOST,
         };
-        let members = 1..=u64::from(stage.chosen.count());
+        let members = 1..=u64::from(shared.chosen.count());
         let members = members.map(|member| {
             let addresses = Addresses {
                 peer: Some(format!("{ip}:{}", 7_000 + member)),
@@ -305,7 +305,7 @@ impl Forged {
         let roster = Roster::new(members.collect()).expect("a list");
         Forged {
             secret: SecretKey::from_seed(&[0x0f; 32]),
-            salt: stage.item.salt.as_bytes().to_vec(),
+            salt: shared.item.salt.as_bytes().to_vec(),
             value: roster.encode().expect("it fits"),
         }
     }

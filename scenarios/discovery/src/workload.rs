@@ -2,7 +2,7 @@
 
 use super::{
     choose::{BLOBS, CLIENT_PORT, Chosen},
-    stage::Stage,
+    shared::SharedState,
 };
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -37,7 +37,7 @@ const OPERATOR: u64 = 1 << 53;
 /// A client.
 #[derive(Clone)]
 pub(super) struct TestClient {
-    stage: Stage,
+    shared: SharedState,
     host: Host,
     client: Client,
     /// The client's RNG.
@@ -47,10 +47,10 @@ pub(super) struct TestClient {
 }
 
 /// Sends requests until shortly after the last fault. Returns their number.
-pub(super) async fn run_client(stage: Stage, host: Host, number: u32) -> u64 {
-    let mut client = TestClient::new(&stage, &host, number);
-    let pause_ms = 1..2 * stage.chosen.pause.as_millis() as u64;
-    let mut steps = (stage.world.steps(pause_ms)).until(stage.world.horizon() + AFTERWARDS);
+pub(super) async fn run_client(shared: SharedState, host: Host, number: u32) -> u64 {
+    let mut client = TestClient::new(&shared, &host, number);
+    let pause_ms = 1..2 * shared.chosen.pause.as_millis() as u64;
+    let mut steps = (shared.world.steps(pause_ms)).until(shared.world.horizon() + AFTERWARDS);
     while let Some(rng) = steps.next().await {
         client.rng = rng;
         client.do_something().await;
@@ -59,7 +59,7 @@ pub(super) async fn run_client(stage: Stage, host: Host, number: u32) -> u64 {
 }
 
 impl TestClient {
-    pub(super) fn new(stage: &Stage, host: &Host, number: u32) -> TestClient {
+    pub(super) fn new(shared: &SharedState, host: &Host, number: u32) -> TestClient {
         let mut config = ClientConfig {
             accept_encoding: String::new(),
             ..ClientConfig::default()
@@ -71,8 +71,8 @@ impl TestClient {
         let client = Client::new(host, config, &Roots::Bundled);
         let entity = CLIENT + u64::from(number);
         TestClient {
-            rng: SeededRng::new(stage.world.plan().seed, Domain::Workload, entity),
-            stage: stage.clone(),
+            rng: SeededRng::new(shared.world.plan().seed, Domain::Workload, entity),
+            shared: shared.clone(),
             host: host.clone(),
             client: client.expect("the settings make a client"),
             requests: 0,
@@ -80,22 +80,22 @@ impl TestClient {
     }
 
     fn fail(&self, property: &str, message: String, member: u32) {
-        self.stage.world.fail(property, message, Some(member));
+        self.shared.world.fail(property, message, Some(member));
     }
 
     fn mark(&self, name: &str) {
-        self.stage.world.mark(name);
+        self.shared.world.mark(name);
     }
 
     async fn do_something(&mut self) {
-        let member = self.rng.range(0, u64::from(self.stage.chosen.count())) as u32;
+        let member = self.rng.range(0, u64::from(self.shared.chosen.count())) as u32;
         let blob = self.rng.range(0, BLOBS as u64) as usize;
         match self.rng.range(0, 23) {
             22 => self.put_concurrently(member).await,
             20.. => self.put_slowly(member, blob).await,
             0..9 => {
-                let is_cut = self.stage.chosen.cuts_puts && self.rng.chance(0.25);
-                if is_cut && self.stage.world.now() < self.stage.world.horizon() {
+                let is_cut = self.shared.chosen.cuts_puts && self.rng.chance(0.25);
+                if is_cut && self.shared.world.now() < self.shared.world.horizon() {
                     self.put_and_cut(member, blob).await;
                 } else {
                     self.put(member, blob).await;
@@ -128,7 +128,7 @@ impl TestClient {
             request = range.expect("a good header");
         }
         let request = request.body(body);
-        let max = MAX_RESPONSE_BYTES.max(self.stage.chosen.limits.blob_bytes + 1);
+        let max = MAX_RESPONSE_BYTES.max(self.shared.chosen.limits.blob_bytes + 1);
         let choose = |_: &_| BodyPolicy::Collect { max };
         let sent = self.client.send(&request, &choose);
         let response = self.host.timeout(ATTEMPT, sent).await.ok()?.ok()?;
@@ -140,18 +140,18 @@ impl TestClient {
 
     /// Stores a blob. Returns the status if there is a response.
     pub(super) async fn put(&mut self, member: u32, blob: usize) -> Option<StatusCode> {
-        let was_certain = self.stage.ledger().is_certain(member, blob);
-        let begun = self.stage.ledger().puts(member, blob);
-        let content = self.stage.blobs[blob].content.clone();
-        let is_too_large = self.stage.chosen.is_too_large(blob);
+        let was_certain = self.shared.ledger().is_certain(member, blob);
+        let begun = self.shared.ledger().puts(member, blob);
+        let content = self.shared.blobs[blob].content.clone();
+        let is_too_large = self.shared.chosen.is_too_large(blob);
         let reply = self.attempt(Method::PUT, member, "/v1/blobs", None, content);
         let response = reply.await?;
-        let id = self.stage.blobs[blob].id;
+        let id = self.shared.blobs[blob].id;
         let status = response.head.status;
         match status {
             StatusCode::OK if !is_too_large => {
                 let stored: Option<BlobReply> = serde_json::from_slice(&response.body).ok();
-                let length = self.stage.blobs[blob].bytes();
+                let length = self.shared.blobs[blob].bytes();
                 if !stored
                     .as_ref()
                     .is_some_and(|stored| stored.id == id.to_string() && stored.bytes == length)
@@ -159,8 +159,8 @@ impl TestClient {
                     let message = format!("the put of {id} returned {stored:?}");
                     self.fail("blob-answer", message, member);
                 }
-                let now = self.stage.world.now();
-                self.stage.ledger().stored(begun, now);
+                let now = self.shared.world.now();
+                self.shared.ledger().stored(begun, now);
                 self.mark(if was_certain {
                     "blob-stored-again"
                 } else {
@@ -176,7 +176,7 @@ impl TestClient {
 
     /// Stores a blob, and cuts the member's power at a random point during the put.
     async fn put_and_cut(&mut self, member: u32, blob: usize) {
-        let world = self.stage.world.clone();
+        let world = self.shared.world.clone();
         world.crash_at_disk_op(member, self.rng.range(0, PUT_OPERATIONS));
         self.put(member, blob).await;
         world.crash_at_disk_op(member, u64::MAX);
@@ -193,11 +193,11 @@ impl TestClient {
     /// Uploads a blob, usually a large one, in two parts with a delay between them, or abandons it after the first.
     async fn put_slowly(&mut self, member: u32, blob: usize) {
         let blob = if self.rng.chance(0.7) { 0 } else { blob };
-        let begun = self.stage.ledger().puts(member, blob);
-        let content = self.stage.blobs[blob].content.clone();
+        let begun = self.shared.ledger().puts(member, blob);
+        let content = self.shared.blobs[blob].content.clone();
         let part = content.len() * self.rng.range(3, 10) as usize / 10;
         let pause = Duration::from_nanos(self.rng.range(1, 20_000_000_000));
-        let goes_on = self.rng.chance(0.5);
+        let should_continue = self.rng.chance(0.5);
         self.requests += 1;
         let host = self.host.clone();
         let sent = async {
@@ -210,7 +210,7 @@ impl TestClient {
             stream.write_all(head.as_bytes()).await.ok()?;
             stream.write_all(&content[..part]).await.ok()?;
             host.sleep(pause).await;
-            if !goes_on {
+            if !should_continue {
                 self.mark("upload-given-up");
                 return None;
             }
@@ -226,8 +226,8 @@ impl TestClient {
         if let Ok(Some(reply)) = reply
             && reply.starts_with(b"HTTP/1.1 200 ")
         {
-            let now = self.stage.world.now();
-            self.stage.ledger().stored(begun, now);
+            let now = self.shared.world.now();
+            self.shared.ledger().stored(begun, now);
         }
     }
 
@@ -245,7 +245,7 @@ impl TestClient {
     }
 
     pub(super) async fn get(&mut self, member: u32, blob: usize) {
-        let content = self.stage.blobs[blob].content.clone();
+        let content = self.shared.blobs[blob].content.clone();
         let all = (0, content.len() as u64);
         if let Some(response) = self.read(member, blob, None).await {
             self.check_read(member, blob, &response, all);
@@ -253,7 +253,7 @@ impl TestClient {
     }
 
     async fn get_part(&mut self, member: u32, blob: usize) {
-        let length = self.stage.blobs[blob].bytes();
+        let length = self.shared.blobs[blob].bytes();
         if length == 0 {
             return;
         }
@@ -273,13 +273,13 @@ impl TestClient {
         blob: usize,
         range: Option<(u64, u64)>,
     ) -> Option<Response> {
-        let begun = self.stage.ledger().looks(member, blob);
-        let started = self.stage.start_of(member);
-        let id = self.stage.blobs[blob].id;
+        let begun = self.shared.ledger().looks(member, blob);
+        let started = self.shared.start_of(member);
+        let id = self.shared.blobs[blob].id;
         let path = format!("/v1/blobs/{id}");
         let reply = self.attempt(Method::GET, member, &path, range, Bytes::new());
         let response = reply.await?;
-        let must = self.stage.ledger().must_be_there(begun);
+        let must = self.shared.ledger().must_be_there(begun);
         match response.head.status {
             StatusCode::NOT_FOUND if must => {
                 let message = format!("blob {id} was stored but is not found");
@@ -294,8 +294,8 @@ impl TestClient {
     }
 
     fn check_read(&self, member: u32, blob: usize, response: &Response, (from, to): (u64, u64)) {
-        let content = &self.stage.blobs[blob].content;
-        let id = self.stage.blobs[blob].id;
+        let content = &self.shared.blobs[blob].content;
+        let id = self.shared.blobs[blob].id;
         let right = content.slice(from as usize..to as usize);
         match response.head.status {
             StatusCode::OK | StatusCode::PARTIAL_CONTENT => {
@@ -306,7 +306,7 @@ impl TestClient {
                     );
                     self.fail("blob-bytes", message, member);
                 }
-                if !self.stage.ledger().was_put(member, blob) {
+                if !self.shared.ledger().was_put(member, blob) {
                     let message = format!("{id} was returned but never put");
                     self.fail("never-put", message, member);
                 }
@@ -317,13 +317,15 @@ impl TestClient {
     }
 
     async fn delete(&mut self, member: u32, blob: usize) {
-        self.stage.ledger().removes(member, blob);
-        let path = format!("/v1/blobs/{}", self.stage.blobs[blob].id);
+        self.shared.ledger().removes(member, blob);
+        let path = format!("/v1/blobs/{}", self.shared.blobs[blob].id);
         let reply = self.attempt(Method::DELETE, member, &path, None, Bytes::new());
         let response = reply.await;
-        let now = self.stage.world.now();
+        let now = self.shared.world.now();
         let has_response = response.is_some();
-        self.stage.ledger().removed(member, blob, has_response, now);
+        self.shared
+            .ledger()
+            .removed(member, blob, has_response, now);
         match response {
             Some(response) if response.head.status == StatusCode::NO_CONTENT => {
                 self.mark("blob-deleted");
@@ -338,7 +340,7 @@ impl TestClient {
     /// Lists all pages of a member's blobs, and checks them against the puts.
     pub(super) async fn list(&mut self, member: u32) -> Option<Vec<BlobReply>> {
         let begun: Vec<_> = (0..BLOBS)
-            .map(|blob| self.stage.ledger().looks(member, blob))
+            .map(|blob| self.shared.ledger().looks(member, blob))
             .collect();
         let mut listed: Vec<BlobReply> = Vec::new();
         let mut path = "/v1/blobs?limit=5".to_owned();
@@ -361,9 +363,9 @@ impl TestClient {
             self.fail("blob-list", message, member);
         }
         for (blob, begun) in begun.into_iter().enumerate() {
-            let id = self.stage.blobs[blob].id;
+            let id = self.shared.blobs[blob].id;
             let is_listed = listed.iter().any(|entry| entry.id == id.to_string());
-            if !is_listed && self.stage.ledger().must_be_there(begun) {
+            if !is_listed && self.shared.ledger().must_be_there(begun) {
                 let message = format!("blob {id} was stored but is not listed");
                 self.fail("blob-lost", message, member);
             }
@@ -373,10 +375,10 @@ impl TestClient {
                 .id
                 .parse()
                 .ok()
-                .and_then(|id: BlobId| self.stage.blob_of(id));
+                .and_then(|id: BlobId| self.shared.blob_of(id));
             let is_right = blob.is_some_and(|blob| {
-                entry.bytes == self.stage.blobs[blob].bytes()
-                    && self.stage.ledger().was_put(member, blob)
+                entry.bytes == self.shared.blobs[blob].bytes()
+                    && self.shared.ledger().was_put(member, blob)
             });
             if !is_right {
                 self.fail(
@@ -392,15 +394,15 @@ impl TestClient {
     fn fail_rejected(&self, action: &str, blob: usize, member: u32, response: &Response) {
         let detail = String::from_utf8_lossy(&response.body);
         let status = response.head.status;
-        let id = self.stage.blobs[blob].id;
+        let id = self.shared.blobs[blob].id;
         let message = format!("to {action} {id}: {status}: {detail}");
         self.fail("refusal", message, member);
     }
 }
 
 /// Stops machines gracefully. They are then restarted, as by a supervisor.
-pub(super) async fn operate(stage: Stage, stops: Arc<Vec<Notify>>) {
-    let world = &stage.world;
+pub(super) async fn operate(shared: SharedState, stops: Arc<Vec<Notify>>) {
+    let world = &shared.world;
     let plan = world.plan();
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, OPERATOR);
     if !rng.chance(0.7) {
@@ -411,7 +413,7 @@ pub(super) async fn operate(stage: Stage, stops: Arc<Vec<Notify>>) {
     while let Some(mut rng) = steps.next().await {
         // Prefer members, since they may change address.
         let among = if rng.chance(0.6) {
-            stage.chosen.count()
+            shared.chosen.count()
         } else {
             plan.nodes
         };

@@ -17,7 +17,7 @@ const READABLE: Range<i64> = 1..5;
 const WRITABLE: Range<i64> = 3..6;
 
 /// Retries a call until it has been applied. Returns the revision of its response, if there is one.
-async fn insist<Q: Message + Debug>(
+async fn send_until_ok<Q: Message + Debug>(
     client: &mut Client,
     call: Call<Q, Done>,
     request: Q,
@@ -41,12 +41,12 @@ async fn lock_up(client: &mut Client) -> Option<i64> {
             password: name.into(),
             ..AuthUserAddRequest::default()
         };
-        insist(client, Call::USER_ADD, user).await?;
-        insist(client, Call::ROLE_ADD, Name { name: name.into() }).await?;
+        send_until_ok(client, Call::USER_ADD, user).await?;
+        send_until_ok(client, Call::ROLE_ADD, Name { name: name.into() }).await?;
         let user = name.into();
         let role = name.into();
         let grant = AuthUserGrantRoleRequest { user, role };
-        insist(client, Call::USER_GRANT_ROLE, grant).await?;
+        send_until_ok(client, Call::USER_GRANT_ROLE, grant).await?;
     }
     for (perm_type, keys) in [
         (PermissionType::READ, READABLE),
@@ -59,10 +59,10 @@ async fn lock_up(client: &mut Client) -> Option<i64> {
         });
         let name = GUEST.into();
         let grant = AuthRoleGrantPermissionRequest { name, perm };
-        insist(client, Call::ROLE_GRANT_PERMISSION, grant).await?;
+        send_until_ok(client, Call::ROLE_GRANT_PERMISSION, grant).await?;
     }
     client.book.open().has_users = true;
-    insist(client, Call::AUTH_ENABLE, Empty {}).await
+    send_until_ok(client, Call::AUTH_ENABLE, Empty {}).await
 }
 
 struct Guest {

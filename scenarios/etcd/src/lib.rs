@@ -49,7 +49,7 @@ const WATCHERS: u32 = 2;
 /// The [`Domain::Workload`] entities of the RNG streams for extra faults, node settings and clients.
 const FAULTS: u64 = 1 << 35;
 const SETTINGS: u64 = FAULTS + 1;
-const SOMEBODY: u64 = 1 << 36;
+const CLIENT_STREAMS: u64 = 1 << 36;
 
 const MARKS: &[&str] = &[
     "compacted-read-refused",
@@ -262,13 +262,13 @@ fn start_nodes(world: &World, setup: Setup) {
 }
 
 /// Starts clients, each on its own machine.
-struct Cast {
+struct ClientSpawner {
     world: World,
     book: Shared,
     count: u64,
 }
 
-impl Cast {
+impl ClientSpawner {
     fn add<F: Future<Output: Send> + Send + 'static>(
         &mut self,
         role: &str,
@@ -277,7 +277,11 @@ impl Cast {
         self.count += 1;
         let world = self.world.clone();
         let book = self.book.clone();
-        let rng = SeededRng::new(world.plan().seed, Domain::Workload, SOMEBODY + self.count);
+        let rng = SeededRng::new(
+            world.plan().seed,
+            Domain::Workload,
+            CLIENT_STREAMS + self.count,
+        );
         let name = format!("{role}-{}", self.count);
         self.world.client(&name, move |host| async move {
             Box::pin(play(Client::new(world, host, book, rng))).await;
@@ -306,28 +310,29 @@ pub struct Guest;
 #[doc(hidden)]
 pub async fn work(world: World, guest: Option<Guest>) -> u64 {
     let book = Shared::default();
-    let mut cast = Cast {
+    let mut spawner = ClientSpawner {
         world: world.clone(),
         book: book.clone(),
         count: 0,
     };
     let mut busy = vec![
-        cast.add("compactor", maintenance::compact),
-        cast.add("inspector", maintenance::inspect),
+        spawner.add("compactor", maintenance::compact),
+        spawner.add("inspector", maintenance::inspect),
     ];
-    busy.extend((0..WRITERS).map(|_| cast.add("writer", writers::write)));
-    busy.extend((0..TENANTS).map(|_| cast.add("tenant", leases::rent)));
-    busy.extend((0..CONTENDERS).map(|_| cast.add("contender", leases::contend)));
-    busy.extend(guest.map(|Guest| cast.add("guest", auth::visit)));
-    let mut watching = Vec::from_iter((0..WATCHERS).map(|_| cast.add("watcher", watchers::roam)));
+    busy.extend((0..WRITERS).map(|_| spawner.add("writer", writers::write)));
+    busy.extend((0..TENANTS).map(|_| spawner.add("tenant", leases::rent)));
+    busy.extend((0..CONTENDERS).map(|_| spawner.add("contender", leases::contend)));
+    busy.extend(guest.map(|Guest| spawner.add("guest", auth::visit)));
+    let mut watching =
+        Vec::from_iter((0..WATCHERS).map(|_| spawner.add("watcher", watchers::roam)));
     for node in 0..world.plan().nodes {
-        watching.push(cast.add("recorder", move |client| watchers::record(client, node)));
+        watching.push(spawner.add("recorder", move |client| watchers::record(client, node)));
     }
     for client in busy {
         client.await;
     }
     cluster::settle(&world).await;
-    cast.add("checker", maintenance::conclude).await;
+    spawner.add("checker", maintenance::conclude).await;
     for client in watching {
         client.await;
     }

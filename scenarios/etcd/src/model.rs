@@ -177,15 +177,15 @@ impl Play<'_> {
     }
 
     fn delete(&mut self, delete: &DeleteRangeRequest) -> DeleteRangeResponse {
-        let doomed = within(&self.keys, &delete.key, &delete.range_end);
-        for old in &doomed {
+        let matching = within(&self.keys, &delete.key, &delete.range_end);
+        for old in &matching {
             self.keys.remove(&old.key);
             self.events.push(deletion(old, self.base + 1));
         }
         DeleteRangeResponse {
             header: None,
-            deleted: doomed.len() as i64,
-            prev_kvs: if delete.prev_kv { doomed } else { Vec::new() },
+            deleted: matching.len() as i64,
+            prev_kvs: if delete.prev_kv { matching } else { Vec::new() },
         }
     }
 }

@@ -238,10 +238,10 @@ pub(super) async fn serve(client: &mut TestClient) -> Option<Assignments> {
         }
         if percent < 100 && client.rng.chance(0.02) {
             percent += 10;
-            client.insist(None, &ramp(percent)).await?;
+            client.send_until_ok(None, &ramp(percent)).await?;
             // A late retry of the previous request must not be taken for an attempt to lower the traffic.
             if percent > 40 {
-                client.insist(None, &ramp(percent - 10)).await?;
+                client.send_until_ok(None, &ramp(percent - 10)).await?;
             }
         }
         visit(client, &mut served, user).await?;

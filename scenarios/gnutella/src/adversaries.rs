@@ -48,7 +48,7 @@ fn query(text: &[u8]) -> Vec<u8> {
 }
 
 impl World {
-    pub fn make_mischief(&mut self, index: u32) {
+    pub fn run_adversary(&mut self, index: u32) {
         let Some((node, adversary)) = self
             .node(index)
             .and_then(|node| Some((node, node.adversary?)))

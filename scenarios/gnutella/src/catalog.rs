@@ -80,7 +80,7 @@ impl Catalog {
     }
 
     /// Generates a query: one to three words of a random title, possibly one that no node shares.
-    pub fn question(&mut self, rng: &mut SeededRng) -> String {
+    pub fn query(&mut self, rng: &mut SeededRng) -> String {
         let title = self.draw_title(rng);
         let mut words: Vec<&str> = title
             .name

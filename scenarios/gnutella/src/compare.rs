@@ -2,7 +2,7 @@
 
 use crate::{
     MILLISECOND, MINUTE, dht, oracle,
-    workload::{Inquiry, Makeup, Question, Workload},
+    workload::{NetworkParameters, PlannedQuery, SearchRecord, Workload},
 };
 use holdfast_gnutella::{Rate, SECOND, SearchCriteria, Strategy, USUAL_RESULTS};
 use holdfast_record::comparison::{Comparison, SearchOutcome, Way};
@@ -39,7 +39,7 @@ pub const WAYS: [(Strategy, &str, &str); 4] = [
 /// A network without churn, and its queries.
 pub struct Stage {
     workload: Workload,
-    questions: Vec<Question>,
+    planned_queries: Vec<PlannedQuery>,
     /// The results so far.
     pub comparison: Comparison,
 }
@@ -49,13 +49,13 @@ impl Stage {
     ///
     /// # Panics
     /// Panics if there are more queries than nodes.
-    pub fn new(seed: u64, nodes: u32, questions: usize) -> Stage {
-        let mut makeup = Makeup::usual(nodes);
+    pub fn new(seed: u64, nodes: u32, planned_queries: usize) -> Stage {
+        let mut parameters = NetworkParameters::usual(nodes);
         // Flooding would hit the rate limits, and so appear cheaper and less effective than it is.
         let unlimited = Rate { every: 0, burst: 1 };
-        (makeup.config.relayed_queries, makeup.config.output) = ([unlimited; 3], unlimited);
-        makeup.config.mix_period = 1_000_000 * MINUTE;
-        let mut workload = Workload::new(seed, makeup);
+        (parameters.config.relayed_queries, parameters.config.output) = ([unlimited; 3], unlimited);
+        parameters.config.mix_period = 1_000_000 * MINUTE;
+        let mut workload = Workload::new(seed, parameters);
         workload.grow();
         let mut requesters: Vec<u32> = (0..nodes).collect();
         workload.rng.shuffle(&mut requesters);
@@ -66,14 +66,15 @@ impl Stage {
             ultrapeers,
             ..
         } = &mut workload;
-        let question = |requester: &u32| Question {
+        let query = |requester: &u32| PlannedQuery {
             requester: *requester,
-            criteria: SearchCriteria::words(catalog.question(rng)),
+            criteria: SearchCriteria::words(catalog.query(rng)),
         };
-        let questions: Vec<Question> = requesters[..questions].iter().map(question).collect();
-        let copies = |question: &Question| {
-            oracle::copies(world, &question.criteria, usize::MAX, |node, _| {
-                node != question.requester
+        let planned_queries: Vec<PlannedQuery> =
+            requesters[..planned_queries].iter().map(query).collect();
+        let copies = |query: &PlannedQuery| {
+            oracle::copies(world, &query.criteria, usize::MAX, |node, _| {
+                node != query.requester
             }) as u32
         };
         let comparison = Comparison {
@@ -90,12 +91,12 @@ impl Stage {
                 .map(|(_, node)| node.servent.library().files().len() as u64)
                 .sum(),
             wanted: USUAL_RESULTS.into(),
-            matches: questions.iter().map(copies).collect(),
+            matches: planned_queries.iter().map(copies).collect(),
             ways: Vec::new(),
         };
         Stage {
             workload,
-            questions,
+            planned_queries,
             comparison,
         }
     }
@@ -103,27 +104,27 @@ impl Stage {
     /// Runs all queries with one of the [`WAYS`].
     pub fn ask(&mut self, (strategy, name, about): (Strategy, &str, &str)) {
         let workload = &mut self.workload;
-        for node in 0..workload.makeup.nodes {
+        for node in 0..workload.parameters.nodes {
             workload
                 .world
                 .act(node, |servent, _| servent.set_strategy(strategy));
         }
         let began = workload.world.now();
         let first = workload.world.meter.costs.len();
-        let mut outcomes = vec![SearchOutcome::default(); self.questions.len()];
-        let mut waiting = self.questions.iter().enumerate().peekable();
+        let mut outcomes = vec![SearchOutcome::default(); self.planned_queries.len()];
+        let mut waiting = self.planned_queries.iter().enumerate().peekable();
         while waiting.peek().is_some() || !workload.running.is_empty() {
-            if let Some((number, question)) = waiting
+            if let Some((number, query)) = waiting
                 .next_if(|(number, _)| began + *number as u64 * SPACING <= workload.world.now())
             {
-                workload.world.meter.follow(question.requester);
-                workload.search(number, question.requester, question.criteria.clone());
+                workload.world.meter.follow(query.requester);
+                workload.search(number, query.requester, query.criteria.clone());
             }
             workload.step();
             workload
                 .ended
                 .iter()
-                .for_each(|inquiry| outcomes[inquiry.number] = outcome(inquiry));
+                .for_each(|record| outcomes[record.number] = outcome(record));
         }
         // Hits that arrive after their search has ended also count towards its cost.
         workload.run_until(workload.world.now() + 5 * SECOND);
@@ -145,7 +146,7 @@ impl Stage {
     pub fn ask_dht(&mut self) {
         self.comparison
             .ways
-            .push(dht::measure_strategy(&self.workload, &self.questions));
+            .push(dht::measure_strategy(&self.workload, &self.planned_queries));
     }
 
     /// Runs a churn phase and adds the cost of routing table maintenance to the strategies that use the tables.
@@ -158,21 +159,21 @@ impl Stage {
         let is_routed =
             |strategy: &&mut Way| WAYS[2..].iter().any(|(_, name, _)| *name == strategy.name);
         for strategy in self.comparison.ways.iter_mut().filter(is_routed) {
-            strategy.upkeep = hourly as f64 / f64::from(workload.makeup.nodes);
+            strategy.upkeep = hourly as f64 / f64::from(workload.parameters.nodes);
         }
         self.comparison
     }
 }
 
-fn outcome(inquiry: &Inquiry) -> SearchOutcome {
-    let after = |(at, _): &(u64, _)| ((at - inquiry.began) / MILLISECOND) as u32;
-    let first = inquiry.found.first();
-    let enough = inquiry.found.get(usize::from(inquiry.criteria.results) - 1);
+fn outcome(record: &SearchRecord) -> SearchOutcome {
+    let after = |(at, _): &(u64, _)| ((at - record.began) / MILLISECOND) as u32;
+    let first = record.found.first();
+    let enough = record.found.get(usize::from(record.criteria.results) - 1);
     SearchOutcome {
-        results: inquiry.found.len() as u32,
+        results: record.found.len() as u32,
         hops: first.map(|(_, file)| file.source.hops.into()),
         first_ms: first.map(after),
-        enough_ms: enough.or(inquiry.found.last()).map(after),
+        enough_ms: enough.or(record.found.last()).map(after),
         ..SearchOutcome::default()
     }
 }

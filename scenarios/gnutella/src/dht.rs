@@ -6,7 +6,7 @@
 
 use crate::{
     MILLISECOND, oracle,
-    workload::{Question, Workload},
+    workload::{PlannedQuery, Workload},
 };
 use holdfast_gnutella::{SECOND, SearchCriteria};
 use holdfast_kademlia::{Config, Event, Id, Request};
@@ -43,20 +43,20 @@ fn key(word: &str) -> Id {
     Id::random(&mut Chance::new(name_hash(word), 0, 0))
 }
 
-pub(crate) fn measure_strategy(workload: &Workload, questions: &[Question]) -> Way {
+pub(crate) fn measure_strategy(workload: &Workload, planned_queries: &[PlannedQuery]) -> Way {
     let world = &workload.world;
-    let nodes = workload.makeup.nodes;
+    let nodes = workload.parameters.nodes;
     let setup = Setup {
         seed: world.seed,
         config: Arc::new(Config::default()),
-        links: workload.makeup.links,
+        links: workload.parameters.links,
         ids: Ids::Random,
         network_bits: 0,
     };
     let mut overlay = Overlay::new(setup, Honest, ());
     overlay.add_many(nodes);
     overlay.fill_tables();
-    let per_announcement = announce(&mut overlay, workload, questions);
+    let per_announcement = announce(&mut overlay, workload, planned_queries);
     let words = |files: &[Arc<holdfast_gnutella::SharedFile>]| {
         let words = files
             .iter()
@@ -74,15 +74,15 @@ pub(crate) fn measure_strategy(workload: &Workload, questions: &[Question]) -> W
         name: "Kademlia".to_owned(),
         about: ABOUT.to_owned(),
         upkeep: all_words as f64 / f64::from(nodes) * per_announcement * ANNOUNCEMENTS_AN_HOUR,
-        answers: look_up(&mut overlay, workload, questions),
+        answers: look_up(&mut overlay, workload, planned_queries),
     }
 }
 
 /// Announces the keywords that will be looked up. Returns the mean number of messages per announcement.
-fn announce(overlay: &mut Overlay, workload: &Workload, questions: &[Question]) -> f64 {
-    let words: BTreeSet<&str> = questions
+fn announce(overlay: &mut Overlay, workload: &Workload, planned_queries: &[PlannedQuery]) -> f64 {
+    let words: BTreeSet<&str> = planned_queries
         .iter()
-        .map(|question| longest(&question.criteria))
+        .map(|query| longest(&query.criteria))
         .collect();
     let mut all = Vec::new();
     for word in words {
@@ -132,21 +132,21 @@ fn announce(overlay: &mut Overlay, workload: &Workload, questions: &[Question]) 
 fn look_up(
     overlay: &mut Overlay,
     workload: &Workload,
-    questions: &[Question],
+    planned_queries: &[PlannedQuery],
 ) -> Vec<SearchOutcome> {
     let mut lookups = BTreeMap::new();
-    for (number, question) in questions.iter().enumerate() {
+    for (number, query) in planned_queries.iter().enumerate() {
         let request = Request::GetPeers {
-            info_hash: key(longest(&question.criteria)),
+            info_hash: key(longest(&query.criteria)),
             no_seeds: false,
         };
-        if let Some(Ok(lookup)) = overlay.look_up(question.requester, request) {
-            lookups.insert((question.requester, lookup), (number, Vec::new()));
+        if let Some(Ok(lookup)) = overlay.look_up(query.requester, request) {
+            lookups.insert((query.requester, lookup), (number, Vec::new()));
         }
         overlay.run_until(overlay.now() + 50 * MILLISECOND);
     }
     overlay.run_until(overlay.now() + 30 * SECOND);
-    let mut outcomes = vec![SearchOutcome::default(); questions.len()];
+    let mut outcomes = vec![SearchOutcome::default(); planned_queries.len()];
     for ended in overlay.take_events() {
         match ended.event {
             Event::Peers { lookup, peers } => {
@@ -166,7 +166,7 @@ fn look_up(
             Event::Finished(finished) => {
                 if let Some((number, holders)) = lookups.remove(&(ended.node, finished.lookup)) {
                     let mut outcome =
-                        query_holders(workload, &questions[number], &holders, finished.took);
+                        query_holders(workload, &planned_queries[number], &holders, finished.took);
                     outcome.queries += finished.steps.len() as u32;
                     outcome.replies += finished.replies;
                     outcome.hops = outcome.first_ms.map(|_| finished.hops + 1);
@@ -182,14 +182,14 @@ fn look_up(
 /// Queries holders, starting at time `now`, until there are enough results.
 fn query_holders(
     workload: &Workload,
-    question: &Question,
+    query: &PlannedQuery,
     holders: &[u32],
     mut now: u64,
 ) -> SearchOutcome {
     let world = &workload.world;
-    let links = workload.makeup.links;
-    let keywords = oracle::keywords(&question.criteria);
-    let needed = u32::from(question.criteria.results);
+    let links = workload.parameters.links;
+    let keywords = oracle::keywords(&query.criteria);
+    let needed = u32::from(query.criteria.results);
     let mut outcome = SearchOutcome::default();
     for batch in holders.chunks(BATCH) {
         if outcome.results >= needed {
@@ -199,7 +199,7 @@ fn query_holders(
             .iter()
             .map(|holder| {
                 (
-                    2 * links.delay(world.seed, question.requester, *holder),
+                    2 * links.delay(world.seed, query.requester, *holder),
                     *holder,
                 )
             })

@@ -3,7 +3,7 @@
 
 use crate::{
     MINUTE, oracle,
-    workload::{Makeup, STEP, Workload},
+    workload::{NetworkParameters, STEP, Workload},
 };
 use holdfast_gnutella::{SECOND, SearchCriteria};
 
@@ -37,7 +37,7 @@ pub struct Worked {
 
 /// Grows a network and runs the workload for `minutes` minutes.
 pub fn run(seed: u64, nodes: u32, minutes: u64) -> Worked {
-    let mut workload = Workload::new(seed, Makeup::usual(nodes));
+    let mut workload = Workload::new(seed, NetworkParameters::usual(nodes));
     workload.grow();
     workload.set_churn(Some(SESSION));
     let mut worked = Worked::default();
@@ -51,27 +51,27 @@ pub fn run(seed: u64, nodes: u32, minutes: u64) -> Worked {
                     world,
                     ..
                 },
-            ) = (workload.anybody(), &mut workload);
+            ) = (workload.random_honest_node(), &mut workload);
             let is_sampled = worked.questions % SAMPLED == 0;
             if is_sampled {
                 world.meter.follow(node);
             }
-            let criteria = SearchCriteria::words(catalog.question(rng));
+            let criteria = SearchCriteria::words(catalog.query(rng));
             if !workload.search(is_sampled.into(), node, criteria) {
                 workload.world.meter.unfollow(node);
             }
             worked.questions += 1;
         }
         workload.step();
-        for inquiry in workload.ended.iter().filter(|inquiry| inquiry.number == 1) {
-            workload.world.meter.unfollow(inquiry.node);
-            let enough = inquiry.criteria.results.into();
+        for record in workload.ended.iter().filter(|record| record.number == 1) {
+            workload.world.meter.unfollow(record.node);
+            let enough = record.criteria.results.into();
             let copies =
-                oracle::copies(&workload.world, &inquiry.criteria, enough, |index, node| {
-                    index != inquiry.node && node.born + JOINING <= inquiry.began
+                oracle::copies(&workload.world, &record.criteria, enough, |index, node| {
+                    index != record.node && node.born + JOINING <= record.began
                 });
             worked.answerable += u64::from(copies > 0);
-            worked.satisfied += u64::from(copies > 0 && inquiry.found.len() >= copies);
+            worked.satisfied += u64::from(copies > 0 && record.found.len() >= copies);
         }
     }
     let meter = &workload.world.meter;

@@ -50,15 +50,15 @@ impl Meter {
             self.tables += u64::from(header.kind == kind::TABLE);
             if header.kind == kind::QUERY
                 && header.hops == 0
-                && let Some(question) = self.requesters.get(&node)
+                && let Some(query) = self.requesters.get(&node)
             {
-                self.queries.insert(header.id, *question);
+                self.queries.insert(header.id, *query);
             }
             let cost = match header.kind {
                 kind::QUERY | kind::HIT | kind::VENDOR => self
                     .queries
                     .get(&header.id)
-                    .map(|question| &mut self.costs[*question]),
+                    .map(|query| &mut self.costs[*query]),
                 _ => None,
             };
             match cost {

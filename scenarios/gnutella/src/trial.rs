@@ -5,7 +5,7 @@ use crate::{
     adversaries::Adversary,
     oracle::{self, neighbours},
     watch::Watch,
-    workload::{Inquiry, Makeup, STEP, Workload},
+    workload::{NetworkParameters, STEP, SearchRecord, Workload},
     world::Exit,
 };
 use holdfast_gnutella::{Config, Ending, Event, Found, Mutant, Role, SECOND, SearchCriteria};
@@ -78,9 +78,9 @@ pub fn run_script(
     mutant: Option<Mutant>,
     script: &mut Script,
 ) -> Tried {
-    let mut makeup = nodes.map_or_else(|| choose(seed), Makeup::usual);
-    makeup.config.mutant = mutant;
-    let mut workload = Workload::new(seed, makeup);
+    let mut parameters = nodes.map_or_else(|| choose(seed), NetworkParameters::usual);
+    parameters.config.mutant = mutant;
+    let mut workload = Workload::new(seed, parameters);
     workload.world.watch = Some(Watch::new());
     workload.world.cuts_writes = nodes.is_none() && workload.rng.chance(0.3);
     let mut trial = Trial {
@@ -99,7 +99,7 @@ pub fn run_script(
     let broken = without_panic(|| trial.run()).err();
     let world = &trial.workload.world;
     Tried {
-        nodes: trial.workload.makeup.nodes,
+        nodes: trial.workload.parameters.nodes,
         simulated_ns: world.now() - BEGIN,
         messages: world
             .honest()
@@ -120,7 +120,7 @@ pub fn run_script(
     }
 }
 
-fn choose(seed: u64) -> Makeup {
+fn choose(seed: u64) -> NetworkParameters {
     let mut rng = SeededRng::new(seed, Domain::Plan, 0);
     let ultrapeers = rng.magnitude(3, 48) as u32;
     let leaves = ultrapeers * rng.magnitude(1, 8) as u32;
@@ -139,7 +139,7 @@ fn choose(seed: u64) -> Makeup {
         loss: *rng.pick(&[0.0, 0.01]),
         ..Links::default()
     };
-    Makeup {
+    NetworkParameters {
         nodes: ultrapeers + leaves,
         ultrapeers,
         max_files: rng.magnitude(20, 300),
@@ -199,12 +199,12 @@ impl Trial<'_> {
                     world,
                     ..
                 },
-            ) = (self.workload.anybody(), &mut self.workload);
+            ) = (self.workload.random_honest_node(), &mut self.workload);
             let library = catalog.library(rng);
             world.act(node, |servent, turn| servent.set_library(turn, library));
             self.workload.join(Role::Leaf);
         }
-        self.pass(self.workload.makeup.config.table_period + 25 * SECOND)?;
+        self.pass(self.workload.parameters.config.table_period + 25 * SECOND)?;
         (0..CHECKED_SEARCHES).try_for_each(|number| self.check_search(number))
     }
 
@@ -214,7 +214,10 @@ impl Trial<'_> {
         let has_it = is_drawn && self.script.includes(self.next_fault - 1);
         if has_it {
             self.faults.insert(name.to_owned(), 1);
-            let detail = format!("`{name}` begins among {} nodes", self.workload.makeup.nodes);
+            let detail = format!(
+                "`{name}` begins among {} nodes",
+                self.workload.parameters.nodes
+            );
             self.script
                 .log_fault(self.workload.world.now() - BEGIN, "overlay", detail);
         }
@@ -254,7 +257,7 @@ impl Trial<'_> {
             events,
             ended,
             running,
-            makeup,
+            parameters,
             ..
         } = &mut self.workload;
         world
@@ -283,7 +286,7 @@ impl Trial<'_> {
         }
         let late = running
             .values()
-            .find(|inquiry| world.now() > inquiry.began + makeup.config.search_time + STEP);
+            .find(|record| world.now() > record.began + parameters.config.search_time + STEP);
         if let Some(late) = late {
             return Err(Violation::new(
                 "search-ends",
@@ -295,20 +298,20 @@ impl Trial<'_> {
             .at(late.node));
         }
         self.searches += ended.len() as u64;
-        for inquiry in ended.iter() {
-            let result = format!("the search ends with {} results", inquiry.found.len());
+        for record in ended.iter() {
+            let result = format!("the search ends with {} results", record.found.len());
             self.script
-                .log_call(world.now() - BEGIN, inquiry.node, result);
+                .log_call(world.now() - BEGIN, record.node, result);
         }
         self.workload
             .ended
             .iter()
-            .try_for_each(|inquiry| self.check_results(inquiry))?;
+            .try_for_each(|record| self.check_results(record))?;
         if self
             .workload
             .ended
             .iter()
-            .any(|inquiry| inquiry.ending == Some(Ending::TimedOut))
+            .any(|record| record.ending == Some(Ending::TimedOut))
         {
             self.mark("search-timed-out");
         }
@@ -320,10 +323,10 @@ impl Trial<'_> {
     }
 
     /// Checks that each result matches the keywords and appears only once.
-    fn check_results(&self, inquiry: &Inquiry) -> Checked {
-        let keywords = oracle::keywords(&inquiry.criteria);
+    fn check_results(&self, record: &SearchRecord) -> Checked {
+        let keywords = oracle::keywords(&record.criteria);
         let mut seen = BTreeSet::new();
-        let mut files = inquiry.found.iter().map(|(_, file)| file);
+        let mut files = record.found.iter().map(|(_, file)| file);
         let invalid = files.find(|file| {
             !keywords.matches(&file.name, file.sha1)
                 || !seen.insert((file.source.servent, file.index))
@@ -331,11 +334,11 @@ impl Trial<'_> {
         let message = |file| {
             format!(
                 "the search for `{}` returned a wrong or duplicate result: {file:?}",
-                inquiry.criteria.words
+                record.criteria.words
             )
         };
         invalid.map_or(Ok(()), |file| {
-            Err(Violation::new("results", message(file)).at(inquiry.node))
+            Err(Violation::new("results", message(file)).at(record.node))
         })
     }
 
@@ -360,7 +363,7 @@ impl Trial<'_> {
         ] {
             if self.has_fault(name, 0.25) {
                 let count = if role == Role::Leaf {
-                    1 + self.workload.makeup.nodes / 1_000
+                    1 + self.workload.parameters.nodes / 1_000
                 } else {
                     1
                 };
@@ -377,15 +380,15 @@ impl Trial<'_> {
                     .collect(),
             );
         }
-        let search_chance =
-            f64::from(self.workload.makeup.nodes.max(2_000)) * STEP as f64 / (60 * MINUTE) as f64;
+        let search_chance = f64::from(self.workload.parameters.nodes.max(2_000)) * STEP as f64
+            / (60 * MINUTE) as f64;
         for step in 0..time / STEP {
             if self.workload.rng.chance(search_chance) {
                 let (node, Workload { catalog, rng, .. }) =
-                    (self.workload.anybody(), &mut self.workload);
+                    (self.workload.random_honest_node(), &mut self.workload);
                 let criteria = SearchCriteria {
                     results: *rng.pick(&[50, 50, 5, 200]),
-                    ..SearchCriteria::words(catalog.question(rng))
+                    ..SearchCriteria::words(catalog.query(rng))
                 };
                 self.search(FIRST_SEARCH_STEP + step as u32, usize::MAX, node, criteria);
             }
@@ -410,7 +413,7 @@ impl Trial<'_> {
             all.into_iter()
                 .for_each(|node| self.workload.introduce(node));
         }
-        let keepalive = self.workload.makeup.config.keepalive;
+        let keepalive = self.workload.parameters.config.keepalive;
         self.pass(2 * keepalive)?;
         self.is_calm = true;
         let world = &self.workload.world;
@@ -427,7 +430,7 @@ impl Trial<'_> {
             }
         }
         // Components that already have enough links merge only when an ultrapeer connects to an additional host.
-        let deadline = world.now() + RECOVERY + 6 * self.workload.makeup.config.mix_period;
+        let deadline = world.now() + RECOVERY + 6 * self.workload.parameters.config.mix_period;
         while let Some(stray) = self.stray() {
             if self.workload.world.now() > deadline {
                 return Err(
@@ -451,18 +454,18 @@ impl Trial<'_> {
             ..
         } = &self.workload;
         let joined = oracle::ultrapeers_near(world, ultrapeers[0], u32::MAX);
-        let mut lonely = leaves
+        let mut isolated = leaves
             .iter()
             .filter(|leaf| neighbours(world, **leaf, Role::Ultrapeer).is_empty());
         ultrapeers
             .iter()
             .find(|node| !joined.contains(node))
-            .or_else(|| lonely.next())
+            .or_else(|| isolated.next())
             .copied()
     }
 
     /// Generates a query. Every second one is for a file on one of the newest nodes, by name or by hash.
-    fn question(&mut self, number: usize) -> SearchCriteria {
+    fn query(&mut self, number: usize) -> SearchCriteria {
         let Workload {
             world,
             catalog,
@@ -475,7 +478,7 @@ impl Trial<'_> {
             .node(holder)
             .map_or(&[][..], |node| node.servent.library().files());
         match (number % 2, files) {
-            (0, _) | (_, []) => SearchCriteria::words(catalog.question(rng)),
+            (0, _) | (_, []) => SearchCriteria::words(catalog.query(rng)),
             _ if rng.chance(0.3) => SearchCriteria::file(rng.pick(files).sha1),
             _ => SearchCriteria::words(rng.pick(files).name.to_uppercase()),
         }
@@ -483,10 +486,10 @@ impl Trial<'_> {
 
     /// Checks that a search in a stable network gets enough results, or all reachable ones.
     fn check_search(&mut self, number: usize) -> Checked {
-        let node = self.workload.anybody();
-        let criteria = self.question(number);
+        let node = self.workload.random_honest_node();
+        let criteria = self.query(number);
         let began = self.workload.world.now();
-        let config = &self.workload.makeup.config;
+        let config = &self.workload.parameters.config;
         let is_settled = self.words_moved_at + config.table_period + 10 * SECOND < began
             && self.closed_at + SECOND < began;
         let reachable = oracle::reachable_results(&self.workload.world, node, &criteria);
@@ -495,13 +498,13 @@ impl Trial<'_> {
         if !self.search(FIRST_CHECKED_STEP + number as u32, number, node, criteria) {
             return Ok(());
         }
-        let inquiry = loop {
+        let record = loop {
             self.step()?;
             if let Some(index) = self
                 .workload
                 .ended
                 .iter()
-                .position(|inquiry| inquiry.number == number)
+                .position(|record| record.number == number)
             {
                 break self.workload.ended.swap_remove(index);
             }
@@ -510,18 +513,18 @@ impl Trial<'_> {
         if !self.has_all_faults && (!is_settled || self.closed_at >= began) {
             return Ok(());
         }
-        self.check_result_count(&inquiry, reachable, enough)
+        self.check_result_count(&record, reachable, enough)
     }
 
     fn check_result_count(
         &mut self,
-        inquiry: &Inquiry,
+        record: &SearchRecord,
         reachable: usize,
         enough: usize,
     ) -> Checked {
         let world = &self.workload.world;
-        let node = inquiry.node;
-        let began = inquiry.began;
+        let node = record.node;
+        let began = record.began;
         let holder = |file: &Found| {
             world.addresses.index(file.source.address).filter(|node| {
                 world
@@ -529,7 +532,7 @@ impl Trial<'_> {
                     .is_some_and(|node| node.adversary.is_none())
             })
         };
-        let honest: Vec<_> = inquiry
+        let honest: Vec<_> = record
             .found
             .iter()
             .filter_map(|(_, file)| Some((holder(file)?, file)))
@@ -538,26 +541,26 @@ impl Trial<'_> {
             let got = format!(
                 "got {} honest results and ended as {:?}",
                 honest.len(),
-                inquiry.ending
+                record.ending
             );
             let message = format!(
                 "the search for {:?} {got}, but {reachable} were reachable",
-                inquiry.criteria
+                record.criteria
             );
             return Err(Violation::new("coverage", message).at(node));
         }
         let marks = [
             (reachable > 0 && reachable < enough, "all-results-found"),
             (
-                inquiry.ending == Some(Ending::Enough),
+                record.ending == Some(Ending::Enough),
                 "enough-results-found",
             ),
             (
-                !honest.is_empty() && inquiry.criteria.sha1.is_some(),
+                !honest.is_empty() && record.criteria.sha1.is_some(),
                 "found-by-hash",
             ),
             (
-                !honest.is_empty() && honest.len() < inquiry.found.len(),
+                !honest.is_empty() && honest.len() < record.found.len(),
                 "found-despite-spam",
             ),
         ];

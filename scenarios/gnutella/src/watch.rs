@@ -39,7 +39,7 @@ struct Direction {
 }
 
 /// One node's observations of one query.
-struct Seen {
+struct QueryState {
     /// The end that sent the first copy, until the node forwards the query.
     unspread: Option<End>,
     highest_ttl: u8,
@@ -50,9 +50,9 @@ struct Seen {
     search: Option<Box<LeafSearch>>,
 }
 
-impl Seen {
+impl QueryState {
     /// Checks a copy that is forwarded to another ultrapeer.
-    fn check_onward(&self, header: Header) -> Result<(), Broken> {
+    fn check_onward(&self, header: Header) -> Result<(), PropertyViolation> {
         let Header { ttl, hops, .. } = header;
         match &self.search {
             None if ttl >= self.highest_ttl || hops <= self.fewest_hops => {
@@ -108,16 +108,16 @@ impl LeafSearch {
     }
 }
 
-type Broken = (&'static str, String);
+type PropertyViolation = (&'static str, String);
 
 pub(crate) struct Watch {
     /// The settings of each node, and whether it is honest.
     nodes: Vec<(Arc<Config>, bool)>,
     directions: Vec<Option<Direction>>,
-    seen: Vec<BTreeMap<Guid, Seen>>,
+    seen: Vec<BTreeMap<Guid, QueryState>>,
     turn: u64,
     /// The queries received in this turn, each with the end at which it arrived.
-    brought: Vec<(Guid, End)>,
+    received_queries: Vec<(Guid, End)>,
     pub marks: Marks,
     pub broken: Option<Violation>,
 }
@@ -129,7 +129,7 @@ impl Watch {
             directions: Vec::new(),
             seen: Vec::new(),
             turn: 0,
-            brought: Vec::new(),
+            received_queries: Vec::new(),
             marks: Marks::new(MARKS),
             broken: None,
         }
@@ -161,7 +161,7 @@ impl Watch {
 
     pub fn end_turn(&mut self) {
         self.turn += 1;
-        self.brought.clear();
+        self.received_queries.clear();
     }
 
     fn direction(&mut self, writer: End) -> &mut Direction {
@@ -189,8 +189,8 @@ impl Watch {
             if header.kind != kind::QUERY {
                 continue;
             }
-            self.brought.push((header.id, end));
-            let new = Seen {
+            self.received_queries.push((header.id, end));
+            let new = QueryState {
                 unspread: Some(end.far()),
                 highest_ttl: 0,
                 fewest_hops: u8::MAX,
@@ -240,7 +240,7 @@ impl Watch {
         end: End,
         header: Header,
         payload: &[u8],
-    ) -> Result<(), Broken> {
+    ) -> Result<(), PropertyViolation> {
         let node = streams.node(end);
         let to = streams.node(end.far());
         let output = self.nodes[node as usize].0.output;
@@ -289,10 +289,10 @@ impl Watch {
         streams: &Streams<Due>,
         end: End,
         header: Header,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), PropertyViolation> {
         let node = streams.node(end);
         let to = streams.node(end.far());
-        if self.brought.contains(&(header.id, end)) {
+        if self.received_queries.contains(&(header.id, end)) {
             return Err((
                 "forwarded-back",
                 format!(
@@ -302,8 +302,8 @@ impl Watch {
             ));
         }
         let config = self.nodes[node as usize].0.clone();
-        let goes_on = self.role(to) == Role::Ultrapeer;
-        if goes_on
+        let is_forwarded = self.role(to) == Role::Ultrapeer;
+        if is_forwarded
             && (header.ttl > config.max_ttl || header.ttl.saturating_add(header.hops) > MAX_LIFE)
         {
             return Err((
@@ -321,7 +321,7 @@ impl Watch {
         else {
             return Ok(());
         };
-        if goes_on {
+        if is_forwarded {
             seen.check_onward(header)?;
         }
         let Some(source) = seen
@@ -340,7 +340,7 @@ impl Watch {
         streams: &Streams<Due>,
         source: End,
         config: &Config,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), PropertyViolation> {
         let rates = match self.role(streams.node(source)) {
             Role::Leaf => &[config.leaf_queries][..],
             Role::Ultrapeer => &config.relayed_queries,
@@ -370,7 +370,7 @@ impl Watch {
         to: u32,
         header: Header,
         payload: &[u8],
-    ) -> Result<(), Broken> {
+    ) -> Result<(), PropertyViolation> {
         let hit = QueryHit::read(payload)
             .map_err(|error| ("well-formed", format!("sent a malformed hit: {error}")))?;
         if header.ttl > MAX_LIFE || header.hops > MAX_LIFE {
@@ -409,7 +409,7 @@ impl Watch {
         Ok(())
     }
 
-    fn check_bye(&mut self, to: u32, payload: &[u8]) -> Result<(), Broken> {
+    fn check_bye(&mut self, to: u32, payload: &[u8]) -> Result<(), PropertyViolation> {
         let bye = Bye::read(payload)
             .map_err(|error| ("well-formed", format!("sent a malformed Bye: {error}")))?;
         let mark = match bye.code {

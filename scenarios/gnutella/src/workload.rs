@@ -24,11 +24,11 @@ pub(crate) const STEP: u64 = 50 * MILLISECOND;
 /// The number of ultrapeers that a new node knows initially.
 const FIRST_HOSTS: usize = 4;
 /// The factor by which ultrapeer sessions are longer, since ultrapeers are selected for their uptime.
-const ULTRAPEER_STAMINA: u64 = 4;
+const ULTRAPEER_SESSION_FACTOR: u64 = 4;
 
 /// The parameters of a network.
 #[derive(Clone, Debug)]
-pub(crate) struct Makeup {
+pub(crate) struct NetworkParameters {
     pub nodes: u32,
     pub ultrapeers: u32,
     /// The maximum number of files per node.
@@ -42,10 +42,10 @@ pub(crate) struct Makeup {
     pub firewalled: f64,
 }
 
-impl Makeup {
+impl NetworkParameters {
     /// Returns the network used for measurements: default settings, one ultrapeer per 25 nodes, and uncompressed links.
-    pub fn usual(nodes: u32) -> Makeup {
-        Makeup {
+    pub fn usual(nodes: u32) -> NetworkParameters {
+        NetworkParameters {
             nodes,
             ultrapeers: nodes.div_ceil(25),
             max_files: u64::MAX,
@@ -59,13 +59,13 @@ impl Makeup {
 }
 
 /// A query and the node that issues it. Each node issues at most one.
-pub(crate) struct Question {
+pub(crate) struct PlannedQuery {
     pub requester: u32,
     pub criteria: SearchCriteria,
 }
 
 /// A search and its results.
-pub(crate) struct Inquiry {
+pub(crate) struct SearchRecord {
     /// The number assigned by the caller.
     pub number: usize,
     pub node: u32,
@@ -78,7 +78,7 @@ pub(crate) struct Inquiry {
 
 pub(crate) struct Workload {
     pub world: World,
-    pub makeup: Makeup,
+    pub parameters: NetworkParameters,
     pub catalog: Catalog,
     pub rng: SeededRng,
     /// The live honest nodes.
@@ -88,19 +88,19 @@ pub(crate) struct Workload {
     session: Option<u64>,
     departures: BinaryHeap<Reverse<(u64, u32)>>,
     pub departed: u64,
-    pub running: BTreeMap<(u32, SearchId), Inquiry>,
+    pub running: BTreeMap<(u32, SearchId), SearchRecord>,
     /// The searches that ended in the last step.
-    pub ended: Vec<Inquiry>,
+    pub ended: Vec<SearchRecord>,
     /// The events of the last step that do not belong to a search.
     pub events: Vec<NodeEvent>,
 }
 
 impl Workload {
-    pub fn new(seed: u64, makeup: Makeup) -> Workload {
+    pub fn new(seed: u64, parameters: NetworkParameters) -> Workload {
         Workload {
-            world: World::new(seed, makeup.links),
-            catalog: Catalog::new(seed, makeup.nodes, makeup.max_files),
-            makeup,
+            world: World::new(seed, parameters.links),
+            catalog: Catalog::new(seed, parameters.nodes, parameters.max_files),
+            parameters,
             rng: SeededRng::new(seed, Domain::Overlay, 0),
             ultrapeers: Vec::new(),
             leaves: Vec::new(),
@@ -118,10 +118,10 @@ impl Workload {
     pub fn grow(&mut self) {
         let (
             began,
-            Makeup {
+            NetworkParameters {
                 nodes, ultrapeers, ..
             },
-        ) = (self.world.now(), self.makeup.clone());
+        ) = (self.world.now(), self.parameters.clone());
         for (role, count, from) in [
             (Role::Ultrapeer, ultrapeers, began),
             (Role::Leaf, nodes - ultrapeers, began + 30 * SECOND),
@@ -131,17 +131,17 @@ impl Workload {
                 self.join(role);
             }
         }
-        self.run_until(self.world.now() + self.makeup.config.table_period + 40 * SECOND);
+        self.run_until(self.world.now() + self.parameters.config.table_period + 40 * SECOND);
     }
 
     /// Adds an honest node.
     pub fn join(&mut self, role: Role) -> u32 {
         let config = Config {
             role,
-            compresses: self.rng.chance(self.makeup.compressing),
-            has_extensions: !self.rng.chance(self.makeup.plain),
-            is_firewalled: role == Role::Leaf && self.rng.chance(self.makeup.firewalled),
-            ..self.makeup.config.clone()
+            compresses: self.rng.chance(self.parameters.compressing),
+            has_extensions: !self.rng.chance(self.parameters.plain),
+            is_firewalled: role == Role::Leaf && self.rng.chance(self.parameters.firewalled),
+            ..self.parameters.config.clone()
         };
         let library = self.catalog.library(&mut self.rng);
         let node = self.world.add(Arc::new(config), library, None);
@@ -156,7 +156,7 @@ impl Workload {
             role,
             compresses: false,
             mutant: None,
-            ..self.makeup.config.clone()
+            ..self.parameters.config.clone()
         };
         let node = self
             .world
@@ -185,7 +185,7 @@ impl Workload {
     }
 
     /// Returns a random honest node.
-    pub fn anybody(&mut self) -> u32 {
+    pub fn random_honest_node(&mut self) -> u32 {
         let index =
             self.rng
                 .range(0, (self.ultrapeers.len() + self.leaves.len()) as u64) as usize;
@@ -215,7 +215,7 @@ impl Workload {
         };
         let median = median
             * if role == Role::Ultrapeer {
-                ULTRAPEER_STAMINA
+                ULTRAPEER_SESSION_FACTOR
             } else {
                 1
             };
@@ -251,7 +251,7 @@ impl Workload {
         };
         self.running.insert(
             (node, search),
-            Inquiry {
+            SearchRecord {
                 number,
                 node,
                 criteria,
@@ -280,15 +280,15 @@ impl Workload {
         for event in std::mem::take(&mut self.world.events) {
             match event.event {
                 Event::Found { search, file } => {
-                    if let Some(inquiry) = self.running.get_mut(&(event.node, search)) {
-                        inquiry.found.push((event.at, file));
+                    if let Some(record) = self.running.get_mut(&(event.node, search)) {
+                        record.found.push((event.at, file));
                     }
                 }
                 Event::Ended { search, ending } => {
-                    let inquiry = self.running.remove(&(event.node, search));
-                    self.ended.extend(inquiry.map(|inquiry| Inquiry {
+                    let record = self.running.remove(&(event.node, search));
+                    self.ended.extend(record.map(|record| SearchRecord {
                         ending: Some(ending),
-                        ..inquiry
+                        ..record
                     }));
                 }
                 _ => self.events.push(event),

@@ -308,7 +308,7 @@ impl World {
                         self.act(index, |servent, turn| servent.wake(turn));
                     }
                 }
-                Happening::Own(Due::Mischief(index)) => self.make_mischief(index),
+                Happening::Own(Due::Mischief(index)) => self.run_adversary(index),
             }
         }
     }

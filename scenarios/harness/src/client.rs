@@ -16,7 +16,7 @@ use std::time::Duration;
 const ATTEMPT: Duration = Duration::from_secs(4);
 const SETTLING: Duration = Duration::from_secs(80);
 /// The first [`Domain::Workload`] RNG stream of the clients.
-const SOMEBODY: u64 = 1 << 36;
+const CLIENT_STREAMS: u64 = 1 << 36;
 
 /// A client of the cluster. A method that returns `None` has failed the run.
 pub struct TestClient {
@@ -40,7 +40,7 @@ impl TestClient {
             .into_iter()
             .map(|node| client(endpoints[node as usize].clone()))
             .collect();
-        let rng = SeededRng::new(world.plan().seed, Domain::Workload, SOMEBODY + number);
+        let rng = SeededRng::new(world.plan().seed, Domain::Workload, CLIENT_STREAMS + number);
         TestClient {
             world,
             host,
@@ -87,11 +87,11 @@ impl TestClient {
             body: Bytes::from(body).into(),
             ..Call::new(method, target, effect)
         };
-        self.insist(node, &call).await
+        self.send_until_ok(node, &call).await
     }
 
     /// Sends an arbitrary call, and retries until it succeeds.
-    pub async fn insist(&mut self, node: Option<usize>, call: &Call) -> Option<Bytes> {
+    pub async fn send_until_ok(&mut self, node: Option<usize>, call: &Call) -> Option<Bytes> {
         self.requests += 1;
         let target = &call.target;
         loop {

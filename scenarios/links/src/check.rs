@@ -3,11 +3,11 @@
 
 use super::{
     LINK_TIMEOUT,
-    expect::{self, Question},
+    expect::{self, JobContext},
     jobs::Chosen,
     politeness::{self, Conditions},
+    shared::SharedState,
     site::Sites,
-    stage::Stage,
     workload::Ended,
 };
 use holdfast_client::{Client, ClientConfig};
@@ -27,7 +27,7 @@ const COUNTED: &[&str] = &[
 
 /// Runs all checks. Returns the number of links checked.
 pub(super) async fn check(
-    stage: &Stage,
+    shared: &SharedState,
     host: &Host,
     endpoints: Vec<String>,
     chosen: &Chosen,
@@ -35,7 +35,7 @@ pub(super) async fn check(
     ended: &[Ended],
 ) -> u64 {
     let checker = Checker {
-        stage,
+        shared,
         host,
         chosen,
         sites,
@@ -57,20 +57,20 @@ pub(super) async fn check(
                 rows.extend(page);
             }
         };
-        let Some((job, verdicts, rows)) = stage.replicas.read_late(host, read).await else {
+        let Some((job, verdicts, rows)) = shared.replicas.read_late(host, read).await else {
             return links;
         };
         links += rows.len() as u64;
         checker.job(ended, job, &verdicts, &rows);
     }
-    checker.manners(ended).await;
-    stage.replicas.audit(host).await;
+    checker.check_politeness(ended).await;
+    shared.replicas.audit(host).await;
     let Some(before) = checker.convergence(&endpoints).await else {
         return links;
     };
-    for node in 0..stage.world.plan().nodes {
-        stage.replicas.close(node);
-        stage.world.restart(node);
+    for node in 0..shared.world.plan().nodes {
+        shared.replicas.close(node);
+        shared.world.restart(node);
     }
     if let Some(after) = checker.convergence(&endpoints).await
         && before.rows != after.rows
@@ -79,13 +79,13 @@ pub(super) async fn check(
             "{:?} rows before a restart, but {:?} after it",
             before.rows, after.rows
         );
-        stage.world.fail("recovery", message, None);
+        shared.world.fail("recovery", message, None);
     }
     links
 }
 
 struct Checker<'a> {
-    stage: &'a Stage,
+    shared: &'a SharedState,
     host: &'a Host,
     chosen: &'a Chosen,
     sites: &'a Sites,
@@ -93,7 +93,7 @@ struct Checker<'a> {
 
 impl Checker<'_> {
     fn world(&self) -> &World {
-        &self.stage.world
+        &self.shared.world
     }
 
     fn report(&self, checked: Result<(), (&'static str, String)>) {
@@ -130,7 +130,7 @@ impl Checker<'_> {
             let message = format!("job {} is lost", ended.id);
             return world.fail("durable-job", message, None);
         };
-        let active = self.stage.active();
+        let active = self.shared.active();
         let mut times = active.iter().filter(|a| a.is_of(ended.spec.number));
         let was_cut = times.any(|active| {
             let end = active.until.unwrap_or(world.now());
@@ -138,13 +138,13 @@ impl Checker<'_> {
                 .iter()
                 .any(|(from, until)| *from <= end && active.from <= *until + LINK_TIMEOUT)
         });
-        let question = Question {
+        let context = JobContext {
             web: &self.sites.web,
             starts: &ended.spec.new.start_urls,
             options: &ended.spec.new.options,
             was_cut,
         };
-        self.report(expect::check(&question, &job, verdicts, rows));
+        self.report(expect::check(&context, &job, verdicts, rows));
         for row in rows {
             let Some(verdict) = row.verdict else { continue };
             if verdict != holdfast_links::Verdict::TlsProblem {
@@ -168,13 +168,13 @@ impl Checker<'_> {
         }
     }
 
-    async fn manners(&self, ended: &[Ended]) {
+    async fn check_politeness(&self, ended: &[Ended]) {
         let epoch = |reader: Reader<'_>| {
             reader.one("SELECT coalesce(max(epoch), 0) FROM leases", [], |row| {
                 row.get::<_, i64>(0)
             })
         };
-        let Some(epoch) = self.stage.replicas.read_late(self.host, epoch).await else {
+        let Some(epoch) = self.shared.replicas.read_late(self.host, epoch).await else {
             return;
         };
         let plan = self.world().plan();
@@ -188,13 +188,13 @@ impl Checker<'_> {
             .cuts()
             .into_iter()
             .map(|(from, until)| (from, until, None));
-        let standstills: Vec<(Duration, Duration, Option<IpAddr>)> = pauses.chain(cuts).collect();
+        let outages: Vec<(Duration, Duration, Option<IpAddr>)> = pauses.chain(cuts).collect();
         let explained = ended.iter().map(|ended| {
             let stops = ended.spec.stops.len() as u64;
             u64::from(ended.spec.new.options.retries) + 3 + stops
         });
-        let active = self.stage.active();
-        let began = self.stage.began();
+        let active = self.shared.active();
+        let began = self.shared.began();
         let began: Vec<(Duration, IpAddr)> = began
             .into_iter()
             .map(|(at, node)| (at, World::ip(node)))
@@ -204,7 +204,7 @@ impl Checker<'_> {
             web: &self.sites.web,
             epoch: self.sites.epoch(),
             active: &active,
-            standstills: &standstills,
+            outages: &outages,
             latency: self.chosen.latency,
             drift_ppm: plan.drift_bound_ppm.max(200),
             per_host: self.chosen.per_host,
@@ -230,7 +230,7 @@ impl Checker<'_> {
 
     /// Waits until all replicas have converged, including the key-value stores.
     async fn convergence(&self, endpoints: &[String]) -> Option<Look> {
-        let state = self.stage.replicas.converge(self.host, COUNTED).await;
+        let state = self.shared.replicas.converge(self.host, COUNTED).await;
         if state.is_some() {
             self.stores(endpoints).await;
         }

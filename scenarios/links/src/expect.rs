@@ -13,10 +13,10 @@ const UNBOUNDED_DEPTH: u32 = 50;
 pub(super) const SUSPECTED: &str = "suspected_soft_404";
 
 /// A violated property and a description of the violation.
-pub(super) type Broken = (&'static str, String);
+pub(super) type PropertyViolation = (&'static str, String);
 
 /// A job's parameters, and the faults that may have affected its results.
-pub(super) struct Question<'a> {
+pub(super) struct JobContext<'a> {
     /// The web that was checked.
     pub web: &'a Web,
     /// The start URLs.
@@ -29,16 +29,16 @@ pub(super) struct Question<'a> {
 
 /// Checks a finished job and all its results against the model.
 pub(super) fn check(
-    question: &Question<'_>,
+    context: &JobContext<'_>,
     job: &CheckJob,
     verdicts: &BTreeMap<String, u64>,
     rows: &[LinkResult],
-) -> Result<(), Broken> {
+) -> Result<(), PropertyViolation> {
     counts(job, rows)?;
     verdict_counts(verdicts, rows)?;
     once(rows)?;
     if job.status == Status::Failed {
-        return if question.was_cut && job.pages == 0 {
+        return if context.was_cut && job.pages == 0 {
             Ok(())
         } else {
             Err((
@@ -47,12 +47,12 @@ pub(super) fn check(
             ))
         };
     }
-    complete(question, rows)?;
-    rows.iter().try_for_each(|row| verdict(question, row))
+    complete(context, rows)?;
+    rows.iter().try_for_each(|row| verdict(context, row))
 }
 
 /// Checks that a job's counts match its results, and that every result has a verdict.
-fn counts(job: &CheckJob, rows: &[LinkResult]) -> Result<(), Broken> {
+fn counts(job: &CheckJob, rows: &[LinkResult]) -> Result<(), PropertyViolation> {
     if let Some(row) = rows.iter().find(|row| row.verdict.is_none()) {
         let message = format!("{} on {:?} has no verdict", row.target, row.source);
         return Err(("every-link-judged", message));
@@ -73,7 +73,10 @@ fn counts(job: &CheckJob, rows: &[LinkResult]) -> Result<(), Broken> {
 }
 
 /// Checks that the count for each verdict matches the results.
-fn verdict_counts(verdicts: &BTreeMap<String, u64>, rows: &[LinkResult]) -> Result<(), Broken> {
+fn verdict_counts(
+    verdicts: &BTreeMap<String, u64>,
+    rows: &[LinkResult],
+) -> Result<(), PropertyViolation> {
     let mut actual: BTreeMap<String, u64> = BTreeMap::new();
     for row in rows {
         let name = row.verdict.map_or("pending", |verdict| verdict.name());
@@ -88,7 +91,7 @@ fn verdict_counts(verdicts: &BTreeMap<String, u64>, rows: &[LinkResult]) -> Resu
 }
 
 /// Checks that the links of each page are numbered from 0, with one result each.
-fn once(rows: &[LinkResult]) -> Result<(), Broken> {
+fn once(rows: &[LinkResult]) -> Result<(), PropertyViolation> {
     let mut by_source: BTreeMap<&Option<String>, BTreeSet<u32>> = BTreeMap::new();
     for row in rows {
         if !by_source
@@ -134,7 +137,7 @@ fn authority(url: &Url) -> String {
         .map_or(host.to_owned(), |port| format!("{host}:{port}"))
 }
 
-impl Question<'_> {
+impl JobContext<'_> {
     fn is_inside(&self, url: &str) -> bool {
         let host = Url::parse(url).ok().map(|url| authority(&url));
         host.is_some_and(|host| {
@@ -182,9 +185,9 @@ impl Question<'_> {
 /// Checks that every model page that the job read has the model's links, with the same multiplicity and without decoys.
 /// The model's markup has a few more links than it lists. Also checks that every required page was read. With a small
 /// depth limit, the pages read depend on crawl order, so only bounds are checked.
-fn complete(question: &Question<'_>, rows: &[LinkResult]) -> Result<(), Broken> {
+fn complete(context: &JobContext<'_>, rows: &[LinkResult]) -> Result<(), PropertyViolation> {
     let mut links: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (page, target, _) in question.web.links() {
+    for (page, target, _) in context.web.links() {
         links.entry(page).or_default().push(target);
     }
     let mut found: BTreeMap<&str, Vec<String>> = BTreeMap::new();
@@ -193,10 +196,10 @@ fn complete(question: &Question<'_>, rows: &[LinkResult]) -> Result<(), Broken> 
             found.entry(source).or_default().push(name(&row.target));
         }
     }
-    let depths = question.crawl(&links);
-    let is_bounded = question.options.max_depth < UNBOUNDED_DEPTH;
+    let depths = context.crawl(&links);
+    let is_bounded = context.options.max_depth < UNBOUNDED_DEPTH;
     for (page, depth) in &depths {
-        let must = !question.was_cut && (*depth == 0 || !is_bounded);
+        let must = !context.was_cut && (*depth == 0 || !is_bounded);
         let has_links = links.contains_key(page.as_str());
         if must && has_links && !found.contains_key(page.as_str()) {
             return Err(("each-link-once", format!("no links were found on {page}")));
@@ -208,7 +211,7 @@ fn complete(question: &Question<'_>, rows: &[LinkResult]) -> Result<(), Broken> 
         };
         if let Some(depth) = depths.get(page)
             && is_bounded
-            && *depth > question.options.max_depth
+            && *depth > context.options.max_depth
         {
             return Err((
                 "scope",
@@ -224,7 +227,7 @@ fn complete(question: &Question<'_>, rows: &[LinkResult]) -> Result<(), Broken> 
             return Err(("each-link-once", message));
         }
         let is_decoy = |target: &&&str| {
-            let expectation = question.web.truth().get(target);
+            let expectation = context.web.truth().get(target);
             expectation.is_some_and(|expectation| expectation.verdicts.is_empty())
         };
         if let Some(decoy) = less(&actual, &expected).iter().find(is_decoy) {
@@ -274,26 +277,26 @@ fn model_verdict(row: &LinkResult) -> Option<Verdict> {
 
 /// Checks that a verdict is one that the model allows. Targets unknown to the model, such as the pages of a trap, are
 /// not checked.
-fn verdict(question: &Question<'_>, row: &LinkResult) -> Result<(), Broken> {
+fn verdict(context: &JobContext<'_>, row: &LinkResult) -> Result<(), PropertyViolation> {
     let target = normal(&row.target);
-    let Some(expectation) = question.web.truth().get(&target) else {
+    let Some(expectation) = context.web.truth().get(&target) else {
         return Ok(());
     };
     let reported = model_verdict(row).expect("it was seen that all have one");
-    let options = question.options;
+    let options = context.options;
     let is_right = expectation.verdicts.contains(&reported)
         // The link was not checked.
-        || (row.reason == "external" && !options.external && !question.is_inside(&target))
+        || (row.reason == "external" && !options.external && !context.is_inside(&target))
         || row.reason == "not_asked_by_get"
         // External hosts are not probed with nonexistent URLs. Only their titles are used, and those of the model do
         // not indicate a 404.
         || (expectation.verdicts == [Verdict::Soft404]
-            && !question.is_inside(&target)
+            && !context.is_inside(&target)
             && reported == Verdict::Alive)
         || (!options.fragments
             && expectation.verdicts.contains(&Verdict::FragmentMissing)
             && matches!(reported, Verdict::Alive | Verdict::Moved))
-        || (question.was_cut
+        || (context.was_cut
             && matches!(reported, Verdict::Dead | Verdict::Flaky | Verdict::Unverifiable));
     if is_right {
         return Ok(());
@@ -315,7 +318,7 @@ mod tests {
         let web = Web::simulated(4, 20);
         let start = format!("{}p/0.html", web.origins()[0].base());
         let options = JobOptions::default();
-        let question = Question {
+        let context = JobContext {
             web: &web,
             starts: std::slice::from_ref(&start),
             options: &options,
@@ -326,7 +329,7 @@ mod tests {
             links.entry(page).or_default().push(target);
         }
         let mut rows = vec![row(0, None, 0, &start, Verdict::Alive)];
-        for page in question.crawl(&links).keys() {
+        for page in context.crawl(&links).keys() {
             for (ordinal, target) in links[page.as_str()].iter().enumerate() {
                 let verdict = web.truth().get(target).expect("it is known").verdicts[0];
                 let id = rows.len() as u64;
@@ -428,13 +431,13 @@ mod tests {
             *verdicts.entry(name.to_owned()).or_default() += 1;
         }
         miscount(&mut verdicts);
-        let question = Question {
+        let context = JobContext {
             web: &web,
             starts: &job.start_urls.clone(),
             options: &JobOptions::default(),
             was_cut: false,
         };
-        check(&question, &job, &verdicts, &rows)
+        check(&context, &job, &verdicts, &rows)
             .err()
             .map(|(property, _)| property)
     }

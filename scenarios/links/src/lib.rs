@@ -5,7 +5,7 @@
 //! other seeds (see [`jobs::Chosen::is_cut`]), every verdict must be correct. Their links have
 //! [constant latency](holdfast_sim::link::Links::steady), so a request's send time follows from its arrival time.
 //!
-//! [`jobs`] generates the workload, [`stage`] holds the shared state, [`workload`] has the clients, and [`site`] serves
+//! [`jobs`] generates the workload, [`shared`] holds the shared state, [`workload`] has the clients, and [`site`] serves
 //! the web. [`check`] runs the final checks: [`expect`] for job results, and [`politeness`] for server logs.
 
 mod check;
@@ -15,8 +15,8 @@ mod jobs;
 mod planted_bugs;
 mod politeness;
 mod requester;
+mod shared;
 mod site;
-mod stage;
 pub mod web;
 mod workload;
 
@@ -41,8 +41,8 @@ use holdfast_sim::{
 };
 use holdfast_tables::OutboxBounds;
 use jobs::{Chosen, LEFT_OUT, MAX_JOBS};
+use shared::SharedState;
 use site::{Sites, WEB_MACHINES};
-use stage::Stage;
 use std::{convert::Infallible, sync::Arc, time::Duration};
 use tokio::sync::Notify;
 use workload::Jobs;
@@ -195,12 +195,12 @@ fn menu() -> Menu {
 /// Runs a seed. Returns the number of links checked.
 async fn simulate(world: World, run: Run) -> u64 {
     let plan = world.plan();
-    let stage = Stage::new(world.clone());
+    let shared = SharedState::new(world.clone());
     let chosen = jobs::choose(&plan);
     let web = Web::simulated_without(plan.seed, chosen.hosts, LEFT_OUT);
-    let sites = Sites::new(&stage, &web);
+    let sites = Sites::new(&shared, &web);
     let process = Checker {
-        stage: stage.clone(),
+        shared: shared.clone(),
         sites: sites.clone(),
         chosen: chosen.clone(),
         bug: run.mutant,
@@ -213,20 +213,20 @@ async fn simulate(world: World, run: Run) -> u64 {
         .iter_mut()
         .map(|spec| {
             spec.set_starts(&web, plan.seed);
-            let stage = stage.clone();
+            let shared = shared.clone();
             let spec = spec.clone();
             let jobs = jobs.clone();
             world.client(&format!("person-{}", spec.number + 1), move |host| {
-                workload::run_job(stage, host, spec, jobs)
+                workload::run_job(shared, host, spec, jobs)
             })
         })
         .collect();
     let done = Arc::new(Notify::new());
     let reader = {
-        let stage = stage.clone();
+        let shared = shared.clone();
         let done = done.clone();
         world.client("reader", move |host| {
-            workload::read_along(stage, host, jobs, done)
+            workload::read_along(shared, host, jobs, done)
         })
     };
     let mut ended = Vec::new();
@@ -238,7 +238,7 @@ async fn simulate(world: World, run: Run) -> u64 {
     cluster::settle(&world).await;
     let endpoints = endpoints(plan.nodes);
     let checker = world.client("judge", move |host| async move {
-        check::check(&stage, &host, endpoints, &chosen, &sites, &ended).await
+        check::check(&shared, &host, endpoints, &chosen, &sites, &ended).await
     });
     checker.await.unwrap_or(0)
 }
@@ -258,9 +258,9 @@ fn outbox(seed: u64) -> OutboxBounds {
     }
 }
 
-/// A node that checks links, observed by the stage.
+/// A node that checks links, observed by the shared state.
 struct Checker {
-    stage: Stage,
+    shared: SharedState,
     sites: Sites,
     chosen: Chosen,
     bug: Option<&'static Planted>,
@@ -270,8 +270,8 @@ impl Process for Checker {
     fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut Hooks) {
         // Discard the previous process's in-flight requests.
         self.sites.observed.client_ended(World::ip(node));
-        self.stage.process_began(node);
-        self.stage.replicas.close(node);
+        self.shared.process_began(node);
+        self.shared.replicas.close(node);
 
         let chosen = &self.chosen;
         config.raft.snapshot_entries = chosen.snapshot_entries;
@@ -289,9 +289,9 @@ impl Process for Checker {
         hooks.mutant = self.bug.and_then(Planted::replica);
         hooks.tables_mutant = self.bug.and_then(Planted::tables);
         hooks.planted = cluster::plant(self.bug.and_then(Planted::links))
-            .with(Some(outbox(self.stage.world.plan().seed)));
-        hooks.observer = Some(self.stage.observer(node));
-        hooks.witness = Some(self.stage.replicas.witness(node));
+            .with(Some(outbox(self.shared.world.plan().seed)));
+        hooks.observer = Some(self.shared.observer(node));
+        hooks.witness = Some(self.shared.replicas.witness(node));
     }
 
     fn accompany<'a>(
@@ -300,7 +300,7 @@ impl Process for Checker {
         node: u32,
         running: &'a Node,
     ) -> BoxFuture<'a, Result<Infallible, LaunchFailure>> {
-        self.stage.replicas.open(node, running.tables().clone());
+        self.shared.replicas.open(node, running.tables().clone());
         Box::pin(std::future::pending())
     }
 }

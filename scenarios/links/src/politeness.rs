@@ -17,7 +17,7 @@
 //! than their departures, which happens when one request had to wait for its connection. A process that is paused
 //! between scheduling and sending a request sends it late, and a partition likewise delays in-flight requests.
 
-use super::stage::Active;
+use super::shared::Active;
 use crate::web::{
     Web,
     serve::{Crowd, Record},
@@ -40,7 +40,7 @@ const HOPS: u32 = 11;
 const EXTRA_REQUESTS: u64 = 2;
 
 /// A violated property and a description of the violation.
-pub(super) type Broken = (&'static str, String);
+pub(super) type PropertyViolation = (&'static str, String);
 
 /// The conditions under which the requests were made.
 pub(super) struct Conditions<'a> {
@@ -51,7 +51,7 @@ pub(super) struct Conditions<'a> {
     /// The periods in which jobs ran.
     pub active: &'a [Active],
     /// Pauses and partitions as (from, until, client). `None` applies to all clients.
-    pub standstills: &'a [(Duration, Duration, Option<IpAddr>)],
+    pub outages: &'a [(Duration, Duration, Option<IpAddr>)],
     /// The one-way latency to the web.
     pub latency: Duration,
     /// The maximum clock drift, in parts per million.
@@ -75,7 +75,7 @@ pub(super) fn check(
     conditions: &Conditions<'_>,
     records: &[Record],
     crowds: &[Crowd],
-) -> Result<(), Broken> {
+) -> Result<(), PropertyViolation> {
     conditions.robots(records)?;
     conditions.gaps(records)?;
     conditions.bounded(records)?;
@@ -85,7 +85,7 @@ pub(super) fn check(
 }
 
 impl Conditions<'_> {
-    fn concurrency(&self, crowds: &[Crowd]) -> Result<(), Broken> {
+    fn concurrency(&self, crowds: &[Crowd]) -> Result<(), PropertyViolation> {
         let is_too_large = |crowd: &&Crowd| {
             let at = self.epoch + Duration::from_nanos(crowd.at.as_nanos());
             crowd.under_way > self.per_host as u64 && !self.stood_still(crowd.client, at)
@@ -113,7 +113,7 @@ impl Conditions<'_> {
         self.epoch + Duration::from_nanos(record.at.as_nanos())
     }
 
-    fn robots(&self, records: &[Record]) -> Result<(), Broken> {
+    fn robots(&self, records: &[Record]) -> Result<(), PropertyViolation> {
         let is_forbidden = |record: &&Record| {
             let conduct = self.web.origins()[record.origin].conduct();
             conduct.forbids(&record.target)
@@ -134,13 +134,13 @@ impl Conditions<'_> {
     }
 
     fn stood_still(&self, client: IpAddr, at: Duration) -> bool {
-        self.standstills.iter().any(|(from, until, address)| {
+        self.outages.iter().any(|(from, until, address)| {
             let is_meant = address.is_none_or(|address| address == client);
             is_meant && *from <= at && at <= *until + AFTERWARDS
         })
     }
 
-    fn gaps(&self, records: &[Record]) -> Result<(), Broken> {
+    fn gaps(&self, records: &[Record]) -> Result<(), PropertyViolation> {
         let mut last: BTreeMap<usize, &Record> = BTreeMap::new();
         for record in records.iter().filter(|record| !is_about_robots(record)) {
             let Some(before) = last.insert(record.origin, record) else {
@@ -176,7 +176,7 @@ impl Conditions<'_> {
         Ok(())
     }
 
-    fn bounded(&self, records: &[Record]) -> Result<(), Broken> {
+    fn bounded(&self, records: &[Record]) -> Result<(), PropertyViolation> {
         let mut counts: BTreeMap<(usize, &str), u64> = BTreeMap::new();
         let mut trapped: BTreeMap<(usize, &str), usize> = BTreeMap::new();
         let origins = self.web.origins();
@@ -220,7 +220,7 @@ impl Conditions<'_> {
         self.timeout + gap * HOPS * self.per_host as u32 + LAST
     }
 
-    fn again(&self, records: &[Record]) -> Result<(), Broken> {
+    fn again(&self, records: &[Record]) -> Result<(), PropertyViolation> {
         let mut first: BTreeMap<(usize, &str), Option<&Record>> = BTreeMap::new();
         for record in records {
             let target = record.target.as_str();
@@ -249,7 +249,7 @@ impl Conditions<'_> {
         Ok(())
     }
 
-    fn stopped(&self, records: &[Record]) -> Result<(), Broken> {
+    fn stopped(&self, records: &[Record]) -> Result<(), PropertyViolation> {
         for record in records {
             let at = self.time(record);
             let grace = self.grace(record.origin);
@@ -294,7 +294,7 @@ mod tests {
 
     fn verdict(
         web: &Web,
-        standstills: &[(Duration, Duration, Option<IpAddr>)],
+        outages: &[(Duration, Duration, Option<IpAddr>)],
         records: &[Record],
         limit: u64,
     ) -> Option<&'static str> {
@@ -307,7 +307,7 @@ mod tests {
             web,
             epoch: Duration::ZERO,
             active: &active,
-            standstills,
+            outages,
             latency: millis(10),
             drift_ppm: 200,
             per_host: 2,

@@ -1,6 +1,6 @@
 //! A client for the cluster's REST API that tries one node after another until one responds.
 
-use super::stage::Stage;
+use super::shared::SharedState;
 use bytes::Bytes;
 use holdfast_harness::cluster::{CLIENT_PORT, name};
 use holdfast_host::Host;
@@ -21,7 +21,7 @@ const MAX_RESPONSE_BYTES: u64 = 8 << 20;
 
 /// An API client.
 pub(super) struct Requester {
-    stage: Stage,
+    shared: SharedState,
     host: Host,
     client: Client,
     /// The client's RNG.
@@ -44,7 +44,7 @@ impl fmt::Display for Rejection {
 }
 
 impl Requester {
-    pub(super) fn new(stage: &Stage, host: &Host, rng: SeededRng) -> Self {
+    pub(super) fn new(shared: &SharedState, host: &Host, rng: SeededRng) -> Self {
         let mut config = ClientConfig::default();
         config.timeouts.total = ATTEMPT;
         config.timeouts.head = ATTEMPT;
@@ -53,7 +53,7 @@ impl Requester {
         // TLS is not used here.
         let client = Client::new(host, config, &Roots::Bundled);
         Requester {
-            stage: stage.clone(),
+            shared: shared.clone(),
             host: host.clone(),
             client: client.expect("the settings make a client"),
             rng,
@@ -69,7 +69,7 @@ impl Requester {
         body: &Bytes,
         key: Option<&str>,
     ) -> Option<(StatusCode, bool, Bytes)> {
-        let nodes = u64::from(self.stage.world.plan().nodes);
+        let nodes = u64::from(self.shared.world.plan().nodes);
         let node = self.rng.range(0, nodes) as u32;
         let url = Url::parse(&format!("http://{}:{CLIENT_PORT}{path}", name(node)));
         let mut request = Request::new(method.clone(), url.expect("a node has a URL"));
@@ -103,16 +103,16 @@ impl Requester {
         body: Bytes,
         until: Duration,
     ) -> Option<Result<CheckJob, Rejection>> {
-        while self.stage.world.now() < until {
+        while self.shared.world.now() < until {
             let response = self.attempt(&Method::POST, path, &body, Some(key)).await;
             match response {
                 Some((status, was_replayed, body)) if status.is_success() => {
                     if was_replayed {
-                        self.stage.world.mark("change-replayed");
+                        self.shared.world.mark("change-replayed");
                     }
                     let job: CheckJob = serde_json::from_slice(&body).expect("a job in JSON");
                     let resource = format!("job {}", job.id);
-                    self.stage.replicas.acknowledge(operation, &resource);
+                    self.shared.replicas.acknowledge(operation, &resource);
                     return Some(Ok(job));
                 }
                 Some((status, _, body)) if is_definite(status) => {

@@ -1,6 +1,6 @@
 //! The few machines that serve all host names of the web.
 
-use super::{jobs::Chosen, stage::Stage};
+use super::{jobs::Chosen, shared::SharedState};
 use crate::web::{
     Web,
     serve::{Observed, Server, Speaks},
@@ -34,7 +34,7 @@ const FAULT: u32 = 1 << 20;
 /// The web as served in one run. Clones refer to the same state.
 #[derive(Clone)]
 pub(super) struct Sites {
-    stage: Stage,
+    shared: SharedState,
     /// The model.
     pub(super) web: Web,
     /// The log of its requests.
@@ -46,9 +46,9 @@ pub(super) struct Sites {
 }
 
 impl Sites {
-    pub(super) fn new(stage: &Stage, web: &Web) -> Self {
+    pub(super) fn new(shared: &SharedState, web: &Web) -> Self {
         Sites {
-            stage: stage.clone(),
+            shared: shared.clone(),
             web: web.clone(),
             observed: Observed::by_a_cluster(web),
             cuts: Arc::default(),
@@ -71,7 +71,7 @@ impl Sites {
 
     /// Registers every host name and starts the web's servers.
     pub(super) fn serve(&self, chosen: &Chosen) {
-        let world = &self.stage.world;
+        let world = &self.shared.world;
         let first = world.plan().nodes;
         for machine in first..first + WEB_MACHINES {
             let latency = chosen.latency.as_nanos() as u64;
@@ -114,7 +114,9 @@ impl Sites {
 
     async fn listen(&self, host: &Host, machine: u32) -> Vec<Server> {
         let clock = Duration::from_nanos(host.now().as_nanos());
-        let _ = self.epoch.set(self.stage.world.now().saturating_sub(clock));
+        let _ = self
+            .epoch
+            .set(self.shared.world.now().saturating_sub(clock));
         let mut servers = Vec::new();
         for port in PORTS {
             let address = SocketAddr::new(World::ip(machine), port);
@@ -135,7 +137,7 @@ impl Sites {
 
     /// Repeatedly partitions some nodes from part of the web, until the faults end.
     async fn cut_now_and_then(&self, nodes: u32) {
-        let world = &self.stage.world;
+        let world = &self.shared.world;
         let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, CUTS);
         for number in 0.. {
             let pause = rng.exponential(CUT_PAUSE_NS);

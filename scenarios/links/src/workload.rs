@@ -3,7 +3,7 @@
 use super::{
     jobs::JobSpec,
     requester::{Rejection, Requester},
-    stage::Stage,
+    shared::SharedState,
 };
 use bytes::Bytes;
 use holdfast_client::wire::links::{NewJobRequest, ResultsReply};
@@ -47,34 +47,39 @@ pub(super) struct Ended {
 pub(super) type Jobs = Arc<Mutex<Vec<JobId>>>;
 
 /// Runs a job to completion. Reports a failure and returns `None` if it does not finish in time.
-pub(super) async fn run_job(stage: Stage, host: Host, spec: JobSpec, jobs: Jobs) -> Option<Ended> {
+pub(super) async fn run_job(
+    shared: SharedState,
+    host: Host,
+    spec: JobSpec,
+    jobs: Jobs,
+) -> Option<Ended> {
     // The job and its changes are one step.
     let at_ms = spec.at.as_millis() as u64;
-    let mut steps = (stage.world.steps(at_ms..at_ms + 1)).until(spec.at + POLL_INTERVAL);
+    let mut steps = (shared.world.steps(at_ms..at_ms + 1)).until(spec.at + POLL_INTERVAL);
     let rng = steps.next().await?;
     let mut client = JobClient {
-        requester: Requester::new(&stage, &host, rng),
-        end: stage.world.horizon() + Duration::from_nanos(stage.world.plan().liveness_ns),
-        stage,
+        requester: Requester::new(&shared, &host, rng),
+        end: shared.world.horizon() + Duration::from_nanos(shared.world.plan().liveness_ns),
+        shared,
         host,
         spec,
         changes: 0,
     };
     let ended = client.run(jobs, steps).await;
-    client.stage.job_ends(client.spec.number);
+    client.shared.job_ends(client.spec.number);
     if ended.is_none() {
         let message = format!(
             "job {} has not finished {:.0} s after the last fault",
             client.spec.number + 1,
-            (client.end - client.stage.world.horizon()).as_secs_f64()
+            (client.end - client.shared.world.horizon()).as_secs_f64()
         );
-        client.stage.world.fail("liveness", message, None);
+        client.shared.world.fail("liveness", message, None);
     }
     ended
 }
 
 struct JobClient {
-    stage: Stage,
+    shared: SharedState,
     host: Host,
     requester: Requester,
     spec: JobSpec,
@@ -92,7 +97,7 @@ impl JobClient {
         if let Some(later) = self.spec.scheduled_in {
             let at = self.host.unix_time().as_nanos() + later.as_nanos() as u64;
             new.scheduled_for = Some(time::format(at));
-            self.stage.world.mark("job-scheduled");
+            self.shared.world.mark("job-scheduled");
         }
         let new = serde_json::to_vec(&new).expect("plain data encodes");
         self.begins();
@@ -112,8 +117,8 @@ impl JobClient {
             let cancel = format!("{path}/cancel");
             match self.change("linksCancelJob", &cancel, Bytes::new()).await? {
                 Ok(_) => {
-                    self.stage.job_ends(self.spec.number);
-                    self.stage.world.mark("job-cancelled");
+                    self.shared.job_ends(self.spec.number);
+                    self.shared.world.mark("job-cancelled");
                     was_stopped = true;
                 }
                 // The job finished first.
@@ -124,17 +129,17 @@ impl JobClient {
             self.begins();
             let resume = format!("{path}/resume");
             match self.change("linksResumeJob", &resume, Bytes::new()).await? {
-                Ok(_) => self.stage.world.mark("job-resumed"),
+                Ok(_) => self.shared.world.mark("job-resumed"),
                 Err(rejection) => self.report_rejection("failed to resume", &rejection),
             }
         }
         drop(steps);
 
-        while self.stage.world.now() < self.end {
+        while self.shared.world.now() < self.end {
             match self.requester.read::<CheckJob>(&path).await {
                 Some(Ok(job)) if job.status.has_ended() => {
                     if was_stopped && job.status == Status::Completed {
-                        self.stage.world.mark("job-completed-after-a-stop");
+                        self.shared.world.mark("job-completed-after-a-stop");
                     }
                     let spec = self.spec.clone();
                     return Some(Ended { spec, id });
@@ -151,12 +156,12 @@ impl JobClient {
 
     fn begins(&self) {
         let gap = Duration::from_millis(self.spec.new.options.gap_ms);
-        self.stage.job_begins(self.spec.number, gap);
+        self.shared.job_begins(self.spec.number, gap);
     }
 
     fn report_rejection(&self, action: &str, rejection: &Rejection) {
         let message = format!("{action} job {}: {rejection}", self.spec.number + 1);
-        self.stage.world.fail("refusal", message, None);
+        self.shared.world.fail("refusal", message, None);
     }
 
     async fn change(
@@ -203,23 +208,26 @@ impl Known {
 
 /// Reads results page by page as they arrive, and checks that they never change, except that a pending verdict may be
 /// set.
-pub(super) async fn read_along(stage: Stage, host: Host, jobs: Jobs, done: Arc<Notify>) {
-    let rng = SeededRng::new(stage.world.plan().seed, Domain::Workload, READER);
-    let mut requester = Requester::new(&stage, &host, rng);
+pub(super) async fn read_along(shared: SharedState, host: Host, jobs: Jobs, done: Arc<Notify>) {
+    let rng = SeededRng::new(shared.world.plan().seed, Domain::Workload, READER);
+    let mut requester = Requester::new(&shared, &host, rng);
     let mut known: BTreeMap<(u128, u64), Known> = BTreeMap::new();
     let mut after: BTreeMap<u128, String> = BTreeMap::new();
     let mut holding = 0;
     let mut ended = std::pin::pin!(done.notified());
-    let end = stage.world.horizon() + Duration::from_nanos(stage.world.plan().liveness_ns);
-    let mut steps = stage.world.steps(1..READER_PAUSE_MS).until(end);
+    let end = shared.world.horizon() + Duration::from_nanos(shared.world.plan().liveness_ns);
+    let mut steps = shared.world.steps(1..READER_PAUSE_MS).until(end);
     while let First::Other(Some(rng)) = first(&mut ended, steps.next()).await {
         requester.rng = rng;
-        if let Some(now) = stage.replicas.read(&host, &mut requester.rng, holder).await
+        if let Some(now) = shared
+            .replicas
+            .read(&host, &mut requester.rng, holder)
+            .await
             && now != 0
         {
             let before = std::mem::replace(&mut holding, now);
             if before != 0 && before != now {
-                stage.world.mark("lease-taken-over");
+                shared.world.mark("lease-taken-over");
             }
         }
         let all = jobs.lock().unwrap_or_else(PoisonError::into_inner).clone();
@@ -234,7 +242,7 @@ pub(super) async fn read_along(stage: Stage, host: Host, jobs: Jobs, done: Arc<N
             Some(Ok(page)) => page,
             Some(Err(rejection)) => {
                 let message = format!("failed to read a result page of job {id}: {rejection}");
-                stage.world.fail("refusal", message, None);
+                shared.world.fail("refusal", message, None);
                 continue;
             }
             None => continue,
@@ -242,7 +250,7 @@ pub(super) async fn read_along(stage: Stage, host: Host, jobs: Jobs, done: Arc<N
         // Read to the end, then start over.
         match page.next {
             Some(next) => {
-                stage.world.mark("page-turned");
+                shared.world.mark("page-turned");
                 after.insert(id.0, next);
             }
             None => {
@@ -251,7 +259,7 @@ pub(super) async fn read_along(stage: Stage, host: Host, jobs: Jobs, done: Arc<N
         }
         if !page.results.is_sorted_by(|a, b| a.id < b.id) || page.results.len() > PAGE {
             let message = format!("a result page of job {id} is out of order");
-            stage.world.fail("stable-results", message, None);
+            shared.world.fail("stable-results", message, None);
         }
         for result in &page.results {
             let now = Known::of(result);
@@ -259,7 +267,7 @@ pub(super) async fn read_along(stage: Stage, host: Host, jobs: Jobs, done: Arc<N
                 && !before.may_become(&now)
             {
                 let message = format!("result {} changed from {before:?} to {now:?}", result.id);
-                stage.world.fail("stable-results", message, None);
+                shared.world.fail("stable-results", message, None);
             }
         }
     }

@@ -1,7 +1,7 @@
 //! The final checks of the replies, the prediction log and each node's revision.
 
 use super::{
-    history::{History, Inference, MODEL, Seen, lock},
+    history::{Exchange, History, Inference, MODEL, lock},
     workload::draw,
 };
 use holdfast_harness::client::TestClient;
@@ -70,10 +70,11 @@ async fn await_last_revision(
             ..draw(client, history, "last".to_owned())
         };
         if request.is_valid() {
-            let response = client.insist(Some(node), &request.call()).await?;
-            let seen = Seen::of(request, read_reply(&response, None).expect("it is a reply"));
-            lock(history).check(client, &seen)?;
-            if seen.revision == last {
+            let response = client.send_until_ok(Some(node), &request.call()).await?;
+            let exchange =
+                Exchange::of(request, read_reply(&response, None).expect("it is a reply"));
+            lock(history).check(client, &exchange)?;
+            if exchange.revision == last {
                 return Some(());
             }
         }

@@ -41,7 +41,7 @@ pub(super) struct Inference {
 }
 
 /// A request with its reply.
-pub(super) struct Seen {
+pub(super) struct Exchange {
     pub request: Inference,
     id: String,
     pub revision: u64,
@@ -56,7 +56,7 @@ pub(super) struct History {
     pub marks: BTreeMap<u64, u32>,
     /// The expected routes, by revision.
     pub routes: BTreeMap<u64, Routes>,
-    pub seen: Vec<Seen>,
+    pub exchange: Vec<Exchange>,
     /// Error messages reporting that a node is missing a file.
     pub without_file: Vec<String>,
 }
@@ -65,9 +65,9 @@ pub(super) fn lock(history: &Mutex<History>) -> std::sync::MutexGuard<'_, Histor
     history.lock().expect("no panic under this lock")
 }
 
-impl Seen {
-    pub fn of(request: Inference, reply: Reply) -> Seen {
-        Seen {
+impl Exchange {
+    pub fn of(request: Inference, reply: Reply) -> Exchange {
+        Exchange {
             revision: reply
                 .parameter("revision")
                 .and_then(Parameter::as_u64)
@@ -91,19 +91,19 @@ impl Seen {
 impl History {
     /// Checks that a reply reports the version that the request is routed to at its revision, and that this version
     /// computed it.
-    pub fn check(&self, client: &TestClient, seen: &Seen) -> Option<()> {
-        let Seen {
+    pub fn check(&self, client: &TestClient, exchange: &Exchange) -> Option<()> {
+        let Exchange {
             request,
             version,
             revision,
             ..
-        } = seen;
+        } = exchange;
         let id = &request.id;
         let routes = self.routes.get(revision);
-        client.check(seen.id == *id, "answered-once", || {
+        client.check(exchange.id == *id, "answered-once", || {
             format!(
                 "expected the response to request {id}, got that to request {}",
-                seen.id
+                exchange.id
             )
         })?;
         client.check(request.is_valid(), "answered-once", || {
@@ -133,7 +133,7 @@ impl History {
             let unit = &request.unit;
             format!("request {id} for {unit} at revision {revision}: expected {expected}, got version {version} ({routes:?})")
         })?;
-        let fault = fault(self.marks[version], &request.inputs, &seen.outputs);
+        let fault = fault(self.marks[version], &request.inputs, &exchange.outputs);
         client.check(fault.is_none(), "one-version", || {
             format!(
                 "request {id}, served by version {version}: {}",
@@ -145,10 +145,10 @@ impl History {
     fn check_all(&self, client: &TestClient) -> Option<()> {
         // The other replies were checked as soon as their routes were known.
         let mut unchecked = self
-            .seen
+            .exchange
             .iter()
-            .filter(|seen| !self.routes.contains_key(&seen.revision));
-        unchecked.try_for_each(|seen| self.check(client, seen))?;
+            .filter(|exchange| !self.routes.contains_key(&exchange.revision));
+        unchecked.try_for_each(|exchange| self.check(client, exchange))?;
 
         // Only a version that is being deleted may have a missing file.
         for version in &self.routes.last_key_value()?.1.versions {
@@ -168,7 +168,11 @@ impl History {
     /// Checks that no request is logged twice, and that the logged outputs match those that clients received.
     fn check_log(&self, client: &TestClient, log: &Logged) -> Option<()> {
         let mut requests = BTreeSet::new();
-        let seen = BTreeMap::from_iter(self.seen.iter().map(|seen| (&seen.request.id, seen)));
+        let exchange = BTreeMap::from_iter(
+            self.exchange
+                .iter()
+                .map(|exchange| (&exchange.request.id, exchange)),
+        );
         for entry in &log.items {
             let is_new = requests.insert((&entry.request, entry.shadow_of.is_some()));
             client.check(is_new, "logged-once", || {
@@ -177,7 +181,7 @@ impl History {
                     entry.request
                 )
             })?;
-            let Some(seen) = seen.get(&entry.request) else {
+            let Some(exchange) = exchange.get(&entry.request) else {
                 continue;
             };
             let (_, outputs) = read_examples(
@@ -190,17 +194,23 @@ impl History {
             let problem = match entry.shadow_of {
                 Some(served) => {
                     client.world.mark("shadow-ran");
-                    let expected = (seen.version, self.routes[&seen.revision].shadow);
+                    let expected = (exchange.version, self.routes[&exchange.revision].shadow);
                     differs(
                         "served and shadow version",
                         &expected,
                         &(served, Some(entry.version)),
                     )
-                    .or_else(|| fault(self.marks[&entry.version], &seen.request.inputs, &outputs))
+                    .or_else(|| {
+                        fault(
+                            self.marks[&entry.version],
+                            &exchange.request.inputs,
+                            &outputs,
+                        )
+                    })
                 }
-                None => differs("version", &seen.version, &entry.version)
-                    .or_else(|| differs("id", &seen.prediction.as_ref(), &Some(&entry.id)))
-                    .or_else(|| differs("outputs", &seen.outputs, &outputs)),
+                None => differs("version", &exchange.version, &entry.version)
+                    .or_else(|| differs("id", &exchange.prediction.as_ref(), &Some(&entry.id)))
+                    .or_else(|| differs("outputs", &exchange.outputs, &outputs)),
             };
             client.check(problem.is_none(), "logged-once", || {
                 format!(

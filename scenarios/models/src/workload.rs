@@ -2,7 +2,7 @@
 
 use super::{
     files::{FEATURES, PICKS, SPLIT, file},
-    history::{History, Inference, MODEL, Routes, Seen, lock},
+    history::{Exchange, History, Inference, MODEL, Routes, lock},
 };
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -48,7 +48,7 @@ impl Operator<'_> {
             body: Bytes::from(body).into(),
             ..Call::new(method, format!("/v1/models/{MODEL}{path}"), Effect::Command)
         };
-        let response = self.client.insist(None, &call).await?;
+        let response = self.client.send_until_ok(None, &call).await?;
         Some(serde_json::from_slice(&response).expect("it is a change"))
     }
 
@@ -156,8 +156,11 @@ impl Operator<'_> {
         let revision = changed.model.revision;
         let mut history = lock(self.history);
         history.routes.insert(revision, self.routes.clone());
-        let mut early = history.seen.iter().filter(|seen| seen.revision == revision);
-        early.try_for_each(|seen| history.check(&self.client, seen))
+        let mut early = history
+            .exchange
+            .iter()
+            .filter(|exchange| exchange.revision == revision);
+        early.try_for_each(|exchange| history.check(&self.client, exchange))
     }
 
     pub async fn run(&mut self) -> Option<()> {
@@ -275,11 +278,11 @@ async fn infer(
     history: &Mutex<History>,
     node: usize,
     request: Inference,
-) -> Option<Seen> {
+) -> Option<Exchange> {
     let began = client.world.now();
     let error = match client.clients[node].send(&request.call()).await {
         Ok(response) => {
-            return Some(Seen::of(
+            return Some(Exchange::of(
                 request,
                 read_reply(&response.body, None).expect("it is a reply"),
             ));
@@ -342,11 +345,11 @@ pub(super) async fn use_model(
                 .into_iter()
                 .map(|request| infer(client, history, node, request)),
         );
-        for seen in replies.await.into_iter().flatten() {
-            let revision = seen.revision;
-            let observed = before.max(seen.request.min_revision);
+        for exchange in replies.await.into_iter().flatten() {
+            let revision = exchange.revision;
+            let observed = before.max(exchange.request.min_revision);
             client.check(revision >= observed, "no-way-back", || {
-                let id = &seen.request.id;
+                let id = &exchange.request.id;
 let node = node + 1;
                 format!("request {id} to node-{node}: expected at least revision {observed}, got {revision}")
             })?;
@@ -354,9 +357,9 @@ let node = node + 1;
 
             let mut history = lock(history);
             if history.routes.contains_key(&revision) {
-                history.check(client, &seen)?;
+                history.check(client, &exchange)?;
             }
-            history.seen.push(seen);
+            history.exchange.push(exchange);
         }
     }
     Some(())

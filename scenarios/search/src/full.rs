@@ -62,7 +62,7 @@ pub(super) static FULL: FullLane = FullLane {
 
 /// The clients' observations.
 #[derive(Default)]
-struct Seen {
+struct Observations {
     /// Acknowledged changes with their versions.
     written: Vec<(u64, Change)>,
     /// Changes whose outcome is unknown.
@@ -113,7 +113,7 @@ pub async fn work(world: World) -> u64 {
             Searcher::new(outside, &host, newest).run()
         })
     };
-    let mut all = Seen::default();
+    let mut all = Observations::default();
     for client in Vec::from_iter((0..CLIENTS).map(start)) {
         let seen = client.await.unwrap_or_default();
         all.written.extend(seen.written);
@@ -212,7 +212,7 @@ struct Searcher {
     newest: Arc<AtomicU64>,
     /// Whether the index is known to have the fields of [`extension`].
     is_extended: bool,
-    seen: Seen,
+    seen: Observations,
 }
 
 impl Searcher {
@@ -231,11 +231,11 @@ impl Searcher {
             world,
             newest,
             is_extended: false,
-            seen: Seen::default(),
+            seen: Observations::default(),
         }
     }
 
-    async fn run(mut self) -> Seen {
+    async fn run(mut self) -> Observations {
         for client in self.clients.iter().cycle() {
             if self.world.now() >= self.world.horizon() {
                 return self.seen;
@@ -352,7 +352,7 @@ impl Searcher {
         });
     }
 
-    async fn search_extended(&mut self, rng: &mut SeededRng) -> Result<(), Broken> {
+    async fn search_extended(&mut self, rng: &mut SeededRng) -> Result<(), PropertyViolation> {
         let mut pages = Pages::new(Query::draw_extended(rng), "_score");
         pages.version = self.newest.load(Ordering::Relaxed);
         let body = json!({"query": pages.query.json(), "size": IDS, "aggs": {"tags": {"terms": {"field": "tag"}}}});
@@ -397,7 +397,7 @@ impl Searcher {
     }
 
     /// Fetches all pages of a random query.
-    async fn search(&mut self, rng: &mut SeededRng) -> Result<(), Broken> {
+    async fn search(&mut self, rng: &mut SeededRng) -> Result<(), PropertyViolation> {
         let observed = self.newest.load(Ordering::Relaxed);
         let mut pages = Pages::new(Query::draw(rng, 2, 2), rng.pick::<&str>(&ORDERS));
         let mut request = request(&pages, rng.range(3, 15));
@@ -426,7 +426,7 @@ impl Searcher {
 }
 
 /// Checks that a search reflects the version that was observed before it began.
-fn check_recent(pages: &Pages, observed: u64) -> Result<(), Broken> {
+fn check_recent(pages: &Pages, observed: u64) -> Result<(), PropertyViolation> {
     if pages.version >= observed {
         return Ok(());
     }
@@ -437,9 +437,9 @@ fn check_recent(pages: &Pages, observed: u64) -> Result<(), Broken> {
     Err(("real-time-order", message))
 }
 
-type Broken = (&'static str, String);
+type PropertyViolation = (&'static str, String);
 
-async fn everything(client: &Client, version: Option<u64>) -> Result<Pages, Broken> {
+async fn everything(client: &Client, version: Option<u64>) -> Result<Pages, PropertyViolation> {
     let mut pages = Pages::new(Query::All, "_doc");
     let turned = turn_page(
         client,
@@ -459,7 +459,12 @@ async fn everything(client: &Client, version: Option<u64>) -> Result<Pages, Brok
 }
 
 /// Reconstructs the change behind each version, and checks all search results against them.
-async fn check(world: &World, host: &Host, mut seen: Seen, newest: u64) -> Result<(), Broken> {
+async fn check(
+    world: &World,
+    host: &Host,
+    mut seen: Observations,
+    newest: u64,
+) -> Result<(), PropertyViolation> {
     let client = Client::new(host, ClientConfig::new(endpoints(world.plan().nodes)));
     // Create the index if no client managed to. The next step detects a failure.
     let _ = create(&client).await;

@@ -115,15 +115,15 @@ const HEAD: usize = 0;
 enum Pass {
     Reads,
     Completed,
-    Unheard,
+    Indeterminate,
 }
 
 impl Pass {
     fn next(self) -> Option<Pass> {
         match self {
             Pass::Reads => Some(Pass::Completed),
-            Pass::Completed => Some(Pass::Unheard),
-            Pass::Unheard => None,
+            Pass::Completed => Some(Pass::Indeterminate),
+            Pass::Indeterminate => None,
         }
     }
 }
@@ -205,7 +205,7 @@ impl<'a, M: Model> Search<'a, M> {
                 let result = operation.returned.as_ref().map(|(_, r)| r);
                 let after = self.model.step(&state, &operation.call, result);
                 let after = after.filter(|after| {
-                    pass != Pass::Unheard || !self.is_detour(&stack, &state, after)
+                    pass != Pass::Indeterminate || !self.is_detour(&stack, &state, after)
                 });
                 if let Some(after) = after {
                     linearized.toggle(event.operation);
@@ -256,7 +256,7 @@ impl<'a, M: Model> Search<'a, M> {
             at = self.next[self.positions[operation].0];
             pass = match self.history[operation].returned {
                 Some(_) => Pass::Completed,
-                None => Pass::Unheard,
+                None => Pass::Indeterminate,
             };
         }
         Verdict::Linearizable
@@ -277,11 +277,11 @@ impl<'a, M: Model> Search<'a, M> {
                 let is_due = match pass {
                     Pass::Reads => self.is_read(self.events[position].operation),
                     Pass::Completed => true,
-                    Pass::Unheard => false,
+                    Pass::Indeterminate => false,
                 };
                 is_due && lowest == Some(self.model.rank(returned))
             }
-            None => pass == Pass::Unheard && !self.has_earlier_twin(position),
+            None => pass == Pass::Indeterminate && !self.has_earlier_duplicate(position),
         }
     }
 
@@ -296,7 +296,7 @@ impl<'a, M: Model> Search<'a, M> {
     }
 
     /// Returns whether an interchangeable operation without a response precedes the one called at `position`.
-    fn has_earlier_twin(&self, position: usize) -> bool {
+    fn has_earlier_duplicate(&self, position: usize) -> bool {
         let call = &self.history[self.events[position].operation].call;
         let mut at = self.next[HEAD];
         while at != position {

@@ -107,7 +107,7 @@ pub struct SimDisk {
     handles: Vec<Option<Handle>>,
     opened: u64,
     /// Whether a file may have lost its last link since the last garbage collection.
-    has_litter: bool,
+    has_garbage: bool,
     /// Whether any fault rate in the profile is above zero. Usually none is, and no random draws are needed.
     unreliable: bool,
     injected: Vec<DiskFault>,
@@ -152,7 +152,7 @@ impl SimDisk {
             inodes: Vec::new(),
             handles: Vec::new(),
             opened: 0,
-            has_litter: false,
+            has_garbage: false,
             unreliable: rates.iter().any(|rate| *rate > 0.0),
             injected: Vec::new(),
             space: Space::Free,
@@ -192,7 +192,7 @@ impl SimDisk {
         self.error_after = None;
         // The next process is not responsible for syncing this data, unless it writes it again.
         self.unsettled.clear();
-        self.has_litter = true;
+        self.has_garbage = true;
         self.free_unreferenced();
     }
 
@@ -202,7 +202,7 @@ impl SimDisk {
         self.power_left = None;
         self.power_failed = false;
         self.names = Names::new();
-        self.has_litter = true;
+        self.has_garbage = true;
         self.free_unreferenced();
     }
 
@@ -217,7 +217,7 @@ impl SimDisk {
         let mut counts = CutCounts::default();
         self.names.cut(&cut, &mut counts);
         // After the names are cut, since only then is it known which files survive.
-        self.has_litter = true;
+        self.has_garbage = true;
         self.free_unreferenced();
         for inode in self.inodes.iter_mut().flatten() {
             if !inode.file.is_settled() {
@@ -501,7 +501,7 @@ impl SimDisk {
 
     /// Frees files that have no links and no open handles.
     fn free_unreferenced(&mut self) {
-        if !std::mem::take(&mut self.has_litter) {
+        if !std::mem::take(&mut self.has_garbage) {
             return;
         }
         let mut alive = self.names.reachable();
@@ -723,7 +723,7 @@ impl Disk for SimDisk {
             self.names.change(to.directory, vec![appears]);
             self.names.change(from.directory, vec![vanishes]);
         }
-        self.has_litter = true;
+        self.has_garbage = true;
         Ok(())
     }
 
@@ -738,7 +738,7 @@ impl Disk for SimDisk {
             None => return Err(ErrorKind::NotFound.into()),
         }
         self.names.change(directory, vec![(name.to_owned(), None)]);
-        self.has_litter = true;
+        self.has_garbage = true;
         Ok(())
     }
 

@@ -43,7 +43,7 @@ impl SimDisk {
         let Location { directory, name } = self.names.locate(path)?;
         self.names.change(directory, vec![(name.to_owned(), None)]);
         self.names.sync(directory);
-        self.has_litter = true;
+        self.has_garbage = true;
         Ok(())
     }
 

@@ -13,9 +13,9 @@ use holdfast_record::PlannedCall;
 /// The client timeout under [`SwarmOption::LongWaits`], in nanoseconds.
 const LONG_WAIT_NS: u64 = 10_000_000_000;
 /// The period length for idle phases under that option, in nanoseconds. One period in three has no new calls.
-const LULL_NS: u64 = 3_000_000_000;
+const IDLE_NS: u64 = 3_000_000_000;
 /// The entity of [`Domain::Scenario`] that selects the idle periods.
-const LULLS: u64 = 1 << 44;
+const IDLE_PERIODS: u64 = 1 << 44;
 
 impl<W: Workload> Cluster<W> {
     /// Returns the time at which clients stop making new calls.
@@ -36,13 +36,13 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Returns the end of the current idle period, or the current time outside one.
-    fn lull_ends_at(&self) -> u64 {
+    fn idle_until(&self) -> u64 {
         let plan = &self.setup.plan;
-        let period = self.now / LULL_NS;
-        let is_lull = plan.has(SwarmOption::LongWaits)
-            && draw(plan.seed, Domain::Scenario, LULLS, period).is_multiple_of(3);
-        if is_lull {
-            ((period + 1) * LULL_NS).min(plan.horizon_ns).max(self.now)
+        let period = self.now / IDLE_NS;
+        let is_idle = plan.has(SwarmOption::LongWaits)
+            && draw(plan.seed, Domain::Scenario, IDLE_PERIODS, period).is_multiple_of(3);
+        if is_idle {
+            ((period + 1) * IDLE_NS).min(plan.horizon_ns).max(self.now)
         } else {
             self.now
         }
@@ -56,7 +56,7 @@ impl<W: Workload> Cluster<W> {
             }
             // At the end of the run, the client still makes its final calls.
             (None, true) if !self.quiescing => self.quiesces_at() + 1,
-            _ => self.lull_ends_at() + self.workload.pause(client),
+            _ => self.idle_until() + self.workload.pause(client),
         };
         self.heap.push(at, Event::Client { client, attempt });
     }

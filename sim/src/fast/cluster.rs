@@ -175,7 +175,7 @@ pub struct Cluster<W: Workload> {
     marks: Marks,
     pub(super) violation: Option<(u64, Violation)>,
     /// The properties to check; `None` means all.
-    heeded: Option<&'static [&'static str]>,
+    checked_properties: Option<&'static [&'static str]>,
     pub(super) quiescing: bool,
     /// The time of the last committed membership change.
     pub(super) regrouped: u64,
@@ -229,7 +229,7 @@ impl<W: Workload> Cluster<W> {
             counts: Counts::default(),
             marks: Marks::new(setup.marks),
             violation: None,
-            heeded: None,
+            checked_properties: None,
             quiescing: false,
             regrouped: 0,
             configurations: Vec::new(),
@@ -332,12 +332,13 @@ impl<W: Workload> Cluster<W> {
 
     /// Checks only these properties. Violations of others do not end the run.
     pub fn heed_only(&mut self, properties: &'static [&'static str]) {
-        self.heeded = Some(properties);
+        self.checked_properties = Some(properties);
     }
 
     pub(super) fn violate(&mut self, violation: Violation) {
-        let is_heeded = |heeded: &[&str]| heeded.contains(&violation.property);
-        if !self.heeded.is_none_or(is_heeded) {
+        let is_checked =
+            |checked_properties: &[&str]| checked_properties.contains(&violation.property);
+        if !self.checked_properties.is_none_or(is_checked) {
             return;
         }
         if self.violation.is_none() {

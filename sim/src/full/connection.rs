@@ -71,7 +71,7 @@ pub(super) enum Control {
 
 /// An acknowledgement: the receive state of one end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Receipt {
+pub(super) struct Ack {
     /// All bytes before this offset have arrived in order.
     pub(super) arrived: u64,
     /// The right edge of the receive window.
@@ -82,7 +82,7 @@ pub(super) struct Receipt {
 
 /// The state of a connection in one end's kernel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Presence {
+pub(super) enum SocketState {
     /// Not yet created, already closed, or lost in a power cut.
     Absent,
     /// The connection request has been sent.
@@ -94,7 +94,7 @@ pub(super) enum Presence {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Flight {
+pub(super) enum SegmentState {
     Flying,
     Lost,
     Arrived,
@@ -103,8 +103,8 @@ pub(super) enum Flight {
 pub(super) struct Segment {
     pub(super) payload: Bytes,
     pub(super) fin: bool,
-    pub(super) flight: Flight,
-    pub(super) receipt: Receipt,
+    pub(super) flight: SegmentState,
+    pub(super) ack: Ack,
     /// The decoded payload, while a timeline is recorded.
     pub(super) label: Option<Box<str>>,
 }
@@ -114,7 +114,7 @@ pub(super) struct Side {
     pub(super) node: u32,
     pub(super) local: SocketAddr,
     pub(super) remote: SocketAddr,
-    pub(super) presence: Presence,
+    pub(super) presence: SocketState,
     /// Whether this end was ever open. An end is never opened twice.
     pub(super) opened: bool,
     /// Whether an application handle, possibly of a dead process, refers to this end.
@@ -141,7 +141,7 @@ pub(super) struct Side {
     pub(super) arrived: u64,
     pub(super) fin_received: bool,
     pub(super) reader: Option<Waker>,
-    pub(super) advertised: Receipt,
+    pub(super) advertised: Ack,
     pub(super) ack_timer: bool,
     /// The number of random draws that this end has made.
     pub(super) rng: u64,
@@ -154,7 +154,7 @@ impl Side {
         node: u32,
         local: SocketAddr,
         remote: SocketAddr,
-        presence: Presence,
+        presence: SocketState,
         now: u64,
     ) -> Self {
         Side {
@@ -162,7 +162,7 @@ impl Side {
             local,
             remote,
             presence,
-            opened: presence != Presence::Absent,
+            opened: presence != SocketState::Absent,
             handle: false,
             error: None,
             wire: VecDeque::new(),
@@ -181,7 +181,7 @@ impl Side {
             arrived: 0,
             fin_received: false,
             reader: None,
-            advertised: Receipt {
+            advertised: Ack {
                 arrived: 0,
                 edge: WINDOW,
                 hole: false,
@@ -194,11 +194,11 @@ impl Side {
 
     /// Returns whether the kernel has state for this end.
     pub(super) fn present(&self) -> bool {
-        self.presence != Presence::Absent
+        self.presence != SocketState::Absent
     }
 
-    pub(super) fn receipt(&self) -> Receipt {
-        Receipt {
+    pub(super) fn ack(&self) -> Ack {
+        Ack {
             arrived: self.arrived,
             edge: self.arrived - self.unread + WINDOW,
             hole: false,
@@ -208,7 +208,7 @@ impl Side {
     /// Returns the retransmission timeout, measured from `progress_at` or the last attempt.
     pub(super) fn timeout(&self) -> u64 {
         let first = match self.presence {
-            Presence::Connecting => CONNECT_RETRY,
+            SocketState::Connecting => CONNECT_RETRY,
             _ => INITIAL_RETRANSMIT_TIMEOUT,
         };
         (first << self.retries.min(16)).min(MAX_RETRANSMIT_TIMEOUT)

@@ -1,12 +1,12 @@
 //! The state behind a world's lock: time, the event queue, nodes, and the tasks to wake after unlocking.
 
 use super::{
-    connection::{ConnectionKey, Connections, Control, End, Receipt},
+    connection::{Ack, ConnectionKey, Connections, Control, End},
     event_queue::{EventQueue, Key},
     events::Events,
-    faults::Order,
+    faults::Command,
     gate::Gate,
-    net::{DatagramPort, ListenPort, NOWHERE, Parcel},
+    net::{DatagramPort, InFlightDatagram, ListenPort, NOWHERE},
     outcomes::Outcomes,
     run::Settings,
     tasks::OnPanic,
@@ -47,10 +47,10 @@ pub(super) enum Packet {
         from: End,
         number: u64,
     },
-    Receipt {
+    Ack {
         key: ConnectionKey,
         from: End,
-        receipt: Receipt,
+        ack: Ack,
     },
     Control {
         key: ConnectionKey,
@@ -67,7 +67,7 @@ pub(super) enum Event {
         waker: Waker,
     },
     Packet(Packet),
-    Datagram(Box<Parcel>),
+    Datagram(Box<InFlightDatagram>),
     Retransmit {
         key: ConnectionKey,
         end: End,
@@ -76,7 +76,7 @@ pub(super) enum Event {
         key: ConnectionKey,
         end: End,
     },
-    Order(Order),
+    Command(Command),
 }
 
 /// Work deferred until the lock is released: waking can schedule tasks, and dropping a waker can run any destructor.
@@ -259,8 +259,8 @@ pub(super) struct Core {
     /// The nodes that have lost a disk, if their number is [limited](World::limit_disk_loss).
     pub(super) lost_disks: Option<BTreeSet<u32>>,
     /// Orders that are due but not yet executed, and the waker of the task that executes them.
-    pub(super) orders: VecDeque<Order>,
-    pub(super) marshal: Option<Waker>,
+    pub(super) commands: VecDeque<Command>,
+    pub(super) injector: Option<Waker>,
     pub(super) restart_after: Option<Duration>,
     pub(super) clients: u32,
     pub(super) events_left: u64,
@@ -459,8 +459,8 @@ impl Core {
             is_disk_loss_unlimited: false,
             lost_disks: None,
             strikes: vec![None; plan.faults.len()],
-            orders: VecDeque::new(),
-            marshal: None,
+            commands: VecDeque::new(),
+            injector: None,
             restart_after: settings.restart_after,
             clients: settings.clients,
             events_left: settings.max_events,

@@ -2,8 +2,8 @@
 
 use super::{
     connection::{
-        ACK_AT_ONCE, ConnectionKey, Control, End, Presence, SEGMENT, SHORT_READ_ONE_IN,
-        SHORT_WRITE_ONE_IN, Side,
+        ACK_AT_ONCE, ConnectionKey, Control, End, SEGMENT, SHORT_READ_ONE_IN, SHORT_WRITE_ONE_IN,
+        Side, SocketState,
     },
     core::Core,
 };
@@ -27,9 +27,9 @@ impl Core {
         target: u32,
         remote: SocketAddr,
     ) -> ConnectionKey {
-        let mut client = Side::new(node, local, remote, Presence::Connecting, self.now);
+        let mut client = Side::new(node, local, remote, SocketState::Connecting, self.now);
         client.handle = true;
-        let server = Side::new(target, remote, local, Presence::Absent, self.now);
+        let server = Side::new(target, remote, local, SocketState::Absent, self.now);
         // Connections to other addresses do not affect the serial, and so the random draws of this one.
         let opened = self.nodes[node as usize]
             .connections
@@ -56,7 +56,7 @@ impl Core {
         if let Some(kind) = side.error {
             return Poll::Ready(Err(kind.into()));
         }
-        if side.presence == Presence::Open {
+        if side.presence == SocketState::Open {
             return Poll::Ready(Ok(()));
         }
         self.effects.park(&mut side.reader, cx);
@@ -122,7 +122,7 @@ impl Core {
                 chunk.advance(count);
             }
         }
-        if side.present() && side.receipt().edge - side.advertised.edge >= ACK_AT_ONCE {
+        if side.present() && side.ack().edge - side.advertised.edge >= ACK_AT_ONCE {
             self.send_receipt(key, end, false);
         }
         Poll::Ready(Ok(()))
@@ -213,9 +213,9 @@ impl Core {
         let side = self.open_side(key, end);
         side.handle = false;
         match side.presence {
-            Presence::Open => self.close(key, end),
-            Presence::Connecting => side.presence = Presence::Absent,
-            Presence::Absent | Presence::Orphan => {}
+            SocketState::Open => self.close(key, end),
+            SocketState::Connecting => side.presence = SocketState::Absent,
+            SocketState::Absent | SocketState::Orphan => {}
         }
         self.settle(key);
     }
@@ -255,12 +255,12 @@ impl Core {
             let serial = connection.serial;
             let side = &mut connection.sides[end as usize];
             match side.presence {
-                Presence::Connecting => side.presence = Presence::Absent,
-                Presence::Open if draw(seed, serial, end, &mut side.rng).is_multiple_of(2) => {
+                SocketState::Connecting => side.presence = SocketState::Absent,
+                SocketState::Open if draw(seed, serial, end, &mut side.rng).is_multiple_of(2) => {
                     self.abandon(key, end);
                 }
-                Presence::Open => self.close(key, end),
-                Presence::Absent | Presence::Orphan => {}
+                SocketState::Open => self.close(key, end),
+                SocketState::Absent | SocketState::Orphan => {}
             }
             self.settle(key);
         }
@@ -270,7 +270,7 @@ impl Core {
     pub(super) fn power_lost(&mut self, node: u32) {
         for (key, end) in self.connections.on_node(node) {
             if let Some(side) = self.connections.side(key, end) {
-                side.presence = Presence::Absent;
+                side.presence = SocketState::Absent;
             }
             self.settle(key);
         }
@@ -281,7 +281,7 @@ impl Core {
         let waiting = self
             .connections
             .side(key, End::Server)
-            .is_some_and(|side| side.presence == Presence::Open && !side.handle);
+            .is_some_and(|side| side.presence == SocketState::Open && !side.handle);
         if waiting {
             self.abandon(key, End::Server);
             self.settle(key);
@@ -296,7 +296,7 @@ impl Core {
             self.abandon(key, end);
             return;
         }
-        side.presence = Presence::Orphan;
+        side.presence = SocketState::Orphan;
         side.progress_at = now;
         if !side.fin_sent {
             self.send_segment(key, end, Bytes::new(), true);
@@ -309,13 +309,13 @@ impl Core {
     pub(super) fn abandon(&mut self, key: ConnectionKey, end: End) {
         self.send_control(key, end, Control::Reset);
         let side = self.open_side(key, end);
-        side.presence = Presence::Absent;
+        side.presence = SocketState::Absent;
     }
 
     /// Fails a connection whose peer is gone or has timed out.
     pub(super) fn fail_connection(&mut self, key: ConnectionKey, end: End, kind: ErrorKind) {
         let side = self.open_side(key, end);
-        side.presence = Presence::Absent;
+        side.presence = SocketState::Absent;
         side.error = Some(kind);
         let reader = side.reader.take();
         let writer = side.writer.take();
@@ -327,8 +327,8 @@ impl Core {
     /// Removes an orphaned end once its FIN is acknowledged and the peer's FIN has arrived.
     pub(super) fn remove_if_done(&mut self, key: ConnectionKey, end: End) {
         let side = self.open_side(key, end);
-        if side.presence == Presence::Orphan && !side.outstanding() && side.fin_received {
-            side.presence = Presence::Absent;
+        if side.presence == SocketState::Orphan && !side.outstanding() && side.fin_received {
+            side.presence = SocketState::Absent;
             self.settle(key);
         }
     }

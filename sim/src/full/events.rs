@@ -2,7 +2,7 @@
 
 use super::{
     core::{Core, Machine, TICK},
-    faults::{Order, WAIT_FOR_JOB_NS},
+    faults::{Command, WAIT_FOR_JOB_NS},
     outcomes::{DiskSignal, FaultId},
     statements::StatementFaults,
     world::World,
@@ -53,7 +53,7 @@ impl World {
             for (index, event) in events.iter().enumerate() {
                 let is_option = event.action == Action::PartitionClients;
                 if !event.action.needs_operator() && !is_option && event.at_ns <= end {
-                    core.order_at(event.at_ns, Order::Event(index));
+                    core.schedule_command(event.at_ns, Command::Event(index));
                 }
             }
         });
@@ -101,12 +101,16 @@ impl World {
             }
             Action::FullDisk { node, for_ns } => {
                 self.disk(node, |disk| disk.set_space(Space::Full));
-                self.with(|core| core.order_at(core.now + for_ns, Order::FreeSpace { node }));
+                self.with(|core| {
+                    core.schedule_command(core.now + for_ns, Command::FreeSpace { node })
+                });
                 format!("the disk is full for {:.3} s", for_ns as f64 / 1e9)
             }
             Action::NearlyFullDisk { node, for_ns } => {
                 self.disk(node, |disk| disk.set_nearly_full(true));
-                self.with(|core| core.order_at(core.now + for_ns, Order::FreeSpace { node }));
+                self.with(|core| {
+                    core.schedule_command(core.now + for_ns, Command::FreeSpace { node })
+                });
                 format!("the disk is nearly full for {:.3} s", for_ns as f64 / 1e9)
             }
             Action::SlowNode {
@@ -308,7 +312,7 @@ impl Core {
                 phase,
                 fault: index,
             };
-            self.order_at(at_ns, Order::Step(step));
+            self.schedule_command(at_ns, Command::Step(step));
         }
         self.entry(trigger).triggered.push(fault.id);
         self.faults.push(fault);

@@ -1,6 +1,6 @@
 //! Injects the plan's faults into the world.
 //!
-//! Each scheduled action is an [`Order`] in the event queue. When due, it is handed to one task, the marshal (the
+//! Each scheduled action is a [`Command`] in the event queue. When due, it is handed to one task, the injector (the
 //! nemesis), because processes are stopped and started outside the world's lock. That task runs on no machine, so
 //! faults do not affect it.
 
@@ -29,7 +29,7 @@ const WAIT_FOR_OPERATIONS: u64 = 20;
 
 /// An external action on machines.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Order {
+pub(super) enum Command {
     /// A step of the plan.
     Step(Step),
     /// The event with this index begins.
@@ -55,30 +55,30 @@ pub(super) enum Order {
     },
 }
 
-/// Executes orders as they become due, for the lifetime of the world.
-pub(super) async fn marshal(world: World) {
+/// Executes commands as they become due, for the lifetime of the world.
+pub(super) async fn injector(world: World) {
     loop {
         match poll_fn(|cx| world.with(|core| core.poll_order(cx))).await {
-            Order::Step(step) => match step.phase {
+            Command::Step(step) => match step.phase {
                 Phase::Begin => world.fault_begins(step.fault),
                 Phase::End => world.fault_ends(step.fault),
             },
-            Order::Event(index) => world.event_begins(index),
-            Order::FreeSpace { node } => world.free_space(node),
-            Order::HealLinks(fault) => world.links(|links| links.heal(fault)),
-            Order::Fork(seed_offset) => world.fork(seed_offset),
-            Order::Heal => world.heal(),
-            Order::Start { node, incarnation } => {
+            Command::Event(index) => world.event_begins(index),
+            Command::FreeSpace { node } => world.free_space(node),
+            Command::HealLinks(fault) => world.links(|links| links.heal(fault)),
+            Command::Fork(seed_offset) => world.fork(seed_offset),
+            Command::Heal => world.heal(),
+            Command::Start { node, incarnation } => {
                 if world.with(|core| core.is_dead(node, incarnation)) {
                     world.start_next_incarnation(node);
                 }
             }
-            Order::CutPower { node, incarnation } => {
+            Command::CutPower { node, incarnation } => {
                 if world.with(|core| core.awaits_cut(node, incarnation)) {
                     world.end_process(node, Machine::Off);
                 }
             }
-            Order::Assassinate {
+            Command::Assassinate {
                 fault,
                 node,
                 incarnation,
@@ -96,39 +96,40 @@ pub(super) async fn marshal(world: World) {
 impl Core {
     pub(super) fn schedule_faults(&mut self) {
         for step in self.plan.clone().steps() {
-            self.order_at(step.at_ns, Order::Step(step));
+            self.schedule_command(step.at_ns, Command::Step(step));
         }
         if let Some(fork) = self.plan.fork {
-            self.order_at(fork.at_ns, Order::Fork(fork.luck));
+            self.schedule_command(fork.at_ns, Command::Fork(fork.luck));
         }
-        self.order_at(self.plan.horizon_ns, Order::Heal);
+        self.schedule_command(self.plan.horizon_ns, Command::Heal);
     }
 
-    pub(super) fn order_at(&mut self, at: u64, order: Order) {
-        self.event_queue.insert(next_tick(at), Event::Order(order));
+    pub(super) fn schedule_command(&mut self, at: u64, command: Command) {
+        self.event_queue
+            .insert(next_tick(at), Event::Command(command));
     }
 
-    /// Hands a due order to the marshal task.
-    pub(super) fn order_due(&mut self, order: Order) {
+    /// Hands a due command to the injector task.
+    pub(super) fn enqueue_command(&mut self, command: Command) {
         let created = self.nodes.len();
         let planned = self.plan.nodes as usize;
-        if created < planned && matches!(order, Order::Step(_) | Order::Event(_)) {
+        if created < planned && matches!(command, Command::Step(_) | Command::Event(_)) {
             let message = format!(
                 "the plan is for {planned} machines, but the scenario created {created}; create `World::plan().nodes` \
                  machines, or set the menu's `node_counts` to the number created"
             );
             return self.stop("setup", &message);
         }
-        self.orders.push_back(order);
-        let marshal = self.marshal.take();
-        self.effects.wake(marshal);
+        self.commands.push_back(command);
+        let injector = self.injector.take();
+        self.effects.wake(injector);
     }
 
-    fn poll_order(&mut self, cx: &Context<'_>) -> Poll<Order> {
-        match self.orders.pop_front() {
-            Some(order) => Poll::Ready(order),
+    fn poll_order(&mut self, cx: &Context<'_>) -> Poll<Command> {
+        match self.commands.pop_front() {
+            Some(command) => Poll::Ready(command),
             None => {
-                self.effects.park(&mut self.marshal, cx);
+                self.effects.park(&mut self.injector, cx);
                 Poll::Pending
             }
         }
@@ -143,7 +144,7 @@ impl Core {
         if let Some(after) = self.restart_after {
             let node = gate.node;
             let incarnation = gate.incarnation;
-            self.order_at(self.after(after), Order::Start { node, incarnation });
+            self.schedule_command(self.after(after), Command::Start { node, incarnation });
         }
     }
 
@@ -160,7 +161,7 @@ impl Core {
         let entity = 1 << 63 | u64::from(node) << 32 | u64::from(state.incarnation);
         let part = SeededRng::new(self.seed, Domain::Instant, entity).range(0, sync.max(1));
         let incarnation = state.incarnation;
-        self.order_at(began + part, Order::CutPower { node, incarnation });
+        self.schedule_command(began + part, Command::CutPower { node, incarnation });
     }
 
     fn is_dead(&self, node: u32, incarnation: u32) -> bool {
@@ -179,13 +180,13 @@ impl Core {
             })
             .collect();
         for (fault, lives_ns, down_ns) in ambushes {
-            let order = Order::Assassinate {
+            let command = Command::Assassinate {
                 fault,
                 node,
                 incarnation,
                 down_ns,
             };
-            self.order_at(self.now + lives_ns, order);
+            self.schedule_command(self.now + lives_ns, command);
         }
     }
 
@@ -198,7 +199,7 @@ impl Core {
         }
         self.count_fault("ambush");
         self.entry(FaultId::Fault(fault)).has_effect = true;
-        self.order_at(self.now + down_ns, Order::Start { node, incarnation });
+        self.schedule_command(self.now + down_ns, Command::Start { node, incarnation });
         true
     }
 
@@ -215,7 +216,7 @@ impl Core {
             let state = &mut self.nodes[node as usize];
             state.crash_after = Some(rng.magnitude(1, WAIT_FOR_OPERATIONS) - 1);
             let incarnation = state.incarnation;
-            self.order_at(latest, Order::CutPower { node, incarnation });
+            self.schedule_command(latest, Command::CutPower { node, incarnation });
         }
     }
 

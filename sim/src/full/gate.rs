@@ -25,7 +25,7 @@ pub(super) struct Gate {
 
 /// The action that a task may take now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Passage {
+pub(super) enum Admission {
     /// Run.
     Open,
     /// Wait to be woken when the process resumes.
@@ -70,18 +70,18 @@ impl Gate {
         self.is_alive() || !self.skips_destructors.load(Ordering::Relaxed)
     }
 
-    pub(super) fn passage(&self, cx: &Context<'_>) -> Passage {
+    pub(super) fn admit(&self, cx: &Context<'_>) -> Admission {
         if !self.is_alive() {
-            return Passage::Dead;
+            return Admission::Dead;
         }
         if !self.is_stopped() {
-            return Passage::Open;
+            return Admission::Open;
         }
         let mut deferred = self.lock_deferred();
         if !deferred.iter().any(|waker| waker.will_wake(cx.waker())) {
             deferred.push(cx.waker().clone());
         }
-        Passage::Stopped
+        Admission::Stopped
     }
 
     /// Marks the process as dead, and wakes its held tasks so that they can be dropped.

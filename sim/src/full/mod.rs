@@ -3,7 +3,7 @@
 //! madsim provides the executor, nodes whose tasks can be killed, and interception of libc's clock and entropy. Time
 //! and randomness come from this crate, and the network, disk and clock models are shared with the fast lane. A single
 //! event queue holds packets, timers and the plan's faults. One task, the pump, runs when no other task can: it
-//! advances simulated time to the earliest event and dispatches everything due then. Another, the marshal, applies the
+//! advances simulated time to the earliest event and dispatches everything due then. Another, the injector, applies the
 //! plan's faults to machines.
 //!
 //! The two main types are [`World`], which controls the simulation from outside and injects faults, and the

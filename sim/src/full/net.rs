@@ -50,7 +50,7 @@ pub(super) enum ListenerState {
 
 /// A datagram in flight.
 #[derive(Clone)]
-pub(super) struct Parcel {
+pub(super) struct InFlightDatagram {
     pub(super) node: u32,
     from: SocketAddr,
     to: SocketAddr,
@@ -242,9 +242,9 @@ impl Core {
             bound
         };
         let target = self.node_at(node, to.ip());
-        self.send_parcel(
+        self.send_in_flight(
             node,
-            Parcel {
+            InFlightDatagram {
                 node: target,
                 from,
                 to,
@@ -274,26 +274,26 @@ impl Core {
         Poll::Ready((length, from))
     }
 
-    pub(super) fn datagram_arrived(&mut self, parcel: Parcel) {
+    pub(super) fn datagram_arrived(&mut self, datagram: InFlightDatagram) {
         // Traced before any check, so that the hash also covers datagrams that are dropped on arrival.
-        self.trace_datagram(parcel.node, parcel.from, parcel.to, &parcel.payload);
-        if !self.process_runs(parcel.node) {
+        self.trace_datagram(datagram.node, datagram.from, datagram.to, &datagram.payload);
+        if !self.process_runs(datagram.node) {
             return;
         }
-        let Some(socket) = self.nodes[parcel.node as usize]
+        let Some(socket) = self.nodes[datagram.node as usize]
             .datagrams
-            .get_mut(&parcel.to.port())
+            .get_mut(&datagram.to.port())
         else {
             return;
         };
-        if !accepts_address(socket.address, parcel.to) {
+        if !accepts_address(socket.address, datagram.to) {
             return;
         }
         if socket.queue.len() >= SOCKET_QUEUE {
             self.counts.overflows += 1;
             return;
         }
-        socket.queue.push_back((parcel.payload, parcel.from));
+        socket.queue.push_back((datagram.payload, datagram.from));
         self.counts.datagrams += 1;
         let waker = socket.waker.take();
         self.effects.wake(waker);
@@ -312,7 +312,7 @@ impl Core {
         }
         let bytes = (payload + HEADERS) as u64;
         let (Packet::Segment { key, from: end, .. }
-        | Packet::Receipt { key, from: end, .. }
+        | Packet::Ack { key, from: end, .. }
         | Packet::Control { key, from: end, .. }) = packet;
         let connection = self
             .connections
@@ -329,19 +329,19 @@ impl Core {
         deliveries.first()
     }
 
-    fn send_parcel(&mut self, from: u32, parcel: Parcel) {
-        let to = parcel.node;
+    fn send_in_flight(&mut self, from: u32, datagram: InFlightDatagram) {
+        let to = datagram.node;
         if to == NOWHERE {
             return;
         }
-        let payload = parcel.payload.len();
+        let payload = datagram.payload.len();
         let bytes = (payload + HEADERS) as u64;
         let deliveries = self.links.transmit(self.now, from, to, bytes);
         let describe = self.describe.clone();
         let label = || {
             let meaning = describe
                 .as_ref()
-                .and_then(|describe| describe(&parcel.payload));
+                .and_then(|describe| describe(&datagram.payload));
             meaning.unwrap_or_else(|| format!("datagram, {payload} bytes"))
         };
         self.draw_packet(from, to, deliveries.first(), label);
@@ -349,9 +349,9 @@ impl Core {
             self.draw_packet(from, to, Some(*at), || format!("{} (duplicate)", label()));
         }
         for at in deliveries.times() {
-            let parcel = Box::new(parcel.clone());
+            let datagram = Box::new(datagram.clone());
             self.event_queue
-                .insert(next_tick(*at), Event::Datagram(parcel));
+                .insert(next_tick(*at), Event::Datagram(datagram));
         }
     }
 

@@ -1,6 +1,6 @@
 //! Partitions that have any number of groups, or that include clients.
 
-use super::{core::Core, faults::Order, outcomes::FaultId, world::World};
+use super::{core::Core, faults::Command, outcomes::FaultId, world::World};
 use crate::{
     draw::{Domain, draw},
     link::Disturbance,
@@ -42,7 +42,7 @@ impl Core {
             .map_or(horizon, |ns| horizon.min(at_ns + ns));
         let link_fault = FIRST_EVENT_ID + index as u32;
         self.links.split(link_fault, &groups);
-        self.order_at(until, Order::HealLinks(link_fault));
+        self.schedule_command(until, Command::HealLinks(link_fault));
 
         let detail = Vec::from_iter(groups.iter().map(|group| self.names(group))).join(" | ");
         self.count_fault("partition");

@@ -195,7 +195,7 @@ fn run_boxed(settings: Settings, scenario: Boxed<'_>) -> Ended<()> {
     runtime.block_on(async move {
         let world = World::new(Core::new(settings));
         let pump = madsim::task::spawn(pump(world.clone()));
-        let marshal = madsim::task::spawn(faults::marshal(world.clone()));
+        let injector = madsim::task::spawn(faults::injector(world.clone()));
         let output = until_stopped(&world, scenario(world.clone())).await;
         // The results are taken before the shutdown, whose teardown is not part of the run.
         let ended = Ended {
@@ -210,7 +210,7 @@ fn run_boxed(settings: Settings, scenario: Boxed<'_>) -> Ended<()> {
             timeline: world.finish_timeline(),
         };
         pump.abort();
-        marshal.abort();
+        injector.abort();
         world.shut_down();
         // The executor drops dead tasks when it next polls them, which is before its clock advances.
         madsim::time::sleep(Duration::from_millis(1)).await;
@@ -350,16 +350,16 @@ impl Core {
             Event::Packet(Packet::Segment { key, from, number }) => {
                 self.segment_arrived(key, from, number);
             }
-            Event::Packet(Packet::Receipt { key, from, receipt }) => {
-                self.receipt_arrived(key, from, receipt);
+            Event::Packet(Packet::Ack { key, from, ack }) => {
+                self.receipt_arrived(key, from, ack);
             }
             Event::Packet(Packet::Control { key, from, control }) => {
                 self.control_arrived(key, from, control);
             }
-            Event::Datagram(parcel) => self.datagram_arrived(*parcel),
+            Event::Datagram(datagram) => self.datagram_arrived(*datagram),
             Event::Retransmit { key, end } => self.retransmit(key, end),
             Event::DelayedReceipt { key, end } => self.delayed_receipt(key, end),
-            Event::Order(order) => self.order_due(order),
+            Event::Command(command) => self.enqueue_command(command),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{
     entropy,
-    gate::{Gate, Passage},
+    gate::{Admission, Gate},
     world::World,
 };
 use holdfast_host::{BoxFuture, TaskControl, TaskEnd, TaskHandle};
@@ -89,10 +89,10 @@ impl Future for ProcessTask {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        match self.gate.passage(cx) {
-            Passage::Open => {}
-            Passage::Stopped => return Poll::Pending,
-            Passage::Dead => {
+        match self.gate.admit(cx) {
+            Admission::Open => {}
+            Admission::Stopped => return Poll::Pending,
+            Admission::Dead => {
                 self.discard(TaskEnd::Aborted);
                 return Poll::Ready(());
             }

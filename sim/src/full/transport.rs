@@ -7,8 +7,8 @@
 
 use super::{
     connection::{
-        ACK_AT_ONCE, CONNECTION_TIMEOUT, ConnectionKey, Control, DELAYED_ACK, End, Flight,
-        INITIAL_RETRANSMIT_TIMEOUT, LINGER, Presence, Receipt, Segment, WINDOW,
+        ACK_AT_ONCE, Ack, CONNECTION_TIMEOUT, ConnectionKey, Control, DELAYED_ACK, End,
+        INITIAL_RETRANSMIT_TIMEOUT, LINGER, Segment, SegmentState, SocketState, WINDOW,
     },
     core::{Core, Event, Packet},
     net::{ListenerState, NOWHERE},
@@ -39,8 +39,8 @@ impl Core {
         side.wire.push_back(Segment {
             payload,
             fin,
-            flight: Flight::Lost,
-            receipt: Receipt::default(),
+            flight: SegmentState::Lost,
+            ack: Ack::default(),
             label,
         });
         let index = side.wire.len() - 1;
@@ -56,12 +56,12 @@ impl Core {
             .expect("only live connections send");
         let to = connection.sides[from.other() as usize].node;
         let side = &mut connection.sides[from as usize];
-        let receipt = side.receipt();
-        side.advertised = receipt;
+        let ack = side.ack();
+        side.advertised = ack;
         let number = side.wire_first + index as u64;
         let node = side.node;
         let segment = &mut side.wire[index];
-        segment.receipt = receipt;
+        segment.ack = ack;
         let length = segment.payload.len();
         let label = segment.label.clone();
         let arrives = self.send_packet(node, to, length, Packet::Segment { key, from, number });
@@ -70,9 +70,9 @@ impl Core {
         }
         let segment = &mut self.open_side(key, from).wire[index];
         segment.flight = if arrives.is_some() {
-            Flight::Flying
+            SegmentState::Flying
         } else {
-            Flight::Lost
+            SegmentState::Lost
         };
     }
 
@@ -82,13 +82,10 @@ impl Core {
         };
         let to = connection.sides[from.other() as usize].node;
         let side = &mut connection.sides[from as usize];
-        let receipt = Receipt {
-            hole,
-            ..side.receipt()
-        };
-        side.advertised = receipt;
+        let ack = Ack { hole, ..side.ack() };
+        side.advertised = ack;
         let node = side.node;
-        self.send_packet(node, to, 0, Packet::Receipt { key, from, receipt });
+        self.send_packet(node, to, 0, Packet::Ack { key, from, ack });
     }
 
     pub(super) fn send_control(&mut self, key: ConnectionKey, from: End, control: Control) {
@@ -119,19 +116,19 @@ impl Core {
         };
         side.timer = false;
         match side.presence {
-            Presence::Absent => return,
-            Presence::Connecting => return self.repeat_request(key),
-            Presence::Orphan if !side.outstanding() => {
+            SocketState::Absent => return,
+            SocketState::Connecting => return self.repeat_request(key),
+            SocketState::Orphan if !side.outstanding() => {
                 if now >= side.progress_at + LINGER {
-                    side.presence = Presence::Absent;
+                    side.presence = SocketState::Absent;
                     self.settle(key);
                 } else {
                     self.arm_timer(key, end);
                 }
                 return;
             }
-            Presence::Open if !side.outstanding() && side.writer.is_none() => return,
-            Presence::Open | Presence::Orphan => {}
+            SocketState::Open if !side.outstanding() && side.writer.is_none() => return,
+            SocketState::Open | SocketState::Orphan => {}
         }
         let last_progress = if side.outstanding() {
             side.progress_at
@@ -169,7 +166,7 @@ impl Core {
     fn resend_lost(&mut self, key: ConnectionKey, end: End) -> bool {
         let mut any = false;
         for index in 0..self.open_side(key, end).wire.len() {
-            if self.open_side(key, end).wire[index].flight == Flight::Lost {
+            if self.open_side(key, end).wire[index].flight == SegmentState::Lost {
                 any = true;
                 self.counts.retransmissions += 1;
                 self.launch(key, end, index);
@@ -202,7 +199,7 @@ impl Core {
         let Some(segment) = number
             .checked_sub(sender.wire_first)
             .and_then(|index| sender.wire.get_mut(index as usize))
-            .filter(|segment| segment.flight != Flight::Arrived)
+            .filter(|segment| segment.flight != SegmentState::Arrived)
         else {
             // A duplicate segment: the sender has not received the acknowledgement.
             if connection.sides[at as usize].present() {
@@ -210,28 +207,28 @@ impl Core {
             }
             return;
         };
-        segment.flight = Flight::Arrived;
-        let receipt = segment.receipt;
+        segment.flight = SegmentState::Arrived;
+        let ack = segment.ack;
         let hash = bytes_hash(&segment.payload);
         let has_bytes = !segment.payload.is_empty();
         let receiver = &connection.sides[at as usize];
         let node = receiver.node;
         let presence = receiver.presence;
         self.trace_segment(node, serial, from, number, hash);
-        self.counts.segments += u64::from(presence != Presence::Absent);
+        self.counts.segments += u64::from(presence != SocketState::Absent);
         match presence {
-            Presence::Absent => return self.reset_unknown(key, at),
+            SocketState::Absent => return self.reset_unknown(key, at),
             // The SYN-ACK was reordered or lost; this segment implies it.
-            Presence::Connecting => self.granted(key),
+            SocketState::Connecting => self.granted(key),
             // The application will never read this.
-            Presence::Orphan if has_bytes => {
+            SocketState::Orphan if has_bytes => {
                 self.abandon(key, at);
                 self.settle(key);
                 return;
             }
-            Presence::Open | Presence::Orphan => {}
+            SocketState::Open | SocketState::Orphan => {}
         }
-        self.receipt_known(key, at, receipt);
+        self.receipt_known(key, at, ack);
         self.deliver(key, from);
     }
 
@@ -248,7 +245,7 @@ impl Core {
         };
         let before = receiver.arrived;
         while let Some(front) = sender.wire.front() {
-            if front.flight != Flight::Arrived {
+            if front.flight != SegmentState::Arrived {
                 break;
             }
             let segment = sender.wire.pop_front().expect("the queue is not empty");
@@ -296,42 +293,42 @@ impl Core {
         }
     }
 
-    pub(super) fn receipt_arrived(&mut self, key: ConnectionKey, from: End, receipt: Receipt) {
+    pub(super) fn receipt_arrived(&mut self, key: ConnectionKey, from: End, ack: Ack) {
         let at = from.other();
         let Some(side) = self.connections.side(key, at) else {
             return;
         };
         match side.presence {
-            Presence::Absent => self.reset_unknown(key, at),
-            Presence::Connecting => {}
-            Presence::Open | Presence::Orphan => self.receipt_known(key, at, receipt),
+            SocketState::Absent => self.reset_unknown(key, at),
+            SocketState::Connecting => {}
+            SocketState::Open | SocketState::Orphan => self.receipt_known(key, at, ack),
         }
     }
 
     /// Processes an acknowledgement received by `end`.
-    fn receipt_known(&mut self, key: ConnectionKey, end: End, receipt: Receipt) {
+    fn receipt_known(&mut self, key: ConnectionKey, end: End, ack: Ack) {
         let now = self.now;
         let side = self.open_side(key, end);
         side.last_received_at = now;
-        if receipt.arrived > side.acked {
+        if ack.arrived > side.acked {
             assert!(
-                receipt.arrived <= side.sent,
+                ack.arrived <= side.sent,
                 "unsent data must not be acknowledged"
             );
-            side.acked = receipt.arrived;
+            side.acked = ack.arrived;
             side.progress_at = now;
             side.retries = 0;
         } else if !side.outstanding() {
             side.retries = 0;
         }
-        side.edge = side.edge.max(receipt.edge);
+        side.edge = side.edge.max(ack.edge);
         let writer = if side.edge > side.sent {
             side.writer.take()
         } else {
             None
         };
         self.effects.wake(writer);
-        if receipt.hole {
+        if ack.hole {
             self.resend_lost(key, end);
         }
         self.remove_if_done(key, end);
@@ -348,14 +345,14 @@ impl Core {
         let presence = side.presence;
         self.trace_control(node, serial, from, control);
         match (control, presence) {
-            (Control::Request, Presence::Absent) => self.requested(key),
+            (Control::Request, SocketState::Absent) => self.requested(key),
             (Control::Request, _) => self.send_control(key, End::Server, Control::Grant),
-            (Control::Grant, Presence::Connecting) => self.granted(key),
-            (Control::Grant | Control::Probe, Presence::Absent) => self.reset_unknown(key, at),
-            (Control::Grant, _) | (Control::Probe, Presence::Connecting) => {}
+            (Control::Grant, SocketState::Connecting) => self.granted(key),
+            (Control::Grant | Control::Probe, SocketState::Absent) => self.reset_unknown(key, at),
+            (Control::Grant, _) | (Control::Probe, SocketState::Connecting) => {}
             (Control::Probe, _) => self.send_receipt(key, at, false),
-            (Control::Reset, Presence::Absent) => {}
-            (Control::Reset, Presence::Connecting) => {
+            (Control::Reset, SocketState::Absent) => {}
+            (Control::Reset, SocketState::Connecting) => {
                 self.fail_connection(key, at, ErrorKind::ConnectionRefused);
             }
             (Control::Reset, _) => self.fail_connection(key, at, ErrorKind::ConnectionReset),
@@ -365,7 +362,7 @@ impl Core {
     fn granted(&mut self, key: ConnectionKey) {
         let now = self.now;
         let side = self.open_side(key, End::Client);
-        side.presence = Presence::Open;
+        side.presence = SocketState::Open;
         side.retries = 0;
         side.last_received_at = now;
         let waker = side.reader.take();
@@ -375,7 +372,7 @@ impl Core {
     /// Handles a connection request that reached a machine.
     fn requested(&mut self, key: ConnectionKey) {
         let connection = self.connections.get(key).expect("the caller found it");
-        if connection.sides[End::Client as usize].presence != Presence::Connecting {
+        if connection.sides[End::Client as usize].presence != SocketState::Connecting {
             // The client has abandoned the request.
             return self.reset_unknown(key, End::Server);
         }
@@ -392,7 +389,7 @@ impl Core {
             ListenerState::Open => {
                 let now = self.now;
                 let side = self.open_side(key, End::Server);
-                side.presence = Presence::Open;
+                side.presence = SocketState::Open;
                 side.opened = true;
                 side.last_received_at = now;
                 self.send_control(key, End::Server, Control::Grant);

@@ -503,10 +503,10 @@ impl Links {
 
 impl Link {
     fn new(seed: u64, index: u64, profile: &NetworkProfile) -> Self {
-        let mut nature = SeededRng::new(seed, Domain::Link, index);
+        let mut link_rng = SeededRng::new(seed, Domain::Link, index);
         // The factor is log-uniform around 1.
         let millionths = (profile.variation.max(1.0) * 1e6) as u64;
-        let factor = nature.magnitude(1_000_000_000_000 / millionths, millionths) as f64 / 1e6;
+        let factor = link_rng.magnitude(1_000_000_000_000 / millionths, millionths) as f64 / 1e6;
         Link {
             packets: SeededRng::new(seed, Domain::Packet, index),
             streams: SeededRng::new(seed, Domain::Stream, index),

@@ -11,14 +11,14 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     /// Fills the routing tables of all honest nodes. Each bucket is filled with random nodes from its range, honest or
     /// not, each with a last response at a random time in the past fifteen minutes.
     pub fn fill_tables(&mut self) {
-        let everybody = self.peers.iter().enumerate();
-        let everybody = Census::of(everybody.map(|(node, peer)| (peer.id, node as u32)));
+        let all_nodes = self.peers.iter().enumerate();
+        let all_nodes = Census::of(all_nodes.map(|(node, peer)| (peer.id, node as u32)));
         for node in 0..self.peers.len() as u32 {
-            self.fill_table(node, &everybody);
+            self.fill_table(node, &all_nodes);
         }
     }
 
-    fn fill_table(&mut self, node: u32, everybody: &Census) {
+    fn fill_table(&mut self, node: u32, all_nodes: &Census) {
         let seed = self.setup.seed;
         let now = self.now;
         let addresses = self.addresses;
@@ -28,7 +28,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         };
         let mut rng = SeededRng::new(seed, Domain::Overlay, u64::from(node));
         let config = core.config().clone();
-        let mut range = everybody.entries();
+        let mut range = all_nodes.entries();
         let mut chosen: Vec<usize> = Vec::new();
         for depth in 0..Id::BITS {
             // Only the node itself is left.

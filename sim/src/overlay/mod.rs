@@ -22,8 +22,8 @@ mod peer;
 mod script;
 mod setup;
 mod streams;
+mod transport;
 mod watch;
-mod wires;
 mod world;
 
 #[cfg(test)]
@@ -37,6 +37,6 @@ pub use peer::{Chance, Timer};
 pub use script::Script;
 pub use setup::{Ids, Links, Setup};
 pub use streams::{Buffer, End, Happening, Streams};
+pub use transport::Counts;
 pub use watch::Watch;
-pub use wires::Counts;
 pub use world::{BEGIN, Ended, Overlay};

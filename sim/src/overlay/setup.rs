@@ -1,6 +1,6 @@
 //! The configuration of an overlay.
 
-use super::wires::below;
+use super::transport::below;
 use crate::draw::{Domain, draw};
 use holdfast_kademlia::Config;
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 //! [`Streams`] is protocol-agnostic. Its owner holds the nodes, submits their writes, and takes [`Happening`]s out in
 //! time order.
 
-use super::{Datagrams, Links, wires::below};
+use super::{Datagrams, Links, transport::below};
 use crate::{
     draw::{Domain, draw, unit},
     heap::{EventHeap, Ties},

@@ -4,7 +4,7 @@ use super::{
     Addresses, Adversary, Census, Chance, Counts, Datagrams, Post, Watch,
     peer::{Peer, PeerKind, Timer},
     setup::{Ids, Links, Setup},
-    wires::{Event, Wires, below},
+    transport::{Event, Transport, below},
 };
 use crate::{
     draw::{Domain, SeededRng, bytes_hash},
@@ -50,7 +50,7 @@ pub struct Overlay<A = super::Honest, W = ()> {
     pub(super) now: u64,
     pub(super) addresses: Addresses,
     pub(super) peers: Vec<Peer>,
-    wires: Wires,
+    transport: Transport,
     /// Live honest nodes that are not muted.
     census: Census,
     /// The same nodes in arbitrary order, for random selection.
@@ -73,7 +73,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             now: BEGIN,
             addresses: Addresses::new(setup.network_bits),
             peers: Vec::new(),
-            wires: Wires {
+            transport: Transport {
                 seed,
                 links: setup.links,
                 heap: EventHeap::new(Ties::Inserted),
@@ -102,12 +102,12 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
 
     /// Returns the chained hash of all events.
     pub fn hash(&self) -> u64 {
-        self.wires.trace.hash()
+        self.transport.trace.hash()
     }
 
     /// Returns the run's counters.
     pub fn counts(&self) -> Counts {
-        self.wires.counts
+        self.transport.counts
     }
 
     /// Returns the seed for all random choices.
@@ -162,12 +162,12 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
 
     /// Returns the number of datagrams in flight.
     pub fn under_way(&self) -> usize {
-        self.wires.datagrams.len()
+        self.transport.datagrams.len()
     }
 
     /// Returns the number of pending events, including stale wake-ups.
     pub fn waiting(&self) -> usize {
-        self.wires.heap.len()
+        self.transport.heap.len()
     }
 
     /// Returns a node if it is honest and alive.
@@ -209,8 +209,8 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         nodes
             + self.peers.capacity() * size_of::<Peer>()
             + self.census.len() * size_of::<(Id, u32)>()
-            + self.wires.datagrams.bytes()
-            + self.wires.heap.len() * (size_of::<u128>() + size_of::<Event>())
+            + self.transport.datagrams.bytes()
+            + self.transport.heap.len() * (size_of::<u128>() + size_of::<Event>())
     }
 
     /// Takes the events that nodes have reported since the last call, in order.
@@ -277,9 +277,9 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         peer.chance = chance;
         peer.kind = PeerKind::Honest(Box::new(core));
         peer.timer = Timer::UNSET;
-        self.wires.counts.came += 1;
+        self.transport.counts.came += 1;
         let words = id_word(id);
-        let trace = &mut self.wires.trace;
+        let trace = &mut self.transport.trace;
         trace.record(self.now, node, kind::COME, words, u64::from(incarnation));
         self.watch.began(self.now, node, id);
         self.arm(node);
@@ -335,13 +335,13 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             timer: Timer::UNSET,
             alive_index: 0,
         });
-        self.wires.counts.came += 1;
+        self.transport.counts.came += 1;
         node
     }
 
     /// Schedules a wake-up of the adversary's node `own` at `at`.
     pub fn prompt(&mut self, at: u64, own: u32) {
-        self.wires.heap.push(at, Event::Wake { node: own });
+        self.transport.heap.push(at, Event::Wake { node: own });
     }
 
     /// Kills a node without notifying its peers.
@@ -366,8 +366,8 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         }
         peer.kind = PeerKind::Dead;
         peer.timer = Timer::UNSET;
-        self.wires.counts.died += 1;
-        self.wires.trace.record(self.now, node, kind::DIE, 0, 0);
+        self.transport.counts.died += 1;
+        self.transport.trace.record(self.now, node, kind::DIE, 0, 0);
     }
 
     /// Restarts a dead node at the same address, with a new id and an empty routing table.
@@ -402,17 +402,17 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
 
     /// Partitions the overlay: `part` returns each node's partition. Nodes added later are in partition 0.
     pub fn cut(&mut self, part: impl Fn(u32) -> u8) {
-        self.wires.parts = (0..self.len()).map(part).collect();
+        self.transport.parts = (0..self.len()).map(part).collect();
     }
 
     /// Heals the partition.
     pub fn heal(&mut self) {
-        self.wires.parts = Vec::new();
+        self.transport.parts = Vec::new();
     }
 
     /// Changes the delay and loss of later datagrams.
     pub fn set_links(&mut self, links: Links) {
-        self.wires.links = links;
+        self.transport.links = links;
     }
 
     /// Returns a random live node.
@@ -482,13 +482,13 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         let mut rng = SeededRng::new(self.setup.seed ^ 1, Domain::Overlay, entity);
         let at = self.now + rng.exponential(mean);
         let event = Event::Leave { node, incarnation };
-        self.wires.heap.push(at, event);
+        self.transport.heap.push(at, event);
     }
 
     /// Runs all events due by `until`, inclusive, and advances the time to `until`, unless the observer
     /// [stops the run early](Watch::has_seen_enough).
     pub fn run_until(&mut self, until: u64) {
-        while let Some((at, event)) = self.wires.heap.pop_due(until) {
+        while let Some((at, event)) = self.transport.heap.pop_due(until) {
             self.now = at;
             self.handle_event(event);
             if self.watch.has_seen_enough() {
@@ -500,7 +500,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
 
     /// Runs the next event. Returns false if there is none.
     pub fn step(&mut self) -> bool {
-        let Some((at, event)) = self.wires.heap.pop() else {
+        let Some((at, event)) = self.transport.heap.pop() else {
             return false;
         };
         self.now = at;
@@ -510,12 +510,12 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
 
     #[inline]
     fn handle_event(&mut self, event: Event) {
-        self.wires.counts.events += 1;
+        self.transport.counts.events += 1;
         match event {
             Event::Arrive { from, to, datagram } => {
-                let bytes = self.wires.datagrams.take(datagram);
+                let bytes = self.transport.datagrams.take(datagram);
                 self.arrive(from, to, &bytes);
-                self.wires.datagrams.give_back(datagram, bytes);
+                self.transport.datagrams.give_back(datagram, bytes);
             }
             Event::Wake { node } => self.wake(node),
             Event::Leave { node, incarnation } => {
@@ -536,12 +536,12 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         let address = self.addresses.address(from);
         let peer = &mut self.peers[to as usize];
         match &mut peer.kind {
-            PeerKind::Dead => self.wires.counts.unheard += 1,
+            PeerKind::Dead => self.transport.counts.unheard += 1,
             PeerKind::Honest(core) => {
-                self.wires.counts.delivered += 1;
+                self.transport.counts.delivered += 1;
                 let hash = bytes_hash(bytes);
                 let from_word = u64::from(from);
-                let trace = &mut self.wires.trace;
+                let trace = &mut self.transport.trace;
                 trace.record(now, to, kind::ARRIVE, hash, from_word);
                 self.watch.delivered(now, from, to, bytes);
                 core.receive(
@@ -559,10 +559,10 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
                 self.arm(to);
             }
             PeerKind::Adversary => {
-                self.wires.counts.delivered += 1;
+                self.transport.counts.delivered += 1;
                 let hash = bytes_hash(bytes);
                 let from_word = u64::from(from);
-                let trace = &mut self.wires.trace;
+                let trace = &mut self.transport.trace;
                 trace.record(now, to, kind::ARRIVE, hash, from_word);
                 self.adversary
                     .receive(now, to, address, bytes, &mut self.post);
@@ -575,16 +575,16 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         let now = self.now;
         let peer = &mut self.peers[node as usize];
         match &mut peer.kind {
-            PeerKind::Dead => self.wires.counts.stale += 1,
+            PeerKind::Dead => self.transport.counts.stale += 1,
             PeerKind::Honest(core) => {
                 if !peer.timer.ring(now) {
-                    self.wires.counts.stale += 1;
+                    self.transport.counts.stale += 1;
                     return;
                 }
                 // The node's deadline may have moved later since the timer was set.
                 if core.wake_at() <= now {
-                    self.wires.counts.wakes += 1;
-                    self.wires.trace.record(now, node, kind::WAKE, 0, 0);
+                    self.transport.counts.wakes += 1;
+                    self.transport.trace.record(now, node, kind::WAKE, 0, 0);
                     self.watch.woken(now, node);
                     core.wake(now, &mut peer.chance, &mut self.out);
                     self.flush(node);
@@ -592,7 +592,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
                 self.arm(node);
             }
             PeerKind::Adversary => {
-                self.wires.trace.record(now, node, kind::WAKE, 0, 0);
+                self.transport.trace.record(now, node, kind::WAKE, 0, 0);
                 self.adversary.wake(now, node, &mut self.post);
                 self.deliver_post();
             }
@@ -627,7 +627,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         // Never reschedule for the current instant, or a node could keep time from advancing.
         let at = core.wake_at().max(self.now + 1);
         if at != u64::MAX && peer.timer.set(at) {
-            self.wires.heap.push(at, Event::Wake { node });
+            self.transport.heap.push(at, Event::Wake { node });
         }
     }
 
@@ -637,15 +637,15 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         let now = self.now;
         let known = self.peers.len() as u32;
         let is_mute = self.peers[node as usize].is_mute;
-        let wires = &mut self.wires;
+        let transport = &mut self.transport;
         for (to, datagram) in self.out.datagrams() {
-            wires.counts.sent += 1;
-            wires.counts.sent_bytes += datagram.len() as u64;
+            transport.counts.sent += 1;
+            transport.counts.sent_bytes += datagram.len() as u64;
             self.watch.sent(now, node, to, datagram);
             match self.addresses.index(to) {
-                _ if is_mute => wires.counts.blocked += 1,
-                Some(to) if to < known => wires.transmit(now, node, to, datagram),
-                _ => wires.counts.unheard += 1,
+                _ if is_mute => transport.counts.blocked += 1,
+                Some(to) if to < known => transport.transmit(now, node, to, datagram),
+                _ => transport.counts.unheard += 1,
             }
         }
         for event in self.out.events.drain(..) {
@@ -659,7 +659,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
                 NodeEvent::Item { value, .. } => bytes_hash(value),
                 NodeEvent::Samples { ids, .. } => ids.len() as u64,
             };
-            wires.trace.record(now, node, kind::END, reported, 0);
+            transport.trace.record(now, node, kind::END, reported, 0);
             self.reported_events.push(Ended {
                 at: now,
                 node,
@@ -675,9 +675,10 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         for (from, to, range) in post.datagrams.drain(..) {
             match self.addresses.index(to) {
                 Some(to) if to < known => {
-                    self.wires.transmit(self.now, from, to, &post.bytes[range]);
+                    self.transport
+                        .transmit(self.now, from, to, &post.bytes[range]);
                 }
-                _ => self.wires.counts.unheard += 1,
+                _ => self.transport.counts.unheard += 1,
             }
         }
         for (at, own) in post.wakes.drain(..) {

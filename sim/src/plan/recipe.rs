@@ -226,10 +226,10 @@ impl<'a> Episodes<'a> {
             // The leader and some followers, up to a majority. The other nodes miss different entries in each round.
             let mut side = vec![Target::Leader];
             side.resize(rng.range(1, majority + 1) as usize, Target::Follower);
-            let lonely = rng.magnitude(tempo / 8 + 1, 3 * tempo);
-            self.add(at, at + lonely, FaultKind::Partition { side });
+            let isolation = rng.magnitude(tempo / 8 + 1, 3 * tempo);
+            self.add(at, at + isolation, FaultKind::Partition { side });
             let targets = vec![Target::Leader];
-            let strike = at + lonely;
+            let strike = at + isolation;
             let back = strike + rng.magnitude(tempo / 4 + 1, 6 * tempo);
             let kind = if rng.chance(0.5) {
                 FaultKind::Kill { targets }

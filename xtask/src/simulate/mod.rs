@@ -22,7 +22,7 @@ mod stages;
 pub use brief::Brief;
 pub use hunt::{Hunt, sample};
 pub use outcome::{
-    Broken, Determinism, Divergence, Outcome, Page, RunDirectory, Smaller, Unreached,
+    Determinism, Divergence, FailedSeed, Outcome, Page, RunDirectory, ShrunkRun, Unreached,
 };
 pub use search::Search;
 pub use shard::Shard;

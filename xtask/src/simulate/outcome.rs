@@ -77,7 +77,7 @@ pub struct Outcome {
     /// The directory of records.jsonl, records.parquet and the HTML reports.
     pub folder: RunDirectory,
     /// All failing seeds, ordered by scenario, lane and seed.
-    pub failures: Vec<Broken>,
+    pub failures: Vec<FailedSeed>,
     /// The results of the determinism check, per scenario and lane.
     pub determinism: Vec<Determinism>,
     /// Declared coverage marks that no seed reached.
@@ -103,7 +103,7 @@ pub struct Outcome {
 
 /// A shrunk run. Pairs of numbers are before and after shrinking.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Smaller {
+pub struct ShrunkRun {
     /// The number of faults.
     pub faults: (usize, usize),
     /// The number of client calls.
@@ -118,7 +118,7 @@ pub struct Smaller {
 
 /// A seed that violated a property.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Broken {
+pub struct FailedSeed {
     /// The scenario.
     pub scenario: String,
     /// The lane.
@@ -137,7 +137,7 @@ pub struct Broken {
     pub reproduce: String,
     /// The shrunk run. Present only for the first failure of each scenario and lane.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub smaller: Option<Smaller>,
+    pub smaller: Option<ShrunkRun>,
 }
 
 /// The result of rerunning a sample of seeds.
@@ -243,7 +243,7 @@ impl Outcome {
                 continue;
             };
             let mutant = self.mutant.as_deref();
-            self.failures.push(Broken {
+            self.failures.push(FailedSeed {
                 scenario: record.scenario.clone(),
                 lane: record.lane,
                 seed: record.seed,
@@ -472,9 +472,9 @@ impl fmt::Display for Determinism {
     }
 }
 
-impl fmt::Display for Broken {
+impl fmt::Display for FailedSeed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Broken {
+        let FailedSeed {
             scenario,
             lane,
             seed,
@@ -495,7 +495,7 @@ impl fmt::Display for Broken {
     }
 }
 
-impl fmt::Display for Smaller {
+impl fmt::Display for ShrunkRun {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let faults = self.faults;
         let calls = self.calls;

@@ -1,7 +1,7 @@
 //! Shrinks a failed run to a minimal one that violates the same property, and describes it in a few lines.
 
 use super::Target;
-use super::outcome::{Broken, Outcome, Smaller};
+use super::outcome::{FailedSeed, Outcome, ShrunkRun};
 use crate::XtaskError;
 use crate::worker::{Cause, Source, Worker, read_timeline, timeline_file};
 use holdfast_record::TimelineEvent;
@@ -16,7 +16,7 @@ impl Outcome {
         target: &Target,
         plan: Option<&Path>,
     ) -> Result<(), XtaskError> {
-        let matches_target = |broken: &&Broken| target.holds(&broken.scenario, broken.lane);
+        let matches_target = |broken: &&FailedSeed| target.holds(&broken.scenario, broken.lane);
         let Some(first) = self
             .failures
             .iter()
@@ -46,7 +46,7 @@ impl Outcome {
             );
         }
         let mut failures = self.failures.iter_mut();
-        let this = |b: &&mut Broken| target.holds(&b.scenario, b.lane) && b.seed == seed;
+        let this = |b: &&mut FailedSeed| target.holds(&b.scenario, b.lane) && b.seed == seed;
         failures
             .find(this)
             .expect("the failure is recorded")
@@ -62,7 +62,7 @@ fn smaller(
     cause: &Cause,
     name: &str,
     outcome: &mut Outcome,
-) -> Result<Option<Smaller>, XtaskError> {
+) -> Result<Option<ShrunkRun>, XtaskError> {
     let Some(shrunk) = worker.shrink_in_time(cause) else {
         return Ok(None);
     };
@@ -90,7 +90,7 @@ fn smaller(
     }
     outcome.write_page(name, &record, Some(&drawn), &reproduce)?;
     let page = outcome.pages.last().expect("a report was just written");
-    Ok(Some(Smaller {
+    Ok(Some(ShrunkRun {
         faults: shrunk.faults,
         calls: shrunk.calls,
         story: story(&drawn),

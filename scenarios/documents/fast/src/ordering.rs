@@ -10,7 +10,7 @@ const PROPERTY: &str = "merge-order";
 const STEPS: u32 = 28;
 
 /// A character. Its index among all characters identifies it.
-struct Letter {
+struct Character {
     author: u64,
     /// Its neighbours when it was typed, including deleted ones.
     left: Option<usize>,
@@ -19,7 +19,7 @@ struct Letter {
     branch: (Option<usize>, bool),
 }
 
-struct Typist {
+struct Editor {
     author: u64,
     document: Document,
     /// The characters in order, including deleted ones.
@@ -27,13 +27,13 @@ struct Typist {
     deleted: BTreeSet<usize>,
 }
 
-fn glyph(letter: usize) -> char {
-    char::from_u32(0x100 + letter as u32).expect("there are few characters")
+fn glyph(character: usize) -> char {
+    char::from_u32(0x100 + character as u32).expect("there are few characters")
 }
 
 /// Returns where YATA (Nicolaescu et al. 2016), as amended by Yjs, places a character.
-fn yata_index(letters: &[Letter], list: &[usize], new: &Letter) -> usize {
-    let index = |letter: Option<usize>| list.iter().position(|other| Some(*other) == letter);
+fn yata_index(characters: &[Character], list: &[usize], new: &Character) -> usize {
+    let index = |character: Option<usize>| list.iter().position(|other| Some(*other) == character);
     let left = index(new.left);
     let mut insert_at = left.map_or(0, |left| left + 1);
     let mut is_undecided = false;
@@ -42,7 +42,7 @@ fn yata_index(letters: &[Letter], list: &[usize], new: &Letter) -> usize {
         .enumerate()
         .take(index(new.right).unwrap_or(list.len()));
     for (at, other) in competitors.skip(insert_at) {
-        let other = &letters[*other];
+        let other = &characters[*other];
         let is_sibling = other.left == new.left;
         if index(other.left) < left
             || (is_sibling && other.right == new.right && other.author > new.author)
@@ -60,30 +60,30 @@ fn yata_index(letters: &[Letter], list: &[usize], new: &Letter) -> usize {
 }
 
 /// Appends a subtree of the Fugue tree (Weidner and Kleppmann 2023) in order. `known` is sorted by author.
-fn traverse(letters: &[Letter], known: &[usize], node: Option<usize>, out: &mut Vec<usize>) {
+fn traverse(characters: &[Character], known: &[usize], node: Option<usize>, out: &mut Vec<usize>) {
     for is_left in [true, false] {
         for child in known
             .iter()
-            .filter(|child| letters[**child].branch == (node, is_left))
+            .filter(|child| characters[**child].branch == (node, is_left))
         {
-            traverse(letters, known, Some(*child), out);
+            traverse(characters, known, Some(*child), out);
         }
         out.extend(node.filter(|_| is_left));
     }
 }
 
-impl Typist {
+impl Editor {
     fn visible(&self) -> Vec<usize> {
         self.list
             .iter()
             .copied()
-            .filter(|letter| !self.deleted.contains(letter))
+            .filter(|character| !self.deleted.contains(character))
             .collect()
     }
 
     fn edit(
         &mut self,
-        letters: &mut Vec<Letter>,
+        characters: &mut Vec<Character>,
         type_ref: &TypeRef,
         rng: &mut SeededRng,
     ) -> Checked {
@@ -100,28 +100,28 @@ impl Typist {
             let start = self
                 .list
                 .iter()
-                .position(|letter| Some(*letter) == left)
+                .position(|character| Some(*character) == left)
                 .map_or(0, |at| at + 1);
-            let text = String::from_iter((letters.len()..).take(count).map(glyph));
+            let text = String::from_iter((characters.len()..).take(count).map(glyph));
             for at in start..start + count {
                 let right = self.list.get(at).copied();
                 let has_right_child = self
                     .list
                     .iter()
-                    .any(|letter| letters[*letter].branch == (left, false));
+                    .any(|character| characters[*character].branch == (left, false));
                 let branch = if has_right_child {
                     (right, true)
                 } else {
                     (left, false)
                 };
-                self.list.insert(at, letters.len());
-                letters.push(Letter {
+                self.list.insert(at, characters.len());
+                characters.push(Character {
                     author: self.author,
                     left,
                     right,
                     branch,
                 });
-                left = Some(letters.len() - 1);
+                left = Some(characters.len() - 1);
             }
             edit.write(type_ref, position as u32, &text)
         };
@@ -129,23 +129,26 @@ impl Typist {
         expect("refusal", "the result of typing", &Ok(()), &result)
     }
 
-    fn merge(&mut self, letters: &[Letter], order: Order, missing: &BTreeSet<usize>) {
+    fn merge(&mut self, characters: &[Character], order: Order, missing: &BTreeSet<usize>) {
         if order == Order::Yjs {
-            for letter in missing {
-                let at = yata_index(letters, &self.list, &letters[*letter]);
-                self.list.insert(at, *letter);
+            for character in missing {
+                let at = yata_index(characters, &self.list, &characters[*character]);
+                self.list.insert(at, *character);
             }
         } else {
             let mut known = std::mem::take(&mut self.list);
             known.extend(missing);
-            known.sort_by_key(|letter| letters[*letter].author);
-            traverse(letters, &known, None, &mut self.list);
+            known.sort_by_key(|character| characters[*character].author);
+            traverse(characters, &known, None, &mut self.list);
         }
     }
 
     /// Checks that an anchor is still before the character at which it was created, or at the end.
-    fn check_anchor(&self, anchor: &Anchor, letter: Option<usize>) -> Checked {
-        let before = self.list.iter().take_while(|other| Some(**other) != letter);
+    fn check_anchor(&self, anchor: &Anchor, character: Option<usize>) -> Checked {
+        let before = self
+            .list
+            .iter()
+            .take_while(|other| Some(**other) != character);
         let expected = before
             .filter(|other| !self.deleted.contains(*other))
             .count() as u32;
@@ -176,23 +179,23 @@ impl Typist {
 
 pub(crate) fn check(order: Order, rng: &mut SeededRng) -> Checked {
     let type_ref = TypeRef::from("text");
-    let mut typists = Vec::from_iter((0..rng.range(2, 5)).map(|number| Typist {
+    let mut editors = Vec::from_iter((0..rng.range(2, 5)).map(|number| Editor {
         author: rng.range(0, 20) * 4 + number,
         document: Document::new(order),
         list: Vec::new(),
         deleted: BTreeSet::new(),
     }));
-    let mut letters = Vec::new();
+    let mut characters = Vec::new();
     for _ in 0..STEPS {
-        let [at, from] = [(); 2].map(|()| rng.range(0, typists.len() as u64) as usize);
+        let [at, from] = [(); 2].map(|()| rng.range(0, editors.len() as u64) as usize);
         if at == from || rng.chance(0.3) {
-            typists[at].edit(&mut letters, &type_ref, rng)?;
-            typists[at].check(order, &type_ref)?;
+            editors[at].edit(&mut characters, &type_ref, rng)?;
+            editors[at].check(order, &type_ref)?;
             continue;
         }
 
-        let source = &typists[from];
-        let target = &typists[at];
+        let source = &editors[from];
+        let target = &editors[at];
         let known = if rng.chance(0.5) {
             target.document.state_vector()
         } else {
@@ -204,7 +207,7 @@ pub(crate) fn check(order: Order, rng: &mut SeededRng) -> Checked {
                 .list
                 .iter()
                 .copied()
-                .filter(|letter| !target.list.contains(letter)),
+                .filter(|character| !target.list.contains(character)),
         );
         let deleted = source.deleted.clone();
         let expected = (
@@ -222,7 +225,7 @@ pub(crate) fn check(order: Order, rng: &mut SeededRng) -> Checked {
             &got,
         )?;
 
-        let typist = &mut typists[at];
+        let typist = &mut editors[at];
         let position = rng.range(0, typist.list.len() as u64 + 1) as usize;
         let anchored = typist.visible().get(position).copied();
         let anchor = typist.document.anchor(&type_ref, position as u32);
@@ -232,7 +235,7 @@ pub(crate) fn check(order: Order, rng: &mut SeededRng) -> Checked {
             &Ok(()),
             &typist.document.apply(&update),
         )?;
-        typist.merge(&letters, order, &missing);
+        typist.merge(&characters, order, &missing);
         typist.deleted.extend(deleted);
         typist.check(order, &type_ref)?;
         typist.check_anchor(&anchor, anchored)?;

@@ -4,8 +4,9 @@
 //! file.
 
 use super::{
-    NAME, sources,
-    stage::{CHUNK_BYTES, FILES, File, PAUSE, Stage},
+    NAME,
+    shared::{CHUNK_BYTES, FILES, File, PAUSE, SharedState},
+    sources,
 };
 use holdfast_gnutella_service::Mutant;
 use holdfast_harness::{FullLane, cluster, corruption, events::EventMenu};
@@ -62,31 +63,33 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         )
     };
     let files = (0..FILES).map(file).collect();
-    let stage = Arc::new(Stage::new(world.clone(), files, mutant));
+    let shared = Arc::new(SharedState::new(world.clone(), files, mutant));
     for node in 0..plan.nodes {
-        let stage = stage.clone();
+        let shared = shared.clone();
         // A process exits when its disk fails, and is restarted.
         world.machine(&cluster::name(node), move |host| {
-            let stage = stage.clone();
-            async move { drop(stage.live(&host, node).await) }
+            let shared = shared.clone();
+            async move { drop(shared.live(&host, node).await) }
         });
     }
-    sources::start(&stage, FILES - 1);
-    corruption::inject_all(&world, &*stage).await;
+    sources::start(&shared, FILES - 1);
+    corruption::inject_all(&world, &*shared).await;
     world.sleep_until(world.horizon()).await;
     let deadline = world.horizon() + Duration::from_nanos(plan.liveness_ns) - PAUSE;
-    let missing =
-        || (0..plan.nodes).flat_map(|node| stage.missing_files(node).map(move |file| (node, file)));
-    while let Some((node, file)) = missing().find(|download| !stage.done().contains_key(download)) {
+    let missing = || {
+        (0..plan.nodes).flat_map(|node| shared.missing_files(node).map(move |file| (node, file)))
+    };
+    while let Some((node, file)) = missing().find(|download| !shared.done().contains_key(download))
+    {
         if world.now() >= deadline {
             world.fail(
                 "liveness",
-                format!("the node never downloaded {}", stage.files[file].name),
+                format!("the node never downloaded {}", shared.files[file].name),
                 Some(node),
             );
             break;
         }
         world.sleep(PAUSE).await;
     }
-    stage.done().len() as u64
+    shared.done().len() as u64
 }

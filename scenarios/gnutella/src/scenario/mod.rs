@@ -4,8 +4,8 @@
 //! ([`full`]) runs the service, with its files and transfers.
 
 mod full;
+mod shared;
 mod sources;
-mod stage;
 
 use crate::trial;
 use holdfast_gnutella::Mutant;

@@ -1,6 +1,6 @@
 //! Misbehaving sources. Each runs the real service to generate query hits, which point to its own HTTP server.
 
-use super::stage::{File, PORT, Stage};
+use super::shared::{File, PORT, SharedState};
 use holdfast_host::{Host, Stream, write_durably};
 use holdfast_sim::draw::{Domain, SeededRng};
 use std::{io, net::SocketAddr, path::Path, sync::Arc, time::Duration};
@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 const FRONT_PORT: u16 = 8080;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Manner {
+enum Misbehaviour {
     /// Has all files, and sends corrupt, truncated or no data.
     Dishonest,
     /// Has one file, and always sends all of it, ignoring the requested range.
@@ -17,13 +17,13 @@ enum Manner {
 }
 
 /// Starts the three clients of a run. The simple source is the only honest one with the file `rare`.
-pub(super) fn start(stage: &Arc<Stage>, rare: usize) {
-    for (name, manner, files) in [
-        ("liar", Manner::Dishonest, 0..=rare),
-        ("simple", Manner::Simple, rare..=rare),
+pub(super) fn start(shared: &Arc<SharedState>, rare: usize) {
+    for (name, misbehaviour, files) in [
+        ("liar", Misbehaviour::Dishonest, 0..=rare),
+        ("simple", Misbehaviour::Simple, rare..=rare),
     ] {
-        let own = stage.clone();
-        drop(stage.world.client(name, move |host| async move {
+        let own = shared.clone();
+        drop(shared.world.client(name, move |host| async move {
             let files: Vec<&File> = own.files[files].iter().collect();
             let found = host
                 .network
@@ -44,18 +44,18 @@ pub(super) fn start(stage: &Arc<Stage>, rare: usize) {
                 .expect("the port is free");
             for caller in 0.. {
                 if let Ok((stream, _)) = listener.accept().await {
-                    let stage = own.clone();
+                    let shared = own.clone();
                     let own_host = host.clone();
-                    let rng = SeededRng::new(stage.world.plan().seed, Domain::Scenario, caller);
+                    let rng = SeededRng::new(shared.world.plan().seed, Domain::Scenario, caller);
                     drop(host.spawn("front", async move {
-                        drop(respond(&stage, &own_host, stream, manner, rng).await)
+                        drop(respond(&shared, &own_host, stream, misbehaviour, rng).await)
                     }));
                 }
             }
         }));
     }
-    let own = stage.clone();
-    drop(stage.world.client("editor", move |host| async move {
+    let own = shared.clone();
+    drop(shared.world.client("editor", move |host| async move {
         drop(edit(&own, &host).await)
     }));
 }
@@ -69,21 +69,21 @@ async fn read_head(stream: &mut Stream) -> io::Result<String> {
 }
 
 async fn respond(
-    stage: &Stage,
+    shared: &SharedState,
     host: &Host,
     mut stream: Stream,
-    manner: Manner,
+    misbehaviour: Misbehaviour,
     mut rng: SeededRng,
 ) -> io::Result<()> {
     let head = read_head(&mut stream).await?;
-    let file = stage
+    let file = shared
         .files
         .iter()
         .find(|file| head.contains(&file.hash.to_string()));
     let mut bytes = file.ok_or(io::ErrorKind::NotFound)?.bytes.clone();
     let mut length = bytes.len();
     let offset = rng.range(0, bytes.len() as u64) as usize;
-    if manner == Manner::Dishonest {
+    if misbehaviour == Misbehaviour::Dishonest {
         match rng.range(0, 8) {
             0 => bytes.truncate(offset),
             1 => host.sleep(Duration::from_secs(60)).await,
@@ -100,10 +100,10 @@ async fn respond(
 }
 
 /// Modifies a shared file, and requests it by its old hash.
-async fn edit(stage: &Stage, host: &Host) -> io::Result<()> {
-    let mut rng = SeededRng::new(stage.world.plan().seed, Domain::Workload, 1);
+async fn edit(shared: &SharedState, host: &Host) -> io::Result<()> {
+    let mut rng = SeededRng::new(shared.world.plan().seed, Domain::Workload, 1);
     let [old, new] = [100, 200].map(|length| File::new("notes.txt".to_owned(), length, &mut rng));
-    let service = stage.start(host, &[&old], |_| {}).await?;
+    let service = shared.start(host, &[&old], |_| {}).await?;
     service.scanned().await;
     host.blocking(move |disk| write_durably(disk, Path::new("/shared"), &new.name, &new.bytes))
         .await?;
@@ -113,8 +113,8 @@ async fn edit(stage: &Stage, host: &Host) -> io::Result<()> {
         .write_all(format!("GET /uri-res/N2R?{} HTTP/1.0\r\n\r\n", old.hash.urn()).as_bytes())
         .await?;
     match read_head(&mut stream).await? {
-        head if head.contains(" 404 ") => stage.world.mark("changed-file-refused"),
-        head => stage.world.fail(
+        head if head.contains(" 404 ") => shared.world.mark("changed-file-refused"),
+        head => shared.world.fail(
             "upload",
             format!("a modified file was served under its old hash: {head:?}"),
             None,

@@ -90,19 +90,19 @@ fn check_recovery(mut disk: SimDisk, commit: u64) -> Checked {
 
 /// An open store with its disk.
 #[derive(Clone)]
-pub(super) struct Stored {
+pub(super) struct StoreFixture {
     pub disk: SimDisk,
     pub store: Store<Kv>,
     /// The last entry that no crash may lose.
     pub commit: u64,
 }
 
-impl Stored {
-    pub fn open(mut disk: SimDisk, commit: u64) -> Checked<(Stored, Recovered<Kv>)> {
+impl StoreFixture {
+    pub fn open(mut disk: SimDisk, commit: u64) -> Checked<(StoreFixture, Recovered<Kv>)> {
         let check_crash = |disk| check_recovery(disk, commit);
         let (store, recovered) = with_each_error(&mut disk, "opening a store", open, check_crash)?;
         Ok((
-            Stored {
+            StoreFixture {
                 disk,
                 store,
                 commit,

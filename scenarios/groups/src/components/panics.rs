@@ -17,9 +17,9 @@ use std::io;
 
 /// A state machine that panics on an empty command.
 #[derive(Clone)]
-struct Fragile;
+struct PanickingMachine;
 
-impl StateMachine for Fragile {
+impl StateMachine for PanickingMachine {
     fn apply(&mut self, command: Command<'_>) -> Bytes {
         if command.payload.is_empty() {
             // Unlike `panic!`, this prints nothing.
@@ -37,7 +37,7 @@ impl StateMachine for Fragile {
     }
 
     fn read_snapshot(&self, _: &mut dyn io::Read) -> Result<Self, CorruptSnapshot> {
-        Ok(Fragile)
+        Ok(PanickingMachine)
     }
 }
 
@@ -45,7 +45,7 @@ pub(super) async fn run(host: &Host) -> Checked {
     let mut member = Member::new(host, empty_disk());
     member.host = Supervisor::attach(&member.host, |_| Owner::Process);
     let replica = member
-        .start(config(1, 1), Fragile)
+        .start(config(1, 1), PanickingMachine)
         .await
         .map_err(cannot_start)?;
     host.sleep(2 * ELECTION_TIMEOUT).await;

@@ -96,13 +96,13 @@ pub(super) async fn fetch_files(drills: &Drills<'_>, rng: &mut SeededRng) -> Che
     drills.host.sleep(2 * ELECTION_TIMEOUT).await;
 
     let store = |index: usize, bytes: &[u8]| {
-        let stored = write_durably(
+        let fixture = write_durably(
             &mut bench.members[index].disk().inner,
             Path::new("/"),
             "file",
             bytes,
         );
-        stored.expect("the disk is healthy");
+        fixture.expect("the disk is healthy");
     };
     let large = (256 << 10) + rng.range(1, 1_000);
     let failures =

@@ -4,7 +4,7 @@ use super::{
     directory,
     disk::with_each_error,
     ensure,
-    fixture::{MEMBERS, Stored, TERM, entry, open, options, state_at},
+    fixture::{MEMBERS, StoreFixture, TERM, entry, open, options, state_at},
     transfer,
 };
 use crate::drills::{expect, violation};
@@ -23,15 +23,15 @@ pub(super) fn run(rng: &mut SeededRng) -> Checked {
     for path in [state_directory(directory()), "/groups/second".into()] {
         disk.create_dir(&path).expect("the disk is healthy");
     }
-    let (mut stored, _) = Stored::open(disk, 0)?;
-    stored.append((1..=6).map(|index| entry(index, 400)).collect())?;
-    stored.commit = 4;
-    stored.append((5..=8).map(|index| entry(index, 300)).collect())?;
-    stored.commit = 8;
-    check_recovery_tools(stored.clone().close()?, &[2, 3], 8)?;
+    let (mut fixture, _) = StoreFixture::open(disk, 0)?;
+    fixture.append((1..=6).map(|index| entry(index, 400)).collect())?;
+    fixture.commit = 4;
+    fixture.append((5..=8).map(|index| entry(index, 300)).collect())?;
+    fixture.commit = 8;
+    check_recovery_tools(fixture.clone().close()?, &[2, 3], 8)?;
 
     // The snapshot is from a later term, so it replaces these entries even if they reach beyond it.
-    let mut diverged = stored.clone();
+    let mut diverged = fixture.clone();
     diverged.append(
         (9..rng.range(12, 17))
             .map(|index| entry(index, 10))
@@ -40,7 +40,7 @@ pub(super) fn run(rng: &mut SeededRng) -> Checked {
     let mut received = transfer::run(&diverged, rng)?;
     let mut killed = received.disk.clone();
     killed.kill();
-    let (mut reopened, recovered) = Stored::open(killed, received.commit)?;
+    let (mut reopened, recovered) = StoreFixture::open(killed, received.commit)?;
     expect(
         "the entries after a received snapshot",
         0,
@@ -58,41 +58,41 @@ pub(super) fn run(rng: &mut SeededRng) -> Checked {
 
     // These exceed the buffers of the log and of the snapshot writer.
     let value_bytes = *rng.pick(&[100, 100, 40 << 10]);
-    stored.append(vec![entry(9, 14 * value_bytes)])?;
-    compact(&mut stored, 7, value_bytes)?;
-    compact(&mut stored, 8, 100)?;
-    check_recovery_tools(stored.close()?, &MEMBERS, 9)
+    fixture.append(vec![entry(9, 14 * value_bytes)])?;
+    compact(&mut fixture, 7, value_bytes)?;
+    compact(&mut fixture, 8, 100)?;
+    check_recovery_tools(fixture.close()?, &MEMBERS, 9)
 }
 
-fn compact(stored: &mut Stored, index: u64, value_bytes: u64) -> Checked {
+fn compact(fixture: &mut StoreFixture, index: u64, value_bytes: u64) -> Checked {
     let state = Box::new(state_at(index, value_bytes));
     let command = StoreCommand::TakeSnapshot {
         meta: state.meta(),
         state,
     };
-    let Some(StoreDone::SnapshotTaken(file)) = stored.execute("a snapshot", &command)? else {
+    let Some(StoreDone::SnapshotTaken(file)) = fixture.execute("a snapshot", &command)? else {
         return Err(violation("a snapshot was not reported".into()));
     };
     expect(
         "unsynced files after a snapshot",
         None,
-        stored.disk.unsynced(directory()),
+        fixture.disk.unsynced(directory()),
     )?;
 
     let command = StoreCommand::Compact {
         before: index + 1,
         snapshots_before: index,
     };
-    stored.execute("a compaction", &command)?;
+    fixture.execute("a compaction", &command)?;
     expect(
         "the number of snapshots",
         1,
-        stored.files("snapshot-").len(),
+        fixture.files("snapshot-").len(),
     )?;
 
     let offset = file.bytes - 4;
     let checksum = file.checksum.to_le_bytes();
-    let done = stored.execute(
+    let done = fixture.execute(
         "reading a chunk",
         &StoreCommand::ReadChunk {
             to: 2,

@@ -2,7 +2,7 @@
 
 use super::{
     CLUSTER, directory, ensure,
-    fixture::{Stored, open, options, state_at},
+    fixture::{StoreFixture, open, options, state_at},
 };
 use crate::drills::{expect, violation};
 use bytes::Bytes;
@@ -128,7 +128,11 @@ impl Transfer {
     }
 
     /// Sends a chunk. Returns the acknowledged bytes, whether the transfer was resumed, and the digest of a complete state.
-    fn send(&self, stored: &mut Stored, range: Range<u64>) -> Checked<(u64, bool, Option<u64>)> {
+    fn send(
+        &self,
+        fixture: &mut StoreFixture,
+        range: Range<u64>,
+    ) -> Checked<(u64, bool, Option<u64>)> {
         let known = (range.start < self.file.bytes)
             .then(|| &self.bytes[range.start as usize..range.end as usize]);
         let command = StoreCommand::ReceiveChunk {
@@ -138,10 +142,10 @@ impl Transfer {
             bytes: Bytes::copy_from_slice(known.unwrap_or(b"past the end")),
         };
         let done = if self.case == Case::DiskErrors {
-            stored.execute("receiving a chunk", &command)?
+            fixture.execute("receiving a chunk", &command)?
         } else {
-            let written = stored.store.write(&mut stored.disk, command);
-            let done = written.and_then(|()| stored.store.sync(&mut stored.disk));
+            let written = fixture.store.write(&mut fixture.disk, command);
+            let done = written.and_then(|()| fixture.store.sync(&mut fixture.disk));
             done.map_err(|error| violation(format!("{:?}: {error}", self.case)))?
                 .pop()
         };
@@ -160,7 +164,7 @@ impl Transfer {
     fn send_until(
         &mut self,
         goal: u64,
-        stored: &mut Stored,
+        fixture: &mut StoreFixture,
         rng: &mut SeededRng,
     ) -> Checked<Option<u64>> {
         let total = self.file.bytes;
@@ -182,7 +186,7 @@ impl Transfer {
                 self.received = self.local.end;
             }
 
-            let (received, _, digest) = self.send(stored, offset..total.min(offset + size))?;
+            let (received, _, digest) = self.send(fixture, offset..total.min(offset + size))?;
             if self.received == total {
                 expect(
                     "the acknowledged bytes of a whole snapshot",
@@ -201,16 +205,16 @@ impl Transfer {
     }
 
     /// Crashes the receiver, which must resume at its last fsync, less the sector that later writes may have damaged.
-    fn resume(&mut self, stored: &mut Stored, rng: &mut SeededRng) -> Checked {
+    fn resume(&mut self, fixture: &mut StoreFixture, rng: &mut SeededRng) -> Checked {
         let stride = options().snapshot_chunk_bytes as u64 * CHUNKS_PER_SYNC;
         let synced = self.received / stride * stride;
-        stored.disk.branch(rng.bits() as u32);
+        fixture.disk.branch(rng.bits() as u32);
         if synced > 0 {
-            stored.disk.power_cut();
+            fixture.disk.power_cut();
         }
-        restart(stored)?;
+        restart(fixture)?;
 
-        let (received, resumed, _) = self.send(stored, 0..0)?;
+        let (received, resumed, _) = self.send(fixture, 0..0)?;
         let expected = (synced + 1).saturating_sub(SECTOR as u64)..=synced;
         ensure!(
             expected.contains(&received) && resumed == (received > 0),
@@ -222,16 +226,16 @@ impl Transfer {
     }
 }
 
-fn restart(stored: &mut Stored) -> Checked {
-    stored.disk.kill();
+fn restart(fixture: &mut StoreFixture) -> Checked {
+    fixture.disk.kill();
     let opened =
-        open(&mut stored.disk).map_err(|error| violation(format!("cannot restart: {error}")));
-    stored.store = opened?.0.sharing(Some(Arc::new(Shared)));
+        open(&mut fixture.disk).map_err(|error| violation(format!("cannot restart: {error}")));
+    fixture.store = opened?.0.sharing(Some(Arc::new(Shared)));
     Ok(())
 }
 
 /// Runs all cases on copies of `base`. Returns a store that has received a disk state machine's file.
-pub(super) fn run(base: &Stored, rng: &mut SeededRng) -> Checked<Stored> {
+pub(super) fn run(base: &StoreFixture, rng: &mut SeededRng) -> Checked<StoreFixture> {
     use Case::*;
     for case in [
         Reordered,
@@ -251,10 +255,15 @@ pub(super) fn run(base: &Stored, rng: &mut SeededRng) -> Checked<Stored> {
     receive(base, DiskErrors, rng.range(900, 2_500), rng)
 }
 
-fn receive(base: &Stored, case: Case, machine_bytes: u64, rng: &mut SeededRng) -> Checked<Stored> {
-    let mut stored = base.clone();
-    restart(&mut stored)?;
-    abandon_transfer(&mut stored, case, rng)?;
+fn receive(
+    base: &StoreFixture,
+    case: Case,
+    machine_bytes: u64,
+    rng: &mut SeededRng,
+) -> Checked<StoreFixture> {
+    let mut fixture = base.clone();
+    restart(&mut fixture)?;
+    abandon_transfer(&mut fixture, case, rng)?;
     let mut transfer = Transfer::new(case, INDEX, machine_bytes, rng);
     let total = transfer.file.bytes;
 
@@ -264,28 +273,28 @@ fn receive(base: &Stored, case: Case, machine_bytes: u64, rng: &mut SeededRng) -
         shared
             .iter_mut()
             .for_each(|byte| *byte ^= u8::from(case == Case::CorruptSharedFile));
-        write_durably(&mut stored.disk, Path::new("/"), "shared", &shared)
+        write_durably(&mut fixture.disk, Path::new("/"), "shared", &shared)
             .expect("the disk is healthy");
     }
     if matches!(case, Case::Crash | Case::DiskErrors) {
         transfer.send_until(
             rng.range(1, total - 3 * transfer.chunk_bytes.min(total / 4)),
-            &mut stored,
+            &mut fixture,
             rng,
         )?;
         // The shared file would move the offset at which the transfer resumes.
         if transfer.received < total && (transfer.local.is_empty() || transfer.received >= 2_048) {
-            transfer.resume(&mut stored, rng)?;
+            transfer.resume(&mut fixture, rng)?;
         }
     }
     let mut digest = match transfer.received {
         received if received == total => Some(transfer.digest),
-        _ => transfer.send_until(total, &mut stored, rng)?,
+        _ => transfer.send_until(total, &mut fixture, rng)?,
     };
     if case == Case::CorruptSharedFile && digest.is_none() {
         (transfer.received, transfer.local) = (0, 0..0);
         transfer.buffered.clear();
-        digest = transfer.send_until(total, &mut stored, rng)?;
+        digest = transfer.send_until(total, &mut fixture, rng)?;
     }
 
     let is_valid = !matches!(
@@ -297,13 +306,13 @@ fn receive(base: &Stored, case: Case, machine_bytes: u64, rng: &mut SeededRng) -
         is_valid.then_some(transfer.digest),
         digest,
     )?;
-    let mut left = stored.disk.open_files();
+    let mut left = fixture.disk.open_files();
     left.retain(|path| !path.contains("log/") && !path.contains("hard-state"));
     left.extend(
-        stored
+        fixture
             .files(".part")
             .into_iter()
-            .chain(stored.disk.unsynced(directory())),
+            .chain(fixture.disk.unsynced(directory())),
     );
     ensure!(
         left.is_empty(),
@@ -311,33 +320,33 @@ fn receive(base: &Stored, case: Case, machine_bytes: u64, rng: &mut SeededRng) -
     );
     if is_valid && machine_bytes > 0 {
         let name = format!("machine-{INDEX:016x}-{:016x}", transfer.file.meta.term);
-        let contents = stored.disk.contents(&directory().join(name));
+        let contents = fixture.disk.contents(&directory().join(name));
         ensure!(
             contents.is_ok_and(|found| found == transfer.machine),
             "{case:?}: the received file differs"
         );
     }
-    stored.commit = INDEX;
-    Ok(stored)
+    fixture.commit = INDEX;
+    Ok(fixture)
 }
 
 /// Sends the beginning of an older snapshot. A compaction or the next transfer must remove it, also after a restart.
-fn abandon_transfer(stored: &mut Stored, case: Case, rng: &mut SeededRng) -> Checked {
+fn abandon_transfer(fixture: &mut StoreFixture, case: Case, rng: &mut SeededRng) -> Checked {
     let older = Transfer::new(case, INDEX - 1, 1_000, rng);
-    older.send(stored, 0..100)?;
+    older.send(fixture, 0..100)?;
     if rng.chance(0.4) {
-        restart(stored)?;
+        restart(fixture)?;
     }
     if case == Case::DiskErrors || rng.chance(0.3) {
         let snapshots_before = INDEX - rng.range(0, 2);
-        stored.execute(
+        fixture.execute(
             "a compaction",
             &StoreCommand::Compact {
                 before: 1,
                 snapshots_before,
             },
         )?;
-        let is_removed = stored.files(".part").is_empty();
+        let is_removed = fixture.files(".part").is_empty();
         expect(
             "whether a compaction has removed a partial snapshot",
             snapshots_before == INDEX,

@@ -268,7 +268,7 @@ impl Model {
         for index in invoices {
             let invoice = &self.invoices[*index];
             require(
-                invoice.is_standing(),
+                invoice.is_in_force(),
                 conflict("it is a draft, void or a credit note"),
             )?;
             let is_refundable = invoices.len() == 1 && -transfer.amount <= invoice.received();

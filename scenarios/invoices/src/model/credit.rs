@@ -137,7 +137,7 @@ impl Model {
             return require(is_same, conflict("a different request has used the id"))
                 .map(|()| note);
         }
-        if self.invoices[index].is_standing() {
+        if self.invoices[index].is_in_force() {
             check_unambiguous(&self.invoices[index], request)?;
         }
         self.check_creditable(index)?;
@@ -158,7 +158,7 @@ impl Model {
     pub(super) fn check_creditable(&self, index: usize) -> Predicted {
         let invoice = &self.invoices[index];
         require(
-            invoice.is_standing() && creditable(invoice) > 0,
+            invoice.is_in_force() && creditable(invoice) > 0,
             conflict("nothing is left to credit"),
         )
     }

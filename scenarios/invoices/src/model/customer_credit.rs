@@ -7,7 +7,7 @@ impl Model {
         let invoice = &self.invoices[index];
         let open = invoice.open();
         require(
-            invoice.is_standing() && open > 0,
+            invoice.is_in_force() && open > 0,
             conflict("nothing is open"),
         )?;
         self.transfer_credit(index);

@@ -104,12 +104,12 @@ pub struct Invoice {
 
 impl Invoice {
     /// Returns whether it is a finalised invoice that is not void.
-    pub fn is_standing(&self) -> bool {
+    pub fn is_in_force(&self) -> bool {
         !matches!(self.status, "draft" | "void" | "issued")
     }
 
     pub fn payable(&self) -> i64 {
-        if self.is_standing() {
+        if self.is_in_force() {
             self.document.amounts.payable()
         } else {
             0
@@ -136,7 +136,7 @@ impl Invoice {
 
     fn current_status(&self, today: Day) -> &'static str {
         let is_open = self.open() > 0;
-        if !self.is_standing() {
+        if !self.is_in_force() {
             self.status
         } else if is_open && today > self.document.due_date {
             "overdue"

@@ -232,7 +232,7 @@ impl Model {
         };
         let invoice = &self.invoices[index];
         require(
-            invoice.is_standing(),
+            invoice.is_in_force(),
             conflict("it is a draft, void or a credit note"),
         )?;
         require(payment.amount > 0, conflict("nothing is open"))?;
@@ -285,7 +285,7 @@ impl Model {
             return Ok(());
         }
         require(
-            invoice.is_standing(),
+            invoice.is_in_force(),
             conflict("it is a draft or a credit note"),
         )?;
         require(
@@ -311,7 +311,7 @@ impl Model {
             return Ok(());
         }
         require(
-            invoice.is_standing() && invoice.open() > 0,
+            invoice.is_in_force() && invoice.open() > 0,
             conflict("nothing is open"),
         )?;
 
@@ -340,7 +340,7 @@ impl Model {
             return Ok(());
         }
         require(
-            invoice.is_standing() && amount > 0,
+            invoice.is_in_force() && amount > 0,
             conflict("nothing is open"),
         )?;
 

@@ -18,7 +18,7 @@ use http::Method;
 use serde_json::{Value, json};
 
 fn is_payable_by_bank(invoice: &Invoice) -> bool {
-    invoice.is_standing() && matches!(invoice.document.currency.as_str(), "EUR" | "CHF")
+    invoice.is_in_force() && matches!(invoice.document.currency.as_str(), "EUR" | "CHF")
 }
 
 fn line_json(transfer: &Transfer) -> Value {

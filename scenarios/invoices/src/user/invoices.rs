@@ -360,7 +360,7 @@ impl User {
 
     pub(super) async fn credit(&mut self, rng: &mut SeededRng) -> Check {
         let Some(index) = self.pick(rng, |invoice| {
-            invoice.is_standing() && invoice.status != "credited"
+            invoice.is_in_force() && invoice.status != "credited"
         }) else {
             return Ok(());
         };
@@ -382,7 +382,7 @@ impl User {
         };
         let sibling = (0..invoices.len()).rfind(|other| {
             *other != index
-                && invoices[*other].is_standing()
+                && invoices[*other].is_in_force()
                 && account(&invoices[*other]) == account(&invoices[index])
         });
         if let Some(sibling) = sibling.filter(|_| rng.chance(0.7)) {
@@ -396,7 +396,7 @@ impl User {
     }
 
     pub(super) async fn close(&mut self, rng: &mut SeededRng) -> Check {
-        let Some(index) = self.pick(rng, Invoice::is_standing) else {
+        let Some(index) = self.pick(rng, Invoice::is_in_force) else {
             return Ok(());
         };
         let verb = *rng.pick(&[Verb::Void, Verb::WriteOff]);

@@ -2,7 +2,7 @@
 
 use super::{
     choose::{address_of, node_at},
-    stage::Stage,
+    shared::SharedState,
 };
 use holdfast_host::{Datagrams, Host};
 use holdfast_kademlia::{
@@ -38,7 +38,7 @@ pub(super) struct Stored {
 
 /// The client that sends the queries.
 pub(super) struct Census {
-    stage: Stage,
+    shared: SharedState,
     host: Host,
     sockets: [Datagrams; 2],
     id: Id,
@@ -47,7 +47,7 @@ pub(super) struct Census {
 }
 
 impl Census {
-    pub(super) async fn new(stage: &Stage, host: &Host) -> Option<Census> {
+    pub(super) async fn new(shared: &SharedState, host: &Host) -> Option<Census> {
         let v4 = host
             .network
             .bind((Ipv4Addr::UNSPECIFIED, 0).into())
@@ -59,7 +59,7 @@ impl Census {
             .await
             .ok()?;
         Some(Census {
-            stage: stage.clone(),
+            shared: shared.clone(),
             host: host.clone(),
             sockets: [v4, v6],
             id: Id::random(&mut host.rng("census")),
@@ -71,8 +71,8 @@ impl Census {
     /// Returns the item stored under a target by each running process that responds.
     pub(super) async fn take(&mut self, target: Id) -> BTreeMap<SocketAddr, Stored> {
         let mut left = BTreeMap::new();
-        for handle in self.stage.handles() {
-            let kind = self.stage.chosen.kinds[handle.node as usize];
+        for handle in self.shared.handles() {
+            let kind = self.shared.chosen.kinds[handle.node as usize];
             for (family, is_in) in kind.families.into_iter().enumerate() {
                 if is_in && !kind.is_read_only {
                     left.insert(address_of(handle.node, family), handle.start);
@@ -117,7 +117,7 @@ impl Census {
     ) {
         let mut over = std::pin::pin!(self.host.sleep(WAIT));
         let transaction = self.transaction.to_be_bytes();
-        let stage = &self.stage;
+        let shared = &self.shared;
         let sockets = &mut self.sockets;
         let mut buffer = vec![0; 2 * ITEM_REPLY_LIMIT_BYTES];
         std::future::poll_fn(|cx| {
@@ -136,7 +136,7 @@ impl Census {
                     let (Some(start), Some(node)) = (left.remove(&from), node_at(from)) else {
                         continue;
                     };
-                    if stage.start_of(node) == start {
+                    if shared.start_of(node) == start {
                         let value = reply.item.value;
                         let item = value.map(|value| (reply.item.sequence, value.bytes().to_vec()));
                         found.insert(from, Stored { start, item });
@@ -154,18 +154,18 @@ impl Census {
 }
 
 /// Monitors stored mutable items, and checks that a sequence number never decreases during the life of a process.
-pub(super) async fn watch(stage: Stage, host: Host) {
-    let Some(mut census) = Census::new(&stage, &host).await else {
+pub(super) async fn watch(shared: SharedState, host: Host) {
+    let Some(mut census) = Census::new(&shared, &host).await else {
         return;
     };
-    let plan = stage.world.plan();
+    let plan = shared.world.plan();
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, WATCH);
     let mut known: BTreeMap<(SocketAddr, u32, Id), (i64, Duration)> = BTreeMap::new();
-    while stage.world.now() < stage.world.horizon() {
+    while shared.world.now() < shared.world.horizon() {
         host.sleep(Duration::from_nanos(rng.exponential(PAUSE_NS)))
             .await;
         let mutable: Vec<Id> = {
-            let ledger = stage.ledger();
+            let ledger = shared.ledger();
             let items = ledger.items.iter();
             items
                 .filter(|(_, item)| item.owner.is_some())
@@ -176,7 +176,7 @@ pub(super) async fn watch(stage: Stage, host: Host) {
             continue;
         }
         let target = *rng.pick(&mutable);
-        let now = stage.world.now();
+        let now = shared.world.now();
         for (address, stored) in census.take(target).await {
             let Some((Some(sequence), _)) = stored.item else {
                 continue;
@@ -189,7 +189,7 @@ pub(super) async fn watch(stage: Stage, host: Host) {
                 let message = format!(
                     "the sequence number of {target} at {address} went from {before} to {sequence}"
                 );
-                stage
+                shared
                     .world
                     .fail("sequence-goes-back", message, node_at(address));
             }

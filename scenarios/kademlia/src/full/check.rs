@@ -6,7 +6,7 @@ use super::{
     census::{Census, Stored},
     choose::SETTLING,
     ledger::Item,
-    stage::{NodeHandle, Stage},
+    shared::{NodeHandle, SharedState},
     workload::{TestClient, holders, item_lifetime, peer_lifetime},
 };
 use holdfast_host::Host;
@@ -41,13 +41,13 @@ const RENEWED: Duration = Duration::from_secs(120);
 const BACK: Duration = Duration::from_secs(60);
 
 /// Runs all checks. Returns the number of requests.
-pub(super) async fn check(stage: Stage, host: Host, stops: Arc<Vec<Notify>>) -> u64 {
-    let Some(census) = Census::new(&stage, &host).await else {
+pub(super) async fn check(shared: SharedState, host: Host, stops: Arc<Vec<Notify>>) -> u64 {
+    let Some(census) = Census::new(&shared, &host).await else {
         return 0;
     };
     let mut checker = Checker {
-        client: TestClient::new(&stage, &host, CLIENTS),
-        stage,
+        client: TestClient::new(&shared, &host, CLIENTS),
+        shared,
         host,
         census,
     };
@@ -58,8 +58,8 @@ pub(super) async fn check(stage: Stage, host: Host, stops: Arc<Vec<Notify>>) -> 
     checker.peers(false).await;
     checker.compare().await;
     checker.read_after_put().await;
-    if let Some(last) = checker.stage.chosen.last_look {
-        let world = checker.stage.world.clone();
+    if let Some(last) = checker.shared.chosen.last_look {
+        let world = checker.shared.world.clone();
         world.sleep_until(world.horizon() + last).await;
         checker.find_closest().await;
         checker.items(true).await;
@@ -72,7 +72,7 @@ pub(super) async fn check(stage: Stage, host: Host, stops: Arc<Vec<Notify>>) -> 
 }
 
 struct Checker {
-    stage: Stage,
+    shared: SharedState,
     host: Host,
     client: TestClient,
     census: Census,
@@ -80,12 +80,12 @@ struct Checker {
 
 impl Checker {
     fn fail(&self, property: &str, message: String, node: Option<u32>) {
-        self.stage.world.fail(property, message, node);
+        self.shared.world.fail(property, message, node);
     }
 
     fn all_run(&self) {
-        for node in 0..self.stage.world.plan().nodes {
-            if self.stage.handle(node).is_none() {
+        for node in 0..self.shared.world.plan().nodes {
+            if self.shared.handle(node).is_none() {
                 let message = "the node is not running long after the last fault".to_owned();
                 self.fail("recovery", message, Some(node));
             }
@@ -97,14 +97,14 @@ impl Checker {
     }
 
     async fn know_others(&self) {
-        for handle in self.stage.handles() {
+        for handle in self.shared.handles() {
             let status = handle.handle.status();
-            let Some(status) = self.stage.at_once(&self.host, &handle, status).await else {
+            let Some(status) = self.shared.at_once(&self.host, &handle, status).await else {
                 continue;
             };
             for family in &status.nodes[0].families {
                 let others = self
-                    .stage
+                    .shared
                     .closest_nodes(family.family, handle.id, handle.node)
                     .len();
                 let table = family.table;
@@ -121,7 +121,7 @@ impl Checker {
 
     /// Returns up to `count` random nodes.
     fn some(&mut self, count: usize) -> Vec<NodeHandle> {
-        let mut handles = self.stage.handles();
+        let mut handles = self.shared.handles();
         self.client.rng.shuffle(&mut handles);
         handles.truncate(count);
         handles
@@ -156,7 +156,9 @@ impl Checker {
 
     /// Checks that the closest node was found. Returns the number of expected nodes and the number that were missed.
     fn check_closest(&self, handle: &NodeHandle, target: Id, report: &Report) -> (usize, usize) {
-        let expected = self.stage.closest_nodes(report.family, target, handle.node);
+        let expected = self
+            .shared
+            .closest_nodes(report.family, target, handle.node);
         let expected: Vec<Id> = expected.iter().take(K).map(|handle| handle.id).collect();
         // A node that was queried but timed out still counts as found.
         let is_known = |id: &Id| {
@@ -177,7 +179,7 @@ impl Checker {
 
     async fn items(&mut self, is_last: bool) {
         let mut all: Vec<(Id, Item)> = {
-            let ledger = self.stage.ledger();
+            let ledger = self.shared.ledger();
             let items = ledger.items.iter();
             items
                 .map(|(target, item)| (*target, item.clone()))
@@ -188,7 +190,7 @@ impl Checker {
         for (target, item) in all {
             let stored = self.census.take(target).await;
             self.check_stored(target, &item, &stored);
-            let is_over = item.is_over(&self.stage, item_lifetime());
+            let is_over = item.is_over(&self.shared, item_lifetime());
             let is_there = stored.values().any(|stored| stored.item.is_some());
             if is_over && is_there {
                 let message = format!("{target} is still served after it should have expired");
@@ -204,7 +206,7 @@ impl Checker {
                 .get(&handle, target, salt.unwrap_or_default())
                 .await;
             let Some(got) = got else { continue };
-            let mark = |name: &str| self.stage.world.mark(name);
+            let mark = |name: &str| self.shared.world.mark(name);
             self.check_found(&handle, target, &item, &stored, &got, is_last);
             if got.item.is_some() && is_salted {
                 mark("salted-item-found");
@@ -218,7 +220,7 @@ impl Checker {
 
     /// Checks that every running node that acknowledged an item still stores it.
     fn check_stored(&self, target: Id, item: &Item, stored: &BTreeMap<SocketAddr, Stored>) {
-        let now = self.stage.world.now();
+        let now = self.shared.world.now();
         for placed in &item.placed {
             if now + NEARLY > placed.at + item_lifetime() {
                 continue;
@@ -253,7 +255,7 @@ impl Checker {
         got: &Outcome,
         is_last: bool,
     ) {
-        let mark = |name: &str| self.stage.world.mark(name);
+        let mark = |name: &str| self.shared.world.mark(name);
         // The newest version on the nodes that were queried and responded.
         let mut newest_stored: Option<Option<i64>> = None;
         for hop in got.reports.iter().flat_map(|report| &report.hops) {
@@ -273,17 +275,17 @@ impl Checker {
         }
         let newest = item.offers.iter().map(|offer| offer.sequence).max();
         // The two address families are separate networks.
-        let families = |node: u32| self.stage.chosen.kinds[node as usize].families;
+        let families = |node: u32| self.shared.chosen.kinds[node as usize].families;
         let is_near = |publisher: &u32| {
             let mut both = families(handle.node).into_iter().zip(families(*publisher));
             both.any(|(own, other)| own && other)
         };
-        let republished = item.republished(&self.stage);
+        let republished = item.republished(&self.shared);
         let republished = republished
             .filter(|(_, (publisher, _))| is_near(publisher))
             .map(|(offer, _)| offer.sequence);
         // Items are republished hourly, and their holders may have crashed in between.
-        let is_renewed = is_last && self.stage.chosen.last_look > Some(ITEM_INTERVAL + RENEWED);
+        let is_renewed = is_last && self.shared.chosen.last_look > Some(ITEM_INTERVAL + RENEWED);
         if is_renewed && republished.is_some() && republished == newest && found != newest {
             let message = format!(
                 "sequence number {republished:?} of {target} is being republished, but the lookup found {found:?}"
@@ -300,14 +302,14 @@ impl Checker {
             mark("newest-item-found");
         }
         let queried = item.placed.iter().flat_map(|placed| &placed.queried);
-        let mut died = queried.filter(|(_, (node, start))| self.stage.start_of(*node) != *start);
+        let mut died = queried.filter(|(_, (node, start))| self.shared.start_of(*node) != *start);
         if died.next().is_some() {
             mark("item-found-after-cut");
         }
     }
 
     async fn peers(&mut self, is_last: bool) {
-        let torrents = self.stage.ledger().torrents(&self.stage, peer_lifetime());
+        let torrents = self.shared.ledger().torrents(&self.shared, peer_lifetime());
         for (info_hash, is_over) in torrents {
             let Some(handle) = self.some(1).pop() else {
                 return;
@@ -315,8 +317,8 @@ impl Checker {
             let Some(outcome) = self.client.get_peers(&handle, info_hash).await else {
                 continue;
             };
-            let republished = self.stage.ledger().republished_peers(&self.stage);
-            let families = self.stage.chosen.kinds[handle.node as usize].families;
+            let republished = self.shared.ledger().republished_peers(&self.shared);
+            let families = self.shared.chosen.kinds[handle.node as usize].families;
             for (torrent, address, (node, _)) in republished {
                 let is_in = families[usize::from(address.is_ipv6())];
                 if torrent != info_hash || !is_in || node == handle.node {
@@ -329,14 +331,14 @@ impl Checker {
                     );
                     self.fail("peer-kept", message, Some(handle.node));
                 } else if is_last {
-                    self.stage.world.mark("kept-peer-found");
+                    self.shared.world.mark("kept-peer-found");
                 }
             }
             if !outcome.peers.is_empty() {
-                self.stage.world.mark("announced-peer-found");
+                self.shared.world.mark("announced-peer-found");
             }
             if is_over && outcome.peers.is_empty() {
-                self.stage.world.mark("peer-expired");
+                self.shared.world.mark("peer-expired");
             }
             self.pause().await;
         }
@@ -427,9 +429,9 @@ impl Checker {
 
     /// Checks that no lookups have leaked.
     async fn nothing_left(&self) {
-        for handle in self.stage.handles() {
+        for handle in self.shared.handles() {
             let status = handle.handle.status();
-            let Some(status) = self.stage.at_once(&self.host, &handle, status).await else {
+            let Some(status) = self.shared.at_once(&self.host, &handle, status).await else {
                 continue;
             };
             // Republishing lookups have no caller, and finish soon.
@@ -446,7 +448,7 @@ impl Checker {
     /// Stops every second node at once, and checks that they restart with the same ids and that lookups still work.
     async fn stop_some(&mut self, stops: &[Notify]) {
         let before: BTreeMap<u32, Id> = self
-            .stage
+            .shared
             .handles()
             .iter()
             .map(|handle| (handle.node, handle.id))
@@ -456,7 +458,7 @@ impl Checker {
         }
         self.host.sleep(BACK).await;
         let after: BTreeSet<(u32, Id)> = self
-            .stage
+            .shared
             .handles()
             .iter()
             .map(|handle| (handle.node, handle.id))
@@ -470,10 +472,10 @@ impl Checker {
     }
 
     fn record_marks(&self) {
-        let world = &self.stage.world;
+        let world = &self.shared.world;
         let plan = world.plan();
         let counts = world.counts();
-        let chosen = &self.stage.chosen;
+        let chosen = &self.shared.chosen;
         let is_cut = |kind: &FaultKind| matches!(kind, FaultKind::Partition { .. });
         for (happened, mark) in [
             (

@@ -25,7 +25,7 @@ pub(super) const WELL_KNOWN: u32 = 3;
 /// minutes). Two intervals are needed because the first node to do so may have no better-informed contact.
 pub(super) const SETTLING: Duration = Duration::from_secs(36 * 60);
 /// The additional time that the checker needs.
-const JUDGEMENT: u64 = 10 * MINUTE;
+const CHECK_TIME: u64 = 10 * MINUTE;
 /// The time after the last fault by which peers that were not reannounced have expired everywhere.
 const PEERS_EXPIRED: u64 = 52 * MINUTE;
 /// The same for items.
@@ -80,12 +80,12 @@ pub(super) fn plan(seed: u64) -> FaultPlan {
         fault.at_ns *= slowness;
         fault.until_ns = fault.until_ns.map(|until| until * slowness);
     }
-    plan.liveness_ns = SETTLING.as_nanos() as u64 + JUDGEMENT;
+    plan.liveness_ns = SETTLING.as_nanos() as u64 + CHECK_TIME;
     let lot = shape.unit();
     if lot < 0.12 && plan.nodes <= 40 {
-        plan.liveness_ns = ITEMS_EXPIRED + JUDGEMENT;
+        plan.liveness_ns = ITEMS_EXPIRED + CHECK_TIME;
     } else if lot < 0.35 && plan.nodes <= 60 {
-        plan.liveness_ns = PEERS_EXPIRED + JUDGEMENT;
+        plan.liveness_ns = PEERS_EXPIRED + CHECK_TIME;
     }
     plan
 }
@@ -123,7 +123,7 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
         })
         .collect();
     let horizon = Duration::from_nanos(plan.horizon_ns);
-    let liveness = plan.liveness_ns.saturating_sub(JUDGEMENT);
+    let liveness = plan.liveness_ns.saturating_sub(CHECK_TIME);
     Chosen {
         kinds,
         save_interval: Duration::from_nanos(rng.magnitude(2 * SECOND, 300 * SECOND)),

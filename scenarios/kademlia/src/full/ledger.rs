@@ -1,6 +1,6 @@
 //! Records puts, announcements and their acknowledgements, to determine which records may and must be found.
 
-use super::stage::{NodeHandle, Stage};
+use super::shared::{NodeHandle, SharedState};
 use holdfast_kademlia::{Id, bencode::Raw, item::MutableItem};
 use holdfast_peers::{FoundItem, Outcome};
 use std::{
@@ -30,7 +30,7 @@ pub(super) struct Item {
     /// Set for a mutable item.
     pub owner: Option<Owner>,
     pub offers: Vec<Offer>,
-    pub placed: Vec<Placed>,
+    pub placed: Vec<StoreResponses>,
 }
 
 /// The key and salt of a mutable item.
@@ -78,18 +78,18 @@ impl Span {
     }
 
     /// Returns the process that is known to republish the record, if it is still running.
-    pub fn live_publisher(&self, stage: &Stage) -> Option<Process> {
+    pub fn live_publisher(&self, shared: &SharedState) -> Option<Process> {
         let publisher = self.publisher.filter(|_| !self.is_forgotten)?;
-        (stage.start_of(publisher.0) == publisher.1).then_some(publisher)
+        (shared.start_of(publisher.0) == publisher.1).then_some(publisher)
     }
 
     /// Whether a node that retains records for `lifetime` may still have this one.
-    fn may_live(&self, stage: &Stage, lifetime: Duration) -> bool {
-        let now = stage.world.now();
-        let horizon = stage.world.horizon();
+    fn may_live(&self, shared: &SharedState, lifetime: Duration) -> bool {
+        let now = shared.world.now();
+        let horizon = shared.world.horizon();
         let is_republished = self
             .publisher
-            .is_some_and(|publisher| stage.start_of(publisher.0) == publisher.1);
+            .is_some_and(|publisher| shared.start_of(publisher.0) == publisher.1);
         let Some(until) = self.until.filter(|_| !is_republished) else {
             return true;
         };
@@ -105,7 +105,7 @@ impl Span {
 
 /// The responses of the nodes that were asked to store an item.
 #[derive(Clone)]
-pub(super) struct Placed {
+pub(super) struct StoreResponses {
     pub sequence: Option<i64>,
     /// The nodes that were asked and their processes, excluding those that restarted during the put.
     pub queried: Vec<(SocketAddr, Process)>,
@@ -203,19 +203,19 @@ impl Ledger {
     }
 
     /// Returns the announcements that are being repeated, as (torrent, address, process).
-    pub fn republished_peers(&self, stage: &Stage) -> Vec<(Id, SocketAddr, Process)> {
+    pub fn republished_peers(&self, shared: &SharedState) -> Vec<(Id, SocketAddr, Process)> {
         let all = self.announced.iter();
         let republished = |((info_hash, address), span): (&(Id, SocketAddr), &Span)| {
-            Some((*info_hash, *address, span.live_publisher(stage)?))
+            Some((*info_hash, *address, span.live_publisher(shared)?))
         };
         all.filter_map(republished).collect()
     }
 
     /// Returns each announced torrent, and whether all of its announcements must have expired.
-    pub fn torrents(&self, stage: &Stage, lifetime: Duration) -> BTreeMap<Id, bool> {
+    pub fn torrents(&self, shared: &SharedState, lifetime: Duration) -> BTreeMap<Id, bool> {
         let mut torrents = BTreeMap::new();
         for ((info_hash, _), span) in &self.announced {
-            let is_over = !span.may_live(stage, lifetime);
+            let is_over = !span.may_live(shared, lifetime);
             *torrents.entry(*info_hash).or_insert(true) &= is_over;
         }
         torrents
@@ -224,7 +224,7 @@ impl Ledger {
     /// Checks that the peers found were announced and have not expired.
     pub fn check_peers(
         &self,
-        stage: &Stage,
+        shared: &SharedState,
         handle: &NodeHandle,
         outcome: &Outcome,
         lifetime: Duration,
@@ -235,11 +235,11 @@ impl Ledger {
                     "{peer} was returned as a peer of {}, {detail}",
                     outcome.target
                 );
-                stage.world.fail(property, message, Some(handle.node));
+                shared.world.fail(property, message, Some(handle.node));
             };
             match self.announced.get(&(outcome.target, *peer)) {
                 None => fail("peer-announced", "but was never announced"),
-                Some(span) if !span.may_live(stage, lifetime) => {
+                Some(span) if !span.may_live(shared, lifetime) => {
                     fail("peer-expired", "but its announcement has expired");
                 }
                 Some(_) => {}
@@ -250,7 +250,7 @@ impl Ledger {
     /// Checks that an item found was put with exactly this value and has not expired.
     pub fn check_item(
         &self,
-        stage: &Stage,
+        shared: &SharedState,
         handle: &NodeHandle,
         target: Id,
         found: &FoundItem,
@@ -258,7 +258,7 @@ impl Ledger {
     ) {
         let fail = |property, detail: &str| {
             let message = format!("{found:?} was found under {target}, {detail}");
-            stage.world.fail(property, message, Some(handle.node));
+            shared.world.fail(property, message, Some(handle.node));
         };
         let sequence = found.version.map(|(sequence, _)| sequence);
         let Some(item) = self.items.get(&target) else {
@@ -268,7 +268,7 @@ impl Ledger {
         let Some(offer) = offers.find(|o| o.sequence == sequence && o.value == found.value) else {
             return fail("item-put", "but that value was never put");
         };
-        if !offer.span.may_live(stage, lifetime) {
+        if !offer.span.may_live(shared, lifetime) {
             fail("item-expired", "but it should have expired");
         }
         let (Some(owner), Some((sequence, signature)), Ok(value)) =
@@ -291,15 +291,15 @@ impl Ledger {
 
 impl Item {
     /// Whether all versions must have expired.
-    pub fn is_over(&self, stage: &Stage, lifetime: Duration) -> bool {
+    pub fn is_over(&self, shared: &SharedState, lifetime: Duration) -> bool {
         self.offers
             .iter()
-            .all(|offer| !offer.span.may_live(stage, lifetime))
+            .all(|offer| !offer.span.may_live(shared, lifetime))
     }
 
     /// Returns the latest version that a running process republishes, and that process.
-    pub fn republished(&self, stage: &Stage) -> Option<(&Offer, Process)> {
+    pub fn republished(&self, shared: &SharedState) -> Option<(&Offer, Process)> {
         let mut last = self.offers.iter().rev();
-        last.find_map(|offer| Some((offer, offer.span.live_publisher(stage)?)))
+        last.find_map(|offer| Some((offer, offer.span.live_publisher(shared)?)))
     }
 }

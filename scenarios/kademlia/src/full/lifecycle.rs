@@ -2,7 +2,7 @@
 
 use super::{
     choose::table_path,
-    stage::{NodeHandle, Stage, TableFile},
+    shared::{NodeHandle, SharedState, TableFile},
 };
 use holdfast_harness::corruption::LocalFiles;
 use holdfast_host::{
@@ -28,16 +28,16 @@ const CORE_BYTES: usize = 1 << 20;
 
 /// Runs a node.
 pub(super) async fn live(
-    stage: Stage,
+    shared: SharedState,
     host: Host,
     node: u32,
     settings: Settings,
     stops: Arc<Vec<Notify>>,
 ) {
-    let world = &stage.world;
-    let start = stage.process_began(node);
-    stage.corrupt(node, start);
-    let mut file = stage.table_file(node);
+    let world = &shared.world;
+    let start = shared.process_began(node);
+    shared.corrupt(node, start);
+    let mut file = shared.table_file(node);
     let disk_errors = || world.disk(node, |disk| disk.counts().errors);
     let errors = disk_errors();
     let handle = match Dht::start(&host, settings.clone()).await {
@@ -60,11 +60,11 @@ pub(super) async fn live(
     let id = handle.id(0);
     // A node that cannot read its table starts without it.
     if disk_errors() > errors && !matches!(&file, TableFile::Whole(saved) if saved.id == id) {
-        stage.note_changed(node, &table_path());
+        shared.note_changed(node, &table_path());
         file = TableFile::None;
     }
-    check_start(&stage, node, &file, id, &contacts);
-    stage.add_handle(NodeHandle {
+    check_start(&shared, node, &file, id, &contacts);
+    shared.add_handle(NodeHandle {
         handle: handle.clone(),
         node,
         start,
@@ -82,7 +82,7 @@ pub(super) async fn live(
             First::Other(()) => break,
         }
         match handle.status().await {
-            Ok(status) => inspect(&stage, node, &settings, &status),
+            Ok(status) => inspect(&shared, node, &settings, &status),
             Err(error) => {
                 let message = format!("a node that was not stopped returned an error: {error}");
                 world.fail("stopped", message, Some(node));
@@ -90,7 +90,7 @@ pub(super) async fn live(
             }
         }
     }
-    stage.remove_handle(node);
+    shared.remove_handle(node);
     if host.timeout(SHUTDOWN, handle.shutdown()).await.is_err() {
         let message = "shutdown timed out".to_owned();
         world.fail("shutdown", message, Some(node));
@@ -111,22 +111,22 @@ pub(super) async fn live(
     }
     if world.now() > world.horizon() {
         // Disk faults have ended, and a node saves its table on shutdown.
-        stage.has_saved(node, id);
+        shared.has_saved(node, id);
     }
     world.mark("shut-down-in-order");
 }
 
 /// Checks that a node starts with either all or none of its saved state.
 fn check_start(
-    stage: &Stage,
+    shared: &SharedState,
     node: u32,
     file: &TableFile,
     id: holdfast_kademlia::Id,
     contacts: &[holdfast_peers::NodeContact],
 ) {
-    let world = &stage.world;
+    let world = &shared.world;
     let fail = |property, message: String| world.fail(property, message, Some(node));
-    if let Some(saved) = stage.saved(node)
+    if let Some(saved) = shared.saved(node)
         && !matches!(file, TableFile::Whole(file) if file.id == saved)
     {
         let message = format!("the routing table of {saved} was saved, but the disk has {file}");
@@ -173,7 +173,7 @@ fn check_start(
                     format!("the disk has {file}, but the node started with {contacts:?}");
                 fail("table-torn", message);
             }
-            if stage.had_id(node, id) {
+            if shared.had_id(node, id) {
                 let message = format!("the disk has {file}, but the node reused id {id}");
                 fail("table-torn", message);
             }
@@ -185,11 +185,11 @@ fn check_start(
 }
 
 /// Checks the invariants that must always hold.
-fn inspect(stage: &Stage, node: u32, settings: &Settings, status: &Status) {
-    let world = &stage.world;
+fn inspect(shared: &SharedState, node: u32, settings: &Settings, status: &Status) {
+    let world = &shared.world;
     let fail = |message: String| world.fail("bounds", message, Some(node));
     if status.traffic.saves > 0 {
-        stage.has_saved(node, status.nodes[0].id);
+        shared.has_saved(node, status.nodes[0].id);
     }
     if status.traffic.failed_saves > 0 {
         world.mark("save-failed");

@@ -1,7 +1,7 @@
 //! `kademlia` in the full lane: production DHT nodes, each on its own machine, and clients that run lookups, announce
 //! peers and store items while all faults on the menu are injected.
 //!
-//! [`choose`] derives the parameters from the seed, [`stage`] holds the shared state, and [`ledger`] records puts and
+//! [`choose`] derives the parameters from the seed, [`shared`] holds the shared state, and [`ledger`] records puts and
 //! acknowledgements. [`workload`] has the clients, [`census`] queries each node's store, and [`check`] runs the final
 //! checks.
 
@@ -10,14 +10,14 @@ mod check;
 mod choose;
 mod ledger;
 mod lifecycle;
-mod stage;
+mod shared;
 mod workload;
 
 use choose::Chosen;
 use futures_util::future::LocalBoxFuture;
 use holdfast_harness::{FullLane, Run, cluster::name, corruption, events::EventMenu};
 use holdfast_sim::full::World;
-use stage::Stage;
+use shared::SharedState;
 use std::sync::Arc;
 use tokio::sync::Notify;
 
@@ -74,7 +74,11 @@ fn start(world: World, run: Run) -> LocalBoxFuture<'static, u64> {
         driver: run.mutant.and_then(|planted| planted.peers()),
     };
     let chosen = choose::choose(&world.plan());
-    Box::pin(simulate(Stage::new(world, chosen.clone()), chosen, mutants))
+    Box::pin(simulate(
+        SharedState::new(world, chosen.clone()),
+        chosen,
+        mutants,
+    ))
 }
 
 #[derive(Clone, Copy)]
@@ -84,38 +88,38 @@ struct Mutants {
 }
 
 /// Runs a seed. Returns the number of requests.
-async fn simulate(stage: Stage, chosen: Chosen, mutants: Mutants) -> u64 {
-    let world = stage.world.clone();
+async fn simulate(shared: SharedState, chosen: Chosen, mutants: Mutants) -> u64 {
+    let world = shared.world.clone();
     let nodes = world.plan().nodes;
     let stops: Arc<Vec<Notify>> = Arc::new((0..nodes).map(|_| Notify::new()).collect());
     for node in 0..nodes {
         let settings = chosen.settings(node, mutants.core, mutants.driver);
-        let stage = stage.clone();
+        let shared = shared.clone();
         let stops = stops.clone();
         world.machine(&name(node), move |host| {
-            lifecycle::live(stage.clone(), host, node, settings.clone(), stops.clone())
+            lifecycle::live(shared.clone(), host, node, settings.clone(), stops.clone())
         });
     }
     let clients: Vec<_> = (0..CLIENTS)
         .map(|number| {
-            let stage = stage.clone();
+            let shared = shared.clone();
             world.client(&format!("person-{}", number + 1), move |host| {
-                workload::run_client(stage, host, number)
+                workload::run_client(shared, host, number)
             })
         })
         .collect();
     let operator = {
-        let stage = stage.clone();
+        let shared = shared.clone();
         let stops = stops.clone();
         world.client("operator", move |host| {
-            workload::operate(stage, host, stops)
+            workload::operate(shared, host, stops)
         })
     };
     let counted = {
-        let stage = stage.clone();
-        world.client("census", move |host| census::watch(stage, host))
+        let shared = shared.clone();
+        world.client("census", move |host| census::watch(shared, host))
     };
-    corruption::inject_all(&world, &stage).await;
+    corruption::inject_all(&world, &shared).await;
     let mut operations = 0;
     for client in clients {
         operations += client.await.unwrap_or(0);
@@ -123,6 +127,6 @@ async fn simulate(stage: Stage, chosen: Chosen, mutants: Mutants) -> u64 {
     operator.await;
     counted.await;
     world.sleep_until(world.horizon() + choose::SETTLING).await;
-    let checker = world.client("judge", move |host| check::check(stage, host, stops));
+    let checker = world.client("judge", move |host| check::check(shared, host, stops));
     operations + checker.await.unwrap_or(0)
 }

@@ -2,8 +2,8 @@
 
 use super::{
     choose::{LATE_NAME, PORTS, address_of, node_at},
-    ledger::{Owner, Placed, Process},
-    stage::{NodeHandle, Stage},
+    ledger::{Owner, Process, StoreResponses},
+    shared::{NodeHandle, SharedState},
 };
 use holdfast_host::Host;
 use holdfast_kademlia::{Id, Request, item::SecretKey, items::ItemLimits, peers::PeerLimits};
@@ -89,7 +89,7 @@ fn summarize(outcome: &Outcome) -> String {
 
 /// A client.
 pub(super) struct TestClient {
-    stage: Stage,
+    shared: SharedState,
     host: Host,
     pub rng: SeededRng,
     number: u32,
@@ -100,13 +100,13 @@ pub(super) struct TestClient {
 }
 
 /// Sends requests until shortly after the last fault. Returns their number.
-pub(super) async fn run_client(stage: Stage, host: Host, number: u32) -> u64 {
-    let mut client = TestClient::new(&stage, &host, number);
-    let pause_ms = 1..2 * stage.chosen.pause.as_millis() as u64;
-    let mut steps = (stage.world.steps(pause_ms)).until(stage.world.horizon() + AFTERWARDS);
+pub(super) async fn run_client(shared: SharedState, host: Host, number: u32) -> u64 {
+    let mut client = TestClient::new(&shared, &host, number);
+    let pause_ms = 1..2 * shared.chosen.pause.as_millis() as u64;
+    let mut steps = (shared.world.steps(pause_ms)).until(shared.world.horizon() + AFTERWARDS);
     while let Some(rng) = steps.next().await {
         client.rng = rng;
-        if let Some(handle) = stage.any_handle(&mut client.rng) {
+        if let Some(handle) = shared.any_handle(&mut client.rng) {
             client.send_request(&handle).await;
         }
     }
@@ -114,12 +114,12 @@ pub(super) async fn run_client(stage: Stage, host: Host, number: u32) -> u64 {
 }
 
 impl TestClient {
-    pub(super) fn new(stage: &Stage, host: &Host, number: u32) -> TestClient {
+    pub(super) fn new(shared: &SharedState, host: &Host, number: u32) -> TestClient {
         let entity = CLIENT + u64::from(number);
         TestClient {
-            stage: stage.clone(),
+            shared: shared.clone(),
             host: host.clone(),
-            rng: SeededRng::new(stage.world.plan().seed, Domain::Workload, entity),
+            rng: SeededRng::new(shared.world.plan().seed, Domain::Workload, entity),
             number,
             sequences: Default::default(),
             values: 0,
@@ -159,9 +159,9 @@ impl TestClient {
         keep: bool,
     ) -> Option<Outcome> {
         self.requests += 1;
-        let stage = self.stage.clone();
-        let began = stage.world.now();
-        let call = stage.world.is_drawn().then(|| describe(&request, keep));
+        let shared = self.shared.clone();
+        let began = shared.world.now();
+        let call = shared.world.is_drawn().then(|| describe(&request, keep));
         let command = async {
             if keep {
                 handle.handle.keep(0, request).await
@@ -169,24 +169,24 @@ impl TestClient {
                 handle.handle.run(0, request).await
             }
         };
-        let outcome = stage.bounded(&self.host, handle, command).await;
+        let outcome = shared.bounded(&self.host, handle, command).await;
         let outcome = outcome.and_then(Result::ok);
         if let Some(call) = call {
             let result = outcome.as_ref().map_or("no result".into(), summarize);
             let node = holdfast_harness::cluster::name(handle.node);
-            (stage.world).log_call(began, || format!("{call} -> {node}: {result}"));
+            (shared.world).log_call(began, || format!("{call} -> {node}: {result}"));
         }
         let outcome = outcome?;
-        stage.check_outcome(handle, &outcome);
-        if stage.was_partitioned(began, stage.world.now()) {
-            stage.world.mark("lookup-during-partition");
+        shared.check_outcome(handle, &outcome);
+        if shared.was_partitioned(began, shared.world.now()) {
+            shared.world.mark("lookup-during-partition");
         }
         Some(outcome)
     }
 
     async fn look_up(&mut self, handle: &NodeHandle) {
         let target = if self.rng.chance(0.3) {
-            match self.stage.any_handle(&mut self.rng) {
+            match self.shared.any_handle(&mut self.rng) {
                 Some(other) => other.id,
                 None => return,
             }
@@ -211,31 +211,31 @@ impl TestClient {
         let timeout = Duration::from_millis(self.rng.range(0, 500));
         let _ = self.host.timeout(timeout, lookup.next()).await;
         drop(lookup);
-        self.stage.world.mark("lookup-given-up");
+        self.shared.world.mark("lookup-given-up");
     }
 
     /// Lists a node's republished records, sometimes cancels one, and checks that an invalid request is rejected.
     async fn look_at(&mut self, node_handle: &NodeHandle) {
-        let stage = self.stage.clone();
+        let shared = self.shared.clone();
         let host = self.host.clone();
-        if stage.was_paused_now() {
+        if shared.was_paused_now() {
             return;
         }
         let handle = &node_handle.handle;
-        if let Some(republished) = stage
+        if let Some(republished) = shared
             .at_once(&host, node_handle, handle.republished())
             .await
             && let Some(first) = republished.first()
             && self.rng.chance(0.2)
         {
             let forget = handle.forget(0, first.kind, first.target);
-            stage.at_once(&host, node_handle, forget).await;
+            shared.at_once(&host, node_handle, forget).await;
             if first.kind == RepublishKind::Item {
-                stage
+                shared
                     .ledger()
                     .forgotten(first.target, (node_handle.node, node_handle.start));
             } else {
-                stage
+                shared
                     .ledger()
                     .forgotten_peer(first.target, (node_handle.node, node_handle.start));
             }
@@ -247,9 +247,11 @@ impl TestClient {
             invalid,
             Ok(Err(DhtError::NoSuchNode(1) | DhtError::Stopped))
         );
-        if !is_right && stage.is_open(node_handle) && !stage.was_paused_now() {
+        if !is_right && shared.is_open(node_handle) && !shared.was_paused_now() {
             let message = format!("a lookup on a nonexistent node returned {invalid:?}");
-            stage.world.fail("refusal", message, Some(node_handle.node));
+            shared
+                .world
+                .fail("refusal", message, Some(node_handle.node));
         }
     }
 
@@ -315,7 +317,7 @@ impl TestClient {
         let put = self.put(handle, item, Some(owner), &value, Some(sequence), keeps);
         let outcome = put.await?;
         if outcome.rejected_with(301) > 0 {
-            self.stage.world.mark("cas-refused");
+            self.shared.world.mark("cas-refused");
         }
         Some(outcome)
     }
@@ -329,20 +331,20 @@ impl TestClient {
         sequence: Option<i64>,
         keeps: bool,
     ) -> Option<Outcome> {
-        let stage = self.stage.clone();
+        let shared = self.shared.clone();
         let target = item.target();
-        stage.ledger().offer(target, owner, value, sequence);
+        shared.ledger().offer(target, owner, value, sequence);
         let starts = |address: SocketAddr| {
             let node = node_at(address)?;
-            Some((node, stage.start_of(node)))
+            Some((node, shared.start_of(node)))
         };
-        let before: Vec<Process> = (0..stage.world.plan().nodes)
-            .map(|node| (node, stage.start_of(node)))
+        let before: Vec<Process> = (0..shared.world.plan().nodes)
+            .map(|node| (node, shared.start_of(node)))
             .collect();
         let outcome = self.execute(handle, item.into_request(), keeps).await;
-        let now = stage.world.now();
+        let now = shared.world.now();
         let publisher = TestClient::publisher(keeps, handle);
-        let mut ledger = stage.ledger();
+        let mut ledger = shared.ledger();
         ledger.offered(target, sequence, now, publisher);
         if let (Some(outcome), Some(item)) = (&outcome, ledger.items.get_mut(&target)) {
             let all = holders(outcome);
@@ -352,7 +354,7 @@ impl TestClient {
             let queried: Vec<_> = queried
                 .filter(|(_, process)| before.contains(process))
                 .collect();
-            item.placed.push(Placed {
+            item.placed.push(StoreResponses {
                 sequence,
                 uncertain: (all.len() - queried.len()) as u32,
                 queried,
@@ -365,7 +367,7 @@ impl TestClient {
 
     async fn get_some(&mut self, handle: &NodeHandle) {
         let all: Vec<(Id, Vec<u8>)> = {
-            let ledger = self.stage.ledger();
+            let ledger = self.shared.ledger();
             let items = ledger.items.iter();
             let salt = |owner: &Option<Owner>| owner.as_ref().map(|owner| owner.salt.clone());
             items
@@ -394,23 +396,23 @@ impl TestClient {
         };
         let outcome = self.run(handle, request).await?;
         if let Some(found) = &outcome.item {
-            let stage = &self.stage;
-            stage
+            let shared = &self.shared;
+            shared
                 .ledger()
-                .check_item(stage, handle, target, found, item_lifetime());
+                .check_item(shared, handle, target, found, item_lifetime());
         }
         Some(outcome)
     }
 
     async fn announce(&mut self, handle: &NodeHandle) {
-        let stage = self.stage.clone();
+        let shared = self.shared.clone();
         let info_hash = torrent(self.rng.range(0, TORRENTS));
         let port = if self.rng.chance(0.5) {
             NonZeroU16::new(self.rng.range(1_024, 1_030) as u16)
         } else {
             None
         };
-        let families = stage.chosen.kinds[handle.node as usize].families;
+        let families = shared.chosen.kinds[handle.node as usize].families;
         let addresses: Vec<SocketAddr> = (0..2)
             .filter(|family| families[*family])
             .map(|family| {
@@ -420,7 +422,7 @@ impl TestClient {
             })
             .collect();
         let keeps = self.rng.chance(0.3);
-        stage.ledger().announce(info_hash, &addresses);
+        shared.ledger().announce(info_hash, &addresses);
         let request = Request::Announce {
             info_hash,
             port,
@@ -428,8 +430,8 @@ impl TestClient {
         };
         self.execute(handle, request, keeps).await;
         let publisher = TestClient::publisher(keeps, handle);
-        let now = stage.world.now();
-        stage
+        let now = shared.world.now();
+        shared
             .ledger()
             .announced(info_hash, &addresses, now, publisher);
     }
@@ -445,10 +447,10 @@ impl TestClient {
             no_seeds: false,
         };
         let outcome = self.run(handle, request).await?;
-        let stage = &self.stage;
-        stage
+        let shared = &self.shared;
+        shared
             .ledger()
-            .check_peers(stage, handle, &outcome, peer_lifetime());
+            .check_peers(shared, handle, &outcome, peer_lifetime());
         Some(outcome)
     }
 
@@ -460,12 +462,12 @@ impl TestClient {
 
 /// Stops nodes gracefully, fills disks temporarily, cuts power during routing table writes, and makes the late host
 /// name resolvable.
-pub(super) async fn operate(stage: Stage, host: Host, stops: Arc<Vec<Notify>>) {
-    let world = &stage.world;
+pub(super) async fn operate(shared: SharedState, host: Host, stops: Arc<Vec<Notify>>) {
+    let world = &shared.world;
     let plan = world.plan();
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, OPERATOR);
     let pause = (world.horizon() / 10).as_nanos() as u64;
-    let mut late = stage.chosen.late_name.flatten();
+    let mut late = shared.chosen.late_name.flatten();
     let stops_nodes = rng.chance(0.6);
     let fills_disks = rng.chance(0.4);
     let cuts_power = rng.chance(0.7);

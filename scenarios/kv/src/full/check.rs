@@ -3,7 +3,7 @@
 
 use super::{
     super::{http::CompareBy, workload::Generator},
-    ATTEMPT, CLIENTS, SETTLING, Stage, WATCHERS, Watched,
+    ATTEMPT, CLIENTS, SETTLING, SharedState, WATCHERS, Watched,
     workload::{call, read_up_to},
 };
 use holdfast_client::{Client, ClientConfig, Retry, wire::StatusReply};
@@ -18,7 +18,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Runs the final checks. Returns the operations and watches that they performed.
 pub(super) async fn check(
-    stage: Stage,
+    shared: SharedState,
     host: Host,
     endpoints: &[String],
     election_timeout: Duration,
@@ -27,23 +27,23 @@ pub(super) async fn check(
     let mut operations = Vec::new();
     for (node, endpoint) in endpoints.iter().enumerate() {
         let bound = election_timeout * SETTLING;
-        operations.extend(probe_node(&stage, &host, node as u32, endpoint, bound, keys).await);
+        operations.extend(probe_node(&shared, &host, node as u32, endpoint, bound, keys).await);
     }
     let client = Client::new(&host, ClientConfig::new(endpoints.to_vec()));
-    let Some(statuses) = convergence(&stage, &host, &client, endpoints, CONVERGENCE).await else {
+    let Some(statuses) = convergence(&shared, &host, &client, endpoints, CONVERGENCE).await else {
         return (operations, Vec::new());
     };
     let leaders = statuses.iter().filter(|s| s.role == "leader").count();
     if leaders != 1 {
         let message = format!("{leaders} leaders long after the last fault");
-        stage.world.fail("liveness", message, None);
+        shared.world.fail("liveness", message, None);
     }
     let oldest = statuses.iter().map(|status| status.compact_revision).max();
     let from = oldest.unwrap_or(1).max(1);
     match read_up_to(&client, from, statuses[0].revision).await {
         Ok(watched) => (operations, vec![watched]),
         Err(error) => {
-            stage.world.fail("watch", error.to_string(), None);
+            shared.world.fail("watch", error.to_string(), None);
             (operations, Vec::new())
         }
     }
@@ -51,14 +51,14 @@ pub(super) async fn check(
 
 /// Sends a put and a read through one node. Each must complete within `bound`.
 async fn probe_node(
-    stage: &Stage,
+    shared: &SharedState,
     host: &Host,
     node: u32,
     endpoint: &str,
     bound: Duration,
     keys: u32,
 ) -> Vec<Operation> {
-    let plan = stage.world.plan();
+    let plan = shared.world.plan();
     let number = CLIENTS + node;
     let mut config = ClientConfig::new(vec![endpoint.to_owned()]);
     config.retry = Retry::For(bound);
@@ -77,12 +77,12 @@ async fn probe_node(
     let caller = (number, plan.nodes + CLIENTS + WATCHERS + 1);
     let mut operations = Vec::new();
     for next_call in [put, Call::Get { key }] {
-        let began = stage.world.now();
+        let began = shared.world.now();
         let words = next_call.to_string();
-        let operation = call(stage, &client, CompareBy::Txn, caller, next_call).await;
+        let operation = call(shared, &client, CompareBy::Txn, caller, next_call).await;
         let has_returned = operation.as_ref().is_some_and(|o| o.returned.is_some());
         operations.extend(operation);
-        let elapsed = stage.world.now() - began;
+        let elapsed = shared.world.now() - began;
         if !has_returned || elapsed > bound {
             let message = format!(
                 "`{words}` long after the last fault: {} after {:.3} s",
@@ -93,7 +93,7 @@ async fn probe_node(
                 },
                 elapsed.as_secs_f64()
             );
-            stage.world.fail("liveness", message, Some(node));
+            shared.world.fail("liveness", message, Some(node));
         }
     }
     operations
@@ -101,13 +101,13 @@ async fn probe_node(
 
 /// Waits until all nodes have applied the same entries, and compares their states.
 pub(super) async fn convergence(
-    stage: &Stage,
+    shared: &SharedState,
     host: &Host,
     client: &Client,
     endpoints: &[String],
     timeout: Duration,
 ) -> Option<Vec<StatusReply>> {
-    let deadline = stage.world.now() + timeout;
+    let deadline = shared.world.now() + timeout;
     loop {
         let mut statuses: Vec<StatusReply> = Vec::new();
         for (node, endpoint) in endpoints.iter().enumerate() {
@@ -116,36 +116,36 @@ pub(super) async fn convergence(
                 Err(error) => {
                     let message =
                         format!("a node does not respond long after the last fault: {error}");
-                    stage.world.fail("liveness", message, Some(node as u32));
+                    shared.world.fail("liveness", message, Some(node as u32));
                     return None;
                 }
             }
         }
         let first = statuses[0].applied;
         let Some(node) = statuses.iter().position(|status| status.applied != first) else {
-            compare(stage, &statuses);
+            compare(shared, &statuses);
             return Some(statuses);
         };
-        if stage.world.now() >= deadline {
+        if shared.world.now() >= deadline {
             let message = format!(
                 "the applied index is {}, but that of node 1 is {first}",
                 statuses[node].applied
             );
-            stage.world.fail("convergence", message, Some(node as u32));
+            shared.world.fail("convergence", message, Some(node as u32));
             return None;
         }
         host.sleep(POLL_INTERVAL).await;
     }
 }
 
-fn compare(stage: &Stage, statuses: &[StatusReply]) {
+fn compare(shared: &SharedState, statuses: &[StatusReply]) {
     for (node, status) in statuses.iter().enumerate() {
         if status.digest != statuses[0].digest {
             let message = format!(
                 "the state after entry {} differs from that of node 1",
                 status.applied
             );
-            stage.world.fail("equal-state", message, Some(node as u32));
+            shared.world.fail("equal-state", message, Some(node as u32));
         }
     }
 }

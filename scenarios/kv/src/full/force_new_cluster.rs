@@ -4,7 +4,7 @@
 //! with empty disks, which the cluster must rebuild. If the recovery is a mistake, the other nodes are healthy and must
 //! stay available, regardless of the recovered node.
 
-use super::{ATTEMPT, SETTLING, Stage, check};
+use super::{ATTEMPT, SETTLING, SharedState, check};
 use holdfast_client::{
     Client, ClientConfig, Condition, Retry,
     wire::{Consistency, Value, cluster::MemberRequest},
@@ -46,8 +46,8 @@ pub(super) struct Recovery {
 }
 
 /// Decides randomly whether this run has a recovery, and with which parameters.
-pub(super) fn choose(stage: &Stage) -> Option<Recovery> {
-    let plan = stage.world.plan();
+pub(super) fn choose(shared: &SharedState) -> Option<Recovery> {
+    let plan = shared.world.plan();
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, ENTITY);
     let is_so = rng.chance(SHARE) && plan.nodes > 1;
     is_so.then(|| Recovery {
@@ -59,14 +59,14 @@ pub(super) fn choose(stage: &Stage) -> Option<Recovery> {
 }
 
 /// The context of a final phase: the run, the client host and the node addresses.
-pub(super) struct Scene<'a> {
-    pub stage: &'a Stage,
+pub(super) struct PhaseContext<'a> {
+    pub shared: &'a SharedState,
     pub host: &'a Host,
     pub endpoints: &'a [String],
     pub election_timeout: Duration,
 }
 
-impl Scene<'_> {
+impl PhaseContext<'_> {
     /// Returns the maximum time until a recovered node serves requests.
     pub(super) fn bound(&self) -> Duration {
         STARTING + self.election_timeout * (SETTLING + WAITING)
@@ -80,12 +80,12 @@ impl Scene<'_> {
     }
 
     pub(super) fn fail(&self, invariant: &str, message: String, node: u32) {
-        self.stage.world.fail(invariant, message, Some(node));
+        self.shared.world.fail(invariant, message, Some(node));
     }
 
     /// Recovers a stopped node. Returns whether it succeeded.
     fn recover(&self, node: u32) -> bool {
-        let world = &self.stage.world;
+        let world = &self.shared.world;
         let seed = world.plan().seed | 1;
         let recovered = world.disk(node, |disk| {
             recover_alone(disk, Path::new("/data"), seed, false)
@@ -102,7 +102,7 @@ impl Scene<'_> {
 
     /// Starts a node with an empty disk.
     pub(super) fn start_empty(&self, node: u32) {
-        let world = &self.stage.world;
+        let world = &self.shared.world;
         world.kill(node);
         world.disk(node, |disk| disk.replace());
         world.restart(node);
@@ -111,45 +111,45 @@ impl Scene<'_> {
     /// Returns whether all nodes eventually have the same data.
     pub(super) async fn converges(&self, client: &Client) -> bool {
         self.host.sleep(self.bound()).await;
-        check::convergence(self.stage, self.host, client, self.endpoints, FILLING)
+        check::convergence(self.shared, self.host, client, self.endpoints, FILLING)
             .await
             .is_some_and(|statuses| statuses.iter().all(|status| status.applied > 0))
     }
 }
 
 /// Recovers one node and checks the client-visible behaviour.
-pub(super) async fn go_on(scene: &Scene<'_>, recovery: Recovery) {
-    let others: Vec<u32> = (0..scene.endpoints.len() as u32)
+pub(super) async fn go_on(context: &PhaseContext<'_>, recovery: Recovery) {
+    let others: Vec<u32> = (0..context.endpoints.len() as u32)
         .filter(|node| *node != recovery.survivor)
         .collect();
-    scene.stage.look_away();
+    context.shared.look_away();
     if recovery.is_mistake {
-        by_mistake(scene, recovery.survivor, &others).await
+        by_mistake(context, recovery.survivor, &others).await
     } else {
-        recover_survivor(scene, &recovery, &others).await
+        recover_survivor(context, &recovery, &others).await
     }
 }
 
 /// Tests a recovery in which the other nodes are lost. They start with their old data, then with empty disks.
-async fn recover_survivor(scene: &Scene<'_>, recovery: &Recovery, others: &[u32]) {
-    let world = &scene.stage.world;
-    let host = scene.host;
+async fn recover_survivor(context: &PhaseContext<'_>, recovery: &Recovery, others: &[u32]) {
+    let world = &context.shared.world;
+    let host = context.host;
     let survivor = recovery.survivor;
-    for node in 0..scene.endpoints.len() as u32 {
+    for node in 0..context.endpoints.len() as u32 {
         world.kill(node);
     }
-    if !scene.recover(survivor) {
+    if !context.recover(survivor) {
         return;
     }
     world.restart(survivor);
-    let client = scene.client(&[survivor], Retry::For(scene.bound()));
+    let client = context.client(&[survivor], Retry::For(context.bound()));
     if let Err(error) = client.put(KEY, "first", Condition::None).await {
         let message = format!("the node does not serve requests after recovery: {error}");
-        return scene.fail("liveness", message, survivor);
+        return context.fail("liveness", message, survivor);
     }
     if recovery.is_late {
         others.iter().for_each(|node| world.restart(*node));
-        host.sleep(scene.bound()).await;
+        host.sleep(context.bound()).await;
     }
     for node in others {
         if !recovery.is_late {
@@ -162,17 +162,17 @@ async fn recover_survivor(scene: &Scene<'_>, recovery: &Recovery, others: &[u32]
         };
         if let Err(error) = client.add_member(&request).await {
             let message = format!("cannot add a member after recovery: {error}");
-            return scene.fail("liveness", message, survivor);
+            return context.fail("liveness", message, survivor);
         }
     }
     for attempt in 0..LOOKS {
         let value = format!("value {attempt}");
         if let Err(error) = client.put(KEY, value.clone(), Condition::None).await {
             let message = format!("the node accepts no writes after recovery: {error}");
-            return scene.fail("liveness", message, survivor);
+            return context.fail("liveness", message, survivor);
         }
         for node in others {
-            let other = scene.client(&[*node], Retry::Never);
+            let other = context.client(&[*node], Retry::Never);
             let Ok(read) = other.get(KEY, None, Consistency::Linearizable).await else {
                 continue;
             };
@@ -180,37 +180,40 @@ async fn recover_survivor(scene: &Scene<'_>, recovery: &Recovery, others: &[u32]
             if read != Some(Value::from(value.clone())) {
                 let message =
                     format!("a read returned {read:?}, but the recovered node accepted {value:?}");
-                return scene.fail("linearizability", message, *node);
+                return context.fail("linearizability", message, *node);
             }
         }
-        host.sleep(scene.election_timeout / 4).await;
+        host.sleep(context.election_timeout / 4).await;
     }
     let end = world.horizon() + Duration::from_nanos(world.plan().liveness_ns) + LAST_PART;
-    let has_time = world.now() + 3 * scene.bound() < end;
+    let has_time = world.now() + 3 * context.bound() < end;
     // The others have had time to learn of their exclusion only if they are added late.
-    if recovery.is_late && recovery.is_away && has_time && !stay_away(scene, survivor, others).await
+    if recovery.is_late
+        && recovery.is_away
+        && has_time
+        && !stay_away(context, survivor, others).await
     {
         return;
     }
-    others.iter().for_each(|node| scene.start_empty(*node));
-    if scene.converges(&client).await {
+    others.iter().for_each(|node| context.start_empty(*node));
+    if context.converges(&client).await {
         world.mark("went-on-alone");
     }
 }
 
 /// Stops the recovered node temporarily. Returns whether the other nodes, which have old data, correctly reject writes.
-async fn stay_away(scene: &Scene<'_>, survivor: u32, others: &[u32]) -> bool {
-    let world = &scene.stage.world;
+async fn stay_away(context: &PhaseContext<'_>, survivor: u32, others: &[u32]) -> bool {
+    let world = &context.shared.world;
     world.kill(survivor);
     others.iter().for_each(|node| world.kill(*node));
     others.iter().for_each(|node| world.restart(*node));
-    scene.host.sleep(scene.bound()).await;
-    let client = scene.client(others, Retry::Never);
+    context.host.sleep(context.bound()).await;
+    let client = context.client(others, Retry::Never);
     let written = client.put(KEY, "left behind", Condition::None).await;
     if written.is_ok() {
         let message =
             "members excluded by the recovery accepted a write while the recovered node was down";
-        scene.fail("linearizability", message.into(), others[0]);
+        context.fail("linearizability", message.into(), others[0]);
         return false;
     }
     world.restart(survivor);
@@ -219,17 +222,17 @@ async fn stay_away(scene: &Scene<'_>, survivor: u32, others: &[u32]) -> bool {
 
 /// Tests a mistaken recovery. The other nodes must stay available, even after they all restart, and the recovered node
 /// must not serve requests.
-async fn by_mistake(scene: &Scene<'_>, survivor: u32, others: &[u32]) {
-    let world = &scene.stage.world;
-    let host = scene.host;
-    let cluster = scene.client(others, Retry::For(scene.bound()));
+async fn by_mistake(context: &PhaseContext<'_>, survivor: u32, others: &[u32]) {
+    let world = &context.shared.world;
+    let host = context.host;
+    let cluster = context.client(others, Retry::For(context.bound()));
     world.kill(survivor);
-    if !scene.recover(survivor) {
+    if !context.recover(survivor) {
         return;
     }
     if let Err(error) = cluster.put(KEY, "first", Condition::None).await {
         let message = format!("two of three members cannot make progress: {error}");
-        return scene.fail("liveness", message, others[0]);
+        return context.fail("liveness", message, others[0]);
     }
     world.restart(survivor);
     for attempt in 0..LOOKS {
@@ -240,19 +243,19 @@ async fn by_mistake(scene: &Scene<'_>, survivor: u32, others: &[u32]) {
         let value = format!("value {attempt}");
         if let Err(error) = cluster.put(KEY, value, Condition::None).await {
             let message = format!("a mistaken recovery stopped the cluster: {error}");
-            return scene.fail("liveness", message, survivor);
+            return context.fail("liveness", message, survivor);
         }
-        let mistaken = scene.client(&[survivor], Retry::Never);
+        let mistaken = context.client(&[survivor], Retry::Never);
         if let Ok(read) = mistaken.get(KEY, None, Consistency::Linearizable).await {
             let message = format!(
                 "a mistakenly recovered node serves requests alongside the cluster: {read:?}"
             );
-            return scene.fail("linearizability", message, survivor);
+            return context.fail("linearizability", message, survivor);
         }
-        host.sleep(scene.election_timeout / 2).await;
+        host.sleep(context.election_timeout / 2).await;
     }
-    scene.start_empty(survivor);
-    if scene.converges(&cluster).await {
+    context.start_empty(survivor);
+    if context.converges(&cluster).await {
         world.mark("recovery-refused");
     }
 }

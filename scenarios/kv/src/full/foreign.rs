@@ -3,7 +3,7 @@
 //! In some of these runs, the cluster was bootstrapped again in between. The directory then belongs to another cluster
 //! with the same name and members, and has the longer log. In the rest, the member had lost its disk and was rebuilt.
 
-use super::force_new_cluster::{KEY, LOOKS, Scene};
+use super::force_new_cluster::{KEY, LOOKS, PhaseContext};
 use holdfast_client::{
     Condition, Retry,
     wire::{Consistency, Value},
@@ -23,8 +23,8 @@ pub(super) struct Return {
 }
 
 /// Decides randomly whether a member gets an old data directory in this run, and which member.
-pub(super) fn choose(scene: &Scene<'_>) -> Option<Return> {
-    let plan = scene.stage.world.plan();
+pub(super) fn choose(context: &PhaseContext<'_>) -> Option<Return> {
+    let plan = context.shared.world.plan();
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, ENTITY);
     let is_so = rng.chance(SHARE) && plan.nodes > 2;
     let member = is_so.then(|| rng.range(0, u64::from(plan.nodes)) as u32);
@@ -33,40 +33,40 @@ pub(super) fn choose(scene: &Scene<'_>) -> Option<Return> {
 }
 
 /// Restores a member's old data directory and checks the client-visible behaviour.
-pub(super) async fn go_on(scene: &Scene<'_>, Return { member, is_foreign }: Return) {
+pub(super) async fn go_on(context: &PhaseContext<'_>, Return { member, is_foreign }: Return) {
     if is_foreign {
-        begin_anew(scene, member).await
+        begin_anew(context, member).await
     } else {
-        lose_disk(scene, member).await
+        lose_disk(context, member).await
     }
 }
 
 /// Replaces a member's disk and lets it be rebuilt. Then reattaches the old disk while the running members need this
 /// member for a quorum.
-async fn lose_disk(scene: &Scene<'_>, member: u32) {
-    let world = &scene.stage.world;
-    let host = scene.host;
-    scene.stage.look_away();
+async fn lose_disk(context: &PhaseContext<'_>, member: u32) {
+    let world = &context.shared.world;
+    let host = context.host;
+    context.shared.look_away();
     let others: Vec<u32> = (0..3).filter(|node| *node != member).collect();
-    let cluster = scene.client(&[0, 1, 2], Retry::For(2 * scene.bound()));
+    let cluster = context.client(&[0, 1, 2], Retry::For(2 * context.bound()));
     world.kill(member);
     let old = world.disk(member, |disk| disk.clone());
-    scene.start_empty(member);
-    if !scene.converges(&cluster).await {
+    context.start_empty(member);
+    if !context.converges(&cluster).await {
         return;
     }
     // This write is acknowledged only by one other member and the new disk.
     world.kill(others[0]);
     if let Err(error) = cluster.put(KEY, "acknowledged", Condition::None).await {
         let message = format!("a rebuilt member does not count towards the quorum: {error}");
-        return scene.fail("liveness", message, member);
+        return context.fail("liveness", message, member);
     }
     world.kill(others[1]);
     world.kill(member);
     world.disk(member, |disk| *disk = old);
     world.restart(member);
     world.restart(others[0]);
-    host.sleep(scene.bound()).await;
+    host.sleep(context.bound()).await;
     world.restart(others[1]);
     let read = cluster.get(KEY, None, Consistency::Linearizable).await;
     let read = read.map(|read| read.and_then(|reply| reply.pair.value));
@@ -74,20 +74,20 @@ async fn lose_disk(scene: &Scene<'_>, member: u32) {
         let message = format!(
             "a read returned {read:?} instead of the value acknowledged before an old disk was restored"
         );
-        return scene.fail("linearizability", message, member);
+        return context.fail("linearizability", message, member);
     }
-    scene.start_empty(member);
-    if scene.converges(&cluster).await {
+    context.start_empty(member);
+    if context.converges(&cluster).await {
         world.mark("old-disk-refused");
     }
 }
 
 /// Bootstraps a new cluster, then restores the old data directory of `member`.
-async fn begin_anew(scene: &Scene<'_>, member: u32) {
-    let world = &scene.stage.world;
-    let host = scene.host;
-    scene.stage.look_away();
-    let nodes: Vec<u32> = (0..scene.endpoints.len() as u32).collect();
+async fn begin_anew(context: &PhaseContext<'_>, member: u32) {
+    let world = &context.shared.world;
+    let host = context.host;
+    context.shared.look_away();
+    let nodes: Vec<u32> = (0..context.endpoints.len() as u32).collect();
     nodes.iter().for_each(|node| world.kill(*node));
     let old = world.disk(member, |disk| disk.clone());
     for node in &nodes {
@@ -95,43 +95,43 @@ async fn begin_anew(scene: &Scene<'_>, member: u32) {
     }
     nodes.iter().for_each(|node| world.restart(*node));
     let others: Vec<u32> = nodes.into_iter().filter(|node| *node != member).collect();
-    let cluster = scene.client(&others, Retry::For(scene.bound()));
+    let cluster = context.client(&others, Retry::For(context.bound()));
     if let Err(error) = cluster.put(KEY, "first", Condition::None).await {
         let message = format!("a new cluster accepts no writes: {error}");
-        return scene.fail("liveness", message, others[0]);
+        return context.fail("liveness", message, others[0]);
     }
     // Wait for the new cluster id to reach all members.
-    host.sleep(scene.election_timeout).await;
+    host.sleep(context.election_timeout).await;
     world.kill(member);
     world.disk(member, |disk| *disk = old);
     world.restart(member);
     for attempt in 0..LOOKS {
         if attempt == LOOKS / 2 {
             // Restart all nodes, so that there is no leader when they reconnect.
-            (0..scene.endpoints.len() as u32).for_each(|node| world.kill(node));
-            (0..scene.endpoints.len() as u32).for_each(|node| world.restart(node));
+            (0..context.endpoints.len() as u32).for_each(|node| world.kill(node));
+            (0..context.endpoints.len() as u32).for_each(|node| world.restart(node));
         }
         let value = format!("value {attempt}");
         if let Err(error) = cluster.put(KEY, value.clone(), Condition::None).await {
             let message =
                 format!("a data directory from another cluster stopped this cluster: {error}");
-            return scene.fail("liveness", message, member);
+            return context.fail("liveness", message, member);
         }
-        let outsider = scene.client(&[member], Retry::Never);
+        let outsider = context.client(&[member], Retry::Never);
         if let Ok(read) = outsider.get(KEY, None, Consistency::Linearizable).await {
             let message = format!("a node with another cluster's data serves requests: {read:?}");
-            return scene.fail("linearizability", message, member);
+            return context.fail("linearizability", message, member);
         }
         let read = cluster.get(KEY, None, Consistency::Linearizable).await;
         let read = read.map(|read| read.and_then(|reply| reply.pair.value));
         if !matches!(&read, Ok(Some(read)) if *read == Value::from(value.clone())) {
             let message = format!("a read returned {read:?}, but {value:?} was acknowledged");
-            return scene.fail("linearizability", message, others[0]);
+            return context.fail("linearizability", message, others[0]);
         }
-        host.sleep(scene.election_timeout / 2).await;
+        host.sleep(context.election_timeout / 2).await;
     }
-    scene.start_empty(member);
-    if scene.converges(&cluster).await {
+    context.start_empty(member);
+    if context.converges(&cluster).await {
         world.mark("foreign-data-refused");
     }
 }

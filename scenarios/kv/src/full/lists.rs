@@ -4,7 +4,7 @@
 //! addresses received from the cluster. In the rest, the member has also lost its disk, and must not bootstrap a second
 //! cluster alongside the healthy one.
 
-use super::force_new_cluster::{KEY, LOOKS, Scene};
+use super::force_new_cluster::{KEY, LOOKS, PhaseContext};
 use holdfast_client::{
     Condition, Retry,
     wire::{Consistency, cluster::MemberRequest},
@@ -32,8 +32,8 @@ pub(super) struct OldList {
 }
 
 /// Decides randomly whether a member has an outdated list in this run, and which member.
-pub(super) fn choose(scene: &Scene<'_>) -> Option<OldList> {
-    let plan = scene.stage.world.plan();
+pub(super) fn choose(context: &PhaseContext<'_>) -> Option<OldList> {
+    let plan = context.shared.world.plan();
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, ENTITY);
     let is_so = rng.chance(SHARE) && plan.nodes > 2;
     is_so.then(|| OldList {
@@ -44,61 +44,61 @@ pub(super) fn choose(scene: &Scene<'_>) -> Option<OldList> {
 }
 
 /// Starts the member with its outdated list and checks the client-visible behaviour.
-pub(super) async fn go_on(scene: &Scene<'_>, old: OldList) {
-    scene.stage.look_away();
+pub(super) async fn go_on(context: &PhaseContext<'_>, old: OldList) {
+    context.shared.look_away();
     if old.has_lost_disk {
-        begin_beside(scene, old.member, old.has_single_peer).await
+        begin_beside(context, old.member, old.has_single_peer).await
     } else {
-        find_others(scene, old.member).await
+        find_others(context, old.member).await
     }
 }
 
 /// Starts the member with an empty disk and no member list, while all or only one of the others are running.
-async fn begin_beside(scene: &Scene<'_>, member: u32, has_single_peer: bool) {
-    let world = &scene.stage.world;
-    let host = scene.host;
-    let nodes = 0..scene.endpoints.len() as u32;
+async fn begin_beside(context: &PhaseContext<'_>, member: u32, has_single_peer: bool) {
+    let world = &context.shared.world;
+    let host = context.host;
+    let nodes = 0..context.endpoints.len() as u32;
     let others: Vec<u32> = nodes.filter(|node| *node != member).collect();
-    let cluster = scene.client(&others, Retry::For(scene.bound()));
+    let cluster = context.client(&others, Retry::For(context.bound()));
     if let Err(error) = cluster.put(KEY, "first", Condition::None).await {
-        return scene.fail(
+        return context.fail(
             "liveness",
             format!("the cluster accepts no writes: {error}"),
             others[0],
         );
     }
-    scene.stage.set_members(member, Some(Vec::new()));
+    context.shared.set_members(member, Some(Vec::new()));
     if has_single_peer {
         // This leaves no leader that could contact the member.
         others[1..].iter().for_each(|node| world.kill(*node));
     }
-    scene.start_empty(member);
-    let client = scene.client(&[member], Retry::Never);
+    context.start_empty(member);
+    let client = context.client(&[member], Retry::Never);
     for _ in 0..LOOKS {
         if client.put(KEY, "beside", Condition::None).await.is_ok() {
             let message = "a member that lost its disk accepted a write outside its cluster";
-            return scene.fail("linearizability", message.into(), member);
+            return context.fail("linearizability", message.into(), member);
         }
-        host.sleep(scene.election_timeout / 2).await;
+        host.sleep(context.election_timeout / 2).await;
     }
-    scene.stage.set_members(member, None);
+    context.shared.set_members(member, None);
     if has_single_peer {
         others[1..].iter().for_each(|node| world.restart(*node));
     }
     // Its error advised restarting with the member list; no data has to be removed.
     world.kill(member);
     world.restart(member);
-    if scene.converges(&cluster).await {
+    if context.converges(&cluster).await {
         world.mark("began-nothing-beside");
     }
 }
 
 /// Changes all members' addresses, so that the member knows the new ones only from the cluster.
-async fn find_others(scene: &Scene<'_>, member: u32) {
-    let world = &scene.stage.world;
-    let host = scene.host;
-    let nodes: Vec<u32> = (0..scene.endpoints.len() as u32).collect();
-    let cluster = scene.client(&nodes, Retry::For(2 * scene.bound()));
+async fn find_others(context: &PhaseContext<'_>, member: u32) {
+    let world = &context.shared.world;
+    let host = context.host;
+    let nodes: Vec<u32> = (0..context.endpoints.len() as u32).collect();
+    let cluster = context.client(&nodes, Retry::For(2 * context.bound()));
     for node in &nodes {
         let request = MemberRequest {
             node: u64::from(*node) + 1,
@@ -106,14 +106,14 @@ async fn find_others(scene: &Scene<'_>, member: u32) {
             replaces: None,
         };
         if let Err(error) = cluster.add_member(&request).await {
-            return scene.fail(
+            return context.fail(
                 "liveness",
                 format!("the member's new address was rejected: {error}"),
                 *node,
             );
         }
     }
-    let endpoint = &scene.endpoints[member as usize];
+    let endpoint = &context.endpoints[member as usize];
     let moved = cluster
         .status(endpoint)
         .await
@@ -137,22 +137,22 @@ async fn find_others(scene: &Scene<'_>, member: u32) {
         world.restart(*node);
     }
     if let Err(error) = cluster.put(KEY, "without it", Condition::None).await {
-        return scene.fail(
+        return context.fail(
             "liveness",
             format!("the other members cannot make progress: {error}"),
             member,
         );
     }
-    scene.stage.set_members(member, Some(vec![member]));
+    context.shared.set_members(member, Some(vec![member]));
     world.restart(member);
-    let returned = scene.client(&[member], Retry::For(TIMEOUT));
+    let returned = context.client(&[member], Retry::For(TIMEOUT));
     if let Err(error) = returned.get(KEY, None, Consistency::Linearizable).await {
         let message = format!(
             "the member cannot reach the others although the cluster sent it their addresses: {error}"
         );
-        return scene.fail("liveness", message, member);
+        return context.fail("liveness", message, member);
     }
-    if scene.converges(&cluster).await {
+    if context.converges(&cluster).await {
         world.mark("others-found-again");
     }
 }

@@ -1,6 +1,6 @@
 //! `raft-kv` in the full lane: complete nodes and HTTP clients.
 //!
-//! [`stage`] observes every node, [`workload`] has the clients, watchers and compactor, and [`check`] runs the final
+//! [`shared`] observes every node, [`workload`] has the clients, watchers and compactor, and [`check`] runs the final
 //! checks. Some runs add a final phase: single-node recovery ([`force_new_cluster`]), an old data directory ([`foreign`]), or an
 //! outdated member list ([`lists`]).
 
@@ -9,7 +9,7 @@ mod force_new_cluster;
 mod foreign;
 mod lists;
 mod rejoin;
-mod stage;
+mod shared;
 mod workload;
 
 use super::{
@@ -35,7 +35,7 @@ use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
 };
-use stage::{Stage, Watched};
+use shared::{SharedState, Watched};
 use std::{sync::atomic::Ordering, time::Duration};
 use workload::{keep_compacting, run_client, watch};
 
@@ -118,7 +118,7 @@ pub(super) static FULL: FullLane = FullLane {
 };
 
 async fn simulate(world: World, run: Run) -> u64 {
-    let observations = observe(Stage::new(world.clone(), run.black_box), run.mutant).await;
+    let observations = observe(SharedState::new(world.clone(), run.black_box), run.mutant).await;
     if let Err(violation) = observations.check() {
         world.report(violation);
     }
@@ -136,12 +136,12 @@ async fn simulate(world: World, run: Run) -> u64 {
 }
 
 /// Runs the nodes and the clients, and collects what they have seen.
-async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Observations {
-    let world = stage.world.clone();
+async fn observe(shared: SharedState, bug: Option<&'static Planted>) -> Observations {
+    let world = shared.world.clone();
     let nodes = world.plan().nodes;
     let chosen = choose(&world.plan(), bug.and_then(Planted::replica));
     let process = Observed {
-        stage: stage.clone(),
+        shared: shared.clone(),
         lengths: chosen.lengths,
         bug,
     };
@@ -149,28 +149,28 @@ async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Observations {
     let endpoints = endpoints(nodes);
     let clients: Vec<_> = (0..CLIENTS)
         .map(|number| {
-            let stage = stage.clone();
+            let shared = shared.clone();
             let endpoints = endpoints.clone();
             let chosen = chosen.clone();
             world.client(&format!("client-{}", number + 1), move |host| async move {
-                run_client(stage, host, number, endpoints, &chosen).await
+                run_client(shared, host, number, endpoints, &chosen).await
             })
         })
         .collect();
     let watchers: Vec<_> = (0..WATCHERS)
         .map(|number| {
-            let stage = stage.clone();
+            let shared = shared.clone();
             let endpoints = endpoints.clone();
             world.client(&format!("watcher-{}", number + 1), move |host| {
-                watch(stage, host, number, endpoints, chosen.keys)
+                watch(shared, host, number, endpoints, chosen.keys)
             })
         })
         .collect();
     let compactor = {
-        let stage = stage.clone();
+        let shared = shared.clone();
         let endpoints = endpoints.clone();
         world.client("compactor", move |host| {
-            keep_compacting(stage, host, endpoints)
+            keep_compacting(shared, host, endpoints)
         })
     };
     world.until_end().await;
@@ -201,33 +201,36 @@ async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Observations {
     }
     cluster::settle(&world).await;
     let checker = {
-        let stage = stage.clone();
+        let shared = shared.clone();
         let endpoints = endpoints.clone();
         world.client("judge", move |host| async move {
             let results = check::check(
-                stage.clone(),
+                shared.clone(),
                 host.clone(),
                 &endpoints,
                 timeout,
                 chosen.keys,
             )
             .await;
-            let changes = stage.changes();
-            let scene = force_new_cluster::Scene {
-                stage: &stage,
+            let changes = shared.changes();
+            let context = force_new_cluster::PhaseContext {
+                shared: &shared,
                 host: &host,
                 endpoints: &endpoints,
                 election_timeout: timeout,
             };
-            match (force_new_cluster::choose(&stage), foreign::choose(&scene)) {
-                _ if !stage.world.failures().is_empty() => {}
-                (Some(recovery), _) => force_new_cluster::go_on(&scene, recovery).await,
-                (None, Some(returned)) => foreign::go_on(&scene, returned).await,
+            match (
+                force_new_cluster::choose(&shared),
+                foreign::choose(&context),
+            ) {
+                _ if !shared.world.failures().is_empty() => {}
+                (Some(recovery), _) => force_new_cluster::go_on(&context, recovery).await,
+                (None, Some(returned)) => foreign::go_on(&context, returned).await,
                 (None, None) => {
-                    if let Some(member) = rejoin::choose(&scene) {
-                        rejoin::go_on(&scene, member).await;
-                    } else if let Some(old) = lists::choose(&scene) {
-                        lists::go_on(&scene, old).await;
+                    if let Some(member) = rejoin::choose(&context) {
+                        rejoin::go_on(&context, member).await;
+                    } else if let Some(old) = lists::choose(&context) {
+                        lists::go_on(&context, old).await;
                     }
                 }
             }
@@ -280,9 +283,9 @@ fn unserved(history: &[Operation], settled: u64) -> Option<String> {
     })
 }
 
-/// A node whose replica the stage observes.
+/// A node whose replica the shared state observes.
 struct Observed {
-    stage: Stage,
+    shared: SharedState,
     lengths: Lengths,
     bug: Option<&'static Planted>,
 }
@@ -290,15 +293,15 @@ struct Observed {
 impl Process for Observed {
     fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut Hooks) {
         let peers = &mut config.cluster.peers;
-        peers.retain(|peer, _| self.stage.lists_member(node, *peer as u32 - 1));
+        peers.retain(|peer, _| self.shared.lists_member(node, *peer as u32 - 1));
         config.limits.watch_progress = WATCH_PROGRESS;
         hooks.mutant = self.bug.and_then(Planted::replica);
         hooks.kv_mutant = self.bug.and_then(Planted::kv);
-        hooks.observer = Some(self.stage.observer(node));
+        hooks.observer = Some(self.shared.observer(node));
 
         // Small chunks and a small window make a transfer last long enough to overlap with faults. One chunk per
         // one-way delay gives at least 50 KB/s, or 5 MB/s with long values, so the transfer does not outlast the run.
-        let plan = self.stage.world.plan();
+        let plan = self.shared.world.plan();
         let byte_ns = if self.lengths == Lengths::LONG {
             100
         } else {
@@ -320,7 +323,7 @@ impl Process for Observed {
                     ..
                 }),
             ) => {
-                self.stage.world.mark("left-behind");
+                self.shared.world.mark("left-behind");
                 true
             }
             LaunchFailure::Join(
@@ -334,7 +337,7 @@ impl Process for Observed {
     }
 
     fn expects_failure(&self, reason: &str) -> bool {
-        let world = &self.stage.world;
+        let world = &self.shared.world;
         // Data is never rolled back before a run's final phase.
         let is_bug = reason.contains("was committed here") && world.now() < world.horizon();
         let is_left_behind = reason.contains("engine cluster recover") && !is_bug;

@@ -1,6 +1,6 @@
 //! The final phase of some runs: a running member is removed by mistake and added again. It must become a voter again.
 
-use super::force_new_cluster::{KEY, Scene};
+use super::force_new_cluster::{KEY, PhaseContext};
 use holdfast_client::{Condition, Retry, wire::cluster::MemberRequest};
 use holdfast_harness::cluster::{PEER_PORT, name};
 use holdfast_sim::draw::{Domain, SeededRng};
@@ -14,25 +14,25 @@ const ENTITY: u64 = (1 << 37) + 1;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Decides randomly whether a member is removed and added again in this run, and which member.
-pub(super) fn choose(scene: &Scene<'_>) -> Option<u32> {
-    let plan = scene.stage.world.plan();
+pub(super) fn choose(context: &PhaseContext<'_>) -> Option<u32> {
+    let plan = context.shared.world.plan();
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, ENTITY);
     let is_so = rng.chance(SHARE) && plan.nodes > 2;
     is_so.then(|| rng.range(0, u64::from(plan.nodes)) as u32)
 }
 
 /// Removes a member, adds it again, and waits until it is a voter.
-pub(super) async fn go_on(scene: &Scene<'_>, member: u32) {
-    let world = &scene.stage.world;
-    let host = scene.host;
-    scene.stage.look_away();
-    let others: Vec<u32> = (0..scene.endpoints.len() as u32)
+pub(super) async fn go_on(context: &PhaseContext<'_>, member: u32) {
+    let world = &context.shared.world;
+    let host = context.host;
+    context.shared.look_away();
+    let others: Vec<u32> = (0..context.endpoints.len() as u32)
         .filter(|node| *node != member)
         .collect();
-    let cluster = scene.client(&others, Retry::For(scene.bound()));
+    let cluster = context.client(&others, Retry::For(context.bound()));
     let node = u64::from(member) + 1;
     if let Err(error) = cluster.remove_member(node).await {
-        return scene.fail(
+        return context.fail(
             "liveness",
             format!("cannot remove the member: {error}"),
             member,
@@ -54,12 +54,12 @@ pub(super) async fn go_on(scene: &Scene<'_>, member: u32) {
                     return true;
                 }
             }
-            host.sleep(scene.election_timeout).await;
+            host.sleep(context.election_timeout).await;
         }
         false
     };
     if !is_done(None).await {
-        return scene.fail(
+        return context.fail(
             "liveness",
             "the node is still a member after its removal".into(),
             member,
@@ -71,27 +71,27 @@ pub(super) async fn go_on(scene: &Scene<'_>, member: u32) {
         replaces: None,
     };
     if let Err(error) = cluster.add_member(&request).await {
-        return scene.fail(
+        return context.fail(
             "liveness",
             format!("cannot add the member again: {error}"),
             member,
         );
     }
     if !is_done(Some("voter")).await {
-        return scene.fail(
+        return context.fail(
             "liveness",
             "the member is not a voter after being added again".into(),
             member,
         );
     }
     if let Err(error) = cluster.put(KEY, "with all members", Condition::None).await {
-        return scene.fail(
+        return context.fail(
             "liveness",
             format!("the cluster accepts no writes: {error}"),
             member,
         );
     }
-    if scene.converges(&cluster).await {
+    if context.converges(&cluster).await {
         world.mark("member-taken-back");
     }
 }

@@ -6,7 +6,7 @@ use super::{
         settings::Chosen,
         workload::{Generator, Lengths, is_command},
     },
-    ATTEMPT, CLIENTS, Stage, Watched,
+    ATTEMPT, CLIENTS, SharedState, Watched,
 };
 use holdfast_api::ProblemKind;
 use holdfast_client::{Client, ClientConfig, ClientError, Retry, Watch, WatchItem};
@@ -37,26 +37,26 @@ const LONG_VALUES: f64 = 1.0 / 2.0;
 
 /// Makes one call and records its outcome. Returns `None` if it was definitely not executed.
 pub(super) async fn call(
-    stage: &Stage,
+    shared: &SharedState,
     client: &Client,
     by: CompareBy,
     (number, lane): (u32, u32),
     call: Call,
 ) -> Option<Operation> {
-    let world = &stage.world;
+    let world = &shared.world;
     let called = world.now().as_nanos() as u64;
     let is_write = is_command(&call);
     if is_write {
-        stage.write_begins();
+        shared.write_begins();
     }
     let result = execute(client, by, &call).await;
     if is_write {
-        stage.write_ends();
+        shared.write_ends();
     }
     let now = world.now().as_nanos() as u64;
     let returned = match result {
         Ok(response) => {
-            stage.acknowledge(response.revision);
+            shared.acknowledge(response.revision);
             Some((now, response))
         }
         Err(error) if error.is_definite() => {
@@ -110,13 +110,13 @@ fn lengths(chosen: Lengths) -> Lengths {
 
 /// Runs a client. Half of the clients use sessions and retry; the others make one attempt per call.
 pub(super) async fn run_client(
-    stage: Stage,
+    shared: SharedState,
     host: Host,
     number: u32,
     endpoints: Vec<String>,
     chosen: &Chosen,
 ) -> Vec<Operation> {
-    let plan = stage.world.plan();
+    let plan = shared.world.plan();
     let mut generator = Generator::new(plan.seed, number, chosen.keys)
         .with_lengths(lengths(chosen.lengths))
         .with_transactions(chosen.transactions);
@@ -139,8 +139,8 @@ pub(super) async fn run_client(
     let mut history = Vec::new();
     let mut planned = Calls::new(&plan);
     let mut drawn = 0;
-    while !stage.world.is_quiescing() {
-        let now = stage.world.now().as_nanos() as u64;
+    while !shared.world.is_quiescing() {
+        let now = shared.world.now().as_nanos() as u64;
         let mut pause = generator.pause(PAUSE_NS);
         if let Some(next) = planned.take(number) {
             // Still generate the calls that the plan omits, so that the remaining calls are unchanged.
@@ -159,11 +159,11 @@ pub(super) async fn run_client(
         };
         drawn += 1;
         host.sleep(Duration::from_nanos(pause)).await;
-        stage
+        shared
             .world
             .timeline(|_, recording| recording.called(planned_call));
         let request = generator.call();
-        let Some(operation) = call(&stage, &client, by, identity, request).await else {
+        let Some(operation) = call(&shared, &client, by, identity, request).await else {
             continue;
         };
         if let Some((_, response)) = &operation.returned {
@@ -178,7 +178,7 @@ pub(super) async fn run_client(
 /// recent revision, and periodically switch ranges. Each runs until it has received everything that was acknowledged
 /// when the last fault ended.
 pub(super) async fn watch(
-    stage: Stage,
+    shared: SharedState,
     host: Host,
     number: u32,
     endpoints: Vec<String>,
@@ -189,10 +189,10 @@ pub(super) async fn watch(
         ..ClientConfig::new(endpoints)
     };
     let client = Client::new(&host, config);
-    let plan = stage.world.plan();
+    let plan = shared.world.plan();
     let entity = WATCHER + u64::from(number);
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, entity);
-    let end = stage.world.horizon() + Duration::from_nanos(plan.liveness_ns);
+    let end = shared.world.horizon() + Duration::from_nanos(plan.liveness_ns);
     let watches_all = number.is_multiple_of(2);
     let mut watched = Vec::new();
     let mut from = 1;
@@ -201,19 +201,19 @@ pub(super) async fn watch(
         let until = if watches_all {
             end
         } else {
-            (stage.world.now() + Duration::from_nanos(rng.exponential(WATCH_NS))).min(end)
+            (shared.world.now() + Duration::from_nanos(rng.exponential(WATCH_NS))).min(end)
         };
         let current = Watched::new(keys, from);
-        let (current, next) = watch_once(&stage, &host, &client, current, until, end).await;
+        let (current, next) = watch_once(&shared, &host, &client, current, until, end).await;
         watched.push(current);
         match next {
             Next::Over => return watched,
             Next::Elsewhere => {
                 // Start slightly in the past, so that a lagging node can also serve the watch.
                 let back = rng.range(0, 50);
-                from = stage.acknowledged().saturating_sub(back).max(1);
+                from = shared.acknowledged().saturating_sub(back).max(1);
                 if from > 1 {
-                    stage.world.mark("watch-began-later");
+                    shared.world.mark("watch-began-later");
                 }
             }
             Next::From(oldest) => from = oldest,
@@ -238,14 +238,14 @@ enum Next {
 }
 
 async fn watch_once(
-    stage: &Stage,
+    shared: &SharedState,
     host: &Host,
     client: &Client,
     mut watched: Watched,
     until: Duration,
     end: Duration,
 ) -> (Watched, Next) {
-    let world = &stage.world;
+    let world = &shared.world;
     let keys = match &watched.keys {
         Some(keys) => key_range(keys.clone()),
         None => http::everything(),
@@ -255,7 +255,7 @@ async fn watch_once(
     let mut connections = 0;
     loop {
         if world.now() >= world.horizon() {
-            let target_revision = stage.acknowledged_at_horizon();
+            let target_revision = shared.acknowledged_at_horizon();
             if world.is_quiescing() && recorded.complete_before > target_revision {
                 return (watched, Next::Over);
             }
@@ -320,8 +320,8 @@ pub(super) fn record_item(recorded: &mut holdfast_sim::check::kv::Watch, item: W
 }
 
 /// Compacts the history from time to time.
-pub(super) async fn keep_compacting(stage: Stage, host: Host, endpoints: Vec<String>) {
-    let world = &stage.world;
+pub(super) async fn keep_compacting(shared: SharedState, host: Host, endpoints: Vec<String>) {
+    let world = &shared.world;
     let plan = world.plan();
     let lane = plan.nodes + CLIENTS + super::WATCHERS;
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, OPERATOR);
@@ -333,7 +333,7 @@ pub(super) async fn keep_compacting(stage: Stage, host: Host, endpoints: Vec<Str
     while !world.is_quiescing() {
         let pause = rng.exponential(OPERATOR_PAUSE_NS);
         host.sleep(Duration::from_nanos(pause)).await;
-        let result = compact(&stage, &client, lane, rng.magnitude(1, 4_000)).await;
+        let result = compact(&shared, &client, lane, rng.magnitude(1, 4_000)).await;
         if let Err(error) = result
             && error.is_definite()
             && !http::is_passing_moment(&error)
@@ -349,13 +349,13 @@ pub(super) async fn keep_compacting(stage: Stage, host: Host, endpoints: Vec<Str
 
 /// Compacts all but the last `retained` revisions.
 async fn compact(
-    stage: &Stage,
+    shared: &SharedState,
     client: &Client,
     lane: u32,
     retained: u64,
 ) -> Result<(), ClientError> {
-    let revision = stage.acknowledged().saturating_sub(retained).max(1);
-    let world = &stage.world;
+    let revision = shared.acknowledged().saturating_sub(retained).max(1);
+    let world = &shared.world;
     world.note(lane, || format!("compact before rev {revision}"));
     match client.compact(revision).await {
         Ok(_) => {

@@ -72,7 +72,7 @@ pub(super) struct RestClient {
     /// The time up to which the model has the change feed.
     feed_position: u64,
     opened: Vec<accounts::Opening>,
-    sent_transfers: Vec<transfers::Order>,
+    sent_transfers: Vec<transfers::TransferBatch>,
     sent_bookings: Vec<transactions::Booking>,
     /// The accounts whose limits and types must not change, because a late attempt may set them again.
     pinned: BTreeSet<u128>,

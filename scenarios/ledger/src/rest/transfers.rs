@@ -29,7 +29,7 @@ type Results = Vec<CreateResult<S>>;
 
 /// The transfers of one request, as JSON and as records.
 #[derive(Clone)]
-pub(super) struct Order {
+pub(super) struct TransferBatch {
     bodies: Vec<Value>,
     transfers: Vec<Transfer>,
     is_atomic: bool,
@@ -154,7 +154,7 @@ impl RestClient {
 
     /// Executes an order on the model, at the time at which it `created` transfers. Returns its results, and those of a
     /// retry.
-    fn execute(&mut self, order: &Order, created: &[&Value]) -> (Results, Results) {
+    fn execute(&mut self, order: &TransferBatch, created: &[&Value]) -> (Results, Results) {
         let transfers = &order.transfers;
         let time = created.first().and_then(|first| {
             let index = transfers
@@ -197,7 +197,7 @@ impl RestClient {
     }
 
     /// Generates new transfers, or repeats an earlier request.
-    fn order(&self, rng: &mut SeededRng, count: u64) -> Order {
+    fn order(&self, rng: &mut SeededRng, count: u64) -> TransferBatch {
         let earlier = self
             .sent_transfers
             .iter()
@@ -207,7 +207,7 @@ impl RestClient {
             return order.clone();
         }
 
-        let mut order = Order {
+        let mut order = TransferBatch {
             bodies: Vec::new(),
             transfers: Vec::new(),
             is_atomic: count > 1 && rng.chance(0.5),

@@ -30,7 +30,7 @@ pub(super) enum Role {
 
 /// Whether a case has a fault to find.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Nature {
+pub(super) enum CaseKind {
     /// Exactly one target that a checker must report.
     Fault,
     /// Nothing to report, although naive checkers report a false positive.
@@ -43,16 +43,16 @@ pub(super) enum Nature {
 #[derive(Clone, Copy)]
 pub(super) struct Case {
     pub(super) name: &'static str,
-    pub(super) nature: Nature,
+    pub(super) kind: CaseKind,
     /// Whether a client must wait for several seconds, or until its own timeout.
     pub(super) is_slow: bool,
     /// The role of an origin that the case requires.
     pub(super) needs: Option<Role>,
-    pub(super) build: fn(&mut Scene<'_>),
+    pub(super) build: fn(&mut CaseContext<'_>),
 }
 
 /// An origin under construction.
-pub(super) struct Plot {
+pub(super) struct OriginBuilder {
     pub(super) role: Role,
     origin: Origin,
     /// The extra markup for each ordinary page.
@@ -66,7 +66,7 @@ pub(super) struct Plot {
 /// A web under construction.
 pub(super) struct Builder {
     pub(super) rng: ChaCha8Rng,
-    pub(super) plots: Vec<Plot>,
+    pub(super) origin_builders: Vec<OriginBuilder>,
     expected: Truth,
     links: Vec<Link>,
     names: Names,
@@ -102,7 +102,7 @@ impl Builder {
     pub(super) fn new(seed: u64) -> Self {
         Builder {
             rng: ChaCha8Rng::seed_from_u64(seed),
-            plots: Vec::new(),
+            origin_builders: Vec::new(),
             expected: Truth::default(),
             links: Vec::new(),
             names: Names::default(),
@@ -110,7 +110,7 @@ impl Builder {
     }
 
     /// Adds an origin of `pages` ordinary pages.
-    pub(super) fn plot(&mut self, role: Role, authority: &str, pages: usize) -> usize {
+    pub(super) fn origin_index(&mut self, role: Role, authority: &str, pages: usize) -> usize {
         let certificate = match role {
             Role::Tls(certificate) => Some(certificate),
             _ => None,
@@ -142,28 +142,29 @@ impl Builder {
             prefixes: Vec::new(),
             fallback,
         };
-        self.plots.push(Plot {
+        self.origin_builders.push(OriginBuilder {
             role,
             origin,
             inserts: vec![Vec::new(); pages],
             own_pages: Vec::new(),
             sitemap: Vec::new(),
         });
-        let plot = self.plots.len() - 1;
+        let origin_index = self.origin_builders.len() - 1;
         if role == Role::Soft {
             // Use a distinct front page: a site with the same page at every path could be an app that does its own
             // routing.
             let front = "<h1>Welcome</h1><p>Boats for rent, by the hour and by the day, from Easter to October.</p>";
             let front = Reply::html(200, text::small(front));
-            self.serve(plot, "/", front.into());
+            self.serve(origin_index, "/", front.into());
         }
-        plot
+        origin_index
     }
 
     /// Picks a random origin with this role, other than `not`.
     fn some(&mut self, role: Role, not: usize) -> usize {
-        let plots = self.plots.iter().enumerate();
-        let fit = plots.filter(|(i, plot)| plot.role == role && *i != not);
+        let origin_builders = self.origin_builders.iter().enumerate();
+        let fit =
+            origin_builders.filter(|(i, origin_index)| origin_index.role == role && *i != not);
         let fit: Vec<usize> = fit.map(|(i, _)| i).collect();
         assert!(!fit.is_empty(), "the shape has no {role:?}");
         fit[self.rng.random_range(0..fit.len())]
@@ -171,16 +172,18 @@ impl Builder {
 
     /// Returns whether an origin with this role exists.
     pub(super) fn has(&self, role: Role) -> bool {
-        self.plots.iter().any(|plot| plot.role == role)
+        self.origin_builders
+            .iter()
+            .any(|origin_index| origin_index.role == role)
     }
 
     /// Places a case on a random page of an origin.
-    pub(super) fn set(&mut self, plot: usize, case: &Case, number: usize) {
-        let pages = self.plots[plot].inserts.len();
+    pub(super) fn set(&mut self, origin_index: usize, case: &Case, number: usize) {
+        let pages = self.origin_builders[origin_index].inserts.len();
         let page = self.rng.random_range(0..pages);
-        (case.build)(&mut Scene {
+        (case.build)(&mut CaseContext {
             builder: self,
-            plot,
+            origin_index,
             page,
             case: case.name,
             number,
@@ -210,25 +213,29 @@ impl Builder {
 
     /// Generates every origin's ordinary pages, with `links` links each, and returns the model.
     pub(super) fn finish(mut self, links: usize) -> Model {
-        for plot in 0..self.plots.len() {
-            self.write_pages(plot, links);
-            self.write_sitemap(plot);
+        for origin_index in 0..self.origin_builders.len() {
+            self.write_pages(origin_index, links);
+            self.write_sitemap(origin_index);
         }
         Model {
-            origins: self.plots.into_iter().map(|plot| plot.origin).collect(),
+            origins: self
+                .origin_builders
+                .into_iter()
+                .map(|origin_index| origin_index.origin)
+                .collect(),
             expected: self.expected,
             links: self.links,
             names: self.names.texts,
         }
     }
 
-    fn write_pages(&mut self, plot: usize, links: usize) {
-        let pages = self.plots[plot].inserts.len();
+    fn write_pages(&mut self, origin_index: usize, links: usize) {
+        let pages = self.origin_builders[origin_index].inserts.len();
         if pages == 0 {
             return;
         }
         for page in 0..pages {
-            let url = self.url(plot, &page_path(page));
+            let url = self.url(origin_index, &page_path(page));
             let mut head = String::new();
             let mut body = String::new();
             let rng = &mut self.rng;
@@ -259,22 +266,25 @@ impl Builder {
                 *text += &location.markup(&href);
                 text.push('\n');
             }
-            for insert in &self.plots[plot].inserts[page] {
+            for insert in &self.origin_builders[origin_index].inserts[page] {
                 body += insert;
                 body.push('\n');
             }
             let html = text::page(page, &head, &body, &mut self.rng);
             let reply = Reply::html(200, html);
             if page == 0 {
-                self.serve(plot, "/", reply.clone().into());
+                self.serve(origin_index, "/", reply.clone().into());
             }
-            self.serve(plot, &page_path(page), reply.into());
+            self.serve(origin_index, &page_path(page), reply.into());
         }
-        let origin = &mut self.plots[plot];
+        let origin = &mut self.origin_builders[origin_index];
         let all = (0..pages).map(page_path).chain(origin.own_pages.drain(..));
         let paths: Vec<String> = std::iter::once("/".to_string()).chain(all).collect();
-        let urls = paths.iter().map(|path| self.url(plot, path)).collect();
-        self.plots[plot].origin.pages = urls;
+        let urls = paths
+            .iter()
+            .map(|path| self.url(origin_index, path))
+            .collect();
+        self.origin_builders[origin_index].origin.pages = urls;
         for (count, kind, content_type, bytes) in [
             (PICTURES, "png", "image/png", text::PICTURE),
             (SHEETS, "css", "text/css", b"body { margin: 2em }\n"),
@@ -282,13 +292,13 @@ impl Builder {
         ] {
             for i in 0..count {
                 let reply = Reply::of(200, content_type, bytes);
-                self.serve(plot, &format!("/asset/{i}.{kind}"), reply.into());
+                self.serve(origin_index, &format!("/asset/{i}.{kind}"), reply.into());
             }
         }
     }
 
-    fn write_sitemap(&mut self, plot: usize) {
-        let entries = std::mem::take(&mut self.plots[plot].sitemap);
+    fn write_sitemap(&mut self, origin_index: usize) {
+        let entries = std::mem::take(&mut self.origin_builders[origin_index].sitemap);
         if entries.is_empty() {
             return;
         }
@@ -301,41 +311,44 @@ impl Builder {
         }
         xml += "</urlset>\n";
         let reply = Reply::of(200, "application/xml", xml);
-        self.serve(plot, "/sitemap.xml", reply.into());
+        self.serve(origin_index, "/sitemap.xml", reply.into());
     }
 
-    pub(super) fn serve(&mut self, plot: usize, target: &str, behaviour: Behaviour) {
+    pub(super) fn serve(&mut self, origin_index: usize, target: &str, behaviour: Behaviour) {
         // A request target has no fragment and is percent-encoded.
-        let sent =
-            Url::parse(&self.url(plot, target)).expect("the model's targets are well-formed");
+        let sent = Url::parse(&self.url(origin_index, target))
+            .expect("the model's targets are well-formed");
         let sent = match sent.query() {
             Some(query) => format!("{}?{query}", sent.path()),
             None => sent.path().to_string(),
         };
-        let before = self.plots[plot].origin.paths.insert(sent, behaviour);
+        let before = self.origin_builders[origin_index]
+            .origin
+            .paths
+            .insert(sent, behaviour);
         assert!(before.is_none(), "{target} is served twice");
     }
 
     /// Sets the behaviour of all paths under a prefix.
-    pub(super) fn serve_under(&mut self, plot: usize, prefix: &str, behaviour: Behaviour) {
-        let prefixes = &mut self.plots[plot].origin.prefixes;
+    pub(super) fn serve_under(&mut self, origin_index: usize, prefix: &str, behaviour: Behaviour) {
+        let prefixes = &mut self.origin_builders[origin_index].origin.prefixes;
         prefixes.push((prefix.to_string(), behaviour));
     }
 
     /// Returns an origin's politeness rules.
-    pub(super) fn conduct(&mut self, plot: usize) -> &mut Conduct {
-        &mut self.plots[plot].origin.conduct
+    pub(super) fn conduct(&mut self, origin_index: usize) -> &mut Conduct {
+        &mut self.origin_builders[origin_index].origin.conduct
     }
 
-    pub(super) fn url(&self, plot: usize, path: &str) -> String {
-        let base = &self.plots[plot].origin.base;
+    pub(super) fn url(&self, origin_index: usize, path: &str) -> String {
+        let base = &self.origin_builders[origin_index].origin.base;
         format!("{}{}", base.trim_end_matches('/'), path)
     }
 
     /// Returns the origins with this role.
     pub(super) fn of_role(&self, role: Role) -> Vec<usize> {
-        let plots = self.plots.iter().enumerate();
-        let fit = plots.filter(|(_, plot)| plot.role == role);
+        let origin_builders = self.origin_builders.iter().enumerate();
+        let fit = origin_builders.filter(|(_, origin_index)| origin_index.role == role);
         fit.map(|(i, _)| i).collect()
     }
 
@@ -346,17 +359,21 @@ impl Builder {
         for _ in 0..links {
             let from = sites[self.rng.random_range(0..sites.len())];
             let to = sites[self.rng.random_range(0..sites.len())];
-            let open = !self.plots[to].origin.conduct.forbids_all;
+            let open = !self.origin_builders[to].origin.conduct.forbids_all;
             if from == to || !open || !seen.insert((from, to)) {
                 continue;
             }
-            let page = self.rng.random_range(0..self.plots[from].inserts.len());
-            let other = self.rng.random_range(0..self.plots[to].inserts.len());
+            let page = self
+                .rng
+                .random_range(0..self.origin_builders[from].inserts.len());
+            let other = self
+                .rng
+                .random_range(0..self.origin_builders[to].inserts.len());
             let href = self.url(to, &page_path(other));
             let source = self.url(from, &page_path(page));
             let location = LinkLocation::named("a-href");
             self.note(&source, &normal(&href), location, "page", &[Verdict::Alive]);
-            self.plots[from].inserts[page].push(location.markup(&href));
+            self.origin_builders[from].inserts[page].push(location.markup(&href));
         }
     }
 }
@@ -386,15 +403,15 @@ pub fn resolve(url: &str, href: &str) -> String {
 }
 
 /// The location of a case: one ordinary page of one site, plus the case's own paths.
-pub(super) struct Scene<'a> {
+pub(super) struct CaseContext<'a> {
     builder: &'a mut Builder,
-    plot: usize,
+    origin_index: usize,
     page: usize,
     case: &'static str,
     number: usize,
 }
 
-impl Scene<'_> {
+impl CaseContext<'_> {
     /// Returns the name of the case.
     pub(super) fn case(&self) -> &'static str {
         self.case
@@ -412,7 +429,8 @@ impl Scene<'_> {
 
     /// Sets the behaviour of a path on the site.
     pub(super) fn serve(&mut self, path: &str, behaviour: impl Into<Behaviour>) {
-        self.builder.serve(self.plot, path, behaviour.into());
+        self.builder
+            .serve(self.origin_index, path, behaviour.into());
     }
 
     /// Sets the behaviour of a path on another origin, and returns its URL.
@@ -422,20 +440,20 @@ impl Scene<'_> {
         path: &str,
         behaviour: impl Into<Behaviour>,
     ) -> String {
-        let plot = self.builder.some(role, self.plot);
-        self.builder.serve(plot, path, behaviour.into());
-        self.builder.url(plot, path)
+        let origin_index = self.builder.some(role, self.origin_index);
+        self.builder.serve(origin_index, path, behaviour.into());
+        self.builder.url(origin_index, path)
     }
 
     /// Returns the URL of an unserved path on an origin with this role.
     pub(super) fn url_at(&mut self, role: Role, path: &str) -> String {
-        let plot = self.builder.some(role, self.plot);
-        self.builder.url(plot, path)
+        let origin_index = self.builder.some(role, self.origin_index);
+        self.builder.url(origin_index, path)
     }
 
     /// Returns the URL of a path on the site.
     pub(super) fn url(&self, path: &str) -> String {
-        self.builder.url(self.plot, path)
+        self.builder.url(self.origin_index, path)
     }
 
     /// Returns the path of the ordinary page that hosts the case.
@@ -455,14 +473,14 @@ impl Scene<'_> {
         self.expect(&host_page, location, href, verdicts);
     }
 
-    /// Adds a plain `<a>` link; see [`Scene::link`].
+    /// Adds a plain `<a>` link; see [`CaseContext::link`].
     pub(super) fn a(&mut self, href: &str, verdicts: &[Verdict]) {
         self.link(LinkLocation::named("a-href"), href, verdicts);
     }
 
     /// Adds markup to the ordinary page.
     pub(super) fn insert(&mut self, markup: String) {
-        self.builder.plots[self.plot].inserts[self.page].push(markup);
+        self.builder.origin_builders[self.origin_index].inserts[self.page].push(markup);
     }
 
     /// Records a link on the page at `path`, resolved against that page.
@@ -473,7 +491,7 @@ impl Scene<'_> {
         href: &str,
         verdicts: &[Verdict],
     ) {
-        let page = self.builder.url(self.plot, path);
+        let page = self.builder.url(self.origin_index, path);
         let target = resolve(&page, href);
         let case = self.case;
         self.builder.note(&page, &target, location, case, verdicts);
@@ -483,7 +501,7 @@ impl Scene<'_> {
     pub(super) fn own_page(&mut self, path: &str, behaviour: impl Into<Behaviour>) {
         self.serve(path, behaviour);
         self.a(path, &[Verdict::Alive]);
-        self.builder.plots[self.plot]
+        self.builder.origin_builders[self.origin_index]
             .own_pages
             .push(path.to_string());
     }
@@ -496,18 +514,20 @@ impl Scene<'_> {
     /// Lists a URL in the site's sitemap.
     pub(super) fn list_in_sitemap(&mut self, path: &str, verdicts: &[Verdict]) {
         let url = self.url(path);
-        self.builder.plots[self.plot].sitemap.push(url.clone());
+        self.builder.origin_builders[self.origin_index]
+            .sitemap
+            .push(url.clone());
         self.expect("/sitemap.xml", LinkLocation::Sitemap, &url, verdicts);
     }
 
     /// Returns the site's politeness rules.
     pub(super) fn conduct(&mut self) -> &mut Conduct {
-        self.builder.conduct(self.plot)
+        self.builder.conduct(self.origin_index)
     }
 
     /// Sets the behaviour of all paths under a prefix on the site.
     pub(super) fn serve_under(&mut self, prefix: &str, behaviour: impl Into<Behaviour>) {
         self.builder
-            .serve_under(self.plot, prefix, behaviour.into());
+            .serve_under(self.origin_index, prefix, behaviour.into());
     }
 }

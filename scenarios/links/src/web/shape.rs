@@ -2,7 +2,7 @@
 
 use super::{
     Certificate, Model, Web,
-    build::{Builder, Case, Nature, Role},
+    build::{Builder, Case, CaseKind, Role},
     cases::{self, Policy},
 };
 use rand::{Rng, seq::SliceRandom};
@@ -54,7 +54,7 @@ impl StaticShape {
     /// Returns the number of fault kinds, including the slow ones if `slow` is set.
     pub fn kinds(slow: bool) -> usize {
         let all = cases::all().into_iter();
-        let faults = all.filter(|case| case.nature == Nature::Fault && (slow || !case.is_slow));
+        let faults = all.filter(|case| case.kind == CaseKind::Fault && (slow || !case.is_slow));
         faults.count()
     }
 
@@ -79,15 +79,15 @@ impl StaticShape {
 /// Creates the origins of a static site. The site itself is origin 0.
 pub(super) fn lay_out(builder: &mut Builder, shape: &StaticShape, pages: usize) {
     let at = &shape.addresses;
-    let site = builder.plot(Role::Site, &at.site.to_string(), pages);
+    let site = builder.origin_index(Role::Site, &at.site.to_string(), pages);
     cases::set_robots(builder, site, Policy::Strict);
-    builder.plot(Role::Partner, &at.partner.to_string(), 0);
-    builder.plot(Role::Soft, &at.soft.to_string(), 0);
-    builder.plot(Role::Refusing, &at.refusing.to_string(), 0);
+    builder.origin_index(Role::Partner, &at.partner.to_string(), 0);
+    builder.origin_index(Role::Soft, &at.soft.to_string(), 0);
+    builder.origin_index(Role::Refusing, &at.refusing.to_string(), 0);
     // This top-level domain is not delegated. Checkers skip the reserved `.invalid` (RFC 6761) without a lookup.
-    builder.plot(Role::Nowhere, "no-such-host.nowhere", 0);
+    builder.origin_index(Role::Nowhere, "no-such-host.nowhere", 0);
     for (certificate, address) in &at.tls {
-        builder.plot(Role::Tls(*certificate), &address.to_string(), 0);
+        builder.origin_index(Role::Tls(*certificate), &address.to_string(), 0);
     }
 }
 
@@ -110,7 +110,7 @@ impl Web {
         let (mut faults, others): (Vec<Case>, Vec<Case>) = all
             .into_iter()
             .filter(|case| fit(case, &builder))
-            .partition(|case| case.nature == Nature::Fault);
+            .partition(|case| case.kind == CaseKind::Fault);
         faults.shuffle(&mut builder.rng);
         for i in 0..shape.faults {
             match faults.get(i) {
@@ -140,7 +140,7 @@ impl Web {
                 _ => format!("site-{i}.example"),
             };
             let pages = builder.rng.random_range(2..8);
-            let site = builder.plot(Role::Site, &name, pages);
+            let site = builder.origin_index(Role::Site, &name, pages);
             let policy = builder.rng.random_range(0..Policy::MIX.len());
             // Crawls start at the first site.
             let policy = if i == 0 {
@@ -151,10 +151,10 @@ impl Web {
             cases::set_robots(&mut builder, site, policy);
         }
         for i in 0..1 + hosts / 20 {
-            builder.plot(Role::Partner, &format!("partner-{i}.example"), 0);
-            builder.plot(Role::Soft, &format!("soft-{i}.example"), 0);
-            builder.plot(Role::Refusing, &format!("refusing-{i}.example"), 0);
-            builder.plot(Role::Nowhere, &format!("nowhere-{i}.example"), 0);
+            builder.origin_index(Role::Partner, &format!("partner-{i}.example"), 0);
+            builder.origin_index(Role::Soft, &format!("soft-{i}.example"), 0);
+            builder.origin_index(Role::Refusing, &format!("refusing-{i}.example"), 0);
+            builder.origin_index(Role::Nowhere, &format!("nowhere-{i}.example"), 0);
         }
         let all: Vec<Case> = cases::all()
             .into_iter()

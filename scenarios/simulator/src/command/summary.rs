@@ -2,7 +2,7 @@
 
 use crate::{
     Scenario,
-    run::{Figures, Measurement, Request, samples},
+    run::{Measurement, Request, RequestStatistics, samples},
 };
 use holdfast_record::what_if::longest_outage;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,7 +43,7 @@ fn figures(
     is_included: impl Fn(usize) -> bool,
 ) -> String {
     let by_run = Vec::from_iter(runs.iter().map(|run| samples(&run.requests, &is_included)));
-    let figures = Figures::of(by_run.iter().flatten());
+    let figures = RequestStatistics::of(by_run.iter().flatten());
     if figures.requests == 0 {
         return "0 requests".to_owned();
     }

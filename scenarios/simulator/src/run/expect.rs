@@ -1,6 +1,6 @@
 //! Checks `[expect]` against the requests of a run.
 
-use super::{Figures, Request, samples};
+use super::{Request, RequestStatistics, samples};
 use crate::file::{Expect, Scenario, Time};
 use holdfast_record::what_if::{Sample, longest_outage};
 use holdfast_sim::{check::Violation, full::World};
@@ -72,7 +72,7 @@ fn violation(expect: &Expect, samples: &[Sample], end_ns: u64) -> Option<Violati
         return dated(Property::WRITES_RESUME, message, Some(start_ns + limit.0));
     }
 
-    let figures = Figures::of(samples);
+    let figures = RequestStatistics::of(samples);
     let first_error = first_end(&|sample| !sample.is_ok);
     if let Some(limit) = expect
         .availability

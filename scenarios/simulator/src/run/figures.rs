@@ -30,14 +30,14 @@ pub(crate) fn samples(requests: &[Request], is_included: impl Fn(usize) -> bool)
 }
 
 /// The statistics of some requests.
-pub(crate) struct Figures {
+pub(crate) struct RequestStatistics {
     pub requests: usize,
     /// The latencies of those that succeeded, in ascending order.
     latencies: Vec<u64>,
 }
 
-impl Figures {
-    pub fn of<'a>(samples: impl IntoIterator<Item = &'a Sample>) -> Figures {
+impl RequestStatistics {
+    pub fn of<'a>(samples: impl IntoIterator<Item = &'a Sample>) -> RequestStatistics {
         let samples = Vec::from_iter(samples);
         let mut latencies = Vec::from_iter(
             samples
@@ -46,7 +46,7 @@ impl Figures {
                 .map(|sample| sample.latency_ns),
         );
         latencies.sort_unstable();
-        Figures {
+        RequestStatistics {
             requests: samples.len(),
             latencies,
         }

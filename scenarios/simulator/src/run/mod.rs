@@ -6,7 +6,7 @@ mod measured;
 mod script;
 
 pub(crate) use expect::Property;
-pub(crate) use figures::{Figures, Request, samples};
+pub(crate) use figures::{Request, RequestStatistics, samples};
 
 use crate::file::{Load, Scenario};
 use futures_util::future::{LocalBoxFuture, join, join_all};

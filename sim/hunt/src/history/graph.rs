@@ -75,18 +75,21 @@ impl Graph {
         kinds: &[u8],
         within: &BTreeMap<u32, ()>,
     ) -> Option<Vec<(u32, u8)>> {
-        let mut came: BTreeMap<u32, (u32, u8)> = BTreeMap::new();
+        let mut predecessors: BTreeMap<u32, (u32, u8)> = BTreeMap::new();
         let mut waiting = VecDeque::from([from]);
         while let Some(node) = waiting.pop_front() {
             for (next, kind) in self.after(node) {
-                if !kinds.contains(kind) || !within.contains_key(next) || came.contains_key(next) {
+                if !kinds.contains(kind)
+                    || !within.contains_key(next)
+                    || predecessors.contains_key(next)
+                {
                     continue;
                 }
-                came.insert(*next, (node, *kind));
+                predecessors.insert(*next, (node, *kind));
                 if *next == to {
-                    let mut path = vec![came[&to]];
+                    let mut path = vec![predecessors[&to]];
                     while path[path.len() - 1].0 != from {
-                        path.push(came[&path[path.len() - 1].0]);
+                        path.push(predecessors[&path[path.len() - 1].0]);
                     }
                     path.reverse();
                     return Some(path);

@@ -188,13 +188,15 @@ impl Checker<'_> {
                         if self.written.contains_key(key) {
                             continue;
                         }
-                        let mine = own.get(key.as_str()).map_or(&[][..], |mine| &mine[..]);
+                        let own_writes = own
+                            .get(key.as_str())
+                            .map_or(&[][..], |own_writes| &own_writes[..]);
                         if !read
                             .iter()
                             .rev()
-                            .zip(mine.iter().rev())
+                            .zip(own_writes.iter().rev())
                             .all(|(a, b)| a == *b)
-                            || read.len() < mine.len()
+                            || read.len() < own_writes.len()
                         {
                             reason.push(format!(
                                 "transaction does not read its own append: {}",

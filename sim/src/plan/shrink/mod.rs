@@ -17,24 +17,24 @@ const ROUNDS: usize = 4;
 const SHORT: (usize, usize) = (5, 10);
 /// The effort levels tried in turn while a plan is long. Many failures depend on what survives a power cut, or on
 /// packet order. Removing large parts and retrying with other seed offsets then works better than removing small parts.
-const EFFORTS: [Effort; 5] = [
-    Effort {
+const EFFORTS: [Budget; 5] = [
+    Budget {
         schedules: 1,
         parts: 16,
     },
-    Effort {
+    Budget {
         schedules: 6,
         parts: 4,
     },
-    Effort {
+    Budget {
         schedules: 4,
         parts: 24,
     },
-    Effort {
+    Budget {
         schedules: 24,
         parts: 12,
     },
-    Effort {
+    Budget {
         schedules: 2,
         parts: usize::MAX,
     },
@@ -42,7 +42,7 @@ const EFFORTS: [Effort; 5] = [
 /// The number of restarts after each effort level that leaves a plan long.
 const RESTARTS: usize = 4;
 /// The effort of one restart.
-const RESTART_EFFORT: Effort = Effort {
+const RESTART_EFFORT: Budget = Budget {
     schedules: 1,
     parts: 32,
 };
@@ -119,14 +119,14 @@ pub fn shrink_plan(
     shrinker.remove_all_faults();
     shrinker.end_early(SLACK_NS);
     shrinker.simplify_swarm_options(1);
-    for effort in EFFORTS {
+    for budget in EFFORTS {
         // Try the lowest limits, so that few calls are needed if the failure depends on a limit.
         let tight = shrinker.plan.with(|plan| plan.tight = true);
-        shrinker.attempt_with(effort.schedules, vec![tight]);
+        shrinker.attempt_with(budget.schedules, vec![tight]);
         if shrinker.checkpoint.is_none() {
             shrinker.checkpoint = Some((shrinker.plan.clone(), shrinker.failed_at));
         }
-        shrinker.settle(effort);
+        shrinker.settle(budget);
         (0..RESTARTS).for_each(|_| shrinker.restart());
         if !shrinker.is_long() {
             break;
@@ -141,7 +141,7 @@ pub fn shrink_plan(
 
 /// The effort to spend on shrinking.
 #[derive(Clone, Copy)]
-struct Effort {
+struct Budget {
     /// The number of seed offsets tried for each candidate plan.
     schedules: u32,
     /// Maximum number of parts into which a list is split.
@@ -161,15 +161,15 @@ struct Shrinker<'a, 'b> {
 
 impl Shrinker<'_, '_> {
     /// Removes everything that is not needed to reproduce the failure.
-    fn settle(&mut self, effort: Effort) {
+    fn settle(&mut self, budget: Budget) {
         for _ in 0..ROUNDS {
             let before = self.plan.clone();
-            self.leave_out_clients(effort.schedules);
-            self.leave_out_calls(effort);
-            self.leave_out_faults(effort);
-            self.leave_out_nodes(effort.schedules);
+            self.leave_out_clients(budget.schedules);
+            self.leave_out_calls(budget);
+            self.leave_out_faults(budget);
+            self.leave_out_nodes(budget.schedules);
             self.simplify_environment();
-            self.simplify_swarm_options(effort.schedules);
+            self.simplify_swarm_options(budget.schedules);
             self.end_early(SLACK_NS);
             // Tight timing rarely reproduces under other seed offsets, so shorten times last.
             if !self.is_long() {
@@ -299,12 +299,12 @@ impl Shrinker<'_, '_> {
         self.attempt(vec![single_node, fault_free, with_events]);
     }
 
-    fn leave_out_faults(&mut self, effort: Effort) {
+    fn leave_out_faults(&mut self, budget: Budget) {
         let with = |plan: &Plan, faults| plan.with(|plan| plan.faults = faults);
-        self.leave_out(effort, |plan| plan.faults.clone(), with);
+        self.leave_out(budget, |plan| plan.faults.clone(), with);
         let with = |plan: &Plan, events| plan.with(|plan| plan.events = events);
-        self.leave_out(effort, |plan| plan.events.clone(), with);
-        self.merge_faults(effort.schedules);
+        self.leave_out(budget, |plan| plan.events.clone(), with);
+        self.merge_faults(budget.schedules);
     }
 
     /// Replaces simultaneous faults of one kind with one fault that has all their targets.
@@ -331,7 +331,7 @@ impl Shrinker<'_, '_> {
         };
         if clients(&self.plan).len() > 1 {
             self.leave_out(
-                Effort {
+                Budget {
                     schedules,
                     parts: 4,
                 },
@@ -341,21 +341,21 @@ impl Shrinker<'_, '_> {
         }
     }
 
-    fn leave_out_calls(&mut self, effort: Effort) {
+    fn leave_out_calls(&mut self, budget: Budget) {
         let with = |plan: &Plan, calls| plan.with(|plan| plan.calls = Some(calls));
         let calls = |plan: &Plan| plan.calls.clone().unwrap_or_default();
-        self.leave_out(effort, calls, with);
+        self.leave_out(budget, calls, with);
     }
 
     /// Removes as much of a list as possible: first all of it, then halves, quarters and so on.
     fn leave_out<T: Clone>(
         &mut self,
-        effort: Effort,
+        budget: Budget,
         list: impl Fn(&Plan) -> Vec<T>,
         with: impl Fn(&Plan, Vec<T>) -> Plan,
     ) {
         let mut length = list(&self.plan).len();
-        while length > 0 && list(&self.plan).len() / length <= effort.parts {
+        while length > 0 && list(&self.plan).len() / length <= budget.parts {
             let mut at = 0;
             while (self.has_time)() {
                 let all = list(&self.plan);
@@ -376,7 +376,7 @@ impl Shrinker<'_, '_> {
                     break;
                 }
                 // The elements after the removed part have shifted into its position.
-                at += self.attempt_with(effort.schedules, plans).unwrap_or(WIDTH) * length;
+                at += self.attempt_with(budget.schedules, plans).unwrap_or(WIDTH) * length;
             }
             length /= 2;
         }

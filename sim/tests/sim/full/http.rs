@@ -30,13 +30,13 @@ const TLS: u16 = 443;
 
 /// A server's certificate and key, and the root to trust, as PEM texts. Their keys are drawn from the run's seed.
 #[derive(Clone)]
-struct Papers {
+struct Certificates {
     root: String,
     chain: String,
     key: String,
 }
 
-fn papers() -> Papers {
+fn certificates() -> Certificates {
     let root_key = KeyPair::generate().expect("a key");
     let mut root = CertificateParams::new(Vec::new()).expect("no names");
     root.distinguished_name
@@ -47,7 +47,7 @@ fn papers() -> Papers {
     let params = CertificateParams::new(vec![name(0)]).expect("a good name");
     let issuer = Issuer::from_params(&root, &root_key);
     let chain = params.signed_by(&key, &issuer).expect("a certificate");
-    Papers {
+    Certificates {
         root: certificate.pem(),
         chain: chain.pem(),
         key: key.serialize_pem(),
@@ -92,8 +92,8 @@ async fn speak(host: Host, stream: impl AsyncRead + AsyncWrite + Unpin, is_http2
     };
 }
 
-async fn listen(host: Host, port: u16, papers: Papers) {
-    let acceptor = tls::server(&host, &papers.chain, &papers.key).expect("good papers");
+async fn listen(host: Host, port: u16, certificates: Certificates) {
+    let acceptor = tls::server(&host, &certificates.chain, &certificates.key).expect("good papers");
     let acceptor = TlsAcceptor::from(acceptor);
     let any = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port);
     let mut listener = host.network.listen(any).await.expect("the port is free");
@@ -116,14 +116,14 @@ async fn listen(host: Host, port: u16, papers: Papers) {
 }
 
 /// Node 0: everything on its three ports.
-fn server(world: &World, papers: &Papers) {
-    let papers = papers.clone();
+fn server(world: &World, certificates: &Certificates) {
+    let certificates = certificates.clone();
     let number = world.machine(&name(0), move |host| {
-        let papers = papers.clone();
+        let certificates = certificates.clone();
         async move {
             let ports = [HTTP1, HTTP2, TLS];
             let listeners = ports.map(|port| {
-                let listener = listen(host.clone(), port, papers.clone());
+                let listener = listen(host.clone(), port, certificates.clone());
                 host.spawn("listener", listener)
             });
             for listener in listeners {
@@ -148,9 +148,9 @@ fn config() -> ClientConfig {
     }
 }
 
-fn client(host: &Host, papers: &Papers, plain: Plain) -> Client {
+fn client(host: &Host, certificates: &Certificates, plain: Plain) -> Client {
     let config = ClientConfig { plain, ..config() };
-    Client::new(host, config, &Roots::Pem(papers.root.clone())).expect("good settings")
+    Client::new(host, config, &Roots::Pem(certificates.root.clone())).expect("good settings")
 }
 
 fn url(port: u16, path: &str) -> Url {
@@ -173,7 +173,7 @@ async fn get(client: &Client, url: Url) -> Result<Bytes, FetchError> {
 
 /// What a storm came to.
 #[derive(Debug)]
-struct Weather {
+struct StormOutcome {
     /// Answers that were right, by port.
     right: [u32; 3],
     /// Failures, by name.
@@ -183,15 +183,15 @@ struct Weather {
 }
 
 /// Requests of all kinds on a bad network, while the server is killed, loses power and is cut off.
-fn storm(seed: u64) -> Ended<Weather> {
+fn storm(seed: u64) -> Ended<StormOutcome> {
     simulate(rough(seed), move |world| async move {
-        let papers = papers();
-        server(&world, &papers);
+        let certificates = certificates();
+        server(&world, &certificates);
         idle(&world, 1);
         let host = world.host(1);
         let (send, mut receive) = tokio::sync::mpsc::unbounded_channel();
         for (index, port) in [HTTP1, HTTP2, TLS].into_iter().enumerate() {
-            let client = client(&host, &papers, plain(port));
+            let client = client(&host, &certificates, plain(port));
             for requester in 0..3 {
                 let host = host.clone();
                 let client = client.clone();
@@ -238,7 +238,7 @@ fn storm(seed: u64) -> Ended<Weather> {
                 }
             }
         });
-        let mut weather = Weather {
+        let mut storm_outcome = StormOutcome {
             right: [0; 3],
             failed: Default::default(),
             outcome_hash: 0,
@@ -246,16 +246,16 @@ fn storm(seed: u64) -> Ended<Weather> {
         while let Some((index, outcome, at)) = receive.recv().await {
             let line = format!(
                 "{} {index} {outcome:?} {}",
-                weather.outcome_hash,
+                storm_outcome.outcome_hash,
                 at.as_nanos()
             );
-            weather.outcome_hash = bytes_hash(line.as_bytes());
+            storm_outcome.outcome_hash = bytes_hash(line.as_bytes());
             match outcome {
-                Ok(()) => weather.right[index] += 1,
-                Err(name) => *weather.failed.entry(name).or_default() += 1,
+                Ok(()) => storm_outcome.right[index] += 1,
+                Err(name) => *storm_outcome.failed.entry(name).or_default() += 1,
             }
         }
-        weather
+        storm_outcome
     })
 }
 
@@ -264,9 +264,9 @@ fn storm(seed: u64) -> Ended<Weather> {
 #[ignore = "a child of equal_in_two_processes"]
 fn child() {
     let ended = storm(processes::seed());
-    let weather = ended.output.expect("it ends");
+    let storm_outcome = ended.output.expect("it ends");
     processes::report_outcome(&format!(
-        "{:016x} {:?} {weather:?}",
+        "{:016x} {:?} {storm_outcome:?}",
         ended.trace_hash, ended.counts
     ));
 }
@@ -281,11 +281,11 @@ fn the_storm_strikes_and_is_outlived() {
     let mut failed = std::collections::BTreeMap::new();
     for seed in 10..14 {
         let ended = storm(seed);
-        let weather = ended.output.expect("it ends");
-        for (port, right) in weather.right.iter().enumerate() {
-            assert!(*right > 20, "port {port}, seed {seed}: {weather:?}");
+        let storm_outcome = ended.output.expect("it ends");
+        for (port, right) in storm_outcome.right.iter().enumerate() {
+            assert!(*right > 20, "port {port}, seed {seed}: {storm_outcome:?}");
         }
-        for (name, count) in weather.failed {
+        for (name, count) in storm_outcome.failed {
             *failed.entry(name).or_insert(0) += count;
         }
     }
@@ -298,8 +298,8 @@ fn the_storm_strikes_and_is_outlived() {
 fn keys_are_drawn_from_the_seed() {
     let texts = |seed| {
         simulate(quiet_settings(seed), |_| async move {
-            let papers = papers();
-            (papers.root, papers.key)
+            let certificates = certificates();
+            (certificates.root, certificates.key)
         })
         .output
     };
@@ -347,10 +347,10 @@ fn every_process_generates_its_own_keys() {
 #[test]
 fn certificates_are_checked_by_the_machines_clock() {
     simulate(quiet_settings(1), |world| async move {
-        let papers = papers();
-        server(&world, &papers);
+        let certificates = certificates();
+        server(&world, &certificates);
         idle(&world, 1);
-        let client = client(&world.host(1), &papers, Plain::Http1);
+        let client = client(&world.host(1), &certificates, Plain::Http1);
         assert_eq!(
             get(&client, url(TLS, "/7")).await.expect("trusted")[..],
             [7; 7]
@@ -361,11 +361,11 @@ fn certificates_are_checked_by_the_machines_clock() {
 /// How long a request takes to fail when the server is cut off at `cut` (from the start of the run).
 fn cut_off(port: u16, warm: bool, expected: Stage, after: Duration) {
     simulate(quiet_settings(1), move |world| async move {
-        let papers = papers();
-        server(&world, &papers);
+        let certificates = certificates();
+        server(&world, &certificates);
         idle(&world, 1);
         let host = world.host(1);
-        let client = client(&host, &papers, plain(port));
+        let client = client(&host, &certificates, plain(port));
         if warm {
             get(&client, url(port, "/7")).await.expect("an answer");
         }
@@ -404,8 +404,8 @@ fn a_partition_ends_in_the_timeout_of_its_stage() {
 #[test]
 fn politeness_is_exact_to_the_nanosecond_of_the_machines_clock() {
     simulate(quiet_settings(1), |world| async move {
-        let papers = papers();
-        server(&world, &papers);
+        let certificates = certificates();
+        server(&world, &certificates);
         idle(&world, 1);
         let host = world.host(1);
         let config = ClientConfig {
@@ -429,8 +429,8 @@ fn politeness_is_exact_to_the_nanosecond_of_the_machines_clock() {
 fn each_gap_between_requests_is_respected_also_after_a_late_one() {
     const GAP: Duration = Duration::from_millis(80);
     let ended = simulate(quiet_settings(1), |world| async move {
-        let papers = papers();
-        server(&world, &papers);
+        let certificates = certificates();
+        server(&world, &certificates);
         idle(&world, 1);
         let host = world.host(1);
         let config = ClientConfig {

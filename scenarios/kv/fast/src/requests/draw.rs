@@ -30,11 +30,11 @@ const KEYS: [&[u8]; 10] = [
 /// Short values, few enough that comparisons often match.
 const VALUES: [&[u8]; 5] = [b"", b"x", b"y", b"xy", b"\0"];
 /// The entity of [`Domain::Workload`] used to generate the request mix.
-const TASTE: u64 = 1 << 45;
+const MIX: u64 = 1 << 45;
 
 /// The request mix of one seed.
 #[derive(Clone)]
-pub(super) struct Taste {
+pub(super) struct RequestMix {
     /// The number of [`KEYS`] in use.
     keys: usize,
     /// The request kinds, each repeated according to its weight.
@@ -55,9 +55,9 @@ enum Kind {
     Watch,
 }
 
-impl Taste {
+impl RequestMix {
     pub fn new(plan: &FaultPlan, chosen: &Chosen) -> Self {
-        let mut rng = SeededRng::new(plan.seed, Domain::Workload, TASTE);
+        let mut rng = SeededRng::new(plan.seed, Domain::Workload, MIX);
         // Each client must write and read after the last fault.
         let mut kinds = [Kind::Put, Kind::Range].repeat(8);
         kinds.push(Kind::Compact);
@@ -72,7 +72,7 @@ impl Taste {
                 2 * MAX_CACHED_OUTCOME,
             ];
         }
-        Taste {
+        RequestMix {
             keys: rng.range(2, KEYS.len() as u64 + 1) as usize,
             kinds,
             long: 2.0 * chosen.lengths.share,
@@ -82,23 +82,23 @@ impl Taste {
 }
 
 /// Generates one request. It has its own random stream, so omitting the request does not change any other.
-pub(super) struct Drawer<'a> {
-    taste: &'a Taste,
+pub(super) struct RequestGenerator<'a> {
+    mix: &'a RequestMix,
     at: Position,
     rng: SeededRng,
 }
 
-impl<'a> Drawer<'a> {
-    pub fn new(taste: &'a Taste, at: Position, seed: u64) -> Self {
-        Drawer {
-            taste,
+impl<'a> RequestGenerator<'a> {
+    pub fn new(mix: &'a RequestMix, at: Position, seed: u64) -> Self {
+        RequestGenerator {
+            mix,
             at,
             rng: SeededRng::new(seed, Domain::Workload, 0),
         }
     }
 
     pub fn request(&mut self) -> Request {
-        let command = match *self.rng.pick(&self.taste.kinds) {
+        let command = match *self.rng.pick(&self.mix.kinds) {
             Kind::Put => KvCommand::Put(self.put()),
             Kind::Delete => KvCommand::Delete(self.delete()),
             Kind::Compact => KvCommand::Compact {
@@ -139,15 +139,15 @@ impl<'a> Drawer<'a> {
         if self.rng.chance(0.01) {
             Bytes::new()
         } else {
-            Bytes::from_static(self.rng.pick::<&[u8]>(&KEYS[..self.taste.keys]))
+            Bytes::from_static(self.rng.pick::<&[u8]>(&KEYS[..self.mix.keys]))
         }
     }
 
     fn value(&mut self) -> Bytes {
         // Always generate both, so that a plan with only short values has otherwise identical requests.
         let short = Bytes::from_static(self.rng.pick::<&[u8]>(&VALUES));
-        let length = self.rng.pick(&self.taste.edges) + 2 - self.rng.magnitude(1, 100) as usize;
-        if self.rng.unit() < self.taste.long {
+        let length = self.rng.pick(&self.mix.edges) + 2 - self.rng.magnitude(1, 100) as usize;
+        if self.rng.unit() < self.mix.long {
             vec![length as u8; length].into()
         } else {
             short

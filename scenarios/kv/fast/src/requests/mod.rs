@@ -9,7 +9,7 @@ mod words;
 
 use super::{settings::Chosen, workload};
 use bytes::Bytes;
-use draw::{Drawer, Taste};
+use draw::{RequestGenerator, RequestMix};
 use holdfast_kv_core::{
     Events, KeyRange, Kv, KvCommand, KvError, KvOutcome, RangeLimits, RangeResult,
     model::{Model, agree, in_range, limited},
@@ -69,7 +69,7 @@ struct Client {
 /// The workload.
 #[derive(Clone)]
 pub struct Requests {
-    taste: Taste,
+    mix: RequestMix,
     clients: Vec<Client>,
     mean_pause: u64,
     model: Model,
@@ -92,7 +92,7 @@ impl Requests {
             }
         };
         Requests {
-            taste: Taste::new(plan, chosen),
+            mix: RequestMix::new(plan, chosen),
             clients: (0..chosen.clients).map(client).collect(),
             mean_pause,
             model: Model::default(),
@@ -214,7 +214,7 @@ impl Workload for Requests {
         let at = self.position();
         let client = &mut self.clients[client as usize];
         client.called_after = self.log.len();
-        let request = Drawer::new(&self.taste, at, client.rng.bits()).request();
+        let request = RequestGenerator::new(&self.mix, at, client.rng.bits()).request();
         if let Request::Command(command) = &request {
             *self.open.entry(command.clone()).or_default() += 1;
         }

@@ -1,6 +1,6 @@
 //! Cases for extracting links from documents.
 
-use super::{Case, Scene, fault, healthy, open};
+use super::{Case, CaseContext, fault, healthy, open};
 use crate::web::{
     LinkLocation, Verdict,
     response::{Behaviour, Body, Reply},
@@ -231,7 +231,7 @@ pub(super) const CASES: [Case; 36] = [
 ];
 
 /// Serves `body` as a separate page, with `{}` replaced by a broken link.
-fn in_own_page(s: &mut Scene<'_>, body: &str) {
+fn in_own_page(s: &mut CaseContext<'_>, body: &str) {
     let page = s.path(".html");
     let missing = s.path("/missing.html");
     s.own_html(&page, &body.replace("{}", &missing));
@@ -239,19 +239,19 @@ fn in_own_page(s: &mut Scene<'_>, body: &str) {
 }
 
 /// Serves `css` as a style sheet, with `{}` replaced by a broken link.
-fn in_sheet(s: &mut Scene<'_>, css: &str) {
+fn in_sheet(s: &mut CaseContext<'_>, css: &str) {
     let sheet = s.path(".css");
     let missing = s.path("/missing.css");
     serve_sheet(s, &sheet, &css.replace("{}", &missing));
     s.expect(&sheet, LinkLocation::Sheet, &missing, &[Dead]);
 }
 
-fn serve_sheet(s: &mut Scene<'_>, path: &str, css: &str) {
+fn serve_sheet(s: &mut CaseContext<'_>, path: &str, css: &str) {
     s.serve(path, Reply::of(200, "text/css", css.to_string()));
     s.link(LinkLocation::named("link-stylesheet"), path, &[Alive]);
 }
 
-fn page_with_missing(s: &Scene<'_>) -> (String, String, String) {
+fn page_with_missing(s: &CaseContext<'_>) -> (String, String, String) {
     let page = s.path(".html");
     let missing = s.path("/missing.html");
     let html = text::small(&format!("<p><a href=\"{missing}\">not there</a>"));
@@ -259,7 +259,7 @@ fn page_with_missing(s: &Scene<'_>) -> (String, String, String) {
 }
 
 /// Serves a page in a content coding to clients that accept it.
-fn coded(s: &mut Scene<'_>, coding: &'static str, encode: fn(&[u8]) -> Vec<u8>) {
+fn coded(s: &mut CaseContext<'_>, coding: &'static str, encode: fn(&[u8]) -> Vec<u8>) {
     let (page, html, missing) = page_with_missing(s);
     let encoded = Reply::html(200, encode(html.as_bytes()))
         .with("content-encoding", coding)
@@ -275,14 +275,14 @@ fn coded(s: &mut Scene<'_>, coding: &'static str, encode: fn(&[u8]) -> Vec<u8>) 
     s.expect(&page, LinkLocation::OwnPage, &missing, &[Dead]);
 }
 
-fn alive(s: &mut Scene<'_>, reply: Reply) {
+fn alive(s: &mut CaseContext<'_>, reply: Reply) {
     let path = s.path("");
     s.serve(&path, reply);
     s.a(&path, &[Alive]);
 }
 
 /// Serves an unreadable document, which a checker may report as either alive or dead.
-fn maybe(s: &mut Scene<'_>, reply: Reply) {
+fn maybe(s: &mut CaseContext<'_>, reply: Reply) {
     let path = s.path("");
     s.serve(&path, reply);
     s.a(&path, &[Alive, Dead]);

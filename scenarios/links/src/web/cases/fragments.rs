@@ -1,6 +1,6 @@
 //! Cases for URL fragments.
 
-use super::{Case, Role, Scene, fault, healthy, open};
+use super::{Case, CaseContext, Role, fault, healthy, open};
 use crate::web::{Verdict, response::Reply, text};
 
 use Verdict::{Alive, FragmentMissing};
@@ -82,14 +82,14 @@ pub(super) const CASES: [Case; 25] = [
 ];
 
 /// Links to a fragment of a separate document.
-fn named(s: &mut Scene<'_>, fragment: &str, verdicts: &[Verdict]) {
+fn named(s: &mut CaseContext<'_>, fragment: &str, verdicts: &[Verdict]) {
     let path = s.path(".html");
     s.own_html(&path, DOCUMENT);
     s.a(&format!("{path}{fragment}"), verdicts);
 }
 
 /// Links to a fragment through a redirect, which inherits the fragment (RFC 9110, §10.2.2).
-fn redirected(s: &mut Scene<'_>, fragment: &str, verdicts: &[Verdict]) {
+fn redirected(s: &mut CaseContext<'_>, fragment: &str, verdicts: &[Verdict]) {
     let path = s.path("");
     let end = s.path(".html");
     s.serve(&path, Reply::redirect(302, &end));

@@ -1,6 +1,6 @@
 //! Cases with a broken link in every location that can hold a link, and in locations that only appear to.
 
-use super::{Case, Nature, Scene};
+use super::{Case, CaseContext, CaseKind};
 use crate::web::{
     Verdict,
     location::{DECOYS, LINK_LOCATIONS, LinkLocation, fill},
@@ -10,14 +10,14 @@ use crate::web::{
 pub(super) fn cases() -> Vec<Case> {
     let location_cases = LINK_LOCATIONS.iter().map(|(name, _)| Case {
         name,
-        nature: Nature::Fault,
+        kind: CaseKind::Fault,
         is_slow: false,
         needs: None,
         build: in_place,
     });
     let decoys = DECOYS.iter().map(|(name, _)| Case {
         name,
-        nature: Nature::Fine,
+        kind: CaseKind::Fine,
         is_slow: false,
         needs: None,
         build: as_decoy,
@@ -25,13 +25,13 @@ pub(super) fn cases() -> Vec<Case> {
     location_cases.chain(decoys).collect()
 }
 
-fn in_place(s: &mut Scene<'_>) {
+fn in_place(s: &mut CaseContext<'_>) {
     let href = s.path("");
     let location = LinkLocation::named(s.case());
     s.link(location, &href, &[Verdict::Dead]);
 }
 
-fn as_decoy(s: &mut Scene<'_>) {
+fn as_decoy(s: &mut CaseContext<'_>) {
     let href = s.path("");
     let mut decoys = DECOYS.iter();
     let (_, template) = decoys

@@ -10,28 +10,28 @@ mod urls;
 
 pub(super) use robots::{Policy, set as set_robots};
 
-use super::build::{Case, Nature, Role, Scene};
+use super::build::{Case, CaseContext, CaseKind, Role};
 
-const fn case(name: &'static str, nature: Nature, build: fn(&mut Scene<'_>)) -> Case {
+const fn case(name: &'static str, kind: CaseKind, build: fn(&mut CaseContext<'_>)) -> Case {
     Case {
         name,
-        nature,
+        kind,
         is_slow: false,
         needs: None,
         build,
     }
 }
 
-const fn fault(name: &'static str, build: fn(&mut Scene<'_>)) -> Case {
-    case(name, Nature::Fault, build)
+const fn fault(name: &'static str, build: fn(&mut CaseContext<'_>)) -> Case {
+    case(name, CaseKind::Fault, build)
 }
 
-const fn healthy(name: &'static str, build: fn(&mut Scene<'_>)) -> Case {
-    case(name, Nature::Fine, build)
+const fn healthy(name: &'static str, build: fn(&mut CaseContext<'_>)) -> Case {
+    case(name, CaseKind::Fine, build)
 }
 
-const fn open(name: &'static str, build: fn(&mut Scene<'_>)) -> Case {
-    case(name, Nature::Open, build)
+const fn open(name: &'static str, build: fn(&mut CaseContext<'_>)) -> Case {
+    case(name, CaseKind::Open, build)
 }
 
 impl Case {
@@ -83,7 +83,7 @@ mod tests {
             crate::web::shape::lay_out(&mut builder, &StaticShape::for_tests(), 3);
             builder.set(0, &case, 0);
             let web = Web::from(builder.finish(8));
-            let expected = usize::from(case.nature == Nature::Fault);
+            let expected = usize::from(case.kind == CaseKind::Fault);
             let ground_truth = web.truth();
             assert_eq!(ground_truth.faults(), expected, "{}", case.name);
             let of_case = |e: &&crate::web::Expectation| e.case == case.name;
@@ -91,7 +91,7 @@ mod tests {
                 .iter()
                 .filter(of_case)
                 .any(|e| !e.is_fine() && !e.is_fault());
-            assert_eq!(open, case.nature == Nature::Open, "{}", case.name);
+            assert_eq!(open, case.kind == CaseKind::Open, "{}", case.name);
         }
     }
 }

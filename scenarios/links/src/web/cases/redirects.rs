@@ -1,6 +1,6 @@
 //! Cases for redirects.
 
-use super::{Case, Role, Scene, fault, healthy, open, responses::ok};
+use super::{Case, CaseContext, Role, fault, healthy, open, responses::ok};
 use crate::web::{
     Verdict,
     response::{Behaviour, Reply},
@@ -192,7 +192,7 @@ pub(super) const CASES: [Case; 33] = [
     }),
 ];
 
-fn to(s: &mut Scene<'_>, status: u16, verdicts: &[Verdict]) {
+fn to(s: &mut CaseContext<'_>, status: u16, verdicts: &[Verdict]) {
     let path = s.path("");
     let end = s.path("/end");
     s.serve(&path, Reply::redirect(status, &end));
@@ -200,15 +200,15 @@ fn to(s: &mut Scene<'_>, status: u16, verdicts: &[Verdict]) {
     s.a(&path, verdicts);
 }
 
-fn to_missing(s: &mut Scene<'_>, status: u16) {
+fn to_missing(s: &mut CaseContext<'_>, status: u16) {
     let path = s.path("");
     let end = s.path("/end");
     s.serve(&path, Reply::redirect(status, &end));
     s.a(&path, &[Dead]);
 }
 
-fn chain(s: &mut Scene<'_>, length: usize, status: u16, verdicts: &[Verdict]) {
-    let step = |s: &Scene<'_>, i: usize| s.path(&format!("/{i}"));
+fn chain(s: &mut CaseContext<'_>, length: usize, status: u16, verdicts: &[Verdict]) {
+    let step = |s: &CaseContext<'_>, i: usize| s.path(&format!("/{i}"));
     for i in 0..length {
         let from = step(s, i);
         let to = step(s, i + 1);

@@ -1,6 +1,6 @@
 //! Cases for server responses.
 
-use super::{Case, Role, Scene, fault, healthy, open};
+use super::{Case, CaseContext, Role, fault, healthy, open};
 use crate::web::{
     Certificate, Verdict,
     response::{Behaviour, Body, Fault, Reaction, Reply},
@@ -198,33 +198,33 @@ fn raw(bytes: &'static [u8]) -> Fault {
     Fault::Raw(Bytes::from_static(bytes))
 }
 
-fn serve(s: &mut Scene<'_>, behaviour: Behaviour, verdicts: &[Verdict]) {
+fn serve(s: &mut CaseContext<'_>, behaviour: Behaviour, verdicts: &[Verdict]) {
     let path = s.path("");
     s.serve(&path, behaviour);
     s.a(&path, verdicts);
 }
 
-fn always(s: &mut Scene<'_>, reaction: impl Into<Reaction>, verdicts: &[Verdict]) {
+fn always(s: &mut CaseContext<'_>, reaction: impl Into<Reaction>, verdicts: &[Verdict]) {
     serve(s, Behaviour::Always(reaction.into()), verdicts);
 }
 
-fn in_turn(s: &mut Scene<'_>, first: Vec<Reaction>, verdicts: &[Verdict]) {
+fn in_turn(s: &mut CaseContext<'_>, first: Vec<Reaction>, verdicts: &[Verdict]) {
     let then = ok().into();
     serve(s, Behaviour::InTurn { first, then }, verdicts);
 }
 
-fn broken_head(s: &mut Scene<'_>, head: Reaction) {
+fn broken_head(s: &mut CaseContext<'_>, head: Reaction) {
     let other = ok().into();
     serve(s, Behaviour::ByMethod { head, other }, &[Alive]);
 }
 
-fn elsewhere(s: &mut Scene<'_>, role: Role, verdicts: &[Verdict]) {
+fn elsewhere(s: &mut CaseContext<'_>, role: Role, verdicts: &[Verdict]) {
     let path = s.path("");
     let url = s.url_at(role, &path);
     s.a(&url, verdicts);
 }
 
-fn tls(s: &mut Scene<'_>, certificate: Certificate) {
+fn tls(s: &mut CaseContext<'_>, certificate: Certificate) {
     let path = s.path("");
     let url = s.serve_at(Role::Tls(certificate), &path, ok());
     s.a(&url, &[TlsProblem]);

@@ -1,6 +1,6 @@
 //! Cases for robots.txt (RFC 9309) and crawler traps.
 
-use super::{Case, Scene, healthy};
+use super::{Case, CaseContext, healthy};
 use crate::web::{
     Verdict,
     build::Builder,
@@ -33,7 +33,7 @@ pub(super) const CASES: [Case; 4] = [
 const TRAP_REQUESTS: usize = 500;
 
 /// Adds an endless URL space, of which a crawler may fetch a limited part.
-fn trap(s: &mut Scene<'_>, trap: Trap, name: &str, begin: &str) {
+fn trap(s: &mut CaseContext<'_>, trap: Trap, name: &str, begin: &str) {
     let prefix = format!("/trap/{name}-{}", s.number());
     s.serve_under(&prefix, Behaviour::Trap(trap));
     s.conduct().traps.push((prefix.clone(), TRAP_REQUESTS));
@@ -42,7 +42,7 @@ fn trap(s: &mut Scene<'_>, trap: Trap, name: &str, begin: &str) {
 }
 
 /// Returns the expected verdict for an existing target, depending on whether robots.txt allows it.
-fn verdict(s: &mut Scene<'_>, path: &str) -> Verdict {
+fn verdict(s: &mut CaseContext<'_>, path: &str) -> Verdict {
     if s.conduct().forbids(path) {
         Excluded
     } else {
@@ -114,9 +114,9 @@ const RULES: &str = "# Rules for everyone\nUser-agent: *\nDisallow: /private/\nA
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Adds a site's robots.txt and records its rules. Must be called before cases are placed.
-pub(in crate::web) fn set(builder: &mut Builder, plot: usize, policy: Policy) {
+pub(in crate::web) fn set(builder: &mut Builder, origin_index: usize, policy: Policy) {
     let plain = |text: String| Behaviour::from(Reply::of(200, "text/plain; charset=utf-8", text));
-    let sitemap = format!("Sitemap: {}\n", builder.url(plot, "/sitemap.xml"));
+    let sitemap = format!("Sitemap: {}\n", builder.url(origin_index, "/sitemap.xml"));
     let behaviour = match policy {
         Policy::Strict => plain(format!("{RULES}Disallow: /trap/\n\n{sitemap}")),
         Policy::Private => plain(format!("{RULES}\n{sitemap}")),
@@ -129,7 +129,7 @@ pub(in crate::web) fn set(builder: &mut Builder, plot: usize, policy: Policy) {
         }
         Policy::Redirected => {
             builder.serve(
-                plot,
+                origin_index,
                 "/robots-are-here",
                 plain(format!("{RULES}\n{sitemap}")),
             );
@@ -151,8 +151,8 @@ pub(in crate::web) fn set(builder: &mut Builder, plot: usize, policy: Policy) {
         Policy::Unavailable => Reply::empty(503).into(),
         Policy::Broken => Fault::Drop.into(),
     };
-    builder.serve(plot, "/robots.txt", behaviour);
-    let conduct = builder.conduct(plot);
+    builder.serve(origin_index, "/robots.txt", behaviour);
+    let conduct = builder.conduct(origin_index);
     conduct.forbids_all = policy.forbids_all();
     if policy.keeps_private() {
         conduct.forbidden.push("/private/".into());

@@ -1,6 +1,6 @@
 //! Cases for URL syntax.
 
-use super::{Case, Role, Scene, fault, healthy, responses::ok};
+use super::{Case, CaseContext, Role, fault, healthy, responses::ok};
 use crate::web::Verdict;
 
 use Verdict::{Alive, Dead, InvalidUrl, Unverifiable};
@@ -104,12 +104,12 @@ pub(super) const CASES: [Case; 27] = [
 ];
 
 /// Links to a URL that cannot be parsed.
-fn unwritten(s: &mut Scene<'_>, template: &str) {
+fn unwritten(s: &mut CaseContext<'_>, template: &str) {
     let url = template.replace("{}", &s.number().to_string());
     s.a(&url, &[InvalidUrl]);
 }
 
-fn unverifiable(s: &mut Scene<'_>, template: &str) {
+fn unverifiable(s: &mut CaseContext<'_>, template: &str) {
     let url = template.replace("{}", &s.number().to_string());
     s.a(&url, &[Unverifiable]);
 }

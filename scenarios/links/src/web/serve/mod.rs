@@ -15,7 +15,7 @@ pub use tls::{Authorities, TlsError};
 
 use super::{
     Web,
-    response::{Body, Fault, Reaction, Reply, Request as Question},
+    response::{Body, Fault, Reaction, Reply, Request as WebRequest},
 };
 use body::Sending;
 use bytes::Bytes;
@@ -310,13 +310,13 @@ impl Site {
         let Some(origin) = origin else {
             return (Reply::empty(421).into(), in_flight);
         };
-        let question = Question {
+        let web_request = WebRequest {
             method: request.method(),
             target,
             headers: request.headers(),
             attempt,
         };
-        (self.web.respond(origin, &question), in_flight)
+        (self.web.respond(origin, &web_request), in_flight)
     }
 
     async fn response(&self, reply: Reply, in_flight: InFlight) -> Response<Sending> {

@@ -51,11 +51,11 @@ pub struct Observed {
     web: Web,
     /// Whether all clients count as one, because they are nodes of a cluster.
     is_cluster: bool,
-    seen: Arc<Mutex<Seen>>,
+    seen: Arc<Mutex<Observations>>,
 }
 
 #[derive(Default)]
-struct Seen {
+struct Observations {
     records: Vec<Record>,
     uncounted: u64,
     attempts: BTreeMap<(IpAddr, usize), BTreeMap<String, u32>>,
@@ -150,7 +150,7 @@ impl Observed {
         }
     }
 
-    fn seen(&self) -> MutexGuard<'_, Seen> {
+    fn seen(&self) -> MutexGuard<'_, Observations> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -214,11 +214,11 @@ impl Observed {
         let mut seen = self.seen();
         let running = std::mem::take(&mut seen.running);
         let counts = running.iter().map(|(o, all)| (*o, all.len() as u64));
-        *seen = Seen {
+        *seen = Observations {
             max_running: counts.collect(),
             running,
             next: seen.next,
-            ..Seen::default()
+            ..Observations::default()
         };
     }
 

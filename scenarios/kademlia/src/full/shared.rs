@@ -32,15 +32,15 @@ const CORRUPTION: u64 = 1 << 33;
 
 /// The shared state of a run. Clones refer to the same state.
 #[derive(Clone)]
-pub(super) struct Stage {
+pub(super) struct SharedState {
     pub(super) world: World,
     pub(super) chosen: Arc<Chosen>,
-    seen: Arc<Mutex<Seen>>,
+    observations: Arc<Mutex<Observations>>,
     ledger: Arc<Mutex<Ledger>>,
 }
 
 #[derive(Default)]
-struct Seen {
+struct Observations {
     handles: BTreeMap<u32, NodeHandle>,
     starts: BTreeMap<u32, u32>,
     /// Every id that each node has had.
@@ -86,22 +86,22 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl LocalFiles for Stage {
+impl LocalFiles for SharedState {
     fn is_checked(&self, path: &Path) -> bool {
         path == table_path()
     }
 
     fn note_changed(&self, node: u32, _path: &Path) {
-        lock(&self.seen).saved.remove(&node);
+        lock(&self.observations).saved.remove(&node);
     }
 }
 
-impl Stage {
+impl SharedState {
     pub(super) fn new(world: World, chosen: Chosen) -> Self {
-        Stage {
+        SharedState {
             world,
             chosen: Arc::new(chosen),
-            seen: Arc::default(),
+            observations: Arc::default(),
             ledger: Arc::default(),
         }
     }
@@ -113,8 +113,8 @@ impl Stage {
 
     /// Records the start of a process. Returns its start number on the node.
     pub(super) fn process_began(&self, node: u32) -> u32 {
-        let mut seen = lock(&self.seen);
-        let start = seen.starts.entry(node).or_default();
+        let mut observations = lock(&self.observations);
+        let start = observations.starts.entry(node).or_default();
         *start += 1;
         if *start == 2 {
             self.world.mark("node-restarted");
@@ -124,27 +124,31 @@ impl Stage {
 
     /// Returns the start number of a node's latest process.
     pub(super) fn start_of(&self, node: u32) -> u32 {
-        lock(&self.seen).starts.get(&node).copied().unwrap_or(0)
+        lock(&self.observations)
+            .starts
+            .get(&node)
+            .copied()
+            .unwrap_or(0)
     }
 
     /// Registers the handle of a process that is ready.
     pub(super) fn add_handle(&self, handle: NodeHandle) {
-        let mut seen = lock(&self.seen);
-        seen.ids.insert((handle.node, handle.id));
-        seen.handles.insert(handle.node, handle);
+        let mut observations = lock(&self.observations);
+        observations.ids.insert((handle.node, handle.id));
+        observations.handles.insert(handle.node, handle);
     }
 
     /// Unregisters a process that is shutting down.
     pub(super) fn remove_handle(&self, node: u32) {
-        lock(&self.seen).handles.remove(&node);
+        lock(&self.observations).handles.remove(&node);
     }
 
     /// Returns the handle of a node's process, if it is running.
     pub(super) fn handle(&self, node: u32) -> Option<NodeHandle> {
-        let seen = lock(&self.seen);
-        let handle = seen.handles.get(&node).cloned()?;
-        let start = seen.starts.get(&node).copied();
-        drop(seen);
+        let observations = lock(&self.observations);
+        let handle = observations.handles.get(&node).cloned()?;
+        let start = observations.starts.get(&node).copied();
+        drop(observations);
         let is_current =
             start == Some(handle.start) && self.world.incarnation(node) == handle.incarnation;
         (self.world.is_running(node) && is_current).then_some(handle)
@@ -170,17 +174,17 @@ impl Stage {
 
     /// Whether a node ever had this id.
     pub(super) fn had_id(&self, node: u32, id: Id) -> bool {
-        lock(&self.seen).ids.contains(&(node, id))
+        lock(&self.observations).ids.contains(&(node, id))
     }
 
     /// Records that a node has saved its routing table.
     pub(super) fn has_saved(&self, node: u32, id: Id) {
-        lock(&self.seen).saved.insert(node, id);
+        lock(&self.observations).saved.insert(node, id);
     }
 
     /// Returns the id that a node has saved, if its file must exist.
     pub(super) fn saved(&self, node: u32) -> Option<Id> {
-        lock(&self.seen).saved.get(&node).copied()
+        lock(&self.observations).saved.get(&node).copied()
     }
 
     /// Reads a node's routing table file.
@@ -340,10 +344,10 @@ impl Stage {
                     report.stored
                 ));
             }
-            let seen = lock(&self.seen);
+            let observations = lock(&self.observations);
             let unknown_node = report.closest.iter().find(|node| {
                 let number = node_at(node.address);
-                number.is_none_or(|number| !seen.ids.contains(&(number, node.id)))
+                number.is_none_or(|number| !observations.ids.contains(&(number, node.id)))
             });
             if let Some(unknown_node) = unknown_node {
                 fail(format!(

@@ -21,16 +21,16 @@ const FINGERPRINT_QUERIES: &[&str] = &[
 
 /// The shared state of a run. Clones refer to the same state.
 #[derive(Clone)]
-pub(super) struct Stage {
+pub(super) struct SharedState {
     /// The world.
     pub(super) world: World,
     /// The tables of the nodes.
     pub(super) replicas: Replicas,
-    seen: Arc<Mutex<Seen>>,
+    observations: Arc<Mutex<Observations>>,
 }
 
 #[derive(Default)]
-struct Seen {
+struct Observations {
     /// The periods, in simulated time, in which each job may send requests.
     active: Vec<Active>,
     /// The start time and node of each process.
@@ -68,34 +68,36 @@ impl Active {
     }
 }
 
-impl Stage {
+impl SharedState {
     pub(super) fn new(world: World) -> Self {
-        Stage {
+        SharedState {
             replicas: Replicas::new(&world, FINGERPRINT_QUERIES),
             world,
-            seen: Arc::default(),
+            observations: Arc::default(),
         }
     }
 
-    fn seen(&self) -> MutexGuard<'_, Seen> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    fn observations(&self) -> MutexGuard<'_, Observations> {
+        self.observations
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records the start of a node's process.
     pub(super) fn process_began(&self, node: u32) {
         let now = self.world.now();
-        self.seen().began.push((now, node));
+        self.observations().began.push((now, node));
     }
 
     /// Returns the start time and node of each process.
     pub(super) fn began(&self) -> Vec<(Duration, u32)> {
-        self.seen().began.clone()
+        self.observations().began.clone()
     }
 
     /// Records that a job may send requests from now on.
     pub(super) fn job_begins(&self, job: u32, gap: Duration) {
         let from = self.world.now();
-        self.seen().active.push(Active {
+        self.observations().active.push(Active {
             from,
             until: None,
             gap,
@@ -106,8 +108,11 @@ impl Stage {
     /// Records that a job has ended or was cancelled.
     pub(super) fn job_ends(&self, job: u32) {
         let now = self.world.now();
-        let mut seen = self.seen();
-        let open = seen.active.iter_mut().filter(|active| active.job == job);
+        let mut observations = self.observations();
+        let open = observations
+            .active
+            .iter_mut()
+            .filter(|active| active.job == job);
         for active in open {
             active.until.get_or_insert(now);
         }
@@ -115,7 +120,7 @@ impl Stage {
 
     /// Returns the periods in which jobs were active.
     pub(super) fn active(&self) -> Vec<Active> {
-        self.seen().active.clone()
+        self.observations().active.clone()
     }
 
     /// Returns the observer for `node`.
@@ -124,10 +129,10 @@ impl Stage {
     }
 }
 
-impl Onlooker for Stage {
+impl Onlooker for SharedState {
     fn leads(&self, _node: u32, _term: Term, was_ordered: bool) {
         let is_active = self
-            .seen()
+            .observations()
             .active
             .iter()
             .any(|active| active.until.is_none());

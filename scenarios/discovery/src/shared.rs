@@ -31,23 +31,23 @@ const CORRUPTION: u64 = 1 << 33;
 
 /// The shared state of a run. Clones refer to the same state.
 #[derive(Clone)]
-pub(super) struct Stage {
+pub(super) struct SharedState {
     pub(super) world: World,
     pub(super) chosen: Arc<Chosen>,
     pub(super) blobs: Arc<Vec<Blob>>,
     pub(super) item: Arc<ItemName>,
-    seen: Arc<Mutex<Seen>>,
+    observations: Arc<Mutex<Observations>>,
     ledger: Arc<Mutex<Ledger>>,
 }
 
 #[derive(Default)]
-struct Seen {
+struct Observations {
     handles: BTreeMap<u32, NodeHandle>,
     starts: BTreeMap<u32, u32>,
     /// All actual and configured addresses of each member, by member id.
     addresses: BTreeMap<u64, BTreeSet<String>>,
     /// The last observed state of each member.
-    known: BTreeMap<u32, Known>,
+    known: BTreeMap<u32, MemberState>,
     leaders: BTreeSet<(u32, Term)>,
     /// The observed lists by sequence number, for the peer that replays old ones.
     lists: BTreeMap<i64, FoundItem>,
@@ -55,7 +55,7 @@ struct Seen {
 
 /// The last observed state of a member.
 #[derive(Clone, Copy, Debug, Default)]
-struct Known {
+struct MemberState {
     /// The sequence number of its list.
     sequence: Option<i64>,
     /// The start number of the observed process.
@@ -88,24 +88,24 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Stage {
+impl SharedState {
     pub(super) fn new(world: World, chosen: Chosen) -> Self {
-        let stage = Stage {
+        let shared = SharedState {
             blobs: Arc::new(Blob::all(&world.plan(), &chosen)),
             world,
             item: Arc::new(item_name()),
-            seen: Arc::default(),
+            observations: Arc::default(),
             ledger: Arc::default(),
             chosen: Arc::new(chosen),
         };
-        for member in 0..stage.chosen.count() {
-            stage.is_at(member, Chosen::static_address(member));
+        for member in 0..shared.chosen.count() {
+            shared.is_at(member, Chosen::static_address(member));
         }
-        stage
+        shared
     }
 
-    fn seen(&self) -> MutexGuard<'_, Seen> {
-        lock(&self.seen)
+    fn observations(&self) -> MutexGuard<'_, Observations> {
+        lock(&self.observations)
     }
 
     /// Locks and returns the expected state of the blobs.
@@ -120,12 +120,12 @@ impl Stage {
 
     /// Records the start of a process. Returns its start number on the machine.
     pub(super) fn process_began(&self, node: u32) -> u32 {
-        let mut seen = self.seen();
-        let start = seen.starts.entry(node).or_default();
+        let mut observations = self.observations();
+        let start = observations.starts.entry(node).or_default();
         *start += 1;
         let start = *start;
-        seen.handles.remove(&node);
-        drop(seen);
+        observations.handles.remove(&node);
+        drop(observations);
         if start == 2 {
             self.world.mark("node-restarted");
         }
@@ -134,32 +134,36 @@ impl Stage {
 
     /// Returns the start number of a machine's latest process.
     pub(super) fn start_of(&self, node: u32) -> u32 {
-        self.seen().starts.get(&node).copied().unwrap_or(0)
+        self.observations().starts.get(&node).copied().unwrap_or(0)
     }
 
     /// Records an address of a member.
     pub(super) fn is_at(&self, member: u32, address: String) {
         let number = u64::from(member) + 1;
-        let mut seen = self.seen();
-        seen.addresses.entry(number).or_default().insert(address);
+        let mut observations = self.observations();
+        observations
+            .addresses
+            .entry(number)
+            .or_default()
+            .insert(address);
     }
 
     /// Registers the handle of a process that is ready.
     pub(super) fn add_handle(&self, handle: NodeHandle) {
-        self.seen().handles.insert(handle.node, handle);
+        self.observations().handles.insert(handle.node, handle);
     }
 
     /// Unregisters a process that is shutting down.
     pub(super) fn remove_handle(&self, node: u32) {
-        self.seen().handles.remove(&node);
+        self.observations().handles.remove(&node);
     }
 
     /// Returns the handle of a machine's process, if it is running.
     pub(super) fn handle(&self, node: u32) -> Option<NodeHandle> {
-        let seen = self.seen();
-        let handle = seen.handles.get(&node).cloned()?;
-        let is_last = seen.starts.get(&node) == Some(&handle.start);
-        drop(seen);
+        let observations = self.observations();
+        let handle = observations.handles.get(&node).cloned()?;
+        let is_last = observations.starts.get(&node) == Some(&handle.start);
+        drop(observations);
         (is_last && self.world.is_running(node)).then_some(handle)
     }
 
@@ -232,21 +236,21 @@ impl Stage {
         }
         let sequence = known.map(SignedRoster::sequence);
         let start = self.start_of(node);
-        let mut seen = self.seen();
-        let before = seen.known.get(&node).copied().unwrap_or_default();
+        let mut observations = self.observations();
+        let before = observations.known.get(&node).copied().unwrap_or_default();
         let (errors_before, errors_since) = if sequence == before.sequence {
             (before.errors_before, before.errors)
         } else {
             (before.errors, errors)
         };
-        let known = Known {
+        let known = MemberState {
             sequence,
             start,
             errors_before,
             errors: errors_since,
         };
-        seen.known.insert(node, known);
-        drop(seen);
+        observations.known.insert(node, known);
+        drop(observations);
         // A list that could not be saved may be lost on restart.
         let must_know = before.start == start || before.errors_before == errors;
         if must_know && sequence < before.sequence {
@@ -267,10 +271,10 @@ impl Stage {
                 roster.members().keys()
             ));
         }
-        let seen = self.seen();
+        let observations = self.observations();
         roster.members().iter().find_map(|(member, addresses)| {
             let peer = addresses.peer.as_ref()?;
-            let is_his = seen.addresses[member].contains(peer);
+            let is_his = observations.addresses[member].contains(peer);
             (!is_his)
                 .then(|| format!("in which member {member} has address {peer}, which it never had"))
         })
@@ -297,15 +301,18 @@ impl Stage {
         if let Some(problem) = self.unknown_member(signed.roster()) {
             return fail(format!("item {sequence}, {problem}"));
         }
-        self.seen().lists.insert(sequence, found.clone());
+        self.observations().lists.insert(sequence, found.clone());
         Some(signed)
     }
 
     /// Returns the oldest list found so far, if a newer one exists.
     pub(super) fn old_list(&self) -> Option<FoundItem> {
-        let seen = self.seen();
-        let is_superseded = seen.lists.len() > 1;
-        let oldest = seen.lists.first_key_value().map(|(_, list)| list.clone());
+        let observations = self.observations();
+        let is_superseded = observations.lists.len() > 1;
+        let oldest = observations
+            .lists
+            .first_key_value()
+            .map(|(_, list)| list.clone());
         oldest.filter(|_| is_superseded)
     }
 
@@ -325,7 +332,7 @@ fn is_member_list(path: &Path) -> bool {
     path.ends_with("roster")
 }
 
-impl LocalFiles for Stage {
+impl LocalFiles for SharedState {
     fn is_checked(&self, path: &Path) -> bool {
         let extension = path.extension().unwrap_or_default();
         stored_blob(path).is_some()
@@ -347,17 +354,17 @@ impl LocalFiles for Stage {
             self.ledger().corrupted(node, blob);
             self.world.mark("blob-rotten");
         } else if is_member_list(path) {
-            self.seen().known.remove(&node);
+            self.observations().known.remove(&node);
         }
     }
 }
 
-impl Onlooker for Stage {
+impl Onlooker for SharedState {
     fn leads(&self, node: u32, term: Term, _was_ordered: bool) {
-        let mut seen = self.seen();
-        seen.leaders.insert((node, term));
-        let are_many = seen.leaders.len() > 1;
-        drop(seen);
+        let mut observations = self.observations();
+        observations.leaders.insert((node, term));
+        let are_many = observations.leaders.len() > 1;
+        drop(observations);
         if are_many {
             self.world.mark("leader-changed");
         }

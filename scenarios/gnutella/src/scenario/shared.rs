@@ -41,7 +41,7 @@ impl File {
 }
 
 /// The state shared by all processes of a run.
-pub(super) struct Stage {
+pub(super) struct SharedState {
     pub world: World,
     pub files: Vec<File>,
     mutant: Option<Mutant>,
@@ -49,7 +49,7 @@ pub(super) struct Stage {
     done: Mutex<BTreeMap<(u32, usize), PathBuf>>,
 }
 
-impl LocalFiles for Stage {
+impl LocalFiles for SharedState {
     fn is_checked(&self, path: &Path) -> bool {
         // A finished download belongs to the user, as the shared files do.
         path.starts_with("/gnutella") && !path.starts_with("/gnutella/downloads")
@@ -61,9 +61,9 @@ impl LocalFiles for Stage {
     }
 }
 
-impl Stage {
-    pub fn new(world: World, files: Vec<File>, mutant: Option<Mutant>) -> Stage {
-        Stage {
+impl SharedState {
+    pub fn new(world: World, files: Vec<File>, mutant: Option<Mutant>) -> SharedState {
+        SharedState {
             world,
             files,
             mutant,

@@ -44,7 +44,7 @@ pub(super) enum Event {
 
 /// The datagram transport. It is separate from the nodes so that both can be borrowed at once.
 #[derive(Clone, Debug)]
-pub(super) struct Wires {
+pub(super) struct Transport {
     pub seed: u64,
     pub links: Links,
     pub heap: EventHeap<Event>,
@@ -55,7 +55,7 @@ pub(super) struct Wires {
     pub parts: Vec<u8>,
 }
 
-impl Wires {
+impl Transport {
     pub fn part(&self, node: u32) -> u8 {
         self.parts.get(node as usize).copied().unwrap_or(0)
     }

@@ -25,20 +25,20 @@ use std::{
 
 /// The shared state of one run. Clones refer to the same state.
 #[derive(Clone)]
-pub(super) struct Stage {
+pub(super) struct SharedState {
     /// The simulation.
     pub(super) world: World,
     /// Whether only the properties in [`BLACK_BOX`] are checked.
     black_box: bool,
-    seen: Arc<Mutex<Seen>>,
+    observations: Arc<Mutex<Observations>>,
     /// The member list that a node starts with, for nodes whose list is incomplete.
     lists: Arc<Mutex<BTreeMap<u32, Vec<u32>>>>,
 }
 
 /// The observations so far.
-struct Seen {
+struct Observations {
     checker: RaftChecker,
-    nodes: Vec<SeenOfNode>,
+    nodes: Vec<NodeObservations>,
     /// Whether a violation was found. Follow-on violations are not reported.
     is_broken: bool,
     /// Every change of the committed log, up to revision `collected`.
@@ -53,7 +53,7 @@ struct Seen {
 }
 
 #[derive(Clone, Default)]
-struct SeenOfNode {
+struct NodeObservations {
     /// The last index that was compared with the entries applied by other nodes.
     checked: u64,
     /// Its term and commit index when it was last observed as leader.
@@ -62,14 +62,14 @@ struct SeenOfNode {
     was_ordered: bool,
 }
 
-impl Stage {
+impl SharedState {
     /// Creates the initial state.
     pub(super) fn new(world: World, black_box: bool) -> Self {
-        let nodes = vec![SeenOfNode::default(); world.plan().nodes as usize];
-        Stage {
+        let nodes = vec![NodeObservations::default(); world.plan().nodes as usize];
+        SharedState {
             world,
             black_box,
-            seen: Arc::new(Mutex::new(Seen {
+            observations: Arc::new(Mutex::new(Observations {
                 checker: RaftChecker::default(),
                 nodes,
                 is_broken: false,
@@ -103,54 +103,56 @@ impl Stage {
     /// Returns the observer for `node`.
     pub(super) fn observer(&self, node: u32) -> Arc<dyn Observer<Kv>> {
         Arc::new(NodeObserver {
-            stage: self.clone(),
+            shared: self.clone(),
             node,
         })
     }
 
-    fn seen(&self) -> MutexGuard<'_, Seen> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    fn observations(&self) -> MutexGuard<'_, Observations> {
+        self.observations
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records the start of a client write.
     pub(super) fn write_begins(&self) {
-        self.seen().writes += 1;
+        self.observations().writes += 1;
     }
 
     /// Records the end of a client write, regardless of its outcome.
     pub(super) fn write_ends(&self) {
-        self.seen().writes -= 1;
+        self.observations().writes -= 1;
     }
 
     /// Records that a revision was returned to a client.
     pub(super) fn acknowledge(&self, revision: u64) {
         let by_horizon = self.world.now() <= self.world.horizon();
-        let mut seen = self.seen();
-        seen.acknowledged = seen.acknowledged.max(revision);
+        let mut observations = self.observations();
+        observations.acknowledged = observations.acknowledged.max(revision);
         if by_horizon {
-            seen.acknowledged_at_horizon = seen.acknowledged;
+            observations.acknowledged_at_horizon = observations.acknowledged;
         }
     }
 
     /// Returns the highest revision returned to a client.
     pub(super) fn acknowledged(&self) -> u64 {
-        self.seen().acknowledged
+        self.observations().acknowledged
     }
 
     /// Returns the highest revision returned to a client before the last fault ended.
     pub(super) fn acknowledged_at_horizon(&self) -> u64 {
-        self.seen().acknowledged_at_horizon
+        self.observations().acknowledged_at_horizon
     }
 
     /// Returns all changes made by the committed log.
     pub(super) fn changes(&self) -> Vec<Change> {
-        self.seen().changes.clone()
+        self.observations().changes.clone()
     }
 
     /// Disables the checks inside the nodes. Client-visible behaviour is still checked.
     pub(super) fn look_away(&self) {
-        let mut seen = self.seen();
-        (seen.is_broken, seen.collected) = (true, u64::MAX);
+        let mut observations = self.observations();
+        (observations.is_broken, observations.collected) = (true, u64::MAX);
     }
 
     fn check(&self, checked: Result<(), Violation>) {
@@ -158,7 +160,7 @@ impl Stage {
         if self.black_box && !BLACK_BOX.contains(&violation.property) {
             return;
         }
-        let is_first = !std::mem::replace(&mut self.seen().is_broken, true);
+        let is_first = !std::mem::replace(&mut self.observations().is_broken, true);
         if is_first {
             let property = violation.property;
             self.world.fail(property, violation.message, violation.node);
@@ -194,25 +196,25 @@ impl Watched {
 }
 
 struct NodeObserver {
-    stage: Stage,
+    shared: SharedState,
     node: u32,
 }
 
 impl Observer<Kv> for NodeObserver {
     fn started(&self, replica: &Replica<Kv>, repaired: bool) {
         let id = self.id();
-        let mut seen = self.stage.seen();
-        seen.checker.restarted(id);
-        seen.nodes[self.node as usize] = SeenOfNode {
+        let mut observations = self.shared.observations();
+        observations.checker.restarted(id);
+        observations.nodes[self.node as usize] = NodeObservations {
             checked: replica.state().applied(),
-            ..SeenOfNode::default()
+            ..NodeObservations::default()
         };
-        drop(seen);
+        drop(observations);
         if repaired {
-            self.stage.world.mark("torn-tail-repaired");
+            self.shared.world.mark("torn-tail-repaired");
         }
         let term = replica.raft().term();
-        self.stage.world.note_state(self.node, "follower", term);
+        self.shared.world.note_state(self.node, "follower", term);
     }
 
     fn output(&self, replica: &Replica<Kv>, output: &Output<Kv>) {
@@ -223,17 +225,17 @@ impl Observer<Kv> for NodeObserver {
                 let raft = replica.raft();
                 let is_there = raft.term_at(first.index) == Some(first.term);
                 let before = raft.term_at(first.index - 1).filter(|_| is_there);
-                let checked = self
-                    .stage
-                    .seen()
-                    .checker
-                    .appended(self.id(), before, entries);
-                self.stage.check(checked);
+                let checked =
+                    self.shared
+                        .observations()
+                        .checker
+                        .appended(self.id(), before, entries);
+                self.shared.check(checked);
             }
             Output::Reply {
                 result: Ok((_, Outcome::Duplicate(_))),
                 ..
-            } => self.stage.world.mark("session-retry-answered"),
+            } => self.shared.world.mark("session-retry-answered"),
             Output::Event(event) => self.event(replica, event),
             _ => {}
         }
@@ -246,18 +248,20 @@ impl Observer<Kv> for NodeObserver {
         let term = raft.term();
         let last = raft.last_index();
         let leads = (raft.role() == Role::Leader).then_some((term, commit));
-        let mut seen = self.stage.seen();
-        let before = std::mem::replace(&mut seen.nodes[self.node as usize].led, leads);
-        let checked = seen.checker.progress(self.id(), commit, term, last);
+        let mut observations = self.shared.observations();
+        let before = std::mem::replace(&mut observations.nodes[self.node as usize].led, leads);
+        let checked = observations.checker.progress(self.id(), commit, term, last);
         let checked = checked.and_then(|()| match (before, leads) {
             (Some((old_term, old)), Some(_)) if old_term == term && commit > old => {
                 let committed = raft.term_at(commit);
-                seen.checker.committed_by_leader(self.id(), term, committed)
+                observations
+                    .checker
+                    .committed_by_leader(self.id(), term, committed)
             }
             _ => Ok(()),
         });
-        drop(seen);
-        self.stage.check(checked);
+        drop(observations);
+        self.shared.check(checked);
     }
 }
 
@@ -267,12 +271,12 @@ impl NodeObserver {
     }
 
     fn event(&self, replica: &Replica<Kv>, event: &Event) {
-        let world = &self.stage.world;
+        let world = &self.shared.world;
         match event {
             Event::Applied { index } => self.applied(replica, *index),
             Event::SnapshotInstalled { index } => {
                 world.mark("snapshot-installed");
-                self.stage.seen().nodes[self.node as usize].checked = *index;
+                self.shared.observations().nodes[self.node as usize].checked = *index;
                 self.collect(replica);
             }
             Event::SnapshotTaken { .. } => world.mark("snapshot-taken"),
@@ -288,7 +292,7 @@ impl NodeObserver {
     }
 
     fn raft_event(&self, replica: &Replica<Kv>, event: RaftEvent) {
-        let world = &self.stage.world;
+        let world = &self.shared.world;
         match event {
             RaftEvent::Role { role, term } => self.role(replica, role, term),
             RaftEvent::Conflict { .. } => world.mark("append-conflict-repaired"),
@@ -297,7 +301,7 @@ impl NodeObserver {
             RaftEvent::ReadForwarded => world.mark("read-forwarded"),
             RaftEvent::LostQuorum => world.mark("leader-lost-quorum"),
             RaftEvent::CampaignOrdered => {
-                self.stage.seen().nodes[self.node as usize].was_ordered = true;
+                self.shared.observations().nodes[self.node as usize].was_ordered = true;
             }
             RaftEvent::Newcomer { .. } => world.mark("newcomer-met"),
             RaftEvent::GroupChanged
@@ -317,13 +321,13 @@ impl NodeObserver {
     }
 
     fn role(&self, replica: &Replica<Kv>, role: Role, term: Term) {
-        let world = &self.stage.world;
+        let world = &self.shared.world;
         world.note_state(self.node, role_name(role), term);
-        let mut seen = self.stage.seen();
+        let mut observations = self.shared.observations();
         match role {
             Role::Leader => {}
             Role::Follower => {
-                seen.nodes[self.node as usize].was_ordered = false;
+                observations.nodes[self.node as usize].was_ordered = false;
                 return;
             }
             Role::PreCandidate | Role::Candidate => return,
@@ -332,15 +336,16 @@ impl NodeObserver {
         // Its log at election time can be checked only while it is still leader.
         let is_still = raft.role() == Role::Leader && raft.term() == term;
         let checked = if is_still {
-            seen.checker
+            observations
+                .checker
                 .leader(self.id(), term, |index| raft.term_at(index))
         } else {
             Ok(())
         };
-        let was_ordered = std::mem::take(&mut seen.nodes[self.node as usize].was_ordered);
-        let writes = seen.writes;
-        drop(seen);
-        self.stage.check(checked);
+        let was_ordered = std::mem::take(&mut observations.nodes[self.node as usize].was_ordered);
+        let writes = observations.writes;
+        drop(observations);
+        self.shared.check(checked);
         if writes > 0 {
             world.mark("leader-changed-during-write");
         }
@@ -351,37 +356,37 @@ impl NodeObserver {
 
     fn applied(&self, replica: &Replica<Kv>, index: u64) {
         let raft = replica.raft();
-        let mut seen = self.stage.seen();
+        let mut observations = self.shared.observations();
         // A snapshot installed in the meantime may have replaced entries.
-        let from = (seen.nodes[self.node as usize].checked + 1).max(raft.first_index());
+        let from = (observations.nodes[self.node as usize].checked + 1).max(raft.first_index());
         if index < from {
             return;
         }
-        seen.nodes[self.node as usize].checked = index;
+        observations.nodes[self.node as usize].checked = index;
         let entries = raft.entries(from, index);
-        let checked = seen.checker.apply(self.id(), raft.term(), entries);
-        drop(seen);
-        self.stage.check(checked);
+        let checked = observations.checker.apply(self.id(), raft.term(), entries);
+        drop(observations);
+        self.shared.check(checked);
         self.collect(replica);
     }
 
     /// Collects the log's new changes, if this node is the first to apply them.
     fn collect(&self, replica: &Replica<Kv>) {
         let machine = replica.state().machine();
-        let mut seen = self.stage.seen();
-        if machine.revision() < seen.collected {
+        let mut observations = self.shared.observations();
+        if machine.revision() < observations.collected {
             return;
         }
-        match changes_since(machine, seen.collected, usize::MAX) {
+        match changes_since(machine, observations.collected, usize::MAX) {
             Ok((changes, next)) => {
-                seen.changes.extend(changes);
-                seen.collected = next;
+                observations.changes.extend(changes);
+                observations.collected = next;
             }
             // Clients compact only acknowledged revisions, which were collected when they were applied.
             Err(error) => {
-                drop(seen);
+                drop(observations);
                 let message = format!("history was compacted before it was observed: {error}");
-                self.stage
+                self.shared
                     .check(Err(Violation::new("compaction", message).at(self.node)));
             }
         }
