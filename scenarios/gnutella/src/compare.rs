@@ -49,7 +49,7 @@ impl Stage {
     ///
     /// # Panics
     /// Panics if there are more queries than nodes.
-    pub fn new(seed: u64, nodes: u32, planned_queries: usize) -> Stage {
+    pub fn new(seed: u64, nodes: u32, query_count: usize) -> Stage {
         let mut parameters = NetworkParameters::usual(nodes);
         // Flooding would hit the rate limits, and so appear cheaper and less effective than it is.
         let unlimited = Rate { every: 0, burst: 1 };
@@ -71,7 +71,7 @@ impl Stage {
             criteria: SearchCriteria::words(catalog.query(rng)),
         };
         let planned_queries: Vec<PlannedQuery> =
-            requesters[..planned_queries].iter().map(query).collect();
+            requesters[..query_count].iter().map(query).collect();
         let copies = |query: &PlannedQuery| {
             oracle::copies(world, &query.criteria, usize::MAX, |node, _| {
                 node != query.requester

@@ -56,7 +56,7 @@ pub(super) struct History {
     pub marks: BTreeMap<u64, u32>,
     /// The expected routes, by revision.
     pub routes: BTreeMap<u64, Routes>,
-    pub exchange: Vec<Exchange>,
+    pub exchanges: Vec<Exchange>,
     /// Error messages reporting that a node is missing a file.
     pub without_file: Vec<String>,
 }
@@ -142,10 +142,10 @@ impl History {
         })
     }
 
-    fn check_all(&self, client: &TestClient) -> Option<()> {
+    pub fn check_all(&self, client: &TestClient) -> Option<()> {
         // The other replies were checked as soon as their routes were known.
         let mut unchecked = self
-            .exchange
+            .exchanges
             .iter()
             .filter(|exchange| !self.routes.contains_key(&exchange.revision));
         unchecked.try_for_each(|exchange| self.check(client, exchange))?;
@@ -166,10 +166,10 @@ impl History {
     }
 
     /// Checks that no request is logged twice, and that the logged outputs match those that clients received.
-    fn check_log(&self, client: &TestClient, log: &Logged) -> Option<()> {
+    pub fn check_log(&self, client: &TestClient, log: &Logged) -> Option<()> {
         let mut requests = BTreeSet::new();
-        let exchange = BTreeMap::from_iter(
-            self.exchange
+        let by_request = BTreeMap::from_iter(
+            self.exchanges
                 .iter()
                 .map(|exchange| (&exchange.request.id, exchange)),
         );
@@ -181,7 +181,7 @@ impl History {
                     entry.request
                 )
             })?;
-            let Some(exchange) = exchange.get(&entry.request) else {
+            let Some(exchange) = by_request.get(&entry.request) else {
                 continue;
             };
             let (_, outputs) = read_examples(

@@ -157,7 +157,7 @@ impl Operator<'_> {
         let mut history = lock(self.history);
         history.routes.insert(revision, self.routes.clone());
         let mut early = history
-            .exchange
+            .exchanges
             .iter()
             .filter(|exchange| exchange.revision == revision);
         early.try_for_each(|exchange| history.check(&self.client, exchange))
@@ -359,7 +359,7 @@ let node = node + 1;
             if history.routes.contains_key(&revision) {
                 history.check(client, &exchange)?;
             }
-            history.exchange.push(exchange);
+            history.exchanges.push(exchange);
         }
     }
     Some(())

@@ -3,7 +3,7 @@
 use crate::measure::Result;
 use bytes::Bytes;
 use holdfast_etcd::{
-    Call, Message, Method,
+    Call, Message,
     messages::{PutRequest, PutResponse},
 };
 use holdfast_http::grpc::Channel;

@@ -2,12 +2,12 @@
 
 use crate::{
     Figure,
-    client::{put, send},
+    client::{put, put_request, send},
     cluster::Cluster,
     measure::{Result, cpu_seconds, percentile},
 };
 use bytes::Bytes;
-use holdfast_etcd::{Call, messages::*};
+use holdfast_etcd::{Call, Message, Method, messages::*};
 use holdfast_http::grpc::Channel;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;

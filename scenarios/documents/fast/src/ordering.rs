@@ -225,20 +225,20 @@ pub(crate) fn check(order: Order, rng: &mut SeededRng) -> Checked {
             &got,
         )?;
 
-        let typist = &mut editors[at];
-        let position = rng.range(0, typist.list.len() as u64 + 1) as usize;
-        let anchored = typist.visible().get(position).copied();
-        let anchor = typist.document.anchor(&type_ref, position as u32);
+        let editor = &mut editors[at];
+        let position = rng.range(0, editor.list.len() as u64 + 1) as usize;
+        let anchored = editor.visible().get(position).copied();
+        let anchor = editor.document.anchor(&type_ref, position as u32);
         expect(
             "refusal",
             "the result of a merge",
             &Ok(()),
-            &typist.document.apply(&update),
+            &editor.document.apply(&update),
         )?;
-        typist.merge(&characters, order, &missing);
-        typist.deleted.extend(deleted);
-        typist.check(order, &type_ref)?;
-        typist.check_anchor(&anchor, anchored)?;
+        editor.merge(&characters, order, &missing);
+        editor.deleted.extend(deleted);
+        editor.check(order, &type_ref)?;
+        editor.check_anchor(&anchor, anchored)?;
     }
     Ok(())
 }

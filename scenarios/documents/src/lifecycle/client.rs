@@ -1,6 +1,6 @@
 //! The requests and sockets of the stories.
 
-use crate::full::{ATTEMPT, message};
+use crate::client::{ATTEMPT, message};
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
 use holdfast_api::ProblemKind;

@@ -110,7 +110,7 @@ impl Builder {
     }
 
     /// Adds an origin of `pages` ordinary pages.
-    pub(super) fn origin_index(&mut self, role: Role, authority: &str, pages: usize) -> usize {
+    pub(super) fn add_origin(&mut self, role: Role, authority: &str, pages: usize) -> usize {
         let certificate = match role {
             Role::Tls(certificate) => Some(certificate),
             _ => None,

@@ -79,15 +79,15 @@ impl StaticShape {
 /// Creates the origins of a static site. The site itself is origin 0.
 pub(super) fn lay_out(builder: &mut Builder, shape: &StaticShape, pages: usize) {
     let at = &shape.addresses;
-    let site = builder.origin_index(Role::Site, &at.site.to_string(), pages);
+    let site = builder.add_origin(Role::Site, &at.site.to_string(), pages);
     cases::set_robots(builder, site, Policy::Strict);
-    builder.origin_index(Role::Partner, &at.partner.to_string(), 0);
-    builder.origin_index(Role::Soft, &at.soft.to_string(), 0);
-    builder.origin_index(Role::Refusing, &at.refusing.to_string(), 0);
+    builder.add_origin(Role::Partner, &at.partner.to_string(), 0);
+    builder.add_origin(Role::Soft, &at.soft.to_string(), 0);
+    builder.add_origin(Role::Refusing, &at.refusing.to_string(), 0);
     // This top-level domain is not delegated. Checkers skip the reserved `.invalid` (RFC 6761) without a lookup.
-    builder.origin_index(Role::Nowhere, "no-such-host.nowhere", 0);
+    builder.add_origin(Role::Nowhere, "no-such-host.nowhere", 0);
     for (certificate, address) in &at.tls {
-        builder.origin_index(Role::Tls(*certificate), &address.to_string(), 0);
+        builder.add_origin(Role::Tls(*certificate), &address.to_string(), 0);
     }
 }
 
@@ -140,7 +140,7 @@ impl Web {
                 _ => format!("site-{i}.example"),
             };
             let pages = builder.rng.random_range(2..8);
-            let site = builder.origin_index(Role::Site, &name, pages);
+            let site = builder.add_origin(Role::Site, &name, pages);
             let policy = builder.rng.random_range(0..Policy::MIX.len());
             // Crawls start at the first site.
             let policy = if i == 0 {
@@ -151,10 +151,10 @@ impl Web {
             cases::set_robots(&mut builder, site, policy);
         }
         for i in 0..1 + hosts / 20 {
-            builder.origin_index(Role::Partner, &format!("partner-{i}.example"), 0);
-            builder.origin_index(Role::Soft, &format!("soft-{i}.example"), 0);
-            builder.origin_index(Role::Refusing, &format!("refusing-{i}.example"), 0);
-            builder.origin_index(Role::Nowhere, &format!("nowhere-{i}.example"), 0);
+            builder.add_origin(Role::Partner, &format!("partner-{i}.example"), 0);
+            builder.add_origin(Role::Soft, &format!("soft-{i}.example"), 0);
+            builder.add_origin(Role::Refusing, &format!("refusing-{i}.example"), 0);
+            builder.add_origin(Role::Nowhere, &format!("nowhere-{i}.example"), 0);
         }
         let all: Vec<Case> = cases::all()
             .into_iter()
