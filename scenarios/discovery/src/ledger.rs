@@ -118,8 +118,8 @@ impl Ledger {
 
     /// Returns the members that must have a blob.
     pub(super) fn holders(&self, blob: usize) -> Vec<u32> {
-        let blob_state = self.blob_states.iter();
-        blob_state
+        let blob_states = self.blob_states.iter();
+        blob_states
             .filter(|((_, of), blob_state)| *of == blob && blob_state.is_certain)
             .map(|((member, _), _)| *member)
             .collect()

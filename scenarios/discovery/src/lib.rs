@@ -6,8 +6,8 @@
 //! Clients store, read and delete blobs through the API. Untrusted peers falsely claim to have blobs, replay old member
 //! lists, and serve lists not signed by the cluster's key.
 //!
-//! [`choose`] derives the parameters from the seed, [`shared`] holds the shared state, and [`ledger`] tracks which blobs
-//! a member must have. [`check`] runs the final checks.
+//! [`choose`] derives the parameters from the seed, [`shared`] holds the shared state, and [`ledger`] tracks which
+//! blobs a member must have. [`check`] runs the final checks.
 
 mod check;
 mod choose;

@@ -5,8 +5,8 @@
 //! other seeds (see [`jobs::Chosen::is_cut`]), every verdict must be correct. Their links have
 //! [constant latency](holdfast_sim::link::Links::steady), so a request's send time follows from its arrival time.
 //!
-//! [`jobs`] generates the workload, [`shared`] holds the shared state, [`workload`] has the clients, and [`site`] serves
-//! the web. [`check`] runs the final checks: [`expect`] for job results, and [`politeness`] for server logs.
+//! [`jobs`] generates the workload, [`shared`] holds the shared state, [`workload`] has the clients, and [`site`]
+//! serves the web. [`check`] runs the final checks: [`expect`] for job results, and [`politeness`] for server logs.
 
 mod check;
 mod compat;

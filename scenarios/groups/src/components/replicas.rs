@@ -96,13 +96,13 @@ pub(super) async fn fetch_files(drills: &Drills<'_>, rng: &mut SeededRng) -> Che
     drills.host.sleep(2 * ELECTION_TIMEOUT).await;
 
     let store = |index: usize, bytes: &[u8]| {
-        let fixture = write_durably(
+        let stored = write_durably(
             &mut bench.members[index].disk().inner,
             Path::new("/"),
             "file",
             bytes,
         );
-        fixture.expect("the disk is healthy");
+        stored.expect("the disk is healthy");
     };
     let large = (256 << 10) + rng.range(1, 1_000);
     let failures =

@@ -163,8 +163,7 @@ impl Builder {
     /// Picks a random origin with this role, other than `not`.
     fn some(&mut self, role: Role, not: usize) -> usize {
         let origin_builders = self.origin_builders.iter().enumerate();
-        let fit =
-            origin_builders.filter(|(i, origin_index)| origin_index.role == role && *i != not);
+        let fit = origin_builders.filter(|(i, origin)| origin.role == role && *i != not);
         let fit: Vec<usize> = fit.map(|(i, _)| i).collect();
         assert!(!fit.is_empty(), "the shape has no {role:?}");
         fit[self.rng.random_range(0..fit.len())]
@@ -174,7 +173,7 @@ impl Builder {
     pub(super) fn has(&self, role: Role) -> bool {
         self.origin_builders
             .iter()
-            .any(|origin_index| origin_index.role == role)
+            .any(|origin| origin.role == role)
     }
 
     /// Places a case on a random page of an origin.
@@ -221,7 +220,7 @@ impl Builder {
             origins: self
                 .origin_builders
                 .into_iter()
-                .map(|origin_index| origin_index.origin)
+                .map(|builder| builder.origin)
                 .collect(),
             expected: self.expected,
             links: self.links,
@@ -348,7 +347,7 @@ impl Builder {
     /// Returns the origins with this role.
     pub(super) fn of_role(&self, role: Role) -> Vec<usize> {
         let origin_builders = self.origin_builders.iter().enumerate();
-        let fit = origin_builders.filter(|(_, origin_index)| origin_index.role == role);
+        let fit = origin_builders.filter(|(_, origin)| origin.role == role);
         fit.map(|(i, _)| i).collect()
     }
 
