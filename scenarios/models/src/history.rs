@@ -1,19 +1,12 @@
 //! The history of client operations, and its checks.
 
-use super::{
-    files::{fault, file},
-    workload::{MODEL, draw, lock},
-};
+use super::files::{fault, file};
 use holdfast_flags::bucket::{Algorithm, bucket};
 use holdfast_harness::client::TestClient;
-use holdfast_inference::{
-    Parameter, Reply,
-    rest::{read_examples, read_reply},
-};
-use holdfast_models::{Repeated, api::Logged};
+use holdfast_inference::{Parameter, Reply, rest::read_examples};
+use holdfast_models::api::Logged;
 use holdfast_tensor::Tensor;
 use holdfast_worker::machine::mismatch;
-use http::Method;
 use serde_json::json;
 use sha2::{Digest, Sha256};
 use std::{
@@ -22,8 +15,7 @@ use std::{
     sync::Mutex,
 };
 
-/// The number of predictions that are replayed at the end.
-const REPEATED: usize = 10;
+pub(super) const MODEL: &str = "m";
 
 /// The expected routing of requests to versions.
 #[derive(Clone, Debug, Default)]
@@ -49,7 +41,7 @@ pub(super) struct Inference {
 }
 
 /// A request with its reply.
-pub(super) struct Seen {
+pub(super) struct Exchange {
     pub request: Inference,
     id: String,
     pub revision: u64,
@@ -64,14 +56,18 @@ pub(super) struct History {
     pub marks: BTreeMap<u64, u32>,
     /// The expected routes, by revision.
     pub routes: BTreeMap<u64, Routes>,
-    pub seen: Vec<Seen>,
+    pub exchanges: Vec<Exchange>,
     /// Error messages reporting that a node is missing a file.
     pub without_file: Vec<String>,
 }
 
-impl Seen {
-    pub fn of(request: Inference, reply: Reply) -> Seen {
-        Seen {
+pub(super) fn lock(history: &Mutex<History>) -> std::sync::MutexGuard<'_, History> {
+    history.lock().expect("no panic under this lock")
+}
+
+impl Exchange {
+    pub fn of(request: Inference, reply: Reply) -> Exchange {
+        Exchange {
             revision: reply
                 .parameter("revision")
                 .and_then(Parameter::as_u64)
@@ -95,19 +91,19 @@ impl Seen {
 impl History {
     /// Checks that a reply reports the version that the request is routed to at its revision, and that this version
     /// computed it.
-    pub fn check(&self, client: &TestClient, seen: &Seen) -> Option<()> {
-        let Seen {
+    pub fn check(&self, client: &TestClient, exchange: &Exchange) -> Option<()> {
+        let Exchange {
             request,
             version,
             revision,
             ..
-        } = seen;
+        } = exchange;
         let id = &request.id;
         let routes = self.routes.get(revision);
-        client.check(seen.id == *id, "answered-once", || {
+        client.check(exchange.id == *id, "answered-once", || {
             format!(
                 "expected the response to request {id}, got that to request {}",
-                seen.id
+                exchange.id
             )
         })?;
         client.check(request.is_valid(), "answered-once", || {
@@ -137,7 +133,7 @@ impl History {
             let unit = &request.unit;
             format!("request {id} for {unit} at revision {revision}: expected {expected}, got version {version} ({routes:?})")
         })?;
-        let fault = fault(self.marks[version], &request.inputs, &seen.outputs);
+        let fault = fault(self.marks[version], &request.inputs, &exchange.outputs);
         client.check(fault.is_none(), "one-version", || {
             format!(
                 "request {id}, served by version {version}: {}",
@@ -146,13 +142,13 @@ impl History {
         })
     }
 
-    fn check_all(&self, client: &TestClient) -> Option<()> {
+    pub fn check_all(&self, client: &TestClient) -> Option<()> {
         // The other replies were checked as soon as their routes were known.
         let mut unchecked = self
-            .seen
+            .exchanges
             .iter()
-            .filter(|seen| !self.routes.contains_key(&seen.revision));
-        unchecked.try_for_each(|seen| self.check(client, seen))?;
+            .filter(|exchange| !self.routes.contains_key(&exchange.revision));
+        unchecked.try_for_each(|exchange| self.check(client, exchange))?;
 
         // Only a version that is being deleted may have a missing file.
         for version in &self.routes.last_key_value()?.1.versions {
@@ -170,9 +166,13 @@ impl History {
     }
 
     /// Checks that no request is logged twice, and that the logged outputs match those that clients received.
-    fn check_log(&self, client: &TestClient, log: &Logged) -> Option<()> {
+    pub fn check_log(&self, client: &TestClient, log: &Logged) -> Option<()> {
         let mut requests = BTreeSet::new();
-        let seen = BTreeMap::from_iter(self.seen.iter().map(|seen| (&seen.request.id, seen)));
+        let by_request = BTreeMap::from_iter(
+            self.exchanges
+                .iter()
+                .map(|exchange| (&exchange.request.id, exchange)),
+        );
         for entry in &log.items {
             let is_new = requests.insert((&entry.request, entry.shadow_of.is_some()));
             client.check(is_new, "logged-once", || {
@@ -181,7 +181,7 @@ impl History {
                     entry.request
                 )
             })?;
-            let Some(seen) = seen.get(&entry.request) else {
+            let Some(exchange) = by_request.get(&entry.request) else {
                 continue;
             };
             let (_, outputs) = read_examples(
@@ -194,17 +194,23 @@ impl History {
             let problem = match entry.shadow_of {
                 Some(served) => {
                     client.world.mark("shadow-ran");
-                    let expected = (seen.version, self.routes[&seen.revision].shadow);
+                    let expected = (exchange.version, self.routes[&exchange.revision].shadow);
                     differs(
                         "served and shadow version",
                         &expected,
                         &(served, Some(entry.version)),
                     )
-                    .or_else(|| fault(self.marks[&entry.version], &seen.request.inputs, &outputs))
+                    .or_else(|| {
+                        fault(
+                            self.marks[&entry.version],
+                            &exchange.request.inputs,
+                            &outputs,
+                        )
+                    })
                 }
-                None => differs("version", &seen.version, &entry.version)
-                    .or_else(|| differs("id", &seen.prediction.as_ref(), &Some(&entry.id)))
-                    .or_else(|| differs("outputs", &seen.outputs, &outputs)),
+                None => differs("version", &exchange.version, &entry.version)
+                    .or_else(|| differs("id", &exchange.prediction.as_ref(), &Some(&entry.id)))
+                    .or_else(|| differs("outputs", &exchange.outputs, &outputs)),
             };
             client.check(problem.is_none(), "logged-once", || {
                 format!(
@@ -220,78 +226,4 @@ impl History {
 
 fn differs<T: PartialEq + Debug>(field: &str, expected: &T, got: &T) -> Option<String> {
     (expected != got).then(|| format!("{field}: {}", mismatch(expected, got)))
-}
-
-/// Waits until a node serves the latest revision to requests without a minimum revision.
-async fn await_last_revision(
-    client: &mut TestClient,
-    history: &Mutex<History>,
-    node: usize,
-) -> Option<()> {
-    let last = *lock(history).routes.last_key_value()?.0;
-    loop {
-        let request = Inference {
-            version: String::new(),
-            min_revision: 0,
-            ..draw(client, history, "last".to_owned())
-        };
-        if request.is_valid() {
-            let response = client.insist(Some(node), &request.call()).await?;
-            let seen = Seen::of(request, read_reply(&response, None).expect("it is a reply"));
-            lock(history).check(client, &seen)?;
-            if seen.revision == last {
-                return Some(());
-            }
-        }
-        client.check(client.is_early(), "liveness", || {
-            format!(
-                "expected node-{} to serve revision {last}, got an earlier one",
-                node + 1
-            )
-        })?;
-        client.pause(500).await;
-    }
-}
-
-/// Checks all replies and the log, and that each node reaches the latest revision.
-pub(super) async fn audit(client: &mut TestClient, history: &Mutex<History>) -> Option<()> {
-    lock(history).check_all(client)?;
-    let log = client
-        .send(
-            None,
-            Method::GET,
-            &format!("/v1/models/{MODEL}/predictions?last=1000"),
-            String::new(),
-        )
-        .await?;
-    let log: Logged = serde_json::from_slice(&log).expect("it is a log");
-    lock(history).check_log(client, &log)?;
-    let retained = lock(history).routes.last_key_value()?.1.versions.clone();
-    for entry in log
-        .items
-        .iter()
-        .filter(|entry| retained.contains(&entry.version))
-        .step_by(log.items.len() / REPEATED + 1)
-    {
-        let response = client
-            .send(
-                None,
-                Method::GET,
-                &format!("/v1/models/{MODEL}/predictions/{}/repeat", entry.id),
-                String::new(),
-            )
-            .await?;
-        let again: Repeated = serde_json::from_slice(&response).expect("it is a repetition");
-        client.check(again.is_identical, "same-bytes", || {
-            format!(
-                "expected a replay of prediction {} to be identical, got {again:?}",
-                entry.id
-            )
-        })?;
-        client.world.mark("repeated");
-    }
-    for node in 0..client.clients.len() {
-        await_last_revision(client, history, node).await?;
-    }
-    Some(())
 }

@@ -2,6 +2,7 @@
 
 use crate::{
     Figure,
+    client::{put, put_request, send},
     cluster::Cluster,
     measure::{Result, cpu_seconds, percentile},
 };
@@ -18,27 +19,6 @@ const WRITERS: usize = 256;
 const READERS: usize = 64;
 /// A prime stride that visits all keys in a scattered order.
 const STRIDE: usize = 7919;
-
-pub async fn send<Q: Message, A: Message + Default>(
-    channel: &Channel,
-    call: Call<Q, A>,
-    request: Q,
-) -> Result<A> {
-    let response = channel.call(call.method.path(), &request.encode_to_vec());
-    Ok(A::decode(response.await?)?)
-}
-
-pub fn put_request(key: Bytes, value: Bytes) -> PutRequest {
-    PutRequest {
-        key,
-        value,
-        ..PutRequest::default()
-    }
-}
-
-pub async fn put(channel: &Channel, key: Bytes, value: Bytes) -> Result<PutResponse> {
-    send(channel, Call::PUT, put_request(key, value)).await
-}
 
 pub fn key(number: usize) -> Bytes {
     format!("/bench/key/{:08}", number * STRIDE % KEYS).into()

@@ -4,6 +4,7 @@
 //! ([`full`]) runs the service, with its files and transfers.
 
 mod full;
+mod shared;
 mod sources;
 
 use crate::trial;

@@ -6,21 +6,12 @@ use super::{
     calendar::{date, day_of},
     compose::Document,
     conflict, invalid,
-    invoice::sale,
+    invoice::{LineCredit, sale},
     items,
     lifecycle::{amount, check_unambiguous},
     require, text,
 };
 use serde_json::{Value, json};
-
-/// A credit for one line of an invoice.
-#[derive(Clone)]
-pub struct LineCredit {
-    index: usize,
-    /// The quantity, unless the credit has a price of its own.
-    quantity: Option<i64>,
-    amount: i64,
-}
 
 /// Returns whether the credits for a line stay within its quantity and, if one has its own price, within its amount.
 fn fits_line(document: &Document, index: usize, credits: &[&LineCredit]) -> bool {
@@ -146,7 +137,7 @@ impl Model {
             return require(is_same, conflict("a different request has used the id"))
                 .map(|()| note);
         }
-        if self.invoices[index].is_standing() {
+        if self.invoices[index].is_in_force() {
             check_unambiguous(&self.invoices[index], request)?;
         }
         self.check_creditable(index)?;
@@ -167,7 +158,7 @@ impl Model {
     pub(super) fn check_creditable(&self, index: usize) -> Predicted {
         let invoice = &self.invoices[index];
         require(
-            invoice.is_standing() && creditable(invoice) > 0,
+            invoice.is_in_force() && creditable(invoice) > 0,
             conflict("nothing is left to credit"),
         )
     }

@@ -60,6 +60,15 @@ pub struct Charge {
     pub is_prepared: bool,
 }
 
+/// A credit for one line of an invoice.
+#[derive(Clone)]
+pub struct LineCredit {
+    pub(super) index: usize,
+    /// The quantity, unless the credit has a price of its own.
+    pub(super) quantity: Option<i64>,
+    pub(super) amount: i64,
+}
+
 #[derive(Clone, Default)]
 pub struct Invoice {
     pub id: String,
@@ -80,7 +89,7 @@ pub struct Invoice {
     /// The amounts that have not been credited.
     pub creditable: BTreeMap<Rate, Subtotal>,
     /// The credits for single lines.
-    pub line_credits: Vec<super::credit::LineCredit>,
+    pub line_credits: Vec<LineCredit>,
     pub sent_on: Option<Day>,
     pub sent_to: Vec<String>,
     pub reminders: i64,
@@ -95,12 +104,12 @@ pub struct Invoice {
 
 impl Invoice {
     /// Returns whether it is a finalised invoice that is not void.
-    pub fn is_standing(&self) -> bool {
+    pub fn is_in_force(&self) -> bool {
         !matches!(self.status, "draft" | "void" | "issued")
     }
 
     pub fn payable(&self) -> i64 {
-        if self.is_standing() {
+        if self.is_in_force() {
             self.document.amounts.payable()
         } else {
             0
@@ -127,7 +136,7 @@ impl Invoice {
 
     fn current_status(&self, today: Day) -> &'static str {
         let is_open = self.open() > 0;
-        if !self.is_standing() {
+        if !self.is_in_force() {
             self.status
         } else if is_open && today > self.document.due_date {
             "overdue"

@@ -7,7 +7,7 @@ use holdfast_sim::{
     full::World,
     plan::{FaultPlan, Menu, Recipe},
 };
-use std::{net::SocketAddr, time::Duration};
+use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 const SECOND: u64 = 1_000_000_000;
 const MINUTE: u64 = 60 * SECOND;
@@ -25,7 +25,7 @@ pub(super) const WELL_KNOWN: u32 = 3;
 /// minutes). Two intervals are needed because the first node to do so may have no better-informed contact.
 pub(super) const SETTLING: Duration = Duration::from_secs(36 * 60);
 /// The additional time that the checker needs.
-const JUDGEMENT: u64 = 10 * MINUTE;
+const CHECK_TIME: u64 = 10 * MINUTE;
 /// The time after the last fault by which peers that were not reannounced have expired everywhere.
 const PEERS_EXPIRED: u64 = 52 * MINUTE;
 /// The same for items.
@@ -80,12 +80,12 @@ pub(super) fn plan(seed: u64) -> FaultPlan {
         fault.at_ns *= slowness;
         fault.until_ns = fault.until_ns.map(|until| until * slowness);
     }
-    plan.liveness_ns = SETTLING.as_nanos() as u64 + JUDGEMENT;
+    plan.liveness_ns = SETTLING.as_nanos() as u64 + CHECK_TIME;
     let lot = shape.unit();
     if lot < 0.12 && plan.nodes <= 40 {
-        plan.liveness_ns = ITEMS_EXPIRED + JUDGEMENT;
+        plan.liveness_ns = ITEMS_EXPIRED + CHECK_TIME;
     } else if lot < 0.35 && plan.nodes <= 60 {
-        plan.liveness_ns = PEERS_EXPIRED + JUDGEMENT;
+        plan.liveness_ns = PEERS_EXPIRED + CHECK_TIME;
     }
     plan
 }
@@ -123,7 +123,7 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
         })
         .collect();
     let horizon = Duration::from_nanos(plan.horizon_ns);
-    let liveness = plan.liveness_ns.saturating_sub(JUDGEMENT);
+    let liveness = plan.liveness_ns.saturating_sub(CHECK_TIME);
     Chosen {
         kinds,
         save_interval: Duration::from_nanos(rng.magnitude(2 * SECOND, 300 * SECOND)),
@@ -190,4 +190,30 @@ impl Chosen {
             mutant,
         }
     }
+}
+
+/// Returns the node that listens on an address.
+pub(super) fn node_at(address: SocketAddr) -> Option<u32> {
+    let number = match address {
+        SocketAddr::V4(v4) => u32::from(*v4.ip()) & 0xff_ffff,
+        SocketAddr::V6(v6) => (u128::from(*v6.ip()) >> 64) as u32,
+    };
+    let number = number.checked_sub(1)?;
+    let index = usize::from(address.is_ipv6());
+    let is_there = address.ip() == address_of(number, index).ip() && address.port() == PORTS[index];
+    is_there.then_some(number)
+}
+
+/// Returns a node's IPv4 or IPv6 address.
+pub(super) fn address_of(node: u32, family: usize) -> SocketAddr {
+    let ip = match family {
+        0 => World::ip(node),
+        _ => World::ip6(node),
+    };
+    SocketAddr::new(ip, PORTS[family])
+}
+
+/// Returns the path of a node's routing table file.
+pub(super) fn table_path() -> PathBuf {
+    PathBuf::from(DIRECTORY).join("node-0.dht")
 }
