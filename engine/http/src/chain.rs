@@ -96,7 +96,20 @@ pub struct Fetched {
     pub outcome: Result<Response, FetchError>,
 }
 
-pub(crate) async fn follow(
+impl Client {
+    /// Sends a request and follows its redirects; see [`Fetched`]. Every hop, including the first, is
+    /// checked by `gate`. `choose` is not called for redirects, whose bodies are not read.
+    pub fn fetch<'a>(
+        &'a self,
+        request: &'a Request,
+        gate: &'a dyn Gate,
+        choose: &'a (dyn Fn(&Head) -> BodyPolicy + Sync),
+    ) -> BoxFuture<'a, Fetched> {
+        Box::pin(async move { follow(self, request, gate, choose).await })
+    }
+}
+
+async fn follow(
     client: &Client,
     request: &Request,
     gate: &dyn Gate,

@@ -2,7 +2,6 @@
 
 use crate::{
     BodyPolicy, ClientConfig, ConfigError, FetchError, Head, Origin, Request, Response, Stage,
-    chain,
     exchange::{Call, Choose, Exchanger, Missed, OriginSlot},
     origin::Origins,
     pool::Pool,
@@ -208,17 +207,6 @@ impl Client {
                 }),
             };
         }
-    }
-
-    /// Sends a request and follows its redirects; see [`Fetched`](crate::Fetched). Every hop, including the first, is
-    /// checked by `gate`. `choose` is not called for redirects, whose bodies are not read.
-    pub fn fetch<'a>(
-        &'a self,
-        request: &'a Request,
-        gate: &'a dyn crate::Gate,
-        choose: &'a (dyn Fn(&Head) -> BodyPolicy + Sync),
-    ) -> BoxFuture<'a, crate::Fetched> {
-        Box::pin(async move { chain::follow(self, request, gate, choose).await })
     }
 }
 

@@ -1,12 +1,15 @@
 //! Anti-entropy: nodes announce the writes that they hold, and pull those that they lack. It needs no leader, and tolerates lost and
 //! duplicated messages.
 
-use crate::{Journal, Ticket, encode, quorum::TIMEOUT};
+use crate::{
+    Journal, Ticket, encode,
+    journal::TIMEOUT,
+    message::{Envelope, Message, Status},
+};
 use bytes::Bytes;
 use holdfast_api::{Problem, ProblemKind};
 use holdfast_host::race::{First, first};
 use holdfast_merge::Fragment;
-use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, sync::atomic::Ordering, time::Duration};
 use tokio::sync::broadcast::{self, error::RecvError};
 
@@ -20,44 +23,6 @@ const QUERY_INTERVAL: Duration = Duration::from_millis(20);
 const MESSAGE_BYTES: usize = 28 << 10;
 /// The maximum number of actors in a status. The others follow once these are committed.
 const MAX_ACTORS: usize = 1024;
-
-#[derive(Serialize, Deserialize)]
-struct Envelope {
-    /// `journal/` and the service's name. All gossip messages begin with such a topic.
-    topic: String,
-    from: u64,
-    message: Message,
-}
-
-#[derive(Serialize, Deserialize)]
-enum Message {
-    /// Announces the sender's writes.
-    Status(Status),
-    /// The same, and requests the recipient's status under this id.
-    Query(u64, Status),
-    /// Requests an actor's writes after a sequence number. `partial` is the sequence number and length of an incomplete one.
-    Pull {
-        actor: u64,
-        after: u64,
-        partial: (u64, usize),
-    },
-    /// The next fragments of one actor. The writes that they skip are committed.
-    Fragments {
-        after: u64,
-        fragments: Vec<Fragment>,
-    },
-}
-
-/// The writes that a node has stored.
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Status {
-    /// The query that this status responds to, or 0.
-    reply_to: u64,
-    /// The number of writes that the node's tables have merged. It is set only in a response.
-    merged: u64,
-    /// The last write of each actor that is pending, is the node's own, or was named in the query.
-    held: BTreeMap<u64, u64>,
-}
 
 /// The start of an entry that is being received, by actor.
 type Partials = BTreeMap<u64, (u64, Vec<u8>)>;

@@ -1,22 +1,17 @@
 //! A journal's alarms, its part of a backup, and its shutdown.
 
-use crate::{Journal, encode, journal::lock, quorum::TIMEOUT};
+use crate::{
+    Journal, encode,
+    journal::{TIMEOUT, lock},
+};
 use holdfast_api::lifecycle::{HealthCheck, Lifecycle};
-use holdfast_host::{BoxFuture, Moment};
+use holdfast_host::BoxFuture;
 use std::{collections::BTreeSet, time::Duration};
 
 /// The time without a commit after which pending writes raise an alarm.
 const STUCK_AFTER: Duration = Duration::from_secs(60);
 /// The maximum number of names in the alarm of a removed node.
 const MAX_LISTED_NAMES: usize = 20;
-
-#[derive(Default)]
-pub(crate) struct Health {
-    pub corruption: Option<String>,
-    pub disk_error: Option<String>,
-    /// The committed position at the last check that found pending writes, and since when it has been the same.
-    stalled: Option<(u64, Moment)>,
-}
 
 impl Journal {
     fn alarms(&self) -> Vec<String> {

@@ -1,17 +1,11 @@
 //! A service's journal on one node.
 
-use crate::{
-    Entry, Merge, Mutant, Pending, commit, exchange::Status, health::Health, queue::Queue,
-    quorum::TIMEOUT, store::Store,
-};
+use crate::{Entry, Merge, Mutant, Pending, message::Status, queue::Queue, store::Store};
 use bytes::Bytes;
 use holdfast_api::{
-    Backend, Consistency, Problem, ProblemKind,
-    budget::Budgets,
-    launch::{JOURNALS, StartContext},
-    units::format_bytes,
+    Backend, Consistency, Problem, ProblemKind, budget::Budgets, units::format_bytes,
 };
-use holdfast_host::race::both;
+use holdfast_host::Moment;
 use holdfast_replica::{Cluster, Gossip, Standing};
 use rand_chacha::rand_core::RngCore;
 use std::{
@@ -21,8 +15,10 @@ use std::{
 };
 use tokio::sync::watch;
 
+/// The time for which a request waits for its quorum.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum size of the pending writes. They are also in memory, of which they may take an eighth.
-const MAX_BYTES: usize = 256 << 20;
+pub(crate) const MAX_BYTES: usize = 256 << 20;
 /// The same while the disk has reached its reserve.
 const MAX_BYTES_ON_FULL_DISK: usize = 1 << 20;
 
@@ -54,9 +50,18 @@ pub(crate) struct Shared {
 }
 
 pub(crate) struct Settings {
-    members: watch::Receiver<Arc<Cluster>>,
-    max_bytes: usize,
+    pub members: watch::Receiver<Arc<Cluster>>,
+    pub max_bytes: usize,
     pub mutant: Option<Mutant>,
+}
+
+/// The state behind a journal's alarms.
+#[derive(Default)]
+pub(crate) struct Health {
+    pub corruption: Option<String>,
+    pub disk_error: Option<String>,
+    /// The committed position at the last check that found pending writes, and since when it has been the same.
+    pub stalled: Option<(u64, Moment)>,
 }
 
 /// Positions in a journal.
@@ -114,35 +119,6 @@ impl Journal {
             health: Mutex::default(),
             settings: OnceLock::new(),
         }))
-    }
-
-    /// Loads the pending writes from the data directory, and starts the journal's task.
-    pub async fn start<M: Merge>(&self, context: &mut StartContext) {
-        let memory = context.setup.capacity.memory_bytes.unwrap_or(u64::MAX);
-        self.0.settings.get_or_init(|| Settings {
-            members: context.cluster.members(),
-            max_bytes: (memory / 8).min(MAX_BYTES as u64) as usize,
-            mutant: context.setup.planted.get(),
-        });
-        let directory = context.setup.node.data.join(JOURNALS).join(M::SERVICE);
-        *lock(&self.0.store) = Some(Store::new(directory));
-        let loaded = self.load().await;
-        // The loaded entries came from the disk, so the writer need not store them again.
-        self.0
-            .progress
-            .send_modify(|progress| progress.stored = progress.last);
-
-        let journal = self.clone();
-        let messages = self.0.gossip.listen();
-        context.services.push(Arc::new(self.clone()));
-        context.spawn(M::SCHEMA.name, async move {
-            let exchange = both(journal.announce(), journal.listen(messages));
-            both(
-                both(journal.write(loaded), commit::run::<M>(&journal)),
-                exchange,
-            )
-            .await;
-        });
     }
 
     /// Checks that a write of this size would fit now.

@@ -11,8 +11,10 @@ mod exchange;
 mod health;
 mod journal;
 mod merge;
+mod message;
 mod queue;
 mod quorum;
+mod start;
 mod store;
 mod writer;
 

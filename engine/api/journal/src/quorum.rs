@@ -1,6 +1,9 @@
 //! Write and read quorums: the number of nodes that a request needs.
 
-use crate::{Journal, Ticket, journal::Support};
+use crate::{
+    Journal, Ticket,
+    journal::{Support, TIMEOUT},
+};
 use holdfast_api::{
     Problem, ProblemKind, Query,
     table::{Kind, Parameter},
@@ -8,8 +11,6 @@ use holdfast_api::{
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// The time for which a request waits for its quorum.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 /// The time for which a write that needs no majority waits for one, if there is a leader. A client of a healthy cluster therefore
 /// reads its own writes on any node.
 const COMMIT_GRACE: Duration = Duration::from_millis(250);

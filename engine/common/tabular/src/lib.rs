@@ -7,6 +7,7 @@
 
 pub mod help;
 
+mod archive;
 mod date;
 mod error;
 mod layout;

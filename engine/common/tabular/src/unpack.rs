@@ -1,19 +1,18 @@
 //! Converts a file to text: unpacks gzip, zip and xlsx, rejects other known binary formats, and decodes.
 
-use crate::{Error, Options, workbook};
+use crate::{
+    Error, Options,
+    archive::{MAX_ARCHIVE_BYTES, corrupt},
+    workbook,
+};
 use flate2::read::MultiGzDecoder;
 use holdfast_text::{Encoding, Window};
 use std::io::{self, Cursor, Read};
 use zip::ZipArchive;
 
-/// The maximum size of a zip archive or workbook, packed or unpacked. Archives are held in memory because the central
-/// directory is at the end.
-pub(crate) const MAX_ARCHIVE_BYTES: u64 = 256 << 20;
 /// The number of bytes that identify a format.
 const MAGIC_BYTES: u64 = 8;
 const GZIP: &[u8] = b"\x1F\x8B";
-
-pub(crate) type Archive<'a> = ZipArchive<Cursor<&'a [u8]>>;
 
 /// Unpacks and decodes a stream.
 pub fn open<'a>(source: impl Read + 'a, options: &Options) -> Result<Window<'a>, Error> {
@@ -85,10 +84,6 @@ fn read_bounded(source: impl Read, limit: u64) -> Result<Vec<u8>, Error> {
         return Err(Error::TooLarge(limit));
     }
     Ok(bytes)
-}
-
-pub(crate) fn corrupt(cause: impl ToString) -> Error {
-    Error::Corrupt(cause.to_string())
 }
 
 fn extract(bytes: &[u8], options: &Options, limit: u64) -> Result<Vec<u8>, Error> {

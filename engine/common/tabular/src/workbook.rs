@@ -2,7 +2,7 @@
 
 use crate::{
     Error, Mark, Options, Quoting,
-    unpack::{Archive, MAX_ARCHIVE_BYTES, corrupt},
+    archive::{Archive, MAX_ARCHIVE_BYTES, corrupt},
     write_cell,
 };
 use calamine::{DataRef, ExcelDateTime, Reader, SheetType, SheetVisible, Xlsx};

@@ -1,6 +1,10 @@
 //! Response headers that contain links, and the small grammars that headers and `<meta>` share.
 
-use crate::{Limits, Link, LinkKind, Rel, link::Draft, page::relation_kind, text};
+use crate::{
+    Limits, Link, LinkKind, Rel,
+    link::{Draft, relation_kind},
+    text,
+};
 use std::borrow::Cow;
 use url::Url;
 

@@ -157,6 +157,49 @@ impl Rel {
     }
 }
 
+/// Returns the link kind for the `rel` of a `<link>` or a `Link` header; the first match below wins. Returns `None` if
+/// there is no relation, or only hints that no browser requests: hosts to connect to, and the page's own short URL.
+pub(crate) fn relation_kind(rel: &str) -> Option<LinkKind> {
+    let has = |names: &[&str]| {
+        rel.split_ascii_whitespace()
+            .any(|token| names.iter().any(|name| token.eq_ignore_ascii_case(name)))
+    };
+    let is_hint = |token: &str| {
+        let hints = ["dns-prefetch", "preconnect", "shortlink"];
+        hints.iter().any(|hint| token.eq_ignore_ascii_case(hint))
+    };
+    const ICONS: [&str; 5] = [
+        "icon",
+        "apple-touch-icon",
+        "apple-touch-icon-precomposed",
+        "apple-touch-startup-image",
+        "mask-icon",
+    ];
+    Some(if has(&["stylesheet"]) {
+        LinkKind::Stylesheet
+    } else if has(&ICONS) {
+        LinkKind::Icon
+    } else if has(&["canonical"]) {
+        LinkKind::Canonical
+    } else if has(&["alternate"]) {
+        LinkKind::Alternate
+    } else if has(&["next"]) {
+        LinkKind::Next
+    } else if has(&["prev", "previous"]) {
+        LinkKind::Prev
+    } else if has(&["manifest"]) {
+        LinkKind::Manifest
+    } else if has(&["preload", "modulepreload", "prefetch"]) {
+        LinkKind::Preload
+    } else if has(&["pingback", "webmention"]) {
+        LinkKind::Ping
+    } else if rel.split_ascii_whitespace().all(is_hint) {
+        return None;
+    } else {
+        LinkKind::OtherLink
+    })
+}
+
 /// A link before its document's base URL is known.
 #[derive(Clone, Debug)]
 pub(crate) struct Draft {

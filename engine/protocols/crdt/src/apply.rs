@@ -2,7 +2,7 @@
 
 use crate::{
     Mutant,
-    document::{Document, RUN_BYTES},
+    document::{Document, PendingUpdate, RUN_BYTES},
     update::{Deletions, Id, Kind, Parent, Run, Update},
     wire::Malformed,
 };
@@ -31,14 +31,6 @@ pub fn authors(update: &[u8]) -> Result<BTreeSet<u64>, Malformed> {
     let blocks = Update::decode(update)?.blocks.into_iter();
     let authors = blocks.filter(|(_, runs)| !runs.is_empty());
     Ok(authors.map(|(client, _)| client).collect())
-}
-
-/// The part of an update whose dependencies are missing.
-#[derive(Clone, Debug)]
-pub(crate) struct Waiting {
-    update: Vec<u8>,
-    /// The missing units. The update is retried when any of them arrives.
-    missing: Vec<Id>,
 }
 
 /// The runs of one client that are being applied.
@@ -201,7 +193,7 @@ impl Document {
         if waiting_bytes + update.len() > MAX_PENDING_BYTES {
             return Err(ApplyError::TooMuchWaits);
         }
-        self.waiting.push(Waiting { update, missing });
+        self.waiting.push(PendingUpdate { update, missing });
         Ok(())
     }
 

@@ -1,8 +1,6 @@
 use crate::{
     Mutant,
-    apply::Waiting,
     item::{Item, List, NONE, NOTHING, Type, Unit},
-    size::SizeBound,
     undo::Removed,
     units::Units,
     update::{Deletions, Id, Kind, StateVector, cut},
@@ -51,7 +49,7 @@ pub struct Document {
     pub(crate) inserted: u64,
     pub(crate) deleted: u64,
     pub(crate) size_bound: SizeBound,
-    pub(crate) waiting: Vec<Waiting>,
+    pub(crate) waiting: Vec<PendingUpdate>,
     /// The number of times that waiting updates were tried again.
     pub(crate) retries: u64,
     /// The deletions to include in the update of the edit in progress.
@@ -59,6 +57,23 @@ pub struct Document {
     /// Copies of deleted content, recorded while an undoable edit is in progress.
     pub(crate) removed: Option<Vec<Removed>>,
     pub(crate) mutant: Option<Mutant>,
+}
+
+/// The part of an update whose dependencies are missing.
+#[derive(Clone, Debug)]
+pub(crate) struct PendingUpdate {
+    pub update: Vec<u8>,
+    /// The missing units. The update is retried when any of them arrives.
+    pub missing: Vec<Id>,
+}
+
+/// An upper bound on the size of the encoding. Measuring it takes as long as encoding, so it is done only near a limit.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct SizeBound {
+    /// The last measured size, plus the maximum size of all that was added since.
+    pub bytes: usize,
+    /// The document's [edit counts](Document::edits) when it was measured.
+    pub measured_at: (u64, u64),
 }
 
 impl Default for Document {

@@ -1,19 +1,10 @@
 //! The size of a document's encoding, which is what a server stores and sends.
 
 use crate::{
-    document::Document,
+    document::{Document, SizeBound},
     update::{Id, StateVector, Update},
     wire::Malformed,
 };
-
-/// An upper bound on the size of the encoding. Measuring it takes as long as encoding, so it is done only near a limit.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct SizeBound {
-    /// The last measured size, plus the maximum size of all that was added since.
-    pub bytes: usize,
-    /// The document's [edit counts](Document::edits) when it was measured.
-    measured_at: (u64, u64),
-}
 
 impl Document {
     /// Returns whether the whole document encodes to more than `limit` bytes.

@@ -13,10 +13,7 @@ use sha2::Sha512;
 use std::fmt;
 use thiserror::Error;
 
-/// The maximum size of a bencoded value, in bytes.
-pub const VALUE_LIMIT_BYTES: usize = 1_000;
-/// The maximum size of a salt, in bytes.
-pub const SALT_LIMIT_BYTES: usize = 64;
+pub use crate::krpc::query::{SALT_LIMIT_BYTES, VALUE_LIMIT_BYTES};
 
 /// An error from validating an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]

@@ -66,11 +66,12 @@ mod server;
 mod source;
 mod store_mutant;
 mod table;
+mod time;
 pub mod token;
 
 pub use codec_mutant::CodecMutant;
 pub use compat::*;
-pub use config::{Config, MAX_PATHS, Mutant, Nanos};
+pub use config::{Config, MAX_PATHS, Mutant};
 pub use expiry::SWEEP_INTERVAL;
 pub use id::{Distance, Id, IdError};
 pub use krpc::Message;
@@ -86,3 +87,4 @@ pub use table::{
     BAD_AFTER, ContactOutcome, Health, MAX_REPLACEMENTS, QUESTIONABLE_AFTER, REFRESH_AFTER,
     RoundTrips, Table,
 };
+pub use time::Nanos;

@@ -9,12 +9,13 @@
 
 use crate::{
     Distance, Id,
-    config::{Config, Mutant, Nanos, distance},
+    config::{Config, Mutant, distance},
     item::{Found, MutableItem},
     krpc::{Contact, Endpoint, Item, Reply},
     output::{Event, Finished, LookupId, Outbox, Step},
     request::Request,
     secure_id,
+    time::Nanos,
 };
 use holdfast_planted::planted;
 

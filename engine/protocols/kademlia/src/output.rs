@@ -2,8 +2,8 @@
 
 use crate::{
     Id,
-    config::Nanos,
     krpc::{Contact, Endpoint},
+    time::Nanos,
 };
 use std::ops::Range;
 

@@ -2,9 +2,9 @@
 //! queries over the limit are delayed.
 
 use crate::{
-    config::{Nanos, SECOND},
     krpc::Endpoint,
     output::LookupId,
+    time::{Nanos, SECOND},
 };
 use std::collections::{BTreeMap, BTreeSet};
 

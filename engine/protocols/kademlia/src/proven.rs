@@ -1,8 +1,8 @@
 //! Verified addresses: those that have responded to a datagram sent to them.
 
 use crate::{
-    config::{MINUTE, Nanos},
     krpc::Endpoint,
+    time::{MINUTE, Nanos},
 };
 
 /// The minimum time for which a response verifies an address. The maximum is twice this, since the address may be
@@ -93,7 +93,7 @@ fn period(time: Nanos) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::SECOND;
+    use crate::time::SECOND;
     use std::net::{Ipv4Addr, SocketAddrV4};
 
     fn address(port: u16) -> SocketAddrV4 {

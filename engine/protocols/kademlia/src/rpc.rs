@@ -2,10 +2,11 @@
 
 use crate::{
     Id,
-    config::{Config, MILLISECOND, Mutant, Nanos, SECOND},
+    config::{Config, Mutant},
     krpc::Endpoint,
     output::LookupId,
     table::{RoundTrips, SOFT_TIMEOUT_RANGE},
+    time::{MILLISECOND, Nanos, SECOND},
 };
 use holdfast_planted::planted;
 

@@ -5,7 +5,7 @@
 
 use crate::{
     Id, Node,
-    config::{Mutant, Nanos},
+    config::Mutant,
     item,
     krpc::{
         Call, Contact, ContactV4, ContactV6, Contacts, DATAGRAM_LIMIT_BYTES, Endpoint, ErrorCode,
@@ -14,6 +14,7 @@ use crate::{
     },
     output::Outbox,
     peers::{Announcement, SAMPLE_LIMIT},
+    time::Nanos,
 };
 use holdfast_planted::planted;
 use rand::RngCore;

@@ -7,9 +7,10 @@
 
 use crate::{
     Id,
-    config::{Config, MINUTE, Mutant, Nanos, SECOND, distance, network_of},
+    config::{Config, Mutant, distance, network_of},
     krpc::{Contact, Endpoint},
     secure_id,
+    time::{MINUTE, Nanos, SECOND},
 };
 use holdfast_planted::planted;
 

@@ -24,6 +24,13 @@ pub(crate) fn record_bytes(length: u32) -> u64 {
     RECORD_HEADER_BYTES as u64 + round_up(u64::from(length), RECORD_ALIGNMENT)
 }
 
+/// Returns the maximum number of zeros that follow a write that ends at `offset`. A sync is much faster if the file's
+/// blocks and length stay the same.
+pub(crate) fn preallocated_bytes(offset: u64) -> u64 {
+    const PAGE_BYTES: u64 = 4096;
+    (offset / 4).min(64 * PAGE_BYTES) / PAGE_BYTES * PAGE_BYTES
+}
+
 pub(crate) fn segment_name(first: u64) -> String {
     format!("{first:0NAME_DIGITS$x}{SUFFIX}")
 }

@@ -7,6 +7,7 @@ mod layout;
 mod log;
 mod manifest;
 mod mutant;
+mod options;
 mod reader;
 mod recovery;
 mod register;
@@ -16,8 +17,9 @@ mod verify;
 
 pub use compat::*;
 pub use error::{CorruptionReason, LogError};
-pub use log::{Log, Options, Record, WRITE_BUFFER_BYTES, oldest_segment};
+pub use log::{Log, Record, WRITE_BUFFER_BYTES, oldest_segment};
 pub use mutant::Mutant;
+pub use options::Options;
 pub use recovery::{Recovery, TornTail};
 pub use register::{REGISTER_MAX_BYTES, Register, RegisterError, RegisterOptions};
 pub use verify::Verifier;

@@ -1,8 +1,9 @@
 use crate::{
-    LogError, Mutant,
+    LogError, Options,
     error::io_error,
     format::{
-        RecordHeader, SECTOR_BYTES, SegmentHeader, parse_segment_name, record_bytes, round_up,
+        RecordHeader, SECTOR_BYTES, SegmentHeader, parse_segment_name, preallocated_bytes,
+        record_bytes, round_up,
     },
     layout::{Layout, Segment},
     manifest::{Manifest, ManifestState},
@@ -23,26 +24,6 @@ pub const WRITE_BUFFER_BYTES: usize = 64 * 1024 * 1024;
 const RETAINED_BUFFER_BYTES: usize = 1024 * 1024;
 /// Larger writes do not preallocate: writing their bytes twice would cost more than it saves.
 const SMALL_WRITE_BYTES: usize = 64 * 1024;
-
-/// Returns the maximum number of zeros that follow a write that ends at `offset`. A sync is much faster if the file's
-/// blocks and length stay the same.
-pub(crate) fn preallocated_bytes(offset: u64) -> u64 {
-    const PAGE_BYTES: u64 = 4096;
-    (offset / 4).min(64 * PAGE_BYTES) / PAGE_BYTES * PAGE_BYTES
-}
-
-/// Storage options for a [`Log`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Options {
-    /// The segment size limit in bytes. A record that would exceed it starts a new segment.
-    pub segment_bytes: u64,
-    /// The maximum payload size in bytes. It also bounds the memory used for reading.
-    pub max_record_bytes: u32,
-    /// An ID that is mixed into every checksum, so that files from another cluster, node or log never validate.
-    pub identity: u64,
-    /// A planted bug to enable.
-    pub mutant: Option<Mutant>,
-}
 
 /// A record read from the log. The payload is borrowed from the reader's buffer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

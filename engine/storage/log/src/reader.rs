@@ -4,9 +4,8 @@ use crate::{
     CorruptionReason,
     format::{
         BadSegmentHeader, RECORD_ALIGNMENT, RECORD_HEADER_BYTES, RecordHeader, SECTOR_BYTES,
-        SEGMENT_HEADER_BYTES, SegmentHeader, record_bytes, round_up,
+        SEGMENT_HEADER_BYTES, SegmentHeader, preallocated_bytes, record_bytes, round_up,
     },
-    log::preallocated_bytes,
 };
 use crc32c::crc32c;
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at};

@@ -1,5 +1,5 @@
 use super::{collector::Collector, foreign::Space, tag::Tag};
-use crate::{LinkKind, Problem, Rel, header, srcset, text};
+use crate::{LinkKind, Problem, Rel, header, link::relation_kind, srcset, text};
 
 /// The maximum number of targets taken from a `ping` attribute.
 const PING_LIMIT: usize = 16;
@@ -325,47 +325,4 @@ fn is_social(name: &str) -> bool {
         "twitter:player",
     ];
     NAMES.iter().any(|known| known.eq_ignore_ascii_case(name))
-}
-
-/// Returns the link kind for the `rel` of a `<link>` or a `Link` header; the first match below wins. Returns `None` if
-/// there is no relation, or only hints that no browser requests: hosts to connect to, and the page's own short URL.
-pub fn relation_kind(rel: &str) -> Option<LinkKind> {
-    let has = |names: &[&str]| {
-        rel.split_ascii_whitespace()
-            .any(|token| names.iter().any(|name| token.eq_ignore_ascii_case(name)))
-    };
-    let is_hint = |token: &str| {
-        let hints = ["dns-prefetch", "preconnect", "shortlink"];
-        hints.iter().any(|hint| token.eq_ignore_ascii_case(hint))
-    };
-    const ICONS: [&str; 5] = [
-        "icon",
-        "apple-touch-icon",
-        "apple-touch-icon-precomposed",
-        "apple-touch-startup-image",
-        "mask-icon",
-    ];
-    Some(if has(&["stylesheet"]) {
-        LinkKind::Stylesheet
-    } else if has(&ICONS) {
-        LinkKind::Icon
-    } else if has(&["canonical"]) {
-        LinkKind::Canonical
-    } else if has(&["alternate"]) {
-        LinkKind::Alternate
-    } else if has(&["next"]) {
-        LinkKind::Next
-    } else if has(&["prev", "previous"]) {
-        LinkKind::Prev
-    } else if has(&["manifest"]) {
-        LinkKind::Manifest
-    } else if has(&["preload", "modulepreload", "prefetch"]) {
-        LinkKind::Preload
-    } else if has(&["pingback", "webmention"]) {
-        LinkKind::Ping
-    } else if rel.split_ascii_whitespace().all(is_hint) {
-        return None;
-    } else {
-        LinkKind::OtherLink
-    })
 }

@@ -9,24 +9,23 @@ mod content;
 mod element;
 mod foreign;
 mod outline;
+mod read;
 mod tag;
 
 pub use content::Content;
+pub use read::{read, read_with_content};
 
 use crate::{
-    Fragments, Limits, Link, LinkKind, Problem, UrlProblem, charset,
+    Fragments, Limits, Link, LinkKind, Problem, UrlProblem,
     header::RobotsMeta,
     limits::Problems,
     link::Draft,
-    markdown,
     soft404::{Fingerprint, Shingles},
     text,
 };
 use collector::Collector;
 use encoding_rs::{Encoding, UTF_8};
 use url::Url;
-
-pub(crate) use element::relation_kind;
 
 /// The data extracted from one HTML document.
 #[derive(Clone, Debug, Default)]
@@ -41,7 +40,8 @@ pub struct Page {
     pub robots: RobotsMeta,
     /// The lower-case label of the first `<meta charset>`.
     pub meta_charset: Option<String>,
-    /// Whether that tag is within the first [`charset::PRESCAN_BYTES`] bytes, as the HTML standard requires.
+    /// Whether that tag is within the first [`PRESCAN_BYTES`](crate::charset::PRESCAN_BYTES) bytes, as the HTML
+    /// standard requires.
     pub is_meta_charset_early: bool,
     /// The base URL for resolving links: the `<base href>`, or else the page's own URL.
     pub base: Option<Url>,
@@ -80,61 +80,6 @@ struct Syntax {
     is_xml: bool,
     /// The page's encoding, which is used to encode the queries of its links.
     encoding: &'static Encoding,
-}
-
-/// Parses an HTML or Markdown page fetched from `document`.
-pub fn read(bytes: &[u8], content_type: Option<&str>, document: &Url, options: &Options) -> Page {
-    read_into(Page::default(), bytes, content_type, document, options)
-}
-
-/// Like [`read`], but also extracts the [`Page::content`] of an HTML page.
-pub fn read_with_content(
-    bytes: &[u8],
-    content_type: Option<&str>,
-    document: &Url,
-    options: &Options,
-) -> Page {
-    let page = Page {
-        content: Some(Content::default()),
-        ..Page::default()
-    };
-    read_into(page, bytes, content_type, document, options)
-}
-
-fn read_into(
-    page: Page,
-    bytes: &[u8],
-    content_type: Option<&str>,
-    document: &Url,
-    options: &Options,
-) -> Page {
-    let media = media_type(content_type.unwrap_or_default());
-    if media == "text/markdown" {
-        let text = charset::decode_text(bytes, content_type).text;
-        return markdown::parse(&text, document, options);
-    }
-    let is_xml = media == "application/xhtml+xml";
-    let decoded = if is_xml {
-        charset::decode_xml(bytes, content_type)
-    } else {
-        charset::decode_html(bytes, content_type)
-    };
-    let syntax = Syntax {
-        is_xml,
-        encoding: decoded.charset.encoding.output_encoding(),
-    };
-    let mut page = parse_as(page, &decoded.text, document, options, syntax);
-    if decoded.had_errors {
-        page.problems.push(Problem::Undecodable {
-            encoding: decoded.charset.encoding.name().to_owned(),
-        });
-    }
-    page
-}
-
-fn media_type(content_type: &str) -> String {
-    let media = content_type.split(';').next().unwrap_or_default();
-    media.trim().to_ascii_lowercase()
 }
 
 /// Parses a decoded HTML page.

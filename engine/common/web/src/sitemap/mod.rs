@@ -29,8 +29,7 @@ pub use write::{File, Gzip, Omission, Omitted, Summary, Writer};
 use crate::{
     Limits, Link, LinkKind, Problem, charset,
     limits::Problems,
-    link::Draft,
-    page::relation_kind,
+    link::{Draft, relation_kind},
     text::{self, Cursor},
 };
 use quick_xml::{

@@ -16,7 +16,7 @@
 
 mod compact;
 mod error;
-mod query;
+pub(crate) mod query;
 mod reply;
 
 pub use compact::{Contact, ContactV4, ContactV6, Contacts, Endpoint, Ids, Peers, PeersIter};

@@ -5,11 +5,15 @@ use super::{
     select, token,
 };
 use crate::bencode::{Dictionary, Raw, Value};
-use crate::item::{SALT_LIMIT_BYTES, VALUE_LIMIT_BYTES};
 use crate::{CodecMutant, Id};
 use holdfast_planted::planted;
 use std::net::SocketAddr;
 use std::num::NonZeroU16;
+
+/// The maximum size of a bencoded value, in bytes.
+pub const VALUE_LIMIT_BYTES: usize = 1_000;
+/// The maximum size of a salt, in bytes.
+pub const SALT_LIMIT_BYTES: usize = 64;
 
 /// A query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,11 +3,12 @@
 use super::{LookupReason, Node};
 use crate::{
     Id,
-    config::{MINUTE, Mutant, Nanos, SECOND},
+    config::Mutant,
     krpc::{Call, Contact, Endpoint},
     output::Outbox,
     request::Request,
     rpc::Purpose,
+    time::{MINUTE, Nanos, SECOND},
 };
 use holdfast_planted::planted;
 use rand::RngCore;

@@ -7,7 +7,7 @@ pub use maintenance::MAX_REFRESHES;
 
 use crate::{
     Id,
-    config::{Config, Mutant, Nanos},
+    config::{Config, Mutant},
     external_address::AddressVotes,
     items::ItemStore,
     krpc::{
@@ -24,6 +24,7 @@ use crate::{
     rpc::{Overdue, Purpose, Rpc, Rpcs},
     server::{QueryContext, Sibling},
     table::{ContactOutcome, Health, Table},
+    time::Nanos,
     token::Tokens,
 };
 use holdfast_planted::planted;

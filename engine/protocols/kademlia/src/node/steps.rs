@@ -2,11 +2,12 @@
 
 use super::{LookupReason, Node};
 use crate::{
-    config::{Mutant, Nanos},
+    config::Mutant,
     krpc::{Contact, Endpoint, Reply},
     lookup::{Stage, State, Token},
     output::{Event, LookupId, Outbox},
     rpc::{Purpose, Rpc},
+    time::Nanos,
 };
 use holdfast_planted::planted;
 use rand::RngCore;
