@@ -141,7 +141,11 @@ async fn propose<M: Merge>(
         .map(|entry| entry.payload.len())
         .max()
         .unwrap_or(0);
-    // Only an entry that is alone in its batch needs more than one round. Empty payloads still need one.
+    debug_assert!(
+        longest <= COMMAND_BYTES || entries.len() == 1,
+        "an entry that needs several commands is alone in its batch"
+    );
+    // Empty payloads still need one command.
     for start in (0..longest.max(1)).step_by(COMMAND_BYTES) {
         let batch = Batch(
             entries

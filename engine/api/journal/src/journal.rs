@@ -279,6 +279,10 @@ impl Journal {
                 stored,
                 committed,
             };
+            debug_assert!(
+                stored <= last && committed >= progress.committed && last >= progress.last,
+                "positions stay in order and never decrease: {progress:?} -> {new:?}"
+            );
             std::mem::replace(progress, new) != new
         });
         result

@@ -112,6 +112,13 @@ impl Store {
         self.batches
             .extend(batch.last().map(|last| (last.position, next)));
 
+        // Queue positions need not ascend: a batch that is rewritten after an error lacks the committed entries.
+        debug_assert!(
+            self.batches
+                .iter()
+                .is_sorted_by_key(|(position, _)| *position > committed),
+            "the committed batches come first"
+        );
         // The position in the log is known only for the end of each batch, so a partly committed batch stays.
         let obsolete = self
             .batches

@@ -159,6 +159,10 @@ impl RaftLog {
         );
         let keep = (first.index - self.first_index()) as usize;
         assert!(keep <= self.entries.len(), "the log must not have a gap");
+        assert!(
+            self.term_at(first.index - 1) <= Some(first.term),
+            "terms must not decrease along the log"
+        );
         self.bytes -= bytes_of(self.entries.range(keep..));
         self.bytes += bytes_of(&entries);
         self.entries.truncate(keep);
@@ -199,6 +203,10 @@ impl RaftLog {
     }
 
     pub fn restore(&mut self, meta: SnapshotMeta) {
+        assert!(
+            meta.index > self.commit,
+            "a snapshot must advance the commit index"
+        );
         self.base = (meta.index, meta.term);
         self.evicted = Evicted::after(self.base);
         self.entries.clear();

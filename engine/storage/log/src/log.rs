@@ -180,6 +180,7 @@ impl Log {
     /// Starts a new segment at the next record. The file is created when the buffer is flushed.
     fn start_segment(&mut self) {
         let first = self.tail.position;
+        assert!(first > self.last_segment().first);
         let unit = SECTOR_BYTES as usize;
         // Each segment's part of the buffer is a write of its own, and must end on a sector boundary.
         self.buffer
@@ -279,6 +280,8 @@ impl Log {
     }
 
     fn sync_files(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
+        assert!(self.buffer.is_empty() && self.flushed_next == self.tail.position);
+        assert!(self.durable_next <= self.flushed_next);
         for file in std::mem::take(&mut self.retired) {
             let synced = disk.sync(file);
             disk.close(file);

@@ -117,6 +117,7 @@ impl Manifest {
     pub fn write(&mut self, disk: &mut dyn Disk, state: &ManifestState) -> Result<(), LogError> {
         assert!(state.floor >= 1 && state.required >= state.floor);
         assert!(state.durable_next >= state.required);
+        assert!(state.cut.is_none_or(|cut| cut.from >= state.floor));
         Ok(self.register.write(disk, &state.encode())?)
     }
 

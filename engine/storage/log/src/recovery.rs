@@ -167,6 +167,17 @@ fn recover(
     let hole = scan.read_all(disk, &firsts, visitor)?;
     // Classify before repairing, so that the segments of a corrupt log are left as they were found.
     let torn = scan.classify_hole(disk, &firsts, hole)?;
+    // Planted bugs are left for the simulator's checkers to find.
+    if !holdfast_planted::ENABLED || scan.layout.options.mutant.is_none() {
+        let durable_next = scan
+            .state
+            .durable_next
+            .max(scan.known_durable.saturating_add(1));
+        assert!(
+            scan.cursor.position >= durable_next,
+            "recovery must not drop durable records"
+        );
+    }
     let keep_torn = torn.is_some() && planted!(scan.layout.options.mutant, KeepTornTail);
     let end = if keep_torn {
         scan.keep_torn_tail(disk)?

@@ -32,6 +32,12 @@ impl Raft {
             indexes.is_sorted(),
             "compacted <= snapshot <= applied <= applying <= commit, durable <= last: {indexes:?}"
         );
+
+        let writes = [log.stable, log.handed, log.last_index()];
+        assert!(
+            writes.is_sorted(),
+            "durable <= submitted <= last: {writes:?}"
+        );
     }
 
     fn assert_vote(&self) {
@@ -69,6 +75,12 @@ impl Raft {
                 "no replica matches more than the leader's log: node {} matches {} of {last}",
                 progress.id,
                 progress.matched
+            );
+            assert!(
+                progress.id != self.config.id || progress.matched <= self.log.stable,
+                "a leader's own entries count only once they are durable: {} > {}",
+                progress.matched,
+                self.log.stable
             );
         }
     }

@@ -627,6 +627,11 @@ impl Raft {
 
     fn become_leader(&mut self, now: Nanos) {
         assert_eq!(self.role, Role::Candidate);
+        assert!(
+            self.votes.contains(&(self.config.id, true)),
+            "a node leads only once its own vote is durable: term {}",
+            self.term
+        );
         self.reset(now, self.term);
         self.role = Role::Leader;
         self.leader = Some(self.config.id);
