@@ -1,12 +1,13 @@
 //! Reads XML 1.0 into a bounded tree, and writes XML.
 //!
 //! [`decode`] turns bytes into text, and a [`Parser`] turns text into a [`Document`], at once or element by element. It does not
-//! recurse, never reads a DTD, and expands only the five predefined entities. A [`Writer`] escapes and indents.
+//! recurse, never reads a DTD, and expands only the five predefined entities. `quick-xml` splits the text into tokens.
+//! A [`Writer`] escapes and indents.
 
 mod decode;
 mod error;
 mod parser;
-mod scanner;
+mod tokens;
 mod tree;
 mod writer;
 

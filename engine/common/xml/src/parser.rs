@@ -1,14 +1,10 @@
 //! An XML 1.0 parser with namespace support that builds a [`Document`] directly.
-//!
-//! It replaces `quick-xml` here because parsing is half the cost of validating an invoice. With the same checks and
-//! tree built on `quick-xml` 0.39, validating the official EN 16931 examples takes a third longer (75 instead of 57 µs
-//! each), which misses the goal of 50 times the speed of Saxon (`bench invoices`).
 
 use crate::{
     Document, Element, Error, ErrorKind,
     error::malformed,
     excerpt,
-    scanner::{Parsed, QualifiedName, Scanner},
+    tokens::{Parsed, QualifiedName, Token, Tokens, unterminated},
     tree::{Attribute, Node, OPEN, Span, widen},
 };
 
@@ -72,7 +68,7 @@ struct Open<'s> {
 
 /// A parser for text that [`decode`](crate::decode) or [`decode_lenient`](crate::decode_lenient) returned.
 pub struct Parser<'s> {
-    scanner: Scanner<'s>,
+    tokens: Tokens<'s>,
     options: Options,
     document: Document<'s>,
     current: Open<'s>,
@@ -93,14 +89,10 @@ impl<'s> Parser<'s> {
     /// # Errors
     /// The text is too long or has a character that XML forbids.
     pub fn new(source: &'s str, options: Options) -> Result<Self, Error> {
-        let mut scanner = Scanner {
-            source,
-            at: 0,
-            lenient: options.lenient,
-        };
+        let mut tokens = Tokens::new(source, options.lenient);
         limit(source.len(), MAX_BYTES, "bytes")
-            .and_then(|()| scanner.check_characters())
-            .map_err(|kind| Error::after(&source[..scanner.at], kind))?;
+            .and_then(|()| tokens.check_characters())
+            .map_err(|kind| Error::after(&source[..tokens.at], kind))?;
 
         let expected_elements = (source.len() / 48).min(options.max_elements);
         let mut document = Document {
@@ -113,7 +105,7 @@ impl<'s> Parser<'s> {
         document.nodes.push(Node::default());
 
         Ok(Self {
-            scanner,
+            tokens,
             options,
             document,
             current: Open::default(),
@@ -184,21 +176,18 @@ impl<'s> Parser<'s> {
             return Ok(None);
         }
         while !std::mem::take(&mut self.is_empty) {
-            self.scanner.character_data(&mut self.document.text)?;
-            let length = self.document.text.len() - self.current.text_start;
-            limit(length, self.options.max_text, "bytes in one value")?;
-
-            if self.scanner.eat("</") {
-                self.end_tag()?;
-                break;
-            } else if self.scanner.eat("<![CDATA[") {
-                let text = self.scanner.until("]]>", "a CDATA section")?;
-                self.document.text.push_str(text);
-            } else if !self.scanner.comment_or_instruction()? {
-                if !self.scanner.eat("<") {
-                    return Err(ErrorKind::Truncated(excerpt(self.current.name)));
+            if matches!(self.tokens.rest().bytes().next(), Some(b'<') | None) {
+                let length = self.document.text.len() - self.current.text_start;
+                limit(length, self.options.max_text, "bytes in one value")?;
+            }
+            match self.tokens.next(&mut self.document.text)? {
+                Token::Content => {}
+                Token::StartTag => self.start_tag()?,
+                Token::EndTag => {
+                    self.end_tag()?;
+                    break;
                 }
-                self.start_tag()?;
+                Token::Eof => return Err(ErrorKind::Truncated(excerpt(self.current.name))),
             }
         }
         Ok(Some(self.close()))
@@ -207,18 +196,24 @@ impl<'s> Parser<'s> {
     /// Reads the content outside elements, and the next start tag. Returns false at the end of the file.
     fn next_root(&mut self) -> Parsed<bool> {
         loop {
-            self.scanner.skip_space();
-            if self.scanner.peek().is_none() {
+            self.tokens.skip_space();
+            self.tokens.restart();
+            let rest = self.tokens.rest();
+            if rest.is_empty() {
                 return Ok(false);
-            } else if self.scanner.comment_or_instruction()? {
-                continue;
+            } else if rest.starts_with("<!--") || rest.starts_with("<?") {
+                self.tokens.next(&mut String::new())?;
             } else if !self.options.lenient && self.current.last_position > 0 {
                 return Err(malformed(
                     "there is content after the end of the root element",
                 ));
-            } else if self.scanner.eat("<!DOCTYPE") || self.scanner.eat("<!doctype") {
+            } else if self.tokens.eat("<!DOCTYPE") || self.tokens.eat("<!doctype") {
                 self.doctype()?;
-            } else if self.scanner.eat("<") {
+            } else if rest.starts_with('<') {
+                let start = self.tokens.at;
+                // Any other token fails the check of the name.
+                let _ = self.tokens.next(&mut String::new());
+                self.tokens.at = start + 1;
                 return self.start_tag().map(|()| true);
             } else {
                 return Err(malformed("there is text outside the root element"));
@@ -228,8 +223,8 @@ impl<'s> Parser<'s> {
 
     /// Skips a document type declaration that declares nothing. An external DTD is never read.
     fn doctype(&mut self) -> Parsed {
-        self.scanner.skip_space();
-        if self.scanner.name()?.full.eq_ignore_ascii_case("html") {
+        self.tokens.skip_space();
+        if self.tokens.name()?.full.eq_ignore_ascii_case("html") {
             return Err(ErrorKind::Html);
         }
         // A document has at most one.
@@ -237,15 +232,13 @@ impl<'s> Parser<'s> {
             return Err(ErrorKind::Doctype);
         }
 
-        let start = self.scanner.at;
-        if self
-            .scanner
-            .until(">", "the document type declaration")?
-            .contains('[')
-        {
-            self.scanner.at = start;
+        let Some((declaration, _)) = self.tokens.rest().split_once('>') else {
+            return Err(unterminated("the document type declaration"));
+        };
+        if declaration.contains('[') {
             return Err(ErrorKind::InternalSubset);
         }
+        self.tokens.at += declaration.len() + 1;
         Ok(())
     }
 
@@ -261,10 +254,10 @@ impl<'s> Parser<'s> {
             options.max_children,
             "children in one element",
         )?;
-        let name = self.scanner.name()?;
+        let name = self.tokens.name()?;
         limit(name.local.len(), options.max_name, "bytes in one name")?;
 
-        let local_name = (self.scanner.at - name.local.len()) as u32..self.scanner.at as u32;
+        let local_name = (self.tokens.at - name.local.len()) as u32..self.tokens.at as u32;
         let first_attribute = self.document.attributes.len() as u32;
         let open = Open {
             id: id as u32,
@@ -274,10 +267,10 @@ impl<'s> Parser<'s> {
             text_start: self.document.text.len(),
             ..Open::default()
         };
-        if !self.scanner.eat(">") {
+        if !self.tokens.eat(">") {
             self.attributes()?;
-            self.is_empty = self.scanner.eat("/");
-            self.scanner.expect(">")?;
+            self.is_empty = self.tokens.eat("/");
+            self.tokens.expect(">")?;
         }
         let namespace = self.resolve(name.prefix)?;
 
@@ -308,15 +301,15 @@ impl<'s> Parser<'s> {
     #[inline]
     fn end_tag(&mut self) -> Parsed {
         let name = self.current.name;
-        let start = self.scanner.at;
-        if self.scanner.eat(name) {
-            self.scanner.skip_space();
-            if self.scanner.eat(">") {
+        let start = self.tokens.at;
+        if self.tokens.eat(name) {
+            self.tokens.skip_space();
+            if self.tokens.eat(">") {
                 return Ok(());
             }
         }
-        self.scanner.at = start;
-        let found = self.scanner.name()?.full;
+        self.tokens.at = start;
+        let found = self.tokens.name()?.full;
         Err(malformed(if found == name {
             format!("</{} is missing its \">\"", excerpt(name))
         } else {
@@ -340,9 +333,9 @@ impl<'s> Parser<'s> {
 
     /// Reads the attributes and namespace declarations of a start tag.
     fn attributes(&mut self) -> Parsed {
-        let start = self.scanner.at;
+        let start = self.tokens.at;
         self.attribute_names.clear();
-        while self.scanner.skip_space() && !matches!(self.scanner.peek(), Some(b'>' | b'/')) {
+        while self.tokens.skip_space() && !self.tokens.rest().starts_with(['>', '/']) {
             match self.attribute() {
                 Err(ErrorKind::Malformed(_)) if self.options.lenient => break,
                 outcome => outcome?,
@@ -350,13 +343,13 @@ impl<'s> Parser<'s> {
         }
 
         if self.options.lenient {
-            self.scanner.at = start;
-            self.scanner.skip_attributes()?;
+            self.tokens.at = start;
+            self.tokens.skip_attributes()?;
         } else {
             self.check_attribute_names()?;
         }
         limit(
-            self.scanner.at - start,
+            self.tokens.at - start,
             self.options.max_text,
             "bytes of attributes in one tag",
         )
@@ -368,10 +361,10 @@ impl<'s> Parser<'s> {
             MAX_ATTRIBUTES,
             "attributes in one tag",
         )?;
-        let offset = self.scanner.at as u32;
+        let offset = self.tokens.at as u32;
         let values = &mut self.document.values;
         let start = values.len();
-        let name = self.scanner.attribute(values)?;
+        let name = self.tokens.attribute(values)?;
         let value = start as u32..values.len() as u32;
         self.attribute_names.push((name, None));
 
@@ -446,7 +439,7 @@ impl<'s> Parser<'s> {
 
     #[cold]
     fn error(&self, kind: ErrorKind) -> Error {
-        Error::after(&self.scanner.source[..self.scanner.at], kind)
+        Error::after(&self.tokens.source[..self.tokens.at], kind)
     }
 }
 

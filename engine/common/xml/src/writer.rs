@@ -1,6 +1,6 @@
 //! Writes XML into a string.
 
-use crate::scanner::is_legal;
+use crate::tokens::is_legal;
 use std::fmt::Display;
 
 /// The layout and escaping rules of a format.

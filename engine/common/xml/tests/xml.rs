@@ -163,6 +163,15 @@ fn a_lenient_parser_streams_what_banks_send() {
 }
 
 #[test]
+fn a_lenient_parser_reads_a_form_feed_as_white_space() {
+    let options = strict_with(|options| options.lenient = true);
+    let document = parse("<a\u{c}b\u{c}=\u{c}'1' c='2'/>", options).unwrap();
+    let attributes: Vec<_> = document.root().attributes().collect();
+
+    assert_eq!(attributes, [("b", "1"), ("c", "2")]);
+}
+
+#[test]
 fn only_lenient_decoding_overrides_the_declaration() {
     let declared = "<?xml version='1.0' encoding='ISO-8859-1'?><a>ä</a>";
     assert!(decode(declared.as_bytes()).unwrap().contains("Ã¤"));
