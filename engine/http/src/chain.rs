@@ -200,7 +200,7 @@ impl Chain<'_> {
             {
                 return Ok(response);
             }
-            self.turn_to(target, response.head.status);
+            self.redirect_to(target, response.head.status);
         }
     }
 
@@ -227,7 +227,7 @@ impl Chain<'_> {
     }
 
     /// Updates the request to follow a redirect (RFC 9110, section 15.4).
-    fn turn_to(&mut self, target: Url, status: StatusCode) {
+    fn redirect_to(&mut self, target: Url, status: StatusCode) {
         let becomes_get = match status.as_u16() {
             303 => self.method != Method::HEAD,
             // This is the traditional behavior of user agents, and the RFC allows it.

@@ -2,7 +2,7 @@
 
 use crate::{
     BodyPolicy, ClientConfig, ConfigError, FetchError, Head, Origin, Request, Response, Stage,
-    exchange::{Call, Choose, Exchanger, Missed, OriginSlot},
+    exchange::{Call, Choose, ExchangeError, Exchanger, OriginSlot},
     origin::Origins,
     pool::Pool,
     tls::{self, Roots},
@@ -165,8 +165,8 @@ impl Client {
         let Inner { origins, exchanger } = &*self.inner;
         let host = &exchanger.host;
         let config = &exchanger.config;
-        let came = host.now();
-        let politeness = origins.get(&origin, came)?;
+        let queued_at = host.now();
+        let politeness = origins.get(&origin, queued_at)?;
         let mut was_stale = false;
         loop {
             let turn = politeness
@@ -187,20 +187,20 @@ impl Client {
                 politeness: &politeness,
                 turn,
             };
-            let began = host.now();
+            let started_at = host.now();
             let exchange = exchanger.exchange(call, &mut slot, reservation, choose);
             let result = host.timeout(*left, Box::pin(exchange)).await;
-            *left = left.saturating_sub(host.now().since(began));
+            *left = left.saturating_sub(host.now().since(started_at));
             return match result {
                 Ok(Ok(mut response)) => {
-                    response.timings.queue = began.since(came);
+                    response.timings.queue = started_at.since(queued_at);
                     Ok(response)
                 }
-                Ok(Err(Missed::Stale(_))) if !was_stale => {
+                Ok(Err(ExchangeError::Stale(_))) if !was_stale => {
                     was_stale = true;
                     continue;
                 }
-                Ok(Err(Missed::Stale(error) | Missed::Failed(error))) => Err(error),
+                Ok(Err(ExchangeError::Stale(error) | ExchangeError::Failed(error))) => Err(error),
                 Err(_) => Err(FetchError::Timeout {
                     stage: Stage::Total,
                     after: config.timeouts.total,

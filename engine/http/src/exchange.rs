@@ -5,7 +5,7 @@ use crate::{
     body::Reader,
     config::OwnHeaders,
     error,
-    origin::{OriginState, Turn},
+    origin::{OriginPermit, OriginState},
     pool::{Lease, Pool, Reservation, Sender},
 };
 use bytes::Bytes;
@@ -34,11 +34,11 @@ pub(crate) struct Call<'a> {
 pub(crate) struct OriginSlot<'a> {
     pub origin: &'a Origin,
     pub politeness: &'a OriginState,
-    pub turn: Turn,
+    pub turn: OriginPermit,
 }
 
 /// The reason an exchange produced no response.
-pub(crate) enum Missed {
+pub(crate) enum ExchangeError {
     /// A pooled connection was closed before the response arrived. The request may be retried on a new connection (RFC
     /// 9110, section 9.2.2) after acquiring a new slot.
     Stale(FetchError),
@@ -46,14 +46,14 @@ pub(crate) enum Missed {
     Failed(FetchError),
 }
 
-impl From<FetchError> for Missed {
+impl From<FetchError> for ExchangeError {
     fn from(error: FetchError) -> Self {
-        Missed::Failed(error)
+        ExchangeError::Failed(error)
     }
 }
 
 /// The reason no response head was received.
-enum Unanswered {
+enum SendError {
     /// Nothing was written, so the request is safe to retry with any method.
     Unsent(FetchError),
     /// The request may have reached the server.
@@ -75,30 +75,30 @@ impl Exchanger {
         slot: &mut OriginSlot<'_>,
         reservation: Reservation<'_>,
         choose: &Choose<'_>,
-    ) -> Result<Response, Missed> {
+    ) -> Result<Response, ExchangeError> {
         let path = path_and_query(call.url)?;
         let origin = slot.origin;
         let politeness = slot.politeness;
         let mut lease = self.pool.redeem(reservation, origin, politeness).await?;
-        let began = self.host.now();
-        slot.turn.start(began);
+        let started_at = self.host.now();
+        slot.turn.start(started_at);
         let result = self.send(&mut lease, call, origin, &path).await;
         let may_repeat = match &result {
             Ok(_) => false,
-            Err(Unanswered::Unsent(_)) => lease.is_reused,
-            Err(Unanswered::Sent(error)) => {
+            Err(SendError::Unsent(_)) => lease.is_reused,
+            Err(SendError::Sent(error)) => {
                 let was_stale = matches!(error, FetchError::Closed | FetchError::Reset { .. });
                 lease.is_reused && was_stale && call.method.is_idempotent()
             }
         };
         let response = match result {
             Ok(response) => response,
-            Err(Unanswered::Unsent(error) | Unanswered::Sent(error)) => {
+            Err(SendError::Unsent(error) | SendError::Sent(error)) => {
                 lease.distrust();
                 return Err(if may_repeat {
-                    Missed::Stale(error)
+                    ExchangeError::Stale(error)
                 } else {
-                    Missed::Failed(error)
+                    ExchangeError::Failed(error)
                 });
             }
         };
@@ -116,7 +116,7 @@ impl Exchanger {
             timeout: self.config.timeouts.body,
         };
         let read = reader.read(&head, body, choose(&head)).await;
-        let about = lease.about;
+        let info = lease.info;
         let is_reused = lease.is_reused;
         let body = match read {
             Ok(body) => body,
@@ -138,12 +138,12 @@ impl Exchanger {
             bytes: body.transferred,
             timings: Timings {
                 queue: Default::default(),
-                connect: about.connect,
-                tls: about.tls,
-                head: headed.since(began),
+                connect: info.connect,
+                tls: info.tls,
+                head: headed.since(started_at),
                 body: ended.since(headed),
             },
-            remote: about.remote,
+            remote: info.remote,
             is_reused,
         })
     }
@@ -155,14 +155,14 @@ impl Exchanger {
         call: &Call<'_>,
         origin: &Origin,
         path: &PathAndQuery,
-    ) -> Result<http::Response<Incoming>, Unanswered> {
+    ) -> Result<http::Response<Incoming>, SendError> {
         let timeout = self.config.timeouts.head;
         let context = self.pool.context(Stage::Head);
         let sender = lease.sender();
         let is_http2 = matches!(sender, Sender::Shared(_));
         let request = self
             .request(call, origin, path, is_http2)
-            .map_err(Unanswered::Unsent)?;
+            .map_err(SendError::Unsent)?;
         let future = async {
             match sender {
                 Sender::One(sender) => sender.try_send_request(request).await,
@@ -175,12 +175,12 @@ impl Exchanger {
                 let is_unsent = failure.take_message().is_some();
                 let error = error::from_hyper(failure.error(), context);
                 Err(if is_unsent {
-                    Unanswered::Unsent(error)
+                    SendError::Unsent(error)
                 } else {
-                    Unanswered::Sent(error)
+                    SendError::Sent(error)
                 })
             }
-            Err(_) => Err(Unanswered::Sent(FetchError::Timeout {
+            Err(_) => Err(SendError::Sent(FetchError::Timeout {
                 stage: Stage::Head,
                 after: timeout,
             })),

@@ -44,7 +44,7 @@ impl Status {
         Status { code, message }
     }
 
-    fn broken(error: impl Display) -> Status {
+    fn connection_error(error: impl Display) -> Status {
         Status::new(Status::UNAVAILABLE, format!("connection: {error}"))
     }
 
@@ -174,7 +174,11 @@ impl Channel {
     /// Connects without TLS.
     pub fn connect(host: &Host, to: SocketAddr) -> BoxFuture<'_, Result<Channel, Status>> {
         Box::pin(async move {
-            let stream: Stream = host.network.connect(to).await.map_err(Status::broken)?;
+            let stream: Stream = host
+                .network
+                .connect(to)
+                .await
+                .map_err(Status::connection_error)?;
             Channel::over(host, stream).await
         })
     }
@@ -188,14 +192,14 @@ impl Channel {
                 .initial_window_size(WINDOW_BYTES)
                 .initial_connection_window_size(4 * WINDOW_BYTES)
                 .handshake(stream);
-            let (send, connection) = handshake.await.map_err(Status::broken)?;
+            let (send, connection) = handshake.await.map_err(Status::connection_error)?;
             let task = host.spawn("grpc-connection", async move {
                 // Each call receives the error separately.
                 let _ = connection.await;
             });
             Ok(Channel {
                 send,
-                authority: to.to_string().parse().map_err(Status::broken)?,
+                authority: to.to_string().parse().map_err(Status::connection_error)?,
                 metadata: HeaderMap::new(),
                 connection: Arc::new(Connection(task)),
             })
@@ -242,15 +246,22 @@ impl Channel {
             let uri = uri.authority(self.authority.clone()).path_and_query(method);
             let mut request = Request::new(());
             *request.method_mut() = http::Method::POST;
-            *request.uri_mut() = uri.build().map_err(Status::broken)?;
+            *request.uri_mut() = uri.build().map_err(Status::connection_error)?;
             let headers = request.headers_mut();
             headers.insert(header::CONTENT_TYPE, MEDIA_TYPE);
             headers.insert(header::TE, HeaderValue::from_static("trailers"));
             for (name, value) in &self.metadata {
                 headers.insert(name, value.clone());
             }
-            let mut send = self.send.clone().ready().await.map_err(Status::broken)?;
-            let (head, body) = send.send_request(request, false).map_err(Status::broken)?;
+            let mut send = self
+                .send
+                .clone()
+                .ready()
+                .await
+                .map_err(Status::connection_error)?;
+            let (head, body) = send
+                .send_request(request, false)
+                .map_err(Status::connection_error)?;
             let replies = Replies {
                 stage: Stage::Head(head),
                 messages: Deframer::new(usize::MAX),
@@ -268,12 +279,14 @@ impl Requests {
     /// Sends a message.
     pub fn send(&mut self, message: &[u8]) -> Result<(), Status> {
         let sent = self.0.send_data(framed(message), false);
-        sent.map_err(Status::broken)
+        sent.map_err(Status::connection_error)
     }
 
     /// Closes the request stream.
     pub fn finish(&mut self) -> Result<(), Status> {
-        self.0.send_data(Bytes::new(), true).map_err(Status::broken)
+        self.0
+            .send_data(Bytes::new(), true)
+            .map_err(Status::connection_error)
     }
 }
 
@@ -301,7 +314,7 @@ impl Replies {
                 return end.clone().map(|()| None);
             }
             if let Err(error) = self.read().await {
-                self.stage = Stage::Ended(Err(Status::broken(error)));
+                self.stage = Stage::Ended(Err(Status::connection_error(error)));
             }
         }
     }

@@ -188,7 +188,7 @@ impl Pace {
 }
 
 /// A permit to send a request: one of the origin's slots, released on drop.
-pub(crate) struct Turn {
+pub(crate) struct OriginPermit {
     origin: Arc<OriginState>,
     _slot: OwnedSemaphorePermit,
     /// Keeps the next request's gap from starting until this request is sent, so that connection setup time cannot
@@ -196,7 +196,7 @@ pub(crate) struct Turn {
     first: Option<OwnedMutexGuard<()>>,
 }
 
-impl Turn {
+impl OriginPermit {
     /// Records that the request is being sent, which starts the gap.
     pub fn start(&mut self, now: Moment) {
         self.origin.pace().last_start = Some(now);
@@ -254,7 +254,7 @@ impl OriginState {
         gap: Duration,
         timeout: Duration,
         max_waiting: usize,
-    ) -> Result<Turn, FetchError> {
+    ) -> Result<OriginPermit, FetchError> {
         let waiting = Waiting(&self.waiting);
         if self.waiting.fetch_add(1, Ordering::Relaxed) >= max_waiting {
             return Err(FetchError::Busy {
@@ -272,7 +272,7 @@ impl OriginState {
         turn
     }
 
-    async fn take_turn(self: &Arc<Self>, host: &Host, gap: Duration) -> Turn {
+    async fn take_turn(self: &Arc<Self>, host: &Host, gap: Duration) -> OriginPermit {
         let slot = self.slots.clone().acquire_owned().await;
         let slot = slot.expect("the semaphore is never closed");
         let first = self.first.clone().lock_owned().await;
@@ -288,7 +288,7 @@ impl OriginState {
                 if wait.is_zero() {
                     pace.last_start = Some(now);
                     pace.requested = pace.requested.max(gap);
-                    return Turn {
+                    return OriginPermit {
                         origin: self.clone(),
                         _slot: slot,
                         first: (!pace.gap.max(gap).is_zero()).then_some(first),

@@ -54,16 +54,16 @@ pub(crate) type Sender2 = http2::SendRequest<Full<Bytes>>;
 
 /// Connection metadata.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct About {
+pub(crate) struct ConnectionInfo {
     pub remote: SocketAddr,
     /// The time taken to connect, or `None` for a reused connection.
     pub connect: Option<Duration>,
     pub tls: Option<Duration>,
 }
 
-impl About {
-    fn reused(self) -> About {
-        About {
+impl ConnectionInfo {
+    fn reused(self) -> ConnectionInfo {
+        ConnectionInfo {
             connect: None,
             tls: None,
             ..self
@@ -97,7 +97,7 @@ struct Idle {
     since: Moment,
     sender: Sender1,
     task: TaskHandle,
-    about: About,
+    info: ConnectionInfo,
 }
 
 struct Shared {
@@ -106,7 +106,7 @@ struct Shared {
     users: usize,
     /// The time at which a user last released the connection.
     since: Moment,
-    about: About,
+    info: ConnectionInfo,
 }
 
 /// Connections to drop after the lock is released, because dropping a sender wakes its connection task.
@@ -146,7 +146,7 @@ impl State {
 pub(crate) struct Lease {
     pool: Arc<Pool>,
     origin: Origin,
-    pub about: About,
+    pub info: ConnectionInfo,
     pub is_reused: bool,
     kind: Option<Kind>,
 }
@@ -191,7 +191,7 @@ impl Lease {
         }
         match self.kind.take() {
             Some(Kind::One(sender, task)) => {
-                self.pool.keep(&self.origin, sender, task, self.about);
+                self.pool.keep(&self.origin, sender, task, self.info);
             }
             Some(Kind::Shared(_, id)) => self.pool.leave(&self.origin, id),
             None => {}
@@ -203,8 +203,9 @@ impl Lease {
         if let Some(Kind::Shared(_, id)) = &self.kind {
             let dropped = {
                 let mut state = self.pool.state();
-                let is_it = state.shared.get(&self.origin).is_some_and(|s| s.id == *id);
-                if is_it {
+                let is_same_connection =
+                    state.shared.get(&self.origin).is_some_and(|s| s.id == *id);
+                if is_same_connection {
                     state.shared.remove(&self.origin)
                 } else {
                     None
@@ -324,31 +325,37 @@ impl Pool {
         politeness: &OriginState,
     ) -> Result<Lease, FetchError> {
         let (stream, connect) = self.open(origin).await?;
-        let about = About {
+        let info = ConnectionInfo {
             remote: stream.peer_addr(),
             connect: Some(connect),
             tls: None,
         };
-        let (kind, about) = match origin.scheme() {
+        let (kind, info) = match origin.scheme() {
             Scheme::Http => {
                 let is_http2 = self.config.plain == Plain::Http2;
-                (self.shake(stream, is_http2, about, permit).await?, about)
+                (
+                    self.http_handshake(stream, is_http2, info, permit).await?,
+                    info,
+                )
             }
             Scheme::Https => {
-                let began = self.host.now();
+                let started_at = self.host.now();
                 let stream = self.encrypt(origin, stream).await?;
-                let about = About {
-                    tls: Some(self.host.now().since(began)),
-                    ..about
+                let info = ConnectionInfo {
+                    tls: Some(self.host.now().since(started_at)),
+                    ..info
                 };
                 let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
-                (self.shake(stream, is_http2, about, permit).await?, about)
+                (
+                    self.http_handshake(stream, is_http2, info, permit).await?,
+                    info,
+                )
             }
         };
         let kind = match kind {
             Kind::Shared(sender, _) => {
                 politeness.set_sharing(Sharing::Shared);
-                let id = self.share(origin, sender.clone(), about);
+                let id = self.share(origin, sender.clone(), info);
                 Kind::Shared(sender, id)
             }
             single => {
@@ -359,7 +366,7 @@ impl Pool {
         Ok(Lease {
             pool: self.clone(),
             origin: origin.clone(),
-            about,
+            info,
             is_reused: false,
             kind: Some(kind),
         })
@@ -370,14 +377,14 @@ impl Pool {
         if let Ok(permit) = self.permits.clone().try_acquire_owned() {
             return permit;
         }
-        struct Starved<'a>(&'a AtomicUsize);
-        impl Drop for Starved<'_> {
+        struct WaiterGuard<'a>(&'a AtomicUsize);
+        impl Drop for WaiterGuard<'_> {
             fn drop(&mut self) {
                 self.0.fetch_sub(1, Ordering::Relaxed);
             }
         }
         self.starved.fetch_add(1, Ordering::Relaxed);
-        let _starved = Starved(&self.starved);
+        let _starved = WaiterGuard(&self.starved);
         let dropped = self.state().take_oldest();
         drop(dropped);
         let permit = self.permits.clone().acquire_owned().await;
@@ -388,8 +395,8 @@ impl Pool {
     /// timeout.
     async fn open(&self, origin: &Origin) -> Result<(Stream, Duration), FetchError> {
         let timeout = self.config.timeouts.connect;
-        let began = self.host.now();
-        let deadline = began.saturating_add(timeout);
+        let started_at = self.host.now();
+        let deadline = started_at.saturating_add(timeout);
         let late = || FetchError::Timeout {
             stage: Stage::Connect,
             after: timeout,
@@ -425,7 +432,7 @@ impl Pool {
             let share = left / (addresses.len() - number) as u32;
             let stream = self.host.network.connect(address);
             failure = match self.host.timeout(share, stream).await {
-                Ok(Ok(stream)) => return Ok((stream, self.host.now().since(began))),
+                Ok(Ok(stream)) => return Ok((stream, self.host.now().since(started_at))),
                 Ok(Err(error)) => error::from_connect(&error, address, timeout),
                 Err(_) => late(),
             };
@@ -478,11 +485,11 @@ impl Pool {
     }
 
     /// Performs the HTTP handshake on a stream and spawns the connection task, which holds the permit.
-    async fn shake<S>(
+    async fn http_handshake<S>(
         &self,
         stream: S,
         is_http2: bool,
-        about: About,
+        info: ConnectionInfo,
         permit: OwnedSemaphorePermit,
     ) -> Result<Kind, FetchError>
     where
@@ -493,7 +500,7 @@ impl Pool {
         let failed = |error: hyper::Error| error::from_hyper(&error, self.context(Stage::Head));
         if is_http2 {
             let max_list = u32::try_from(limits.max_head_bytes).unwrap_or(u32::MAX);
-            let shaken = http2::Builder::new(HostExecutor(self.host.clone()))
+            let handshake_result = http2::Builder::new(HostExecutor(self.host.clone()))
                 .timer(self.timer.clone())
                 .initial_stream_window_size(STREAM_WINDOW_BYTES)
                 .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
@@ -508,24 +515,24 @@ impl Pool {
                 stage: Stage::Head,
                 after: timeout,
             };
-            let shaken = self.host.timeout(timeout, shaken).await;
-            let (sender, connection) = shaken.map_err(|_| late)?.map_err(failed)?;
+            let handshake_result = self.host.timeout(timeout, handshake_result).await;
+            let (sender, connection) = handshake_result.map_err(|_| late)?.map_err(failed)?;
             self.host.spawn("http2-connection", async move {
                 if let Err(error) = connection.await {
-                    tracing::debug!(remote = %about.remote, %error, "HTTP/2 connection failed");
+                    tracing::debug!(remote = %info.remote, %error, "HTTP/2 connection failed");
                 }
                 drop(permit);
             });
             return Ok(Kind::Shared(sender, 0));
         }
-        let shaken = http1::Builder::new()
+        let handshake_result = http1::Builder::new()
             .max_headers(limits.max_head_fields)
             .max_buf_size(limits.max_head_bytes)
             .handshake(io);
-        let (sender, connection) = shaken.await.map_err(failed)?;
+        let (sender, connection) = handshake_result.await.map_err(failed)?;
         let task = self.host.spawn("http1-connection", async move {
             if let Err(error) = connection.await {
-                tracing::debug!(remote = %about.remote, %error, "HTTP/1 connection failed");
+                tracing::debug!(remote = %info.remote, %error, "HTTP/1 connection failed");
             }
             drop(permit);
         });
@@ -546,8 +553,8 @@ impl Pool {
                     stale_shared = state.shared.remove(origin);
                 } else {
                     shared.users += 1;
-                    let about = shared.about.reused();
-                    found = Some((Kind::Shared(shared.sender.clone(), shared.id), about));
+                    let info = shared.info.reused();
+                    found = Some((Kind::Shared(shared.sender.clone(), shared.id), info));
                 }
             }
             if found.is_none()
@@ -555,7 +562,7 @@ impl Pool {
             {
                 while let Some(idle) = pooled.pop() {
                     if is_fresh(idle.since) && idle.sender.is_ready() {
-                        found = Some((Kind::One(idle.sender, idle.task), idle.about.reused()));
+                        found = Some((Kind::One(idle.sender, idle.task), idle.info.reused()));
                         break;
                     }
                     stale.push(idle);
@@ -567,16 +574,16 @@ impl Pool {
             found
         };
         drop((stale, stale_shared));
-        pooled.map(|(kind, about)| Lease {
+        pooled.map(|(kind, info)| Lease {
             pool: self.clone(),
             origin: origin.clone(),
-            about,
+            info,
             is_reused: true,
             kind: Some(kind),
         })
     }
 
-    fn share(&self, origin: &Origin, sender: Sender2, about: About) -> u64 {
+    fn share(&self, origin: &Origin, sender: Sender2, info: ConnectionInfo) -> u64 {
         let mut state = self.state();
         let id = state.next_id;
         state.next_id += 1;
@@ -585,7 +592,7 @@ impl Pool {
             sender,
             users: 1,
             since: self.host.now(),
-            about,
+            info,
         };
         // A replaced connection stays open until its current users finish.
         let replaced = state.shared.insert(origin.clone(), shared);
@@ -614,7 +621,7 @@ impl Pool {
         drop((dropped, evicted));
     }
 
-    fn keep(&self, origin: &Origin, sender: Sender1, task: TaskHandle, about: About) {
+    fn keep(&self, origin: &Origin, sender: Sender1, task: TaskHandle, info: ConnectionInfo) {
         if self.is_starved() {
             return;
         }
@@ -623,7 +630,7 @@ impl Pool {
             since: self.host.now(),
             sender,
             task,
-            about,
+            info,
         });
         let evicted = self.settle(&mut state);
         drop(state);

@@ -122,7 +122,7 @@ impl Member {
         }
     }
 
-    fn must_be(&self, expected: &str) -> Malformed {
+    fn type_error(&self, expected: &str) -> Malformed {
         let Member {
             name,
             text,
@@ -147,7 +147,7 @@ impl<'de> IntoDeserializer<'de, Malformed> for Member {
 macro_rules! numbers {
     ($($method:ident $visit:ident $what:literal),* $(,)?) => {
         $(fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Malformed> {
-            let number = self.text.parse().map_err(|_| self.must_be($what))?;
+            let number = self.text.parse().map_err(|_| self.type_error($what))?;
             visitor.$visit(number)
         })*
     };
@@ -173,7 +173,7 @@ impl<'de> Deserializer<'de> for Member {
         match self.text.as_str() {
             "" | "true" => visitor.visit_bool(true),
             "false" => visitor.visit_bool(false),
-            _ => Err(self.must_be("true or false")),
+            _ => Err(self.type_error("true or false")),
         }
     }
 
@@ -196,7 +196,7 @@ impl<'de> Deserializer<'de> for Member {
         visitor: V,
     ) -> Result<V::Value, Malformed> {
         if !variants.contains(&self.text.as_str()) {
-            return Err(self.must_be(&variants.join(" or ")));
+            return Err(self.type_error(&variants.join(" or ")));
         }
         visitor.visit_enum(self.text.into_deserializer())
     }

@@ -683,7 +683,7 @@ mod tests {
 
     #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
     #[serde(deny_unknown_fields)]
-    struct Thing {
+    struct Resource {
         id: String,
         size: u64,
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -694,18 +694,18 @@ mod tests {
     struct Change;
 
     impl Typed for Read {
-        type Request = Thing;
+        type Request = Resource;
         type Reply = ();
         const PATH: &'static str = "/v1/things/{id}";
         const OPERATION: Operation =
             Operation::read::<Self>("thingsRead", Scope::KV_READ, "Read a thing", "It.");
-        fn carry_out(_: RequestContext<'_>, _: Thing) -> HandlerFuture<'_, ()> {
+        fn carry_out(_: RequestContext<'_>, _: Resource) -> HandlerFuture<'_, ()> {
             Box::pin(async { Ok(().into()) })
         }
     }
 
     impl Typed for Change {
-        type Request = Thing;
+        type Request = Resource;
         type Reply = ();
         const PATH: &'static str = Read::PATH;
         const OPERATION: Operation = Operation::change::<Self>(
@@ -716,28 +716,28 @@ mod tests {
             Reply::nothing("Done."),
         )
         .with_body::<Self>("What it is to be.");
-        fn carry_out(_: RequestContext<'_>, _: Thing) -> HandlerFuture<'_, ()> {
+        fn carry_out(_: RequestContext<'_>, _: Resource) -> HandlerFuture<'_, ()> {
             Box::pin(async { Ok(().into()) })
         }
     }
 
     #[test]
     fn a_client_puts_members_where_the_server_looks_for_them() {
-        let thing = Thing {
+        let resource = Resource {
             id: "a/b c".to_owned(),
             size: 3,
             note: Some("x&y".to_owned()),
         };
-        let (target, body) = request(Read::PATH, &Read::OPERATION, members(&thing));
+        let (target, body) = request(Read::PATH, &Read::OPERATION, members(&resource));
         assert_eq!(target, "/v1/things/a%2Fb%20c?note=x%26y&size=3");
         assert_eq!(body, None);
-        let (target, body) = request(Change::PATH, &Change::OPERATION, members(&thing));
+        let (target, body) = request(Change::PATH, &Change::OPERATION, members(&resource));
         assert_eq!(target, "/v1/things/a%2Fb%20c");
         let body = body.expect("a change has one");
         assert_eq!(body, br#"{"note":"x&y","size":3}"#);
         let named = || vec![("id".to_owned(), Bytes::from("a/b c"))];
-        let read = |body: &[u8]| read_joined::<Thing>(joined(named(), body)?);
-        assert_eq!(read(&body), Ok(thing));
+        let read = |body: &[u8]| read_joined::<Resource>(joined(named(), body)?);
+        assert_eq!(read(&body), Ok(resource));
         for bad in [
             r#"{"id":"c","size":3}"#,
             r#"{"size":-3}"#,

@@ -39,12 +39,12 @@ impl EntityTag {
     }
 
     /// Whether the tags match by strong comparison (§8.8.3.2).
-    fn is_strongly(&self, other: &EntityTag) -> bool {
+    fn matches_strongly(&self, other: &EntityTag) -> bool {
         !self.is_weak && self == other
     }
 
     /// Whether the tags match by weak comparison.
-    fn is_weakly(&self, other: &EntityTag) -> bool {
+    fn matches_weakly(&self, other: &EntityTag) -> bool {
         self.opaque == other.opaque
     }
 }
@@ -109,8 +109,8 @@ impl Conditions {
             (Tags::These(tags), Some(current)) => tags.iter().any(|tag| same(tag, current)),
         };
         match (&self.if_match, &self.if_none_match) {
-            (Some(tags), _) if !names(tags, EntityTag::is_strongly) => Verdict::Failed,
-            (_, Some(tags)) if names(tags, EntityTag::is_weakly) => Verdict::NotModified,
+            (Some(tags), _) if !names(tags, EntityTag::matches_strongly) => Verdict::Failed,
+            (_, Some(tags)) if names(tags, EntityTag::matches_weakly) => Verdict::NotModified,
             _ => Verdict::Proceed,
         }
     }

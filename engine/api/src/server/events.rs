@@ -256,11 +256,11 @@ mod tests {
             drop(sender);
             let all = body.collect().await.expect("it ends").to_bytes();
             let text = String::from_utf8(all.to_vec()).expect("text");
-            let beats = text
+            let heartbeats = text
                 .strip_suffix("data: done\n\n")
                 .expect("the event is last");
-            let count = beats.matches(":\n\n").count();
-            assert_eq!(beats, ":\n\n".repeat(count));
+            let count = heartbeats.matches(":\n\n").count();
+            assert_eq!(heartbeats, ":\n\n".repeat(count));
             assert!((1..=10).contains(&count), "{count}");
         });
     }

@@ -97,7 +97,7 @@ pub struct Open {
 }
 
 impl Open {
-    fn note(&self, waits_since: Option<Moment>) {
+    fn set_waiting_since(&self, waits_since: Option<Moment>) {
         self.streams.lock().open.insert(self.id, waits_since);
     }
 }
@@ -138,7 +138,7 @@ impl Body for Watched {
         let polled = Pin::new(&mut self.body).poll_frame(cx);
         let has_frame = matches!(polled, Poll::Ready(Some(_)));
         let now = self.open.streams.host.now();
-        self.open.note(has_frame.then_some(now));
+        self.open.set_waiting_since(has_frame.then_some(now));
         polled
     }
 

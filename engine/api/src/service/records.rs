@@ -123,11 +123,11 @@ impl Position for AuditPosition {
 
 /// The start of a page of dead letters.
 #[derive(Debug, Serialize, Deserialize)]
-struct LettersPosition {
+struct DeadLetterCursor {
     before: i64,
 }
 
-impl Position for LettersPosition {
+impl Position for DeadLetterCursor {
     const LIST: u8 = 5;
 }
 
@@ -197,10 +197,10 @@ async fn list_dead_letters(
     context: RequestContext<'_>,
     request: ListRequest,
 ) -> HandlerResult<DeadLettersReply> {
-    let read = |reader: Reader<'_>, from: Option<LettersPosition>, limit| {
+    let read = |reader: Reader<'_>, from: Option<DeadLetterCursor>, limit| {
         dead_letters(reader, from.map(|from| from.before), limit)
     };
-    let position = |last: &holdfast_tables::DeadLetter| LettersPosition { before: last.id };
+    let position = |last: &holdfast_tables::DeadLetter| DeadLetterCursor { before: last.id };
     let (found, next) = context
         .list(&request, MAX_RECORDS - 1, read, position)
         .await?;

@@ -73,7 +73,7 @@ impl Moments {
         }
     }
 
-    fn of_one(value: f64) -> Self {
+    fn from_value(value: f64) -> Self {
         Self {
             count: 1,
             mean: value.clamp(-LARGEST, LARGEST),
@@ -84,7 +84,7 @@ impl Moments {
     /// Adds a value. Ignores NaN and infinity, and clamps other values to ±10¹⁰⁰.
     pub fn push(&mut self, value: f64) {
         if value.is_finite() {
-            self.merge(&Self::of_one(value));
+            self.merge(&Self::from_value(value));
         }
     }
 
@@ -167,8 +167,8 @@ impl Comoments {
     pub fn push(&mut self, y: f64, x: f64) {
         if y.is_finite() && x.is_finite() {
             self.merge(&Self {
-                y: Moments::of_one(y),
-                x: Moments::of_one(x),
+                y: Moments::from_value(y),
+                x: Moments::from_value(x),
                 products: 0.0,
             });
         }

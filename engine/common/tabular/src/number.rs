@@ -98,11 +98,11 @@ impl Numeral<'_> {
 
     /// Returns the text around the number, such as `%`, `EUR` or `hours`.
     pub fn label(self) -> impl Iterator<Item = char> {
-        let is_ornament = move |c| {
+        let is_affix = move |c| {
             is_minus(c) || is_gap(c) || c == '+' || (self.in_brackets && matches!(c, '(' | ')'))
         };
         let around = self.before.chars().chain(self.after.chars());
-        around.filter(move |c| !is_ornament(*c))
+        around.filter(move |c| !is_affix(*c))
     }
 
     /// Returns the power of ten by which the mantissa is multiplied.

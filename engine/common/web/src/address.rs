@@ -22,9 +22,9 @@ const TLS_PORTS: [&str; 2] = [":443", ":8443"];
 /// # Errors
 /// Fails if the input is probably a file name or contains a typo. The message suggests the URL.
 pub fn whole(text: &str) -> Result<String, String> {
-    if let Some(meant) = misspelt(text) {
+    if let Some(correction) = misspelt(text) {
         return Err(format!(
-            "`{text}` is not a valid URL: did you mean {meant}?"
+            "`{text}` is not a valid URL: did you mean {correction}?"
         ));
     }
     if text.contains("://") {
@@ -73,7 +73,7 @@ fn misspelt(text: &str) -> Option<String> {
     let marks = rest.len() - rest.trim_start_matches([':', '/']).len();
     let (marks, rest) = rest.split_at(marks);
     let lower = scheme.to_ascii_lowercase();
-    let (distance, meant) = ["http", "https"]
+    let (distance, correction) = ["http", "https"]
         .map(|known| (strsim::damerau_levenshtein(&lower, known), known))
         .into_iter()
         .min()?;
@@ -84,7 +84,7 @@ fn misspelt(text: &str) -> Option<String> {
         1 => marks == "://",
         _ => false,
     };
-    (is_near && !is_right && !rest.is_empty()).then(|| format!("{meant}://{rest}"))
+    (is_near && !is_right && !rest.is_empty()).then(|| format!("{correction}://{rest}"))
 }
 
 #[cfg(test)]

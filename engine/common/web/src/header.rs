@@ -125,13 +125,13 @@ pub fn links(value: &str, document: &Url, ordinal: u32, limits: &Limits) -> Vec<
         let mut rel = None;
         let mut hreflang = None;
         let mut title = None;
-        let mut is_of_another = false;
+        let mut has_anchor = false;
         for (name, value) in &mut parameters {
             match name {
                 _ if name.eq_ignore_ascii_case("rel") => rel = rel.or(Some(value)),
                 _ if name.eq_ignore_ascii_case("hreflang") => hreflang = hreflang.or(Some(value)),
                 _ if name.eq_ignore_ascii_case("title") => title = title.or(Some(value)),
-                _ if name.eq_ignore_ascii_case("anchor") => is_of_another = true,
+                _ if name.eq_ignore_ascii_case("anchor") => has_anchor = true,
                 _ => {}
             }
         }
@@ -143,7 +143,7 @@ pub fn links(value: &str, document: &Url, ordinal: u32, limits: &Limits) -> Vec<
         let Some(kind) = rel.as_deref().and_then(relation_kind) else {
             continue;
         };
-        if is_of_another {
+        if has_anchor {
             continue;
         }
         let kind = if kind == LinkKind::OtherLink {

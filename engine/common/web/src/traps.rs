@@ -71,7 +71,7 @@ pub fn by_shape(url: &Url) -> Option<Trap> {
     if segments.len() > MAX_SEGMENTS {
         return Some(Trap::DeepPath);
     }
-    if is_repeated(&segments) || comes_back(&segments) {
+    if is_repeated(&segments) || has_recurring_segment(&segments) {
         return Some(Trap::RepeatedSegment);
     }
     let parameters = parameters(url.query().unwrap_or_default());
@@ -108,7 +108,7 @@ fn is_repeated(segments: &[&str]) -> bool {
 }
 
 /// Returns whether any non-numeric segment occurs too often in the path.
-fn comes_back(segments: &[&str]) -> bool {
+fn has_recurring_segment(segments: &[&str]) -> bool {
     segments.iter().any(|segment| {
         let same = segments.iter().filter(|other| *other == segment);
         !is_number(segment) && same.count() > MAX_SAME

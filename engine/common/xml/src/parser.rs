@@ -81,6 +81,8 @@ pub struct Parser<'s> {
     bindings: Vec<(&'s str, Span)>,
     /// The names of the attributes and namespace declarations in the current start tag, and the URIs of prefixed attributes.
     attribute_names: Vec<(QualifiedName<'s>, Option<Span>)>,
+    /// The first error. The tokenizer cannot resume after one, so later calls return it again.
+    failure: Option<Error>,
 }
 
 impl<'s> Parser<'s> {
@@ -114,6 +116,7 @@ impl<'s> Parser<'s> {
             closed: None,
             bindings: vec![("xml", 0..XML_NAMESPACE.len() as u32), ("", 0..0)],
             attribute_names: Vec::new(),
+            failure: None,
         })
     }
 
@@ -122,7 +125,7 @@ impl<'s> Parser<'s> {
     /// # Errors
     /// The input up to there is malformed or exceeds a limit, or there is no element.
     pub fn root(&mut self) -> Result<Element<'_>, Error> {
-        if self.document.nodes.len() == 1 && !self.next_root().map_err(|kind| self.error(kind))? {
+        if self.document.nodes.len() == 1 && !self.guarded(Self::next_root)? {
             return Err(self.error(malformed("there is no root element")));
         }
         Ok(self.document.root())
@@ -147,7 +150,7 @@ impl<'s> Parser<'s> {
             self.current.children += 1;
             self.current.text_start = self.document.text.len();
         }
-        let closed = self.advance().map_err(|kind| self.error(kind))?;
+        let closed = self.guarded(Self::advance)?;
         Ok(closed.map(|id| self.document.element(id)))
     }
 
@@ -167,6 +170,18 @@ impl<'s> Parser<'s> {
     /// Returns the innermost open element. After an error, this is the element that contains it.
     pub fn current(&self) -> Option<Element<'_>> {
         (!self.ancestors.is_empty()).then(|| self.document.element(self.current.id))
+    }
+
+    /// Runs a parsing step, unless an earlier one has failed.
+    #[inline]
+    fn guarded<T>(&mut self, step: impl FnOnce(&mut Self) -> Parsed<T>) -> Result<T, Error> {
+        if let Some(error) = &self.failure {
+            return Err(error.clone());
+        }
+        step(self).map_err(|kind| {
+            let error = self.error(kind);
+            self.failure.insert(error).clone()
+        })
     }
 
     /// Reads up to the end of an element and returns its id, or up to the end of the file.

@@ -92,6 +92,14 @@ fn malformed_documents_are_rejected_with_position_and_cause() {
 }
 
 #[test]
+fn a_parser_repeats_its_first_error() {
+    let mut parser = Parser::new("<a><!b></a>", Options::STRICT).unwrap();
+    let first = parser.next_element().err().unwrap();
+
+    assert_eq!(parser.next_element().err(), Some(first));
+}
+
+#[test]
 fn only_one_empty_doctype_can_be_allowed() {
     let options = strict_with(|options| options.allow_empty_doctype = true);
     let kind = |text| parse(text, options).err().map(|error| error.kind);

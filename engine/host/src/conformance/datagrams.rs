@@ -151,11 +151,11 @@ async fn a_datagram_to_nobody_harms_nobody(site: Site) {
     let network = &site.host.network;
     let socket = network.bind(site.any_port()).await.expect("bind");
     let gone = network.bind(site.any_port()).await.expect("bind");
-    let nobody = gone.local_addr();
+    let unbound_address = gone.local_addr();
     drop(gone);
     for _ in 0..3 {
         socket
-            .send_to(b"anybody?", nobody)
+            .send_to(b"anybody?", unbound_address)
             .await
             .expect("send_to: it may never arrive, which is not an error");
     }

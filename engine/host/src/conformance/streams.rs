@@ -123,7 +123,7 @@ async fn a_dropped_listen_is_undone(site: Site) {
 }
 
 /// Returns an address of the remote host that no longer has a listener.
-async fn nobody(site: &Site) -> SocketAddr {
+async fn unbound_address(site: &Site) -> SocketAddr {
     let (host, ip) = site.far();
     let address = on(&host.clone(), async move {
         let listener = host.network.listen(SocketAddr::new(ip, 0)).await;
@@ -135,7 +135,7 @@ async fn nobody(site: &Site) -> SocketAddr {
 async fn a_port_without_a_listener_gives_connection_refused(site: Site) {
     // On a real machine another process may take the port in between, but hardly three times.
     for _ in 0..3 {
-        let address = nobody(&site).await;
+        let address = unbound_address(&site).await;
         match site
             .within_timeout(site.host.network.connect(address))
             .await

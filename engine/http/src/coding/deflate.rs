@@ -26,15 +26,15 @@ fn inflate(
         let status = inflater
             .decompress(&input[consumed..], &mut output, FlushDecompress::None)
             .map_err(|error| CodingError::invalid(coding, error))?;
-        let eaten = (inflater.total_in() - before_in) as usize;
+        let input_used = (inflater.total_in() - before_in) as usize;
         let written = (inflater.total_out() - before_out) as usize;
-        consumed += eaten;
+        consumed += input_used;
         let is_stopped = written > 0 && sink(&output[..written])?.is_break();
         let is_end = status == Status::StreamEnd;
         // The inflater may emit buffered output without consuming input, and a full buffer may mean that more output is
         // pending.
         let is_starved = consumed == input.len() && written < output.len();
-        if eaten == 0 && written == 0 && !is_end && !is_starved {
+        if input_used == 0 && written == 0 && !is_end && !is_starved {
             return Err(CodingError::invalid(coding, "the stream is corrupt"));
         }
         if is_stopped || is_end || is_starved {

@@ -20,7 +20,7 @@ pub enum TlsReason {
     /// The certificate is not valid for the requested host.
     #[error(
         "the certificate is not valid for this host; it covers {}",
-        or_nobody(names)
+        format_names(names)
     )]
     WrongHost {
         /// The names in the certificate, if available.
@@ -55,7 +55,7 @@ pub enum TlsReason {
     Closed,
 }
 
-fn or_nobody(names: &[String]) -> String {
+fn format_names(names: &[String]) -> String {
     if names.is_empty() {
         "no names".to_owned()
     } else {

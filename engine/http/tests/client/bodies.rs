@@ -15,7 +15,7 @@ fn codings_are_undone_and_counted() {
         let text = "a page about things. ".repeat(1_000);
         let body = gzip(text.as_bytes());
         let encoded = body.len() as u64;
-        let site = env.serve(Spoken::Http1, move |request| {
+        let site = env.serve(ServerProtocol::Http1, move |request| {
             TestResponse::ok(body.clone()).header("content-encoding", &request.path[1..])
         });
         let site = site.await;
@@ -46,14 +46,16 @@ fn codings_are_undone_and_counted() {
 #[test]
 fn every_bound_ends_a_body() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |request| match request.path.as_str() {
-            "/bomb" => {
-                TestResponse::ok(gzip(&vec![0; 20 << 20])).header("content-encoding", "gzip")
+        let site = env.serve(ServerProtocol::Http1, |request| {
+            match request.path.as_str() {
+                "/bomb" => {
+                    TestResponse::ok(gzip(&vec![0; 20 << 20])).header("content-encoding", "gzip")
+                }
+                "/small-bomb" => {
+                    TestResponse::ok(gzip(&vec![0; 1 << 19])).header("content-encoding", "gzip")
+                }
+                path => TestResponse::ok(vec![b'x'; path[1..].parse().expect("a size")]),
             }
-            "/small-bomb" => {
-                TestResponse::ok(gzip(&vec![0; 1 << 19])).header("content-encoding", "gzip")
-            }
-            path => TestResponse::ok(vec![b'x'; path[1..].parse().expect("a size")]),
         });
         let site = site.await;
         let mut config = ClientConfig::default();
@@ -89,7 +91,7 @@ fn every_bound_ends_a_body() {
 #[test]
 fn the_policy_receives_the_head() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |request| {
+        let site = env.serve(ServerProtocol::Http1, |request| {
             TestResponse::ok("body").header("content-type", &request.path[1..])
         });
         let site = site.await;

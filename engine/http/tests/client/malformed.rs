@@ -116,7 +116,7 @@ fn large_heads_are_taken_and_larger_ones_are_not() {
 #[test]
 fn large_http2_heads_are_taken_and_larger_ones_are_not() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http2, |request| {
+        let site = env.serve(ServerProtocol::Http2, |request| {
             let count: usize = request.path[1..].parse().expect("a count");
             let mut response = TestResponse::ok("ok");
             for n in 0..count {

@@ -10,17 +10,17 @@ use url::Url;
 
 /// What the server saw: when requests began, and how many there were at once.
 #[derive(Default)]
-struct Seen {
+struct RequestLog {
     starts: Vec<(Moment, String)>,
     now: usize,
     peak: usize,
 }
 
-async fn watching(env: &TestEnv, takes: Duration) -> (Site, Arc<Mutex<Seen>>) {
-    let seen = Arc::new(Mutex::new(Seen::default()));
+async fn watching(env: &TestEnv, takes: Duration) -> (Site, Arc<Mutex<RequestLog>>) {
+    let seen = Arc::new(Mutex::new(RequestLog::default()));
     let host = env.host.clone();
     let log = seen.clone();
-    let site = env.serve_slowly(Spoken::Http1, move |request| {
+    let site = env.serve_slowly(ServerProtocol::Http1, move |request| {
         let host = host.clone();
         let log = log.clone();
         async move {
@@ -38,7 +38,7 @@ async fn watching(env: &TestEnv, takes: Duration) -> (Site, Arc<Mutex<Seen>>) {
     (site.await, seen)
 }
 
-fn starts(seen: &Mutex<Seen>) -> Vec<Moment> {
+fn starts(seen: &Mutex<RequestLog>) -> Vec<Moment> {
     let seen = seen.lock().expect("no panic");
     seen.starts.iter().map(|(start, _)| *start).collect()
 }
@@ -112,9 +112,9 @@ fn requests_of_an_origin_are_few_at_a_time() {
 }
 
 /// Lets everything pass, after a gap of its own.
-struct Slow(Duration);
+struct GapGate(Duration);
 
-impl Gate for Slow {
+impl Gate for GapGate {
     fn admit<'a>(&'a self, _hop: &'a Url) -> BoxFuture<'a, Result<(), GateError>> {
         Box::pin(std::future::ready(Ok(())))
     }
@@ -134,7 +134,7 @@ fn who_asks_for_a_longer_gap_keeps_it_whoever_came_before() {
         let began = env.host.now();
         for own in [0, 80, 0, 80, 5] {
             let request = Request::get(site.url("/"));
-            let fetched = client.fetch(&request, &Slow(own * MS), &all).await;
+            let fetched = client.fetch(&request, &GapGate(own * MS), &all).await;
             is_ok(&fetched.outcome, b"x");
         }
         check_distances(began, &starts(&seen), &[80, 20, 80, 20]);

@@ -10,7 +10,7 @@ use url::Url;
 
 /// A site whose paths redirect: `/301/there` answers 301 to `/there`, and anything else answers what was asked.
 async fn site(env: &TestEnv) -> Site {
-    env.serve(Spoken::Http1, |request| {
+    env.serve(ServerProtocol::Http1, |request| {
         let mut parts = request.path[1..].splitn(2, '/');
         let status = parts.next().and_then(|part| part.parse().ok());
         match (status, parts.next()) {
@@ -85,11 +85,13 @@ fn methods_change_as_they_should() {
 #[test]
 fn what_is_no_redirect_is_a_response() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |request| match request.path.as_str() {
-            "/300" => TestResponse::to(300, "/x"),
-            "/304" => TestResponse::to(304, "/x"),
-            "/201" => TestResponse::to(201, "/x"),
-            _ => TestResponse::new(302),
+        let site = env.serve(ServerProtocol::Http1, |request| {
+            match request.path.as_str() {
+                "/300" => TestResponse::to(300, "/x"),
+                "/304" => TestResponse::to(304, "/x"),
+                "/201" => TestResponse::to(201, "/x"),
+                _ => TestResponse::new(302),
+            }
         });
         let site = site.await;
         let client = env.client(ClientConfig::default());
@@ -108,15 +110,19 @@ fn what_is_no_redirect_is_a_response() {
 #[test]
 fn locations_that_cannot_be_followed() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |request| match request.path.as_str() {
-            "/bad" => TestResponse::to(301, "http://[::bad/"),
-            "/mail" => TestResponse::to(301, "mailto:someone@a.test"),
-            "/file" => TestResponse::to(301, "file:///etc/passwd"),
-            "/two" => TestResponse::to(301, "/a").header("location", "/b"),
-            "/twice" => TestResponse::to(301, "/a").header("location", "/a"),
-            "/user" => TestResponse::to(301, &format!("http://me:pw@{}/a", request.header("host"))),
-            "/a" => TestResponse::ok(request.header("authorization")),
-            _ => TestResponse::ok("?"),
+        let site = env.serve(ServerProtocol::Http1, |request| {
+            match request.path.as_str() {
+                "/bad" => TestResponse::to(301, "http://[::bad/"),
+                "/mail" => TestResponse::to(301, "mailto:someone@a.test"),
+                "/file" => TestResponse::to(301, "file:///etc/passwd"),
+                "/two" => TestResponse::to(301, "/a").header("location", "/b"),
+                "/twice" => TestResponse::to(301, "/a").header("location", "/a"),
+                "/user" => {
+                    TestResponse::to(301, &format!("http://me:pw@{}/a", request.header("host")))
+                }
+                "/a" => TestResponse::ok(request.header("authorization")),
+                _ => TestResponse::ok("?"),
+            }
         });
         let site = site.await;
         let client = env.client(ClientConfig::default());
@@ -143,7 +149,7 @@ fn loops_end_and_long_chains_too() {
     run(|env| async move {
         let count = Arc::new(AtomicUsize::new(0));
         let request_count = count.clone();
-        let site = env.serve(Spoken::Http1, move |request| {
+        let site = env.serve(ServerProtocol::Http1, move |request| {
             request_count.fetch_add(1, Ordering::SeqCst);
             match request.path.as_str() {
                 "/self" => TestResponse::to(301, "/self"),
@@ -174,7 +180,7 @@ fn loops_end_and_long_chains_too() {
 #[test]
 fn a_cookie_makes_the_same_url_another_question() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |request| {
+        let site = env.serve(ServerProtocol::Http1, |request| {
             let cookie = request.header("cookie");
             match (request.path.as_str(), cookie.contains("seen=1")) {
                 // Passed at the second time, as many a front page does it.
@@ -203,7 +209,7 @@ fn a_cookie_makes_the_same_url_another_question() {
 #[test]
 fn secrets_stay_with_their_origin() {
     run(|env| async move {
-        let other = env.serve(Spoken::Http1, |request| {
+        let other = env.serve(ServerProtocol::Http1, |request| {
             let echoed = [
                 "authorization",
                 "cookie",
@@ -218,11 +224,13 @@ fn secrets_stay_with_their_origin() {
         // Another name of the same machine: cookies do not mind ports, but names.
         let elsewhere = format!("http://localhost:{}/", other.address.port());
         let target = elsewhere.clone();
-        let site = env.serve(Spoken::Http1, move |request| match request.path.as_str() {
-            "/out" => TestResponse::to(302, &target).header("set-cookie", "secret=1; Path=/"),
-            "/in" => TestResponse::to(302, "/here").header("set-cookie", "secret=1; Path=/"),
-            _ => {
-                TestResponse::ok(request.header("authorization") + "|" + &request.header("cookie"))
+        let site = env.serve(ServerProtocol::Http1, move |request| {
+            match request.path.as_str() {
+                "/out" => TestResponse::to(302, &target).header("set-cookie", "secret=1; Path=/"),
+                "/in" => TestResponse::to(302, "/here").header("set-cookie", "secret=1; Path=/"),
+                _ => TestResponse::ok(
+                    request.header("authorization") + "|" + &request.header("cookie"),
+                ),
             }
         });
         let site = site.await;
@@ -284,9 +292,9 @@ fn the_gate_is_consulted_before_every_hop() {
 }
 
 /// Follows redirects as long as there are no cookies, but never to `/other`.
-struct Wary;
+struct CookielessGate;
 
-impl Gate for Wary {
+impl Gate for CookielessGate {
     fn admit<'a>(&'a self, _hop: &'a Url) -> BoxFuture<'a, Result<(), GateError>> {
         Box::pin(std::future::ready(Ok(())))
     }
@@ -300,18 +308,20 @@ impl Gate for Wary {
 #[test]
 fn a_gate_may_leave_a_redirect_alone() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |request| match request.path.as_str() {
-            "/start" => TestResponse::to(302, "/next"),
-            "/next" => TestResponse::to(301, "/other"),
-            "/cookie" => TestResponse::to(302, "/start").header("set-cookie", "a=b"),
-            "/mail" => TestResponse::to(302, "mailto:a@b.test"),
-            _ => TestResponse::ok("there"),
+        let site = env.serve(ServerProtocol::Http1, |request| {
+            match request.path.as_str() {
+                "/start" => TestResponse::to(302, "/next"),
+                "/next" => TestResponse::to(301, "/other"),
+                "/cookie" => TestResponse::to(302, "/start").header("set-cookie", "a=b"),
+                "/mail" => TestResponse::to(302, "mailto:a@b.test"),
+                _ => TestResponse::ok("there"),
+            }
         });
         let site = site.await;
         let client = env.client(ClientConfig::default());
         let get = async |path: &str| {
             let request = Request::get(site.url(path));
-            client.fetch(&request, &Wary, &all).await
+            client.fetch(&request, &CookielessGate, &all).await
         };
         let left = get("/start").await;
         let response = left.outcome.expect("the redirect is the response");
@@ -329,9 +339,11 @@ fn a_gate_may_leave_a_redirect_alone() {
 #[test]
 fn the_head_is_reported_where_the_body_cannot_be_read() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |request| match request.path.as_str() {
-            "/start" => TestResponse::to(302, "/page"),
-            _ => TestResponse::ok("no gzip").header("content-encoding", "gzip"),
+        let site = env.serve(ServerProtocol::Http1, |request| {
+            match request.path.as_str() {
+                "/start" => TestResponse::to(302, "/page"),
+                _ => TestResponse::ok("no gzip").header("content-encoding", "gzip"),
+            }
         });
         let site = site.await;
         let client = env.client(ClientConfig::default());

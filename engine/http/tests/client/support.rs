@@ -110,7 +110,7 @@ impl TestResponse {
 
 /// What is spoken on a server's connections.
 #[derive(Clone)]
-pub enum Spoken {
+pub enum ServerProtocol {
     Http1,
     Http2,
     Tls(Arc<rustls::ServerConfig>),
@@ -181,11 +181,11 @@ impl TestEnv {
     /// A server whose handler is a function of the request.
     pub async fn serve(
         &self,
-        spoken: Spoken,
+        protocol: ServerProtocol,
         handler: impl Fn(TestRequest) -> TestResponse + Send + Sync + 'static,
     ) -> Site {
         let handler = Arc::new(handler);
-        self.serve_slowly(spoken, move |request| {
+        self.serve_slowly(protocol, move |request| {
             let response = handler(request);
             async move { response }
         })
@@ -195,7 +195,7 @@ impl TestEnv {
     /// A server whose handler may take its time.
     pub async fn serve_slowly<F>(
         &self,
-        spoken: Spoken,
+        protocol: ServerProtocol,
         handler: impl Fn(TestRequest) -> F + Send + Sync + 'static,
     ) -> Site
     where
@@ -206,12 +206,12 @@ impl TestEnv {
         self.script(move |stream, _| {
             let host = host.clone();
             let handler = handler.clone();
-            let spoken = spoken.clone();
+            let protocol = protocol.clone();
             async move {
-                match spoken {
-                    Spoken::Http1 => speak(host, stream, false, handler).await,
-                    Spoken::Http2 => speak(host, stream, true, handler).await,
-                    Spoken::Tls(config) => {
+                match protocol {
+                    ServerProtocol::Http1 => speak(host, stream, false, handler).await,
+                    ServerProtocol::Http2 => speak(host, stream, true, handler).await,
+                    ServerProtocol::Tls(config) => {
                         let accepted = TlsAcceptor::from(config).accept(stream).await;
                         if let Ok(stream) = accepted {
                             let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
@@ -235,8 +235,8 @@ impl TestEnv {
     }
 
     /// TLS for a server.
-    pub fn tls(&self, chain: &str, key: &str) -> Spoken {
-        Spoken::Tls(tls::server(&self.host, chain, key).expect("good certificates"))
+    pub fn tls(&self, chain: &str, key: &str) -> ServerProtocol {
+        ServerProtocol::Tls(tls::server(&self.host, chain, key).expect("good certificates"))
     }
 }
 

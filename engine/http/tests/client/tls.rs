@@ -125,8 +125,8 @@ fn http1_is_spoken_with_those_who_know_no_other() {
         let config = tls::server(&env.host, &chain, &key).expect("good certificates");
         let mut config = (*config).clone();
         config.alpn_protocols.clear();
-        let spoken = Spoken::Tls(Arc::new(config));
-        let site = env.serve(spoken, |request| {
+        let protocol = ServerProtocol::Tls(Arc::new(config));
+        let site = env.serve(protocol, |request| {
             assert_eq!(request.version, Version::HTTP_11);
             TestResponse::ok(request.header("host"))
         });
@@ -376,8 +376,8 @@ fn tls_1_2_is_spoken_too() {
             .with_no_client_auth()
             .with_single_cert(chain, key)
             .expect("a pair");
-        let spoken = Spoken::Tls(Arc::new(config));
-        let site = env.serve(spoken, |_| TestResponse::ok("x")).await;
+        let protocol = ServerProtocol::Tls(Arc::new(config));
+        let site = env.serve(protocol, |_| TestResponse::ok("x")).await;
         let client = env.trusting(self::config(), &authority.root());
         is_ok(&get(&client, https(&site)).await, b"x");
     });

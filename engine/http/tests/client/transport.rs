@@ -33,7 +33,7 @@ fn a_request_says_who_asks_and_for_what() {
         let received = Arc::new(Mutex::new(Vec::new()));
         let log = received.clone();
         let site = env
-            .serve(Spoken::Http1, move |received| {
+            .serve(ServerProtocol::Http1, move |received| {
                 log.lock().expect("no panic").push(received);
                 TestResponse::ok("hello")
             })
@@ -77,7 +77,7 @@ fn a_request_says_who_asks_and_for_what() {
 fn a_body_is_sent_and_head_has_none() {
     run(|env| async move {
         let site = env
-            .serve(Spoken::Http1, |request| {
+            .serve(ServerProtocol::Http1, |request| {
                 TestResponse::ok(format!("{} {}", request.method, request.body.len()))
                     .header("content-encoding", "identity")
             })
@@ -96,7 +96,9 @@ fn a_body_is_sent_and_head_has_none() {
 #[test]
 fn connections_are_used_again_until_they_are_idle_for_too_long() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |_| TestResponse::ok("x")).await;
+        let site = env
+            .serve(ServerProtocol::Http1, |_| TestResponse::ok("x"))
+            .await;
         let mut config = ClientConfig::default();
         config.timeouts.idle = 300 * MS;
         let client = env.client(config);
@@ -130,7 +132,7 @@ fn connections_are_bounded_and_idle_ones_make_room() {
                     TestResponse::ok("x")
                 }
             };
-            sites.push(env.serve_slowly(Spoken::Http1, slow).await);
+            sites.push(env.serve_slowly(ServerProtocol::Http1, slow).await);
         }
         let peak = Arc::new(AtomicUsize::new(0));
         let tasks: Vec<_> = (0..30)
@@ -158,7 +160,9 @@ fn idle_connections_are_bounded() {
         config.limits.max_idle = 2;
         let client = env.client(config);
         for _ in 0..5 {
-            let site = env.serve(Spoken::Http1, |_| TestResponse::ok("x")).await;
+            let site = env
+                .serve(ServerProtocol::Http1, |_| TestResponse::ok("x"))
+                .await;
             is_ok(&get(&client, site.url("/")).await, b"x");
         }
         assert_eq!(client.holdings().idle, 2);
@@ -229,7 +233,9 @@ fn names_that_are_none_and_ports_that_are_closed() {
             "name-not-found",
         );
         assert!(error.to_string().contains("nobody.invalid"));
-        let site = env.serve(Spoken::Http1, |_| TestResponse::ok("x")).await;
+        let site = env
+            .serve(ServerProtocol::Http1, |_| TestResponse::ok("x"))
+            .await;
         let localhost = format!("http://localhost:{}/", site.address.port());
         // IPv6 refuses, IPv4 answers.
         is_ok(&get(&client, url(&localhost)).await, b"x");
@@ -249,7 +255,9 @@ fn names_that_are_none_and_ports_that_are_closed() {
 #[test]
 fn private_addresses_are_blocked_on_request() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |_| TestResponse::ok("x")).await;
+        let site = env
+            .serve(ServerProtocol::Http1, |_| TestResponse::ok("x"))
+            .await;
         let config = ClientConfig {
             addresses: Addresses::Public,
             ..quick()
@@ -368,7 +376,7 @@ fn a_dropped_request_is_cut() {
 fn http2_serves_all_on_one_connection() {
     run(|env| async move {
         let host = env.host.clone();
-        let site = env.serve_slowly(Spoken::Http2, move |request| {
+        let site = env.serve_slowly(ServerProtocol::Http2, move |request| {
             let host = host.clone();
             async move {
                 host.sleep(30 * MS).await;
@@ -411,7 +419,7 @@ fn a_shared_connection_that_falls_silent_serves_nobody_new() {
         let host = env.host.clone();
         let count = Arc::new(AtomicUsize::new(0));
         // The first two requests are never answered.
-        let site = env.serve_slowly(Spoken::Http2, move |_| {
+        let site = env.serve_slowly(ServerProtocol::Http2, move |_| {
             let host = host.clone();
             let number = count.fetch_add(1, Ordering::SeqCst);
             async move {
@@ -439,9 +447,12 @@ fn a_shared_connection_that_falls_silent_serves_nobody_new() {
 #[test]
 fn a_skipped_body_costs_little_and_poisons_nothing() {
     run(|env| async move {
-        for (spoken, plain) in [(Spoken::Http1, Plain::Http1), (Spoken::Http2, Plain::Http2)] {
+        for (protocol, plain) in [
+            (ServerProtocol::Http1, Plain::Http1),
+            (ServerProtocol::Http2, Plain::Http2),
+        ] {
             let is_http2 = plain == Plain::Http2;
-            let site = env.serve(spoken, |request| {
+            let site = env.serve(protocol, |request| {
                 let size: usize = request.path[1..].parse().expect("a size");
                 TestResponse::ok(vec![7; size])
             });
@@ -501,11 +512,14 @@ fn a_shared_connection_that_was_closed_is_made_up_for() {
 #[test]
 fn connections_end_with_their_client() {
     run(|env| async move {
-        for (spoken, plain) in [(Spoken::Http1, Plain::Http1), (Spoken::Http2, Plain::Http2)] {
+        for (protocol, plain) in [
+            (ServerProtocol::Http1, Plain::Http1),
+            (ServerProtocol::Http2, Plain::Http2),
+        ] {
             let ended = Arc::new(AtomicUsize::new(0));
             let host = env.host.clone();
             let count = ended.clone();
-            let is_http2 = matches!(spoken, Spoken::Http2);
+            let is_http2 = matches!(protocol, ServerProtocol::Http2);
             let site = env.script(move |stream, _| {
                 let host = host.clone();
                 let count = count.clone();
@@ -537,8 +551,8 @@ fn waiting_for_a_connection_is_in_no_timeout_but_the_queues() {
                 TestResponse::ok("x")
             }
         };
-        let first_site = env.serve_slowly(Spoken::Http1, slow.clone()).await;
-        let other = env.serve_slowly(Spoken::Http1, slow).await;
+        let first_site = env.serve_slowly(ServerProtocol::Http1, slow.clone()).await;
+        let other = env.serve_slowly(ServerProtocol::Http1, slow).await;
         let mut config = quick();
         config.limits.max_connections = 1;
         config.timeouts.total = 300 * MS;

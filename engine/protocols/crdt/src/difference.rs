@@ -41,16 +41,16 @@ impl Document {
                 let (before, end) =
                     earlier.text_at(self.clients[item.first.client as usize].id, clock);
                 let end = end.min(item.end());
-                let is_there = item.kind == Kind::Text;
-                let was_there = before.is_some();
-                let source = if is_there {
+                let is_visible = item.kind == Kind::Text;
+                let was_visible = before.is_some();
+                let source = if is_visible {
                     Some((self, item))
                 } else {
                     before.map(|before| (earlier, before))
                 };
                 if let Some((document, of)) = source {
                     let text = document.part(of, clock, end);
-                    let mut segment = match (is_there, was_there) {
+                    let mut segment = match (is_visible, was_visible) {
                         (true, true) => Changed::Kept(text),
                         (true, false) => Changed::Inserted(text),
                         _ => Changed::Deleted(text),

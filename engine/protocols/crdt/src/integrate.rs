@@ -79,8 +79,8 @@ impl Document {
             (None, None, Parent::Unit(id)) => {
                 let unit = self.unit(Some(id));
                 let number = self.clients[unit.client as usize].find(unit.clock);
-                let holder = self.items[number as usize];
-                (holder.kind == Kind::Type).then(|| self.list(holder.begin, run.key))
+                let container = self.items[number as usize];
+                (container.kind == Kind::Type).then(|| self.list(container.begin, run.key))
             }
             (None, None, Parent::OfNeighbours) => None,
         }
@@ -108,8 +108,8 @@ impl Document {
                 }
             } else {
                 match self
-                    .holder(other.origin)
-                    .and_then(|holder| passed.get(&holder))
+                    .item_containing(other.origin)
+                    .and_then(|container| passed.get(&container))
                 {
                     Some(index) if *index < settled => (left, settled) = (next, passed_count + 1),
                     Some(_) => {}
@@ -135,8 +135,8 @@ impl Document {
                 }
                 is_open = self.is_before(item.list, other.right_origin, item.right_origin);
             } else {
-                let holder = self.holder(other.origin);
-                if holder.is_none_or(|holder| !passed.contains_key(&holder)) {
+                let container = self.item_containing(other.origin);
+                if container.is_none_or(|container| !passed.contains_key(&container)) {
                     break;
                 }
             }
@@ -161,13 +161,14 @@ impl Document {
     }
 
     /// Returns the item that holds a unit.
-    fn holder(&self, unit: Unit) -> Option<u32> {
+    fn item_containing(&self, unit: Unit) -> Option<u32> {
         (unit != NOTHING).then(|| self.clients[unit.client as usize].find(unit.clock))
     }
 
     /// Returns whether a unit precedes another in the same list. `NOTHING` stands for the end of the list.
     fn is_before(&mut self, list: u32, this: Unit, other: Unit) -> bool {
-        let (Some(left), Some(right)) = (self.holder(this), self.holder(other)) else {
+        let (Some(left), Some(right)) = (self.item_containing(this), self.item_containing(other))
+        else {
             return this != NOTHING && other == NOTHING;
         };
         if left == right {

@@ -27,16 +27,16 @@ pub struct Node {
 
 /// A position in a tree: the parent, and a sort key that orders the node among its siblings.
 #[derive(Clone, Debug, Default, PartialEq)]
-struct Spot {
+struct Placement {
     under: Option<String>,
     at: Vec<f64>,
 }
 
 struct Known {
     value: Any,
-    spot: Spot,
+    placement: Placement,
     /// The position before the last move.
-    before: Option<Spot>,
+    before: Option<Placement>,
     /// Whether a repair has moved the node away from its stored position.
     is_repaired: bool,
 }
@@ -49,10 +49,10 @@ pub(crate) struct Tree {
     branches: BTreeMap<Option<String>, Vec<String>>,
 }
 
-impl Spot {
-    fn read(location: &Value) -> Option<Spot> {
+impl Placement {
+    fn read(location: &Value) -> Option<Placement> {
         let at = location.get("at")?.as_array()?;
-        Some(Spot {
+        Some(Placement {
             under: location.get("under")?.as_str().map(str::to_owned),
             at: at.iter().map(Value::as_f64).collect::<Option<_>>()?,
         })
@@ -91,8 +91,8 @@ impl Tree {
             let location = locations.remove(&id).unwrap_or_default();
             let known = Known {
                 value,
-                spot: Spot::read(&location).unwrap_or_default(),
-                before: location.get("before").and_then(Spot::read),
+                placement: Placement::read(&location).unwrap_or_default(),
+                before: location.get("before").and_then(Placement::read),
                 is_repaired: false,
             };
             (id, known)
@@ -105,10 +105,13 @@ impl Tree {
             tree.repair();
         }
         for (id, node) in &tree.nodes {
-            let siblings = tree.branches.entry(node.spot.under.clone()).or_default();
+            let siblings = tree
+                .branches
+                .entry(node.placement.under.clone())
+                .or_default();
             siblings.push(id.clone());
         }
-        let at = |id: &String| &tree.nodes[id].spot.at;
+        let at = |id: &String| &tree.nodes[id].placement.at;
         for siblings in tree.branches.values_mut() {
             siblings
                 .sort_by(|this, other| at(this).partial_cmp(at(other)).expect("JSON has no NaN"));
@@ -124,7 +127,7 @@ impl Tree {
             let orphans = self
                 .nodes
                 .iter()
-                .filter(|(_, node)| !node.spot.under.as_ref().is_none_or(is_known));
+                .filter(|(_, node)| !node.placement.under.as_ref().is_none_or(is_known));
             let orphans: Vec<_> = orphans.map(|(id, _)| id.clone()).collect();
             for id in orphans {
                 self.put(&id, None);
@@ -142,12 +145,12 @@ impl Tree {
     }
 
     /// Overrides a node's stored position. `None` moves it to the root.
-    fn put(&mut self, id: &str, spot: Option<Spot>) {
+    fn put(&mut self, id: &str, placement: Option<Placement>) {
         let node = self.nodes.get_mut(id).expect("the node exists");
         node.is_repaired = true;
-        match spot {
-            Some(spot) => node.spot = spot,
-            None => node.spot.under = None,
+        match placement {
+            Some(placement) => node.placement = placement,
+            None => node.placement.under = None,
         }
     }
 
@@ -161,7 +164,7 @@ impl Tree {
             while let Some(id) = next.filter(|id| !done.contains(*id)) {
                 done.insert(id);
                 path.push(id);
-                next = self.nodes[id].spot.under.as_ref();
+                next = self.nodes[id].placement.under.as_ref();
             }
             if let Some(begin) = next.and_then(|next| path.iter().position(|id| *id == next)) {
                 cycles.extend(path[begin..].iter().min().map(|id| (*id).clone()));
@@ -189,7 +192,7 @@ impl Tree {
     /// Removes a node from its parent's list of children.
     fn detach(&mut self, id: &str) {
         if let Some(node) = self.nodes.get(id)
-            && let Some(siblings) = self.branches.get_mut(&node.spot.under)
+            && let Some(siblings) = self.branches.get_mut(&node.placement.under)
         {
             siblings.retain(|other| other != id);
         }
@@ -197,22 +200,28 @@ impl Tree {
 
     /// Gives sort keys to the children from `position` on that have none, because no key sorts before theirs. A node has
     /// none while the deletion of its old position has arrived without the new one.
-    fn make_room(&mut self, parent: Option<String>, position: usize, (author, time): (f64, f64)) {
+    fn assign_missing_keys(
+        &mut self,
+        parent: Option<String>,
+        position: usize,
+        (author, time): (f64, f64),
+    ) {
         let following = &self.under(parent)[position..];
-        let is_missing = |id: &&String| self.nodes[*id].spot.at.is_empty();
+        let is_missing = |id: &&String| self.nodes[*id].placement.at.is_empty();
         let missing = Vec::from_iter(following.iter().take_while(is_missing).cloned());
-        let mut first = (following.get(missing.len())).map_or(0.0, |id| self.nodes[id].spot.at[0]);
+        let mut first =
+            (following.get(missing.len())).map_or(0.0, |id| self.nodes[id].placement.at[0]);
         for id in missing.iter().rev() {
             let node = self.nodes.get_mut(id).expect("the node exists");
             first -= 1.0;
-            node.spot.at = vec![first, author, time];
+            node.placement.at = vec![first, author, time];
             node.is_repaired = true;
         }
     }
 
     /// Returns whether a node is `other` or one of its descendants.
     fn is_in(&self, id: &str, other: &str) -> bool {
-        let under = |id: &&str| self.nodes.get(*id)?.spot.under.as_deref();
+        let under = |id: &&str| self.nodes.get(*id)?.placement.under.as_deref();
         let path = std::iter::successors(Some(id), under);
         path.take(self.nodes.len()).any(|id| id == other)
     }
@@ -265,7 +274,7 @@ impl Document {
         let tree = Tree::read(self, name);
         let node = |id: &String| Node {
             id: id.clone(),
-            under: tree.nodes[id].spot.under.clone(),
+            under: tree.nodes[id].placement.under.clone(),
             value: tree.nodes[id].value.to_json(),
         };
         tree.below(None).into_iter().map(node).collect()
@@ -293,7 +302,7 @@ impl Edit<'_> {
     /// Returns the parent of a node: `None` if the node does not exist, or `Some(None)` if it is at the root.
     pub fn parent(&mut self, tree: &str, id: &str) -> Option<Option<String>> {
         self.with_tree(tree, |_, known| {
-            Some(known.nodes.get(id)?.spot.under.clone())
+            Some(known.nodes.get(id)?.placement.under.clone())
         })
     }
 
@@ -331,7 +340,10 @@ impl Edit<'_> {
             }
         }
         let under = under.map(str::to_owned);
-        let own = tree.nodes.get(id).filter(|node| node.spot.under == under);
+        let own = tree
+            .nodes
+            .get(id)
+            .filter(|node| node.placement.under == under);
         let length = tree.under(under.clone()).len() as u32 - u32::from(own.is_some());
         let position = position.unwrap_or(length);
         if position > length {
@@ -341,18 +353,19 @@ impl Edit<'_> {
         let next = self.next_unit();
         // The low bits of the client ID are sufficient, and encode in less space.
         let author = ((next.client & 0x3fff_ffff) as f64, f64::from(next.clock));
-        tree.make_room(under.clone(), position as usize, author);
+        tree.assign_missing_keys(under.clone(), position as usize, author);
         let siblings = tree.under(under.clone());
-        let at =
-            |number: Option<u32>| Some(&tree.nodes[siblings.get(number? as usize)?].spot.at[..]);
+        let at = |number: Option<u32>| {
+            Some(&tree.nodes[siblings.get(number? as usize)?].placement.at[..])
+        };
         let at = between(at(position.checked_sub(1)), at(Some(position)), author);
-        let spot = Spot {
+        let placement = Placement {
             under: under.clone(),
             at,
         };
-        let mut location = spot.write();
+        let mut location = placement.write();
         let (before, value) = match tree.nodes.remove(id) {
-            Some(known) => (Some(known.spot), known.value),
+            Some(known) => (Some(known.placement), known.value),
             None => {
                 self.write_member(TREES, &json!([name, id]).to_string(), &Any::Null);
                 (None, Any::Null)
@@ -365,7 +378,7 @@ impl Edit<'_> {
         self.write_repairs(name, tree);
         let node = Known {
             value,
-            spot,
+            placement,
             before,
             is_repaired: false,
         };
@@ -379,7 +392,7 @@ impl Edit<'_> {
     /// nodes to their stored positions.
     fn write_repairs(&mut self, name: &str, tree: &mut Tree) {
         for (id, node) in tree.nodes.iter_mut().filter(|(_, node)| node.is_repaired) {
-            self.write_location(name, id, &node.spot.write());
+            self.write_location(name, id, &node.placement.write());
             node.is_repaired = false;
         }
     }

@@ -206,11 +206,11 @@ impl<'a> Run<'a> {
             client,
             clock: clock - 1,
         };
-        let is_placed = !matches!(self.kind, Kind::Gone | Kind::Skip);
+        let has_position = !matches!(self.kind, Kind::Gone | Kind::Skip);
         Run {
             clock,
             length: self.length - before,
-            origin: is_placed.then_some(last),
+            origin: has_position.then_some(last),
             bytes,
             ..self
         }

@@ -130,13 +130,15 @@ impl Library {
             .map(|lists| has_files(lists).then_some(lists));
         let mut lists: Vec<_> = lists.collect::<Option<_>>().unwrap_or_default();
         lists.sort_by_key(|[first, other]| first.len() + other.len());
-        let Some(([stems, wholes], others)) = lists.split_first() else {
+        let Some(([stems, whole_words], others)) = lists.split_first() else {
             return Vec::new();
         };
         let index = |posting: &u32| posting & self.index_mask;
         let has = |list: &[u32], target: u32| list.binary_search_by_key(&target, index).is_ok();
-        let wholes = wholes.iter().filter(|posting| !has(stems, index(posting)));
-        let candidates = stems.iter().chain(wholes).map(index);
+        let whole_words = whole_words
+            .iter()
+            .filter(|posting| !has(stems, index(posting)));
+        let candidates = stems.iter().chain(whole_words).map(index);
         candidates
             .filter(|index| {
                 others

@@ -14,7 +14,7 @@ pub(crate) struct Routes<T> {
     /// The hash key. It is secret because untrusted peers choose the ids.
     secret: [u64; 2],
     period: Nanos,
-    turns_at: Nanos,
+    rotates_at: Nanos,
 }
 
 fn hash(secret: [u64; 2], id: Guid) -> u64 {
@@ -30,25 +30,25 @@ impl<T> Routes<T> {
             old: HashTable::new(),
             secret,
             period,
-            turns_at: 0,
+            rotates_at: 0,
         }
     }
 
     #[inline]
     pub fn get(&mut self, id: Guid) -> Option<&mut T> {
         let hash = hash(self.secret, id);
-        let is_it = |entry: &(Guid, T)| entry.0 == id;
-        let found = self.young.find_mut(hash, is_it);
+        let is_match = |entry: &(Guid, T)| entry.0 == id;
+        let found = self.young.find_mut(hash, is_match);
         found
-            .or_else(|| self.old.find_mut(hash, is_it))
+            .or_else(|| self.old.find_mut(hash, is_match))
             .map(|entry| &mut entry.1)
     }
 
     /// Inserts or replaces an entry. Either way, the entry is placed in the young generation.
     pub fn put(&mut self, now: Nanos, id: Guid, value: T) {
-        if now >= self.turns_at || self.young.len() >= MAX_ENTRIES {
+        if now >= self.rotates_at || self.young.len() >= MAX_ENTRIES {
             self.old = std::mem::take(&mut self.young);
-            self.turns_at = now + self.period;
+            self.rotates_at = now + self.period;
         }
         let secret = self.secret;
         let entry = self.young.entry(

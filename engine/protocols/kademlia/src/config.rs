@@ -1,10 +1,6 @@
 use crate::{
-    CodecMutant, Id, StoreMutant,
-    items::ItemLimits,
-    limiter::RateLimits,
-    pace::Pace,
+    CodecMutant, Id, StoreMutant, items::ItemLimits, limiter::RateLimits, pace::Pace,
     peers::PeerLimits,
-    time::{Nanos, SECOND},
 };
 use holdfast_planted::planted;
 use std::net::SocketAddr;

@@ -88,7 +88,7 @@ const SWEEP_INTERVAL: Nanos = SECOND / 10;
 pub struct Limiter {
     /// The tracked sources, sorted, 16 bytes each. There are normally a few dozen; under attack, an insertion moves at
     /// most 64 kB.
-    sources: Vec<(Source, Seen)>,
+    sources: Vec<(Source, SourceState)>,
     /// The source count that triggers the next sweep; 0 means [`SWEEP_FLOOR`].
     sweep_above: u32,
     /// The earliest time for the next sweep of a full table.
@@ -100,7 +100,7 @@ pub struct Limiter {
 /// The state of a source in one word: the time at which its bucket is full or, if the highest bit is set, the time at
 /// which its block ends.
 #[derive(Clone, Copy, Debug)]
-struct Seen(u64);
+struct SourceState(u64);
 
 /// A token bucket, stored as the time at which it will be full again.
 #[derive(Clone, Copy, Debug, Default)]
@@ -121,32 +121,32 @@ impl Bucket {
     }
 }
 
-impl Seen {
+impl SourceState {
     /// The blocked flag. No nanosecond clock reaches this bit.
     const BLOCKED: u64 = 1 << 63;
 
     /// Returns the state of an unblocked source with this bucket.
-    fn admitted(bucket: Bucket) -> Seen {
-        Seen(bucket.0.min(Seen::BLOCKED - 1))
+    fn admitted(bucket: Bucket) -> SourceState {
+        SourceState(bucket.0.min(SourceState::BLOCKED - 1))
     }
 
     /// Returns the state of a source that is blocked until `until`.
-    fn blocked(until: Nanos) -> Seen {
-        Seen(until | Seen::BLOCKED)
+    fn blocked(until: Nanos) -> SourceState {
+        SourceState(until | SourceState::BLOCKED)
     }
 
     /// Returns the source's bucket, or `None` while it is blocked.
     fn bucket(self, now: Nanos) -> Option<Bucket> {
-        let until = self.0 & !Seen::BLOCKED;
-        match self.0 & Seen::BLOCKED {
+        let until = self.0 & !SourceState::BLOCKED;
+        match self.0 & SourceState::BLOCKED {
             0 => Some(Bucket(until)),
             _ => (now >= until).then_some(Bucket::default()),
         }
     }
 
     /// Returns whether the state has expired and is equivalent to that of an unseen source.
-    fn is_over(self, now: Nanos) -> bool {
-        self.0 & !Seen::BLOCKED <= now
+    fn is_expired(self, now: Nanos) -> bool {
+        self.0 & !SourceState::BLOCKED <= now
     }
 }
 
@@ -156,8 +156,9 @@ impl Limiter {
         let rate = limits.queries_per_second;
         let burst = limits.query_burst;
         let source = Source::of(ip);
-        let found =
-            |sources: &[(Source, Seen)]| sources.binary_search_by_key(&source, |seen| seen.0);
+        let found = |sources: &[(Source, SourceState)]| {
+            sources.binary_search_by_key(&source, |seen| seen.0)
+        };
         if let Ok(index) = found(&self.sources) {
             let seen = &mut self.sources[index].1;
             let Some(mut bucket) = seen.bucket(now) else {
@@ -165,9 +166,9 @@ impl Limiter {
             };
             let is_admitted = bucket.take(now, 1, rate, burst);
             *seen = if !is_admitted && limits.block > 0 {
-                Seen::blocked(now.saturating_add(limits.block))
+                SourceState::blocked(now.saturating_add(limits.block))
             } else {
-                Seen::admitted(bucket)
+                SourceState::admitted(bucket)
             };
             return is_admitted;
         }
@@ -184,7 +185,8 @@ impl Limiter {
             self.sources.reserve_exact(more);
         }
         let index = found(&self.sources).unwrap_or_else(|index| index);
-        self.sources.insert(index, (source, Seen::admitted(bucket)));
+        self.sources
+            .insert(index, (source, SourceState::admitted(bucket)));
         is_admitted
     }
 
@@ -204,7 +206,7 @@ impl Limiter {
 
     /// Returns the heap usage in bytes.
     pub fn heap_bytes(&self) -> usize {
-        self.sources.capacity() * size_of::<(Source, Seen)>()
+        self.sources.capacity() * size_of::<(Source, SourceState)>()
     }
 
     /// Returns whether another source can be tracked, evicting idle ones first if a sweep is due. Sweeps are amortized:
@@ -217,7 +219,7 @@ impl Limiter {
             self.sources.len() >= self.sweep_above.max(SWEEP_FLOOR) as usize
         };
         if is_due {
-            self.sources.retain(|(_, seen)| !seen.is_over(now));
+            self.sources.retain(|(_, seen)| !seen.is_expired(now));
             if self.sources.len() < self.sources.capacity() / 4 {
                 self.sources.shrink_to(2 * self.sources.len());
             }

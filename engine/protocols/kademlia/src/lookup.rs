@@ -101,7 +101,7 @@ pub(crate) struct Candidate<A> {
 
 impl<A> Candidate<A> {
     /// Returns whether the node responded without a token, so that nothing can be stored on it.
-    fn takes_nothing(&self) -> bool {
+    fn lacks_token(&self) -> bool {
         self.state == State::Responded && self.token.bytes().is_none()
     }
 }
@@ -212,8 +212,8 @@ impl<A: Endpoint> Lookup<A> {
     /// was only advertised does not count, since that contact may be stale or fake.
     pub fn is_known(&self, contact: &Contact<A>) -> bool {
         self.paths.iter().flatten().any(|known| {
-            let is_there = known.contact.address == contact.address;
-            known.contact.id == contact.id || (is_there && known.state == State::Responded)
+            let is_same_address = known.contact.address == contact.address;
+            known.contact.id == contact.id || (is_same_address && known.state == State::Responded)
         })
     }
 
@@ -223,10 +223,10 @@ impl<A: Endpoint> Lookup<A> {
         all.any(|known| known.contact.address == address && known.state != State::Fresh)
     }
 
-    /// Adds `contact`, which responded from the address at which `meant` was queried. This is accepted once per
+    /// Adds `contact`, which responded from the address at which `expected_contact` was queried. This is accepted once per
     /// address, so a node that keeps changing its id is not queried forever.
-    pub fn shown(&mut self, meant: &Contact<A>, contact: Contact<A>, config: &Config) {
-        let Some((path, index)) = self.find(meant) else {
+    pub fn shown(&mut self, expected_contact: &Contact<A>, contact: Contact<A>, config: &Config) {
+        let Some((path, index)) = self.find(expected_contact) else {
             return;
         };
         let mut all = self.paths.iter().flatten();
@@ -312,8 +312,7 @@ impl<A: Endpoint> Lookup<A> {
             }
             let stores = self.stores();
             let list = &self.paths[path];
-            let holds_up =
-                |c: &&Candidate<A>| !(c.state.is_overdue() || stores && c.takes_nothing());
+            let holds_up = |c: &&Candidate<A>| !(c.state.is_overdue() || stores && c.lacks_token());
             // Only in-flight queries to the closest nodes count towards alpha. Queries sent before closer nodes were
             // learned may use at most one extra slot.
             let is_in_flight = |c: &&Candidate<A>| c.state == State::InFlight;
@@ -377,7 +376,7 @@ impl<A: Endpoint> Lookup<A> {
         let mut responded = 0;
         for (index, candidate) in list.iter().enumerate() {
             match candidate.state {
-                State::Responded if stores && candidate.takes_nothing() => {}
+                State::Responded if stores && candidate.lacks_token() => {}
                 State::Responded => responded += 1,
                 State::Failed => {}
                 State::Late if candidate.is_retried || index >= retry_count => {}
@@ -497,8 +496,8 @@ impl<A: Endpoint> Lookup<A> {
         let Some(cas) = put.mutable.as_ref().and_then(|signed| signed.cas) else {
             return Vec::new();
         };
-        let is_there = self.versions.iter().any(|version| version.sequence == cas);
-        if !is_there && own != Some(cas) {
+        let has_version = self.versions.iter().any(|version| version.sequence == cas);
+        if !has_version && own != Some(cas) {
             return Vec::new();
         }
         let behind = self
@@ -577,10 +576,10 @@ impl<A: Endpoint> Lookup<A> {
         };
         let is_own =
             |c: &&Candidate<A>| secure_id::is_valid(c.contact.id, c.contact.address.ip_address());
-        let heeds_ids = closest.iter().filter(|c| is_own(c)).count() * 2 >= closest.len();
+        let enforces_secure_ids = closest.iter().filter(|c| is_own(c)).count() * 2 >= closest.len();
         let closest = closest
             .into_iter()
-            .filter(|c| c.token.bytes().is_some() && (!heeds_ids || is_own(c)))
+            .filter(|c| c.token.bytes().is_some() && (!enforces_secure_ids || is_own(c)))
             .take(limit);
         closest.map(|c| (c.contact, c.token.clone())).collect()
     }

@@ -160,7 +160,7 @@ impl<A: Endpoint> PeerStore<A> {
             torrent.announce(peer, rng, limits);
         } else {
             let source = Source::of(from.ip_address());
-            self.make_room(now, own, source, info_hash, limits)?;
+            self.evict_if_full(now, own, source, info_hash, limits)?;
             self.shares.add(source, info_hash);
             let torrent = Torrent {
                 source,
@@ -303,7 +303,7 @@ impl<A: Endpoint> PeerStore<A> {
     }
 
     /// Evicts a torrent, if necessary, to make room for a new one announced by `source`.
-    fn make_room(
+    fn evict_if_full(
         &mut self,
         now: Nanos,
         own: Id,

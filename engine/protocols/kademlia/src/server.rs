@@ -53,8 +53,9 @@ impl<A: Endpoint> Node<A> {
         } else {
             config.rates
         };
-        let is_careless = !is_proven && planted!(config.mutant, Amplified);
-        !config.read_only && (is_careless || self.limiter.admit(now, from.ip_address(), &rates))
+        let skips_amplification_limit = !is_proven && planted!(config.mutant, Amplified);
+        !config.read_only
+            && (skips_amplification_limit || self.limiter.admit(now, from.ip_address(), &rates))
     }
 
     /// Sends a response.
@@ -165,7 +166,7 @@ impl<A: Endpoint> Node<A> {
                 .closest(target, config.k, false, &config, &mut contacts);
             contacts.retain(|contact| contact.id != query.id);
         }
-        let others = Others::of(sibling, want, target);
+        let others = SiblingContacts::of(sibling, want, target);
         let mut reply = Reply::new(self.id);
         if !contacts.is_empty() || want == Want::of_source(from.into()) {
             A::put_contacts(&mut reply, Contacts::from(&contacts[..]));
@@ -250,14 +251,14 @@ fn target_of(put: &Put<'_>) -> Id {
 }
 
 /// Contacts of the other family.
-enum Others {
+enum SiblingContacts {
     None,
     V4(Vec<ContactV4>),
     V6(Vec<ContactV6>),
 }
 
-impl Others {
-    fn of(sibling: Sibling<'_>, want: Want, target: Id) -> Others {
+impl SiblingContacts {
+    fn of(sibling: Sibling<'_>, want: Want, target: Id) -> SiblingContacts {
         fn closest<B: Endpoint>(node: &Node<B>, target: Id) -> Vec<Contact<B>> {
             let mut found = Vec::new();
             let config = &node.config;
@@ -266,17 +267,17 @@ impl Others {
             found
         }
         match sibling {
-            Sibling::V4(node) if want.ipv4 => Others::V4(closest(node, target)),
-            Sibling::V6(node) if want.ipv6 => Others::V6(closest(node, target)),
-            _ => Others::None,
+            Sibling::V4(node) if want.ipv4 => SiblingContacts::V4(closest(node, target)),
+            Sibling::V6(node) if want.ipv6 => SiblingContacts::V6(closest(node, target)),
+            _ => SiblingContacts::None,
         }
     }
 
     fn put<'a>(&'a self, reply: &mut Reply<'a>) {
         match self {
-            Others::None => {}
-            Others::V4(contacts) => reply.nodes = Some(Contacts::from(&contacts[..])),
-            Others::V6(contacts) => reply.nodes6 = Some(Contacts::from(&contacts[..])),
+            SiblingContacts::None => {}
+            SiblingContacts::V4(contacts) => reply.nodes = Some(Contacts::from(&contacts[..])),
+            SiblingContacts::V6(contacts) => reply.nodes6 = Some(Contacts::from(&contacts[..])),
         }
     }
 }

@@ -436,14 +436,14 @@ impl<A: Endpoint> Table<A> {
             replacement.id != contact.id && replacement.address != contact.address
         });
         let bucket = self.bucket_of(contact.id);
-        let is_here = |replacement: &Contact<A>| self.bucket_of(replacement.id) == bucket;
+        let is_in_bucket = |replacement: &Contact<A>| self.bucket_of(replacement.id) == bucket;
         let in_bucket = self
             .replacements
             .iter()
-            .filter(|replacement| is_here(replacement))
+            .filter(|replacement| is_in_bucket(replacement))
             .count();
         let oldest = if in_bucket >= config.k {
-            self.replacements.iter().position(is_here)
+            self.replacements.iter().position(is_in_bucket)
         } else {
             (self.replacements.len() >= MAX_REPLACEMENTS).then_some(0)
         };

@@ -75,7 +75,7 @@ impl Raft {
                 // A rejected proposal is also recorded as seen, so that a duplicate of it is never appended.
                 if is_new
                     && !payloads.is_empty()
-                    && (is_outside || self.propose_here(now, payloads).is_err())
+                    && (is_outside || self.propose_as_leader(now, payloads).is_err())
                 {
                     let rejection = Body::ProposalRefused {
                         incarnation,

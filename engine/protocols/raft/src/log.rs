@@ -22,7 +22,7 @@ pub(crate) struct RaftLog {
     /// The index of the last durable entry.
     pub stable: Index,
     /// The index of the last entry submitted to storage.
-    pub handed: Index,
+    pub submitted: Index,
     pub commit: Index,
     /// The index of the last entry passed to the host to be applied.
     pub applying: Index,
@@ -56,7 +56,7 @@ impl RaftLog {
             snapshot,
             to_send: None,
             stable: last,
-            handed: last,
+            submitted: last,
             commit: commit.max(applied),
             applying: applied,
             applied,
@@ -168,7 +168,7 @@ impl RaftLog {
         self.entries.truncate(keep);
         // The disk still has the old entries at these indexes, so the new ones are neither durable nor submitted.
         self.stable = self.stable.min(first.index - 1);
-        self.handed = self.handed.min(first.index - 1);
+        self.submitted = self.submitted.min(first.index - 1);
         self.entries.extend(entries);
     }
 
@@ -212,7 +212,7 @@ impl RaftLog {
         self.entries.clear();
         self.bytes = 0;
         self.stable = meta.index;
-        self.handed = meta.index;
+        self.submitted = meta.index;
         self.commit = meta.index;
         self.applying = meta.index;
         self.applied = meta.index;

@@ -118,7 +118,7 @@ pub(crate) fn settle(
             service.performed(change, effect, &result)
         }
         End::Retry { reason, .. } if attempt + 1 >= MAX_ATTEMPTS => {
-            bury(change, service, effect, &reason)
+            move_to_dead_letters(change, service, effect, &reason)
         }
         End::Retry { after, reason } => {
             change.execute(
@@ -127,11 +127,11 @@ pub(crate) fn settle(
             )?;
             Ok(())
         }
-        End::Dead { reason } => bury(change, service, effect, &reason),
+        End::Dead { reason } => move_to_dead_letters(change, service, effect, &reason),
     }
 }
 
-fn bury(
+fn move_to_dead_letters(
     change: &mut Change<'_>,
     service: &dyn AnyService,
     effect: Effect,

@@ -1,5 +1,5 @@
 use crate::{
-    LogError, Options,
+    LogError,
     error::io_error,
     format::{
         RecordHeader, SECTOR_BYTES, SegmentHeader, parse_segment_name, preallocated_bytes,

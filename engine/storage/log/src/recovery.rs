@@ -8,7 +8,7 @@ use crate::{
     log::{Active, Health},
     manifest::{Cut, Manifest, ManifestState},
     reader::{Cursor, Evidence, SegmentReader, Step},
-    truncate::{finish_cut, list_segments, remove_left_over, remove_segments, restart},
+    truncate::{finish_cut, list_segments, remove_if_exists, remove_segments, restart},
 };
 use holdfast_host::{Disk, OpenMode};
 use holdfast_planted::planted;
@@ -98,7 +98,7 @@ fn prepare(
     state: Option<ManifestState>,
     first_if_new: u64,
 ) -> Result<ManifestState, LogError> {
-    remove_left_over(disk, layout, TEMPORARY)?;
+    remove_if_exists(disk, layout, TEMPORARY)?;
     // Sync the directory first, because recovery must not rely on entries that exist only in the page cache.
     layout.sync_names(disk)?;
     let Some(mut state) = state else {

@@ -203,7 +203,7 @@ pub(crate) fn list_segments(disk: &mut dyn Disk, layout: &Layout) -> Result<Vec<
 }
 
 /// Removes a file if it exists.
-pub(crate) fn remove_left_over(
+pub(crate) fn remove_if_exists(
     disk: &mut dyn Disk,
     layout: &Layout,
     name: &str,

@@ -136,10 +136,10 @@ impl Segments {
                 self.on_disk.insert(*segment);
                 continue;
             }
-            let is_left = name.ends_with(UNFINISHED)
+            let is_leftover = name.ends_with(UNFINISHED)
                 || name.starts_with(PREFIX)
                 || name.starts_with(STATE) && *name != state;
-            if is_left && !planted!(self.options.mutant, LeftoversStay) {
+            if is_leftover && !planted!(self.options.mutant, LeftoversStay) {
                 disk.remove(&self.options.directory.join(name))?;
             }
         }

@@ -36,7 +36,7 @@ const MIN_COMPACTED_BYTES: usize = 256 << 10;
 const SCAN_PAGES: u32 = 256;
 
 /// Returns the path of a file that accompanies a database, such as its write-ahead log.
-pub(crate) fn companion(database: &Path, suffix: &str) -> PathBuf {
+pub(crate) fn sidecar_path(database: &Path, suffix: &str) -> PathBuf {
     let mut name = database.as_os_str().to_owned();
     name.push(format!("-{suffix}"));
     name.into()
@@ -194,7 +194,7 @@ pub(crate) struct ChecksumFile {
 
 impl ChecksumFile {
     pub fn path(database: &Path) -> PathBuf {
-        companion(database, "checksums")
+        sidecar_path(database, "checksums")
     }
 
     /// Reads the checksums of a database. Returns `None` if it has none yet.

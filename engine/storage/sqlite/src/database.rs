@@ -1,6 +1,6 @@
 use crate::{
     Mutant, Schema,
-    checksums::{ChecksumFile, PAGE_BYTES, PageChecksums, companion, if_exists},
+    checksums::{ChecksumFile, PAGE_BYTES, PageChecksums, if_exists, sidecar_path},
     hash::Fnv,
     health::Health,
     migrate::migrate,
@@ -134,7 +134,7 @@ impl Database {
         let name = path
             .to_str()
             .ok_or_else(|| Error::Path(path.display().to_string()))?;
-        let lock = disk.lock(&companion(path, "lock"));
+        let lock = disk.lock(&sidecar_path(path, "lock"));
         let lock = lock.map_err(|error| match error.kind() {
             io::ErrorKind::WouldBlock => Error::Locked(name.to_owned()),
             _ => error.into(),
@@ -305,7 +305,7 @@ impl Database {
     /// Removes the files that accompany a closed database, so that its file can be replaced with another.
     pub fn detach(disk: &mut dyn Disk, path: &Path) -> io::Result<()> {
         // The log goes first. Otherwise its pages could be applied to the other file.
-        for path in [companion(path, "wal"), ChecksumFile::path(path)] {
+        for path in [sidecar_path(path, "wal"), ChecksumFile::path(path)] {
             if_exists(disk.remove(&path))?;
             disk.sync_dir(path.parent().unwrap_or(Path::new("")))?;
         }
@@ -340,7 +340,7 @@ impl Database {
 
     /// Returns the length of the write-ahead log file.
     pub fn log_bytes(&self, disk: &mut dyn Disk) -> io::Result<u64> {
-        let log = companion(&self.path, "wal");
+        let log = sidecar_path(&self.path, "wal");
         let file = disk.open(&log, OpenMode::Read)?;
         let bytes = disk.len(file);
         disk.close(file);

@@ -2,7 +2,7 @@
 
 use crate::{
     Error, Mutant,
-    checksums::{ChecksumFile, PAGE_BYTES, companion, corrupt},
+    checksums::{ChecksumFile, PAGE_BYTES, corrupt, sidecar_path},
     wal::{Frames, WriteBuffer},
 };
 use holdfast_host::{Disk, FileId, write_all_at};
@@ -65,7 +65,7 @@ impl Health {
                 Ok(())
             }
             (Role::Wal, _) => self.frames.check(offset, bytes).map_err(|frame| {
-                let log = companion(self.file.checksums.path(), "wal");
+                let log = sidecar_path(self.file.checksums.path(), "wal");
                 corrupt(&log, format!("frame {frame} does not match its checksum"))
             }),
             _ => Ok(()),

@@ -14,7 +14,7 @@
 )]
 
 use crate::{
-    checksums::{PAGE_BYTES, companion},
+    checksums::{PAGE_BYTES, sidecar_path},
     health::{Health, Role},
 };
 use holdfast_host::{Disk, FileId, OpenMode, UnixTime, is_corruption, read_exact_at};
@@ -71,8 +71,8 @@ thread_local! {
 
 /// Installs `world` for SQLite's callbacks for the duration of `call`.
 pub(crate) fn enter<T>(world: &mut World<'_>, call: impl FnOnce() -> T) -> T {
-    struct Leave(*mut World<'static>);
-    impl Drop for Leave {
+    struct WorldGuard(*mut World<'static>);
+    impl Drop for WorldGuard {
         fn drop(&mut self) {
             WORLD.set(self.0);
         }
@@ -80,7 +80,7 @@ pub(crate) fn enter<T>(world: &mut World<'_>, call: impl FnOnce() -> T) -> T {
     register();
     world.health.buffer.discard();
     let world: *mut World<'_> = world;
-    let _leave = Leave(WORLD.replace(world.cast()));
+    let _guard = WorldGuard(WORLD.replace(world.cast()));
     call()
 }
 
@@ -236,7 +236,7 @@ unsafe extern "C" fn open(
         let database = world.health.file.checksums.path();
         let role = if path == database {
             Role::Database
-        } else if path == companion(database, "wal") {
+        } else if path == sidecar_path(database, "wal") {
             Role::Wal
         } else {
             Role::Other

@@ -1,7 +1,7 @@
 //! SQLite's write-ahead log, as the VFS sees it. SQLite verifies the log's frames only during recovery, so the checksums
 //! for later reads are kept here, in memory.
 
-use crate::checksums::{ChecksumFile, PAGE_BYTES, companion, if_exists, with_file};
+use crate::checksums::{ChecksumFile, PAGE_BYTES, if_exists, sidecar_path, with_file};
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
 use std::{io, path::Path};
 
@@ -134,7 +134,7 @@ impl WriteBuffer {
 /// process, parts of them may exist only in the page cache, and no later sync would write those.
 pub(crate) fn prepare(disk: &mut dyn Disk, database: &Path) -> io::Result<ChecksumFile> {
     let mut checksums = ChecksumFile::read_or_scan(disk, database)?;
-    let log = companion(database, "wal");
+    let log = sidecar_path(database, "wal");
     match if_exists(with_file(disk, &log, OpenMode::Read, read_salt))? {
         // If a frame of this log were corrupt, recovery would apply the frames before it over newer pages.
         Some(salt) if salt != 0 && salt == checksums.checkpointed => {
@@ -142,7 +142,7 @@ pub(crate) fn prepare(disk: &mut dyn Disk, database: &Path) -> io::Result<Checks
             disk.remove(&log)?;
         }
         Some(_) => {
-            let copy = companion(database, "wal-copy");
+            let copy = sidecar_path(database, "wal-copy");
             with_file(disk, &log, OpenMode::Read, |disk, source| {
                 copy_file(disk, source, &copy)
             })?;
@@ -167,7 +167,7 @@ fn read_salt(disk: &mut dyn Disk, file: FileId) -> io::Result<u64> {
 
 /// Returns the pages, numbered from 0, that a closed database's log has and that no checkpoint has completely copied.
 pub(crate) fn pending_pages(disk: &mut dyn Disk, file: &ChecksumFile) -> io::Result<Vec<u32>> {
-    let log = companion(file.checksums.path(), "wal");
+    let log = sidecar_path(file.checksums.path(), "wal");
     let pages = with_file(disk, &log, OpenMode::Read, |disk, log| {
         let salt = read_salt(disk, log)?;
         let frames = disk.len(log)?.saturating_sub(HEADER_BYTES) / FRAME_BYTES as u64;

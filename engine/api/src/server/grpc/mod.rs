@@ -31,7 +31,7 @@ pub struct GrpcServices(
 );
 
 /// A matched service and the access that it requires.
-pub(crate) struct Found<'a> {
+pub(crate) struct MatchedService<'a> {
     pub access: Access,
     run: &'a Run,
 }
@@ -91,12 +91,12 @@ impl GrpcServices {
     ///
     /// # Errors
     /// Fails if no service has this name.
-    pub(crate) fn find(&self, path: &str) -> Result<Found<'_>, Problem> {
+    pub(crate) fn find(&self, path: &str) -> Result<MatchedService<'_>, Problem> {
         let name = path.split('/').nth(1).unwrap_or_default();
         let own = self.0.get(path.trim_start_matches('/'));
         let found = own.or_else(|| self.0.get(name));
         found
-            .map(|(access, run)| Found {
+            .map(|(access, run)| MatchedService {
                 access: *access,
                 run,
             })
@@ -123,7 +123,7 @@ pub fn is_call(headers: &HeaderMap) -> bool {
     content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc"))
 }
 
-impl Found<'_> {
+impl MatchedService<'_> {
     /// Runs a call, enforcing the client's deadline.
     pub async fn call(&self, host: &Host, request: Request<MeteredBody>) -> Response<ReplyBody> {
         let deadline = timeout(request.headers());

@@ -195,14 +195,14 @@ impl Table {
     /// Rejects the table as ambiguous if another column has the same name as `column` but different values.
     pub fn reject_duplicate(&self, column: usize) -> Result<(), SheetError> {
         let names = &self.header.cells;
-        let is_twin = |other: &usize| {
+        let is_duplicate = |other: &usize| {
             names[*other].eq_ignore_ascii_case(&names[column])
                 && self
                     .rows
                     .iter()
                     .any(|row| row.get(*other) != row.get(column))
         };
-        match (0..names.len()).find(is_twin) {
+        match (0..names.len()).find(is_duplicate) {
             Some(twin) => {
                 let cause = format!(
                     "duplicates the name of column {}: rename one of them",

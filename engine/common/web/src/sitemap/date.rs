@@ -48,8 +48,8 @@ fn named_month(text: &str) -> Option<(String, &str)> {
     let day = words.next()?;
     let month = words.next()?;
     let year = words.next()?;
-    let is_it = |name: &&str| month.get(..3).is_some_and(|m| m.eq_ignore_ascii_case(name));
-    let month = MONTHS.iter().position(is_it)? + 1;
+    let is_match = |name: &&str| month.get(..3).is_some_and(|m| m.eq_ignore_ascii_case(name));
+    let month = MONTHS.iter().position(is_match)? + 1;
     let day = iso(year, &month.to_string(), day).filter(|_| year.len() == 4)?;
     Some((day, words.next().unwrap_or_default()))
 }

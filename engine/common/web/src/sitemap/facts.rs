@@ -108,7 +108,7 @@ impl Facts {
                     let alternate = fitting(link).map(|url| Alternate { language, url });
                     facts.alternates.extend(alternate);
                 }
-                (LinkKind::Image, _) if is_picture(link) && facts.images.len() < IMAGES => {
+                (LinkKind::Image, _) if is_content_image(link) && facts.images.len() < IMAGES => {
                     let new = fitting(link).filter(|url| !facts.images.contains(url));
                     facts.images.extend(new);
                 }
@@ -127,7 +127,7 @@ impl Facts {
     }
 }
 
-fn is_picture(link: &Link) -> bool {
+fn is_content_image(link: &Link) -> bool {
     link.element == "img" && link.attribute == "src"
 }
 

@@ -39,8 +39,8 @@ pub fn read_list(
 ) -> io::Result<()> {
     let mut input = holdfast_tabular::open(input, &Options::default()).map_err(unreadable)?;
     let begin = input.text();
-    let is_remark = |line: &&str| matches!(line.trim_ascii().as_bytes(), [] | [b'#' | b'`', ..]);
-    let remarks = begin.split_inclusive(['\n', '\r']).take_while(is_remark);
+    let is_comment = |line: &&str| matches!(line.trim_ascii().as_bytes(), [] | [b'#' | b'`', ..]);
+    let remarks = begin.split_inclusive(['\n', '\r']).take_while(is_comment);
     let start: usize = remarks.map(str::len).sum();
     let first = begin[start..].trim_ascii_start().bytes().next();
     let header = find_header(begin).or_else(|| guess_header(name, begin));
@@ -93,7 +93,7 @@ fn read_lines(
         let mut url = text_of(lines.text());
         url.truncate(
             url.find(" #")
-                .map_or(url.len(), |remark| url[..remark].trim_end().len()),
+                .map_or(url.len(), |comment| url[..comment].trim_end().len()),
         );
         if !url.is_empty() && !url.starts_with('#') {
             if has_columns(&url) {

@@ -141,21 +141,21 @@ pub fn parse_xml(xml: &str, document: &Url, limits: &Limits) -> Sitemap {
     let mut start = 0;
     loop {
         let event = reader.read_event();
-        let is_going_on = match event {
+        let continues = match event {
             Ok(Event::Eof) => break,
             Ok(Event::Start(tag)) => {
-                let goes_on = collector.open(&tag, start);
-                if !goes_on || collector.path.len() < DEPTH_LIMIT {
-                    goes_on
+                let is_accepted = collector.open(&tag, start);
+                if !is_accepted || collector.path.len() < DEPTH_LIMIT {
+                    is_accepted
                 } else {
                     collector.too_deep(start);
                     false
                 }
             }
             Ok(Event::Empty(tag)) => {
-                let goes_on = collector.open(&tag, start);
+                let is_accepted = collector.open(&tag, start);
                 collector.close();
-                goes_on
+                is_accepted
             }
             Ok(Event::End(_)) => {
                 collector.close();
@@ -189,7 +189,7 @@ pub fn parse_xml(xml: &str, document: &Url, limits: &Limits) -> Sitemap {
                 false
             }
         };
-        if !is_going_on {
+        if !continues {
             break;
         }
         start = usize::try_from(reader.buffer_position()).unwrap_or(usize::MAX);

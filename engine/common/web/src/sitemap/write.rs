@@ -481,8 +481,8 @@ fn strictly_escaped(url: &str) -> String {
         .map_or(url.len(), |at| after_scheme + at);
     let mut escaped = url[..path].to_owned();
     for (at, byte) in url.bytes().enumerate().skip(path) {
-        let is_lone = byte == b'%' && text::escaped(&url.as_bytes()[at..]).is_none();
-        if is_lone || b"[]{}|\\^`".contains(&byte) {
+        let is_stray_percent = byte == b'%' && text::escaped(&url.as_bytes()[at..]).is_none();
+        if is_stray_percent || b"[]{}|\\^`".contains(&byte) {
             text::push_escape(&mut escaped, byte)
         } else {
             escaped.push(char::from(byte))

@@ -44,11 +44,11 @@ fn matches(digest: &str, bytes: &[u8]) -> bool {
         "sha256" | "sha-256" => Sha256::digest(bytes).to_vec(),
         _ => return true,
     };
-    let is_it = |written: String| {
+    let is_match = |written: String| {
         let [written, expected] = [&written, expected].map(|text| text.trim_end_matches('='));
         written.eq_ignore_ascii_case(expected)
     };
-    is_it(BASE32.encode(&hash)) || is_it(HEXLOWER.encode(&hash))
+    is_match(BASE32.encode(&hash)) || is_match(HEXLOWER.encode(&hash))
 }
 
 impl Record {

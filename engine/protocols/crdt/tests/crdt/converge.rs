@@ -11,7 +11,7 @@ struct Copy {
     document: Document,
     client: u64,
     /// Updates that have not come yet, by number.
-    coming: Vec<usize>,
+    in_flight: Vec<usize>,
 }
 
 struct History {
@@ -31,7 +31,7 @@ impl History {
         let copy = |client| Copy {
             document: Document::new(order),
             client: client * 7 + 1,
-            coming: Vec::new(),
+            in_flight: Vec::new(),
         };
         History {
             rng,
@@ -99,7 +99,7 @@ impl History {
             self.updates.push(update);
             for (other, copy) in self.copies.iter_mut().enumerate() {
                 if other != replica {
-                    copy.coming.push(self.updates.len() - 1);
+                    copy.in_flight.push(self.updates.len() - 1);
                 }
             }
         }
@@ -107,14 +107,14 @@ impl History {
 
     /// Some edits of others arrive, in any order, and some of them again later.
     fn deliver(&mut self, replica: usize, count: usize) {
-        for _ in 0..count.min(self.copies[replica].coming.len()) {
-            let next = self.draw(self.copies[replica].coming.len() as u32) as usize;
+        for _ in 0..count.min(self.copies[replica].in_flight.len()) {
+            let next = self.draw(self.copies[replica].in_flight.len() as u32) as usize;
             let again = self.draw(10) == 0;
             let copy = &mut self.copies[replica];
             let update = if again {
-                copy.coming[next]
+                copy.in_flight[next]
             } else {
-                copy.coming.swap_remove(next)
+                copy.in_flight.swap_remove(next)
             };
             copy.document
                 .apply(&self.updates[update])
@@ -145,7 +145,7 @@ fn check(seed: u64, order: Order) {
     }
     let mut ends = Vec::new();
     for replica in 0..history.copies.len() {
-        while !history.copies[replica].coming.is_empty() {
+        while !history.copies[replica].in_flight.is_empty() {
             history.deliver(replica, 1);
         }
         let document = &history.copies[replica].document;

@@ -35,7 +35,7 @@ pub(super) fn set(bitmap: &mut [u8], slot: u32) {
 /// Searches a sorted list for a `bits`-bit number. Slots are uniformly distributed, so probing near the interpolated
 /// position avoids most cache misses of a binary search.
 #[inline]
-fn is_among(sorted: &[u16], number: u16, bits: u8) -> bool {
+fn contains_sorted(sorted: &[u16], number: u16, bits: u8) -> bool {
     const NEAR: usize = 32;
     let expected = (usize::from(number) * sorted.len()) >> bits;
     let start = expected.saturating_sub(NEAR);
@@ -141,7 +141,7 @@ impl Table {
                 } else {
                     &slots[*low..]
                 };
-                is_among(half, slot as u16, self.bits.min(16))
+                contains_sorted(half, slot as u16, self.bits.min(16))
             }
             Slots::Dense(bitmap) => bitmap[slot as usize / 8] & (0x80 >> (slot % 8)) != 0,
         }

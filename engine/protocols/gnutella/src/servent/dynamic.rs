@@ -76,7 +76,7 @@ impl Dynamic {
     }
 
     /// Returns the reach that the next step should add.
-    fn more_reach(&self) -> u64 {
+    fn additional_reach(&self) -> u64 {
         let found = self.counter.counted as u64;
         let target = self.counter.target as u64;
         match (target.saturating_sub(found) * self.reach).checked_div(found) {
@@ -242,7 +242,7 @@ impl Servent {
         if turn.now >= query.deadline {
             return Some(Ending::TimedOut);
         }
-        let goal = query.reach + query.more_reach();
+        let goal = query.reach + query.additional_reach();
         let goal = match self.network_size() {
             Some(size) if !query.is_yielding() => goal.min((COVERINGS * size).max(MIN_REACH)),
             _ => goal,
@@ -338,9 +338,18 @@ impl Servent {
         }
         offers.shuffle(turn.rng);
         // Low-TTL copies go to random neighbours, which spreads the load of popular searches.
-        let novelty = |link, ttl| if ttl > 2 { self.novelty(link) } else { 0 };
+        let exclusive_neighbours = |link, ttl| {
+            if ttl > 2 {
+                self.exclusive_neighbours(link)
+            } else {
+                0
+            }
+        };
         offers.sort_by_cached_key(|(link, ttl, _)| {
-            (query.ttl_of(*link), Reverse(novelty(*link, *ttl)))
+            (
+                query.ttl_of(*link),
+                Reverse(exclusive_neighbours(*link, *ttl)),
+            )
         });
         let mut copies = Vec::new();
         for (link, ttl, gain) in offers {

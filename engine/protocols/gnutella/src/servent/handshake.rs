@@ -100,7 +100,7 @@ impl Servent {
         }
         self.timers
             .maintain_by(turn.now + super::maintenance::HANDSHAKE_TIMEOUT);
-        self.links.add(turn.now, remote, Stage::Called)
+        self.links.add(turn.now, remote, Stage::AwaitingRequest)
     }
 
     /// Notifies the servent that an outgoing connection was established.
@@ -108,11 +108,11 @@ impl Servent {
         let Some(link) = self
             .links
             .get_mut(id)
-            .filter(|link| link.stage == Stage::Calling)
+            .filter(|link| link.stage == Stage::Connecting)
         else {
             return;
         };
-        (link.stage, link.round_trip) = (Stage::Greeted, turn.now);
+        (link.stage, link.round_trip) = (Stage::AwaitingResponse, turn.now);
         let greeting = format!("{CONNECT}0.6\r\n{}\r\n", self.headers(turn, id));
         self.send_handshake(turn, id, &greeting);
     }
@@ -127,7 +127,7 @@ impl Servent {
         while let Some(link) = self.links.get_mut(id) {
             let expected = match link.stage {
                 Stage::Open => return self.read_messages(turn, id, rest),
-                Stage::Called => CONNECT,
+                Stage::AwaitingRequest => CONNECT,
                 _ => "GNUTELLA/",
             };
             if rest
@@ -168,7 +168,7 @@ impl Servent {
         {
             self.add_host(turn, host);
         }
-        if stage == Stage::Called {
+        if stage == Stage::AwaitingRequest {
             return self.on_greeting(turn, id, head);
         }
         if head.status() != Some(200) {
@@ -192,7 +192,7 @@ impl Servent {
                 ));
             }
         };
-        if stage == Stage::Greeted {
+        if stage == Stage::AwaitingResponse {
             self.admit_peer(turn, id, head)?;
             let confirmation = format!("{OK}{}\r\n", self.agree_on_compression(id, head));
             self.send_handshake(turn, id, &confirmation);
@@ -228,7 +228,7 @@ impl Servent {
         );
         self.send_handshake(turn, id, &response);
         if let Some(link) = self.links.get_mut(id) {
-            (link.stage, link.round_trip) = (Stage::Responded, turn.now);
+            (link.stage, link.round_trip) = (Stage::AwaitingConfirmation, turn.now);
         }
         Ok(())
     }
@@ -251,8 +251,8 @@ impl Servent {
         }
         // If two servents connect to each other simultaneously, the connection from the lower id wins.
         let yields = peer_id.is_some_and(|peer| peer < self.id);
-        let is_twin = |other: &super::link::Link| match other.stage {
-            Stage::Open | Stage::Responded if peer_id.is_some() => {
+        let is_duplicate = |other: &super::link::Link| match other.stage {
+            Stage::Open | Stage::AwaitingConfirmation if peer_id.is_some() => {
                 other.peer.id == peer_id && *other.remote.ip() == ip
             }
             _ => listen.is_some() && other.listen == listen && !yields,
@@ -260,12 +260,13 @@ impl Servent {
         if self
             .links
             .all()
-            .any(|other| other.id != id && is_twin(other))
+            .any(|other| other.id != id && is_duplicate(other))
         {
             return rejection("the two nodes are connected already");
         }
         let holds_slot = |other: &&super::link::Link| {
-            other.peer.role == role && matches!(other.stage, Stage::Open | Stage::Responded)
+            other.peer.role == role
+                && matches!(other.stage, Stage::Open | Stage::AwaitingConfirmation)
         };
         let occupied = self.links.all().filter(holds_slot).count();
         match (self.config.role, role) {
@@ -316,7 +317,7 @@ impl Servent {
             return;
         };
         // The initiator may switch to the leaf role after reading our response.
-        if link.stage == Stage::Responded
+        if link.stage == Stage::AwaitingConfirmation
             && link.peer.role == Role::Ultrapeer
             && last.lists("X-Ultrapeer", "false")
         {
@@ -433,11 +434,9 @@ impl Servent {
         id: LinkId,
         CloseReason(code, text): CloseReason,
     ) {
-        if self
-            .links
-            .get(id)
-            .is_some_and(|link| matches!(link.stage, Stage::Called | Stage::Greeted))
-        {
+        if self.links.get(id).is_some_and(|link| {
+            matches!(link.stage, Stage::AwaitingRequest | Stage::AwaitingResponse)
+        }) {
             // Only a 503 lists other hosts; an invalid request gets a short response.
             let hosts = if code == 503 {
                 self.hosts_to_try(turn, id)

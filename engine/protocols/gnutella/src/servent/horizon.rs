@@ -132,7 +132,7 @@ impl Servent {
 
     /// Returns the number of ultrapeers that are adjacent to this neighbour and to no other. Old ultrapeers are mostly
     /// connected to each other, so a high-TTL copy reaches the most new ultrapeers where this number is high.
-    pub(super) fn novelty(&self, neighbour: LinkId) -> usize {
+    pub(super) fn exclusive_neighbours(&self, neighbour: LinkId) -> usize {
         self.horizon
             .lists
             .iter()

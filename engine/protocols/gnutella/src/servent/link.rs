@@ -14,13 +14,13 @@ use std::net::SocketAddrV4;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
     /// The driver is connecting.
-    Calling,
+    Connecting,
     /// We sent the handshake request and are waiting for the response.
-    Greeted,
+    AwaitingResponse,
     /// The peer connected and we are waiting for its handshake request.
-    Called,
+    AwaitingRequest,
     /// We sent the response and are waiting for the confirmation.
-    Responded,
+    AwaitingConfirmation,
     Open,
 }
 
@@ -128,7 +128,7 @@ pub(super) struct Links {
 }
 
 impl Links {
-    /// Adds a link in stage [`Stage::Calling`] or [`Stage::Called`].
+    /// Adds a link in stage [`Stage::Connecting`] or [`Stage::AwaitingRequest`].
     pub fn add(&mut self, now: Nanos, remote: SocketAddrV4, stage: Stage) -> Option<LinkId> {
         let slot = self
             .slots
@@ -143,7 +143,7 @@ impl Links {
         }
         self.serial = self.serial.wrapping_add(1);
         let id = LinkId::new(slot, self.serial);
-        let is_incoming = stage == Stage::Called;
+        let is_incoming = stage == Stage::AwaitingRequest;
         self.slots[slot] = Some(Link {
             id,
             stage,

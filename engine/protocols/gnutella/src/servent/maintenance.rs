@@ -103,7 +103,7 @@ impl Servent {
         for (id, stage) in dead {
             let text = match stage {
                 Stage::Open => "no answer to a ping",
-                Stage::Calling => "no answer to the call",
+                Stage::Connecting => "no answer to the call",
                 _ => "the handshake took too long",
             };
             self.dismiss(turn, id, CloseReason(405, text.to_owned()));
@@ -113,12 +113,13 @@ impl Servent {
     }
 
     fn dial_hosts(&mut self, turn: &mut Turn<'_>) {
-        let is_call = |link: &&Link| matches!(link.stage, Stage::Calling | Stage::Greeted);
+        let is_outgoing =
+            |link: &&Link| matches!(link.stage, Stage::Connecting | Stage::AwaitingResponse);
         let limit = match self.config.role {
             Role::Leaf => self.config.uplinks,
             Role::Ultrapeer => self.config.ultrapeers,
         };
-        for calls in self.links.all().filter(is_call).count()..MAX_DIALS {
+        for calls in self.links.all().filter(is_outgoing).count()..MAX_DIALS {
             let callee = match self.links.ultrapeers.len() + calls {
                 count if count < self.config.target_ultrapeers() => Callee::Any,
                 count if count < limit => Callee::Configured,
@@ -149,7 +150,7 @@ impl Servent {
         };
         match self.hosts.choose(now, turn.rng, is_free) {
             Ok(to) => {
-                let link = self.links.add(now, to, Stage::Calling);
+                let link = self.links.add(now, to, Stage::Connecting);
                 turn.out
                     .actions
                     .extend(link.map(|link| Action::Connect { link, to }));

@@ -356,14 +356,14 @@ impl Servent {
         // An ultrapeer is not penalized for messages that it only relays.
         match self.links.get_mut(from) {
             Some(link) if header.hops == 0 || link.peer.role == Role::Leaf => {
-                let is_forgiven = link.budgets.violations.take(turn.now, VIOLATIONS, 1);
+                let is_tolerated = link.budgets.violations.take(turn.now, VIOLATIONS, 1);
                 let reason = || {
                     CloseReason(
                         CloseReason::FLOODING,
                         "too many messages that had to be dropped".to_owned(),
                     )
                 };
-                is_forgiven.then_some(()).ok_or_else(reason)
+                is_tolerated.then_some(()).ok_or_else(reason)
             }
             _ => Ok(()),
         }

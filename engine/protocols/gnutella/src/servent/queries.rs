@@ -58,7 +58,7 @@ impl Servent {
         } else {
             header.ttl
         };
-        let (is_new, is_deeper) = self.note_query(
+        let (is_new, is_deeper) = self.record_query(
             turn,
             header.id,
             Route {
@@ -162,7 +162,7 @@ impl Servent {
 
     /// Records the reverse route. Returns whether the query is new, and whether it is a repeat with a higher TTL.
     #[inline]
-    fn note_query(&mut self, turn: &Turn<'_>, id: Guid, route: Route) -> (bool, bool) {
+    fn record_query(&mut self, turn: &Turn<'_>, id: Guid, route: Route) -> (bool, bool) {
         let Some(known) = self.routes.get(id) else {
             self.links.counts.queries += 1;
             self.routes.put(turn.now, id, route);

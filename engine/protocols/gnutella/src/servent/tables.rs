@@ -132,7 +132,7 @@ impl Servent {
         };
         merged.own = Table::new(self.config.table_bits, self.library.hashes());
         merged.current = merged.current.clone().with([&merged.own]);
-        self.note_change(turn);
+        self.record_change(turn);
     }
 
     pub(super) fn on_table(
@@ -161,7 +161,7 @@ impl Servent {
             merged.current = merged.current.clone().with([table]);
             merged.has_plain_leaves |= !link.peer.has_extensions;
             if !planted!(self.config.mutant, LeafWordsUnpublished) {
-                self.note_change(turn);
+                self.record_change(turn);
             }
         }
         // A small compressed patch can be expensive to apply.
@@ -169,10 +169,10 @@ impl Servent {
     }
 
     pub(super) fn on_leaf_closed(&mut self, turn: &Turn<'_>) {
-        self.note_change(turn);
+        self.record_change(turn);
     }
 
-    fn note_change(&mut self, turn: &Turn<'_>) {
+    fn record_change(&mut self, turn: &Turn<'_>) {
         if let Some(merged) = &mut self.tables.merged {
             merged.has_changed = true;
             self.timers.maintain_by(merged.publish_at.max(turn.now));
@@ -207,14 +207,14 @@ impl Servent {
         let old = std::mem::replace(&mut merged.published, merged.current.clone());
         let new = merged.current.clone();
         for width in [Width::Flips, Width::Nibbles] {
-            let takers = self
+            let recipients = self
                 .links
                 .of(Role::Ultrapeer)
                 .filter(|link| link.peer.table_width == Some(width));
-            let takers: Vec<LinkId> = takers.map(|link| link.id).collect();
-            if !takers.is_empty() {
+            let recipients: Vec<LinkId> = recipients.map(|link| link.id).collect();
+            if !recipients.is_empty() {
                 let parts = qrp::patch(Some(&old), &new, width);
-                takers
+                recipients
                     .into_iter()
                     .for_each(|to| self.send_parts(turn, to, &parts));
             }

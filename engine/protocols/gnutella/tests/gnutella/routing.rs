@@ -182,7 +182,7 @@ fn a_search_for_a_leaf_stops_at_enough_hosts_or_at_its_word() {
     let of_five: Vec<u8> = (1..=5)
         .flat_map(|host| hit(1, &format!("6.6.6.{host}:1"), 10))
         .collect();
-    for (hits, word, goes_on) in [
+    for (hits, word, continues) in [
         (hit(1, "6.6.6.1:1", 60), &[][..], true),
         (of_five, &[], false),
         (Vec::new(), &stop, false),
@@ -196,7 +196,7 @@ fn a_search_for_a_leaf_stops_at_enough_hosts_or_at_its_word() {
         harness.give(neighbour, &hits);
         harness.give(leaf, word);
         harness.pass(30 * SECOND);
-        assert_eq!(!lives(&mut harness, neighbour).is_empty(), goes_on);
+        assert_eq!(!lives(&mut harness, neighbour).is_empty(), continues);
     }
 }
 

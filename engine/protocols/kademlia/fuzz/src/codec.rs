@@ -64,16 +64,16 @@ pub fn check(datagram: &[u8]) -> bool {
 
 /// Compares the decoder with a simple reference parser, and round-trips the input through a tree.
 fn check_bencode(bytes: &[u8]) {
-    let mut plain = Plain {
+    let mut plain = ReferenceParser {
         bytes,
         at: 0,
         elements: 0,
         is_canonical: true,
     };
-    let is_one = plain.element(0).is_some() && plain.at == bytes.len();
+    let is_single_value = plain.element(0).is_some() && plain.at == bytes.len();
     match Raw::parse(bytes) {
         Ok(raw) => {
-            assert!(is_one, "accepted invalid bencode");
+            assert!(is_single_value, "accepted invalid bencode");
             assert_eq!(
                 raw.is_canonical(),
                 plain.is_canonical,
@@ -86,7 +86,7 @@ fn check_bencode(bytes: &[u8]) {
             assert_eq!(out, bytes, "bencode changed in a round trip");
         }
         Err(error) => {
-            assert!(!is_one, "rejected valid bencode: {error}");
+            assert!(!is_single_value, "rejected valid bencode: {error}");
             assert!(
                 error.offset <= bytes.len(),
                 "error offset is outside the input"
@@ -225,14 +225,14 @@ fn check_shortened(message: &Message<'_>, full: &[u8]) {
 }
 
 /// A minimal bencode parser, used as a reference.
-struct Plain<'a> {
+struct ReferenceParser<'a> {
     bytes: &'a [u8],
     at: usize,
     elements: usize,
     is_canonical: bool,
 }
 
-impl Plain<'_> {
+impl ReferenceParser<'_> {
     fn next(&mut self) -> Option<u8> {
         let byte = *self.bytes.get(self.at)?;
         self.at += 1;

@@ -197,7 +197,7 @@ impl<'a> Malformed<'a> {
         }
     }
 
-    pub(super) fn answerable(problem: Problem, transaction: &'a [u8]) -> Malformed<'a> {
+    pub(super) fn with_transaction(problem: Problem, transaction: &'a [u8]) -> Malformed<'a> {
         let transaction = Some(transaction);
         Malformed {
             problem,

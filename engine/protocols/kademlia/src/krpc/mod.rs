@@ -128,7 +128,7 @@ impl<'a> Message<'a> {
             transaction, kind, ..
         } = envelope;
         let reject = |problem| match kind {
-            b"q" => Malformed::answerable(problem, transaction),
+            b"q" => Malformed::with_transaction(problem, transaction),
             _ => Malformed::silent(problem),
         };
         let body = match kind {

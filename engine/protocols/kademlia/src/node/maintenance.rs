@@ -97,7 +97,7 @@ impl<A: Endpoint> Node<A> {
 
     /// Picks up to alpha random contacts beyond the k closest. A self-lookup queries them too: neighbours that joined
     /// during a partition may know only each other, while distant nodes know the rest.
-    pub(super) fn some_distant(&self, rng: &mut dyn RngCore) -> Vec<Contact<A>> {
+    pub(super) fn random_distant_contacts(&self, rng: &mut dyn RngCore) -> Vec<Contact<A>> {
         let config = &self.config;
         let mut contacts = Vec::new();
         self.table
@@ -112,7 +112,7 @@ impl<A: Endpoint> Node<A> {
     }
 
     /// Returns whether the limit on concurrent refresh lookups has been reached.
-    pub(super) fn is_refreshing_enough(&self) -> bool {
+    pub(super) fn is_at_refresh_limit(&self) -> bool {
         let refreshes = self
             .lookups
             .iter()
@@ -123,7 +123,7 @@ impl<A: Endpoint> Node<A> {
     /// Refreshes stale buckets. Refreshes over the concurrency limit wait until a lookup ends.
     pub(super) fn refresh(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
         let config = self.config.clone();
-        while !self.is_refreshing_enough()
+        while !self.is_at_refresh_limit()
             && let Some(depth) = self.table.take_stale(now, &config)
         {
             let target = self.target_in(depth, rng);
@@ -170,7 +170,7 @@ impl<A: Endpoint> Node<A> {
         rng: &mut dyn RngCore,
         out: &mut Outbox<A>,
     ) {
-        if reason == LookupReason::Refresh && self.is_refreshing_enough() {
+        if reason == LookupReason::Refresh && self.is_at_refresh_limit() {
             return;
         }
         let request = Request::FindNode { target };

@@ -275,7 +275,7 @@ impl<A: Endpoint> Node<A> {
         lookup.seed_paths(&named, &config);
         out.contacts = contacts;
         if reason == LookupReason::Refresh && target == self.id {
-            lookup.add_disjoint_path(&self.some_distant(rng), &config);
+            lookup.add_disjoint_path(&self.random_distant_contacts(rng), &config);
         }
         if self.lookups.len() == self.lookups.capacity() {
             // Grow slowly: most nodes run one lookup at a time, and a lookup is large.
@@ -310,7 +310,7 @@ impl<A: Endpoint> Node<A> {
         let expiry = |at: Option<Nanos>| at.unwrap_or(Nanos::MAX);
         // At the refresh limit, no bucket is refreshed until a lookup ends, which only a response or a timeout can
         // cause.
-        let stale_at = if self.is_refreshing_enough() {
+        let stale_at = if self.is_at_refresh_limit() {
             Nanos::MAX
         } else {
             self.table.stale_at()
@@ -529,14 +529,14 @@ impl<A: Endpoint> Node<A> {
             if let (Purpose::Step(lookup), Some(id)) = (rpc.purpose, rpc.id)
                 && reply.id != self.id
             {
-                let meant = Contact { id, address: from };
+                let expected_contact = Contact { id, address: from };
                 let config = self.config.clone();
                 if let Some(lookup) = self.lookup(lookup) {
-                    lookup.shown(&meant, contact, &config);
+                    lookup.shown(&expected_contact, contact, &config);
                 }
             }
             self.record_response(now, contact, Some(rtt), rng, out);
-            self.lost(now, rpc, rng, out);
+            self.handle_failed_query(now, rpc, rng, out);
             return;
         }
         self.record_response(now, contact, Some(rtt), rng, out);
@@ -571,7 +571,7 @@ impl<A: Endpoint> Node<A> {
                 let number = (!is_counted && !has_it).then(|| error.code.number());
                 self.store_ended(now, lookup, number, rng, out);
             }
-            _ => self.lost(now, rpc, rng, out),
+            _ => self.handle_failed_query(now, rpc, rng, out),
         }
     }
 
@@ -605,7 +605,7 @@ impl<A: Endpoint> Node<A> {
         out: &mut Outbox<A>,
     ) {
         match (overdue, rpc.purpose) {
-            (Overdue::Lost, _) => self.lost(now, rpc, rng, out),
+            (Overdue::Lost, _) => self.handle_failed_query(now, rpc, rng, out),
             (Overdue::Slow, Purpose::Step(lookup)) => {
                 self.mark(lookup, &rpc, State::Slow);
                 self.advance(now, lookup, rng, out);
@@ -619,7 +619,13 @@ impl<A: Endpoint> Node<A> {
     }
 
     /// Handles a failed query: a timeout, an error, or a response from the wrong node.
-    fn lost(&mut self, now: Nanos, rpc: Rpc<A>, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
+    fn handle_failed_query(
+        &mut self,
+        now: Nanos,
+        rpc: Rpc<A>,
+        rng: &mut dyn RngCore,
+        out: &mut Outbox<A>,
+    ) {
         if let Some(id) = rpc.id {
             let contact = Contact {
                 id,

@@ -249,10 +249,10 @@ fn a_torrent_is_announced_to_the_closest_that_take_it_and_with_a_port() {
         is_seed: false,
     };
     let (store_requests, stored) = play(&mut world, request, |n| n > 3, |_| None, |_| None);
-    let mut whom: Vec<u8> = store_requests.iter().map(|(n, _)| *n).collect();
-    whom.sort_unstable();
+    let mut recipients: Vec<u8> = store_requests.iter().map(|(n, _)| *n).collect();
+    recipients.sort_unstable();
     assert_eq!(
-        (&whom[..], stored),
+        (&recipients[..], stored),
         (&[4, 5, 6, 7, 8, 9, 10, 11][..], 8),
         "the closest that gave a token"
     );

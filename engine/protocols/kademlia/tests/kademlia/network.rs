@@ -444,8 +444,8 @@ fn what_is_stored_is_found_by_whoever_looks_for_it() {
         assert_eq!(peers.sum::<usize>(), expected);
     }
     let (events, _) = network.run_lookup(address(61), Request::Sample { target: info_hash });
-    let is_it = |event: &Event<Address>| matches!(event, Event::Samples { ids, total: 1, .. } if ids[..] == [info_hash]);
-    assert!(events.iter().any(is_it), "{events:?}");
+    let is_match = |event: &Event<Address>| matches!(event, Event::Samples { ids, total: 1, .. } if ids[..] == [info_hash]);
+    assert!(events.iter().any(is_match), "{events:?}");
 }
 
 #[test]

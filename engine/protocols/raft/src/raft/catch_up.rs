@@ -135,7 +135,7 @@ impl Raft {
     /// Requests further entries once the earlier ones are durable, so that the disk sets the pace.
     fn request_committed(&mut self, peer: NodeId) {
         let matched = self.log.commit;
-        self.promise_at(peer, 0, Body::Appended { matched });
+        self.send_when_durable_in_term(peer, 0, Body::Appended { matched });
     }
 
     fn send_committed(&mut self, peer: NodeId, prev_index: Index) {

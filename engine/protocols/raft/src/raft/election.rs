@@ -150,7 +150,7 @@ impl Raft {
             };
             // This node's term, so that a pre-candidate that is behind learns of it.
             let term = self.term;
-            self.promise_at(message.from, term, body);
+            self.send_when_durable_in_term(message.from, term, body);
         }
     }
 

@@ -114,14 +114,14 @@ impl Raft {
         // are in every later leader's log (section 5.4), so the logs match up to the commit index.
         if prev_index < self.log.commit {
             let matched = self.log.commit;
-            return self.promise(from, Body::Appended { matched });
+            return self.send_when_durable(from, Body::Appended { matched });
         }
         if !self.log.matches(prev_index, prev_term) {
             // Entries with a term above `prev_term` cannot match the leader's at or before `prev_index`. The hint skips
             // them all, which saves a round trip for each.
             let hint = prev_index.min(self.log.last_index());
             let (hint_index, hint_term) = self.log.find_conflict_by_term(hint, prev_term);
-            return self.promise(
+            return self.send_when_durable(
                 from,
                 Body::AppendRejected {
                     prev_index,
@@ -144,7 +144,7 @@ impl Raft {
         if planted!(self.config.mutant, AcknowledgeBeforeSync) {
             self.send(from, Body::Appended { matched });
         } else {
-            self.promise(from, Body::Appended { matched });
+            self.send_when_durable(from, Body::Appended { matched });
         }
     }
 
@@ -205,7 +205,7 @@ impl Raft {
         // Only the committed prefix is known to match the current leader's log, whoever sent the snapshot.
         let matched = self.log.commit;
         if let Some(leader) = self.leader.filter(|leader| *leader != self.config.id) {
-            self.promise(leader, Body::Appended { matched });
+            self.send_when_durable(leader, Body::Appended { matched });
         }
     }
 

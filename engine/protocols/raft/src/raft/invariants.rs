@@ -33,7 +33,7 @@ impl Raft {
             "compacted <= snapshot <= applied <= applying <= commit, durable <= last: {indexes:?}"
         );
 
-        let writes = [log.stable, log.handed, log.last_index()];
+        let writes = [log.stable, log.submitted, log.last_index()];
         assert!(
             writes.is_sorted(),
             "durable <= submitted <= last: {writes:?}"
@@ -60,7 +60,7 @@ impl Raft {
 
     fn assert_leader(&self) {
         let commit = self.log.commit;
-        if commit > self.seen.commit {
+        if commit > self.reported.commit {
             assert_eq!(
                 self.log.term_at(commit),
                 Some(self.term),

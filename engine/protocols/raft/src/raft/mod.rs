@@ -176,7 +176,7 @@ pub struct Raft {
     after: Vec<Message>,
     next_persist: u64,
     inflight_persists: VecDeque<PersistMark>,
-    seen: Seen,
+    reported: ReportedState,
 }
 
 /// A record of a write in flight. The term detects acknowledgements of entries that have since been replaced.
@@ -189,7 +189,7 @@ struct PersistMark {
 
 /// The state as last reported in events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Seen {
+struct ReportedState {
     role: Role,
     term: Term,
     leader: Option<NodeId>,
@@ -237,7 +237,7 @@ impl Raft {
         } else {
             0
         };
-        let seen = Seen {
+        let reported = ReportedState {
             role: Role::Follower,
             term,
             leader: None,
@@ -281,7 +281,7 @@ impl Raft {
             after: Vec::new(),
             next_persist: 1,
             inflight_persists: VecDeque::new(),
-            seen,
+            reported,
         };
         raft.reset_election_clock(now);
         raft.finish();
@@ -581,8 +581,8 @@ impl Raft {
     // ---- Roles ----
 
     pub(crate) fn is_promotable(&self) -> bool {
-        let is_there = self.joining.is_none() && !self.is_dismissed;
-        is_there && self.configuration.is_voter(self.config.id)
+        let is_participating = self.joining.is_none() && !self.is_dismissed;
+        is_participating && self.configuration.is_voter(self.config.id)
     }
 
     /// Restarts the timer with the same timeout, unless [`campaign_soon`](Raft::campaign_soon) has expired it. A replica that
@@ -722,7 +722,11 @@ impl Raft {
             Body::Append { .. } | Body::Heartbeat { .. } | Body::Rest { .. }
                 if self.config.check_quorum || self.config.pre_vote || !self.is_promotable() =>
             {
-                self.promise_at(message.from, self.term, Body::Appended { matched: 0 });
+                self.send_when_durable_in_term(
+                    message.from,
+                    self.term,
+                    Body::Appended { matched: 0 },
+                );
             }
             // Also respond to a candidate whose configuration differs from this node's, because it may have no other
             // way to learn of newer terms.
@@ -731,7 +735,7 @@ impl Raft {
                     pre,
                     granted: false,
                 };
-                self.promise_at(message.from, self.term, body);
+                self.send_when_durable_in_term(message.from, self.term, body);
             }
             _ => {}
         }
@@ -749,11 +753,11 @@ impl Raft {
     }
 
     /// Sends a message once the state that it reports is durable.
-    fn promise(&mut self, to: NodeId, body: Body) {
-        self.promise_at(to, self.term, body);
+    fn send_when_durable(&mut self, to: NodeId, body: Body) {
+        self.send_when_durable_in_term(to, self.term, body);
     }
 
-    fn promise_at(&mut self, to: NodeId, term: Term, body: Body) {
+    fn send_when_durable_in_term(&mut self, to: NodeId, term: Term, body: Body) {
         self.after.push(Message {
             from: self.config.id,
             to,

@@ -1,6 +1,6 @@
 //! The outputs produced after every step: events, writes and the messages that wait for them, and entries to apply.
 
-use super::{PersistMark, Raft, Seen, election::campaign_role};
+use super::{PersistMark, Raft, ReportedState, election::campaign_role};
 use crate::{Body, Entry, Event, HardState, Index, Message, Mutant, Output, Persist};
 use holdfast_planted::planted;
 
@@ -10,7 +10,7 @@ const MAX_UNAPPLIED: u64 = 4096;
 impl Raft {
     /// Converts state changes into outputs.
     pub(super) fn finish(&mut self) {
-        // This comes first: it compares with `seen` and `persisted_state`, which the next two calls update.
+        // This comes first: it compares with `reported` and `persisted_state`, which the next two calls update.
         self.assert_invariants();
         self.emit_events();
         self.persist();
@@ -18,13 +18,13 @@ impl Raft {
     }
 
     pub(super) fn emit_events(&mut self) {
-        let now = Seen {
+        let now = ReportedState {
             role: self.role,
             term: self.term,
             leader: self.leader,
             commit: self.log.commit,
         };
-        let before = std::mem::replace(&mut self.seen, now);
+        let before = std::mem::replace(&mut self.reported, now);
         assert!(
             now.commit >= before.commit && now.term >= before.term,
             "term and commit index never decrease: {before:?} -> {now:?}"
@@ -50,7 +50,7 @@ impl Raft {
         // Most steps change no persistent state and have no messages waiting for a write.
         if state == self.persisted_state
             && self.applied_change == self.persisted_change
-            && self.log.handed >= self.log.last_index()
+            && self.log.submitted >= self.log.last_index()
             && self.install.is_none()
             && self.after.is_empty()
         {
@@ -72,8 +72,8 @@ impl Raft {
             ..self.hard_state()
         });
         let snapshot = self.install.take();
-        let entries: Vec<Entry> = if self.log.handed < self.log.last_index() {
-            let from = self.log.handed + 1;
+        let entries: Vec<Entry> = if self.log.submitted < self.log.last_index() {
+            let from = self.log.submitted + 1;
             self.log
                 .range(from, self.log.last_index())
                 .cloned()
@@ -92,7 +92,7 @@ impl Raft {
             return;
         }
         self.persisted_state = state;
-        self.log.handed = self.log.last_index();
+        self.log.submitted = self.log.last_index();
         let mut after = std::mem::take(&mut self.after);
         let mut votes_for_self = None;
         // The node's own vote never goes to the network. `handle_persisted` counts it.

@@ -53,10 +53,10 @@ impl Raft {
             );
             return Ok(Proposal::Forwarded { leader, number });
         }
-        self.propose_here(now, payloads)
+        self.propose_as_leader(now, payloads)
     }
 
-    pub(crate) fn propose_here(
+    pub(crate) fn propose_as_leader(
         &mut self,
         now: Nanos,
         payloads: Vec<Bytes>,

@@ -264,7 +264,7 @@ fn entries_of_older_terms_are_not_committed_by_counting() {
                 term,
                 body: Body::Appended { matched: 2 },
             };
-            world.hand_over(reply);
+            world.deliver_message(reply);
         }
         assert_eq!(world.raft(1).commit(), expected, "{mutant:?}");
     }
@@ -341,7 +341,7 @@ fn an_append_is_acknowledged_as_far_as_it_goes() {
             world.propose(1, payload);
         }
         world.stabilize();
-        world.hand_over(Message {
+        world.deliver_message(Message {
             from: 2,
             to: 1,
             term: 2,
@@ -377,7 +377,7 @@ fn a_committed_entry_that_the_leader_does_not_have_is_reported_and_not_acknowled
             index: 2,
             payload: Bytes::from_static(payload.as_bytes()),
         };
-        world.hand_over(Message {
+        world.deliver_message(Message {
             from: 2,
             to: 3,
             term: 2,
@@ -416,7 +416,7 @@ fn a_follower_behind_the_next_compaction_gets_the_next_snapshot() {
     }
     world.compact(1, 4);
     for message in response {
-        world.hand_over(message);
+        world.deliver_message(message);
     }
     live(&mut world, 2);
     assert_eq!(world.raft(3).commit(), 4);
@@ -599,8 +599,8 @@ fn a_proposal_that_the_network_repeats_is_taken_once() {
         let [message] = &world.take(1)[..] else {
             panic!("one proposal is passed on");
         };
-        world.hand_over(message.clone());
-        world.hand_over(message.clone());
+        world.deliver_message(message.clone());
+        world.deliver_message(message.clone());
         world.stabilize();
         assert_eq!(world.node(2).payloads().len(), expected, "{mutant:?}");
     }
@@ -634,7 +634,7 @@ fn a_proposal_that_the_leader_rejects_is_reported_and_never_accepted() {
     world.act(3);
     let proposals = world.take(1);
     for message in &proposals {
-        world.hand_over(message.clone());
+        world.deliver_message(message.clone());
     }
     world.act(1);
     world.deliver(3);
@@ -642,7 +642,7 @@ fn a_proposal_that_the_leader_rejects_is_reported_and_never_accepted() {
     live(&mut world, 1);
     // There is room now, and the network repeats itself.
     for message in proposals {
-        world.hand_over(message);
+        world.deliver_message(message);
     }
     live(&mut world, 1);
     assert_eq!(world.node(1).payloads(), ["large"]);
@@ -659,7 +659,7 @@ fn the_commit_index_on_disk_is_of_entries_on_disk() {
         payload: "a".into(),
     };
     // The first message of this term both appends entries and commits them.
-    world.hand_over(Message {
+    world.deliver_message(Message {
         from: 1,
         to: 3,
         term: 1,
@@ -677,7 +677,7 @@ fn the_commit_index_on_disk_is_of_entries_on_disk() {
     assert_eq!(world.node(3).durable.hard_state.commit, 0);
     // In the next term those entries are durable.
     world.acknowledge(3);
-    world.hand_over(Message {
+    world.deliver_message(Message {
         from: 2,
         to: 3,
         term: 2,
@@ -712,12 +712,12 @@ fn an_acknowledgement_from_before_a_detour_says_nothing() {
             }],
         },
     };
-    world.hand_over(append(1, 1));
+    world.deliver_message(append(1, 1));
     world.act(3);
     world.write(3);
-    world.hand_over(append(2, 2));
+    world.deliver_message(append(2, 2));
     world.act(3);
-    world.hand_over(append(3, 1));
+    world.deliver_message(append(3, 1));
     world.act(3);
     // The core hears of the first write alone.
     world.acknowledge(3);

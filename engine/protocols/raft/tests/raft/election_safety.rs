@@ -41,7 +41,7 @@ fn a_follower_that_a_candidate_wakes_does_not_campaign_during_the_lease() {
 
     // Node 2 has just renewed the leader's lease.
     world.isolate(&[2]);
-    world.hand_over(Message {
+    world.deliver_message(Message {
         from: 3,
         to: 2,
         term: 2,

@@ -104,7 +104,7 @@ fn a_learner_that_voted_for_a_lost_candidate_hears_its_leader_again() {
     live(&mut world, 1);
     world.isolate(&[3]);
     let term = world.raft(1).term() + 1;
-    world.hand_over(Message {
+    world.deliver_message(Message {
         from: 3,
         to: 4,
         term,

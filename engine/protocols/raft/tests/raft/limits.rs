@@ -62,7 +62,7 @@ fn a_probe_is_not_repeated_for_heartbeats_that_went_out_before_it() {
     assert_eq!(appends(&world.take(2)), 1);
     assert_eq!(heartbeats.len(), 3, "{heartbeats:?}");
     for heartbeat in heartbeats {
-        world.hand_over(heartbeat);
+        world.deliver_message(heartbeat);
         world.act(2);
         world.deliver(1);
         world.act(1);

@@ -129,9 +129,9 @@ impl Simulation {
             0..2 => {}
             2 => {
                 self.world.network.push(message.clone());
-                self.world.hand_over(message);
+                self.world.deliver_message(message);
             }
-            _ => self.world.hand_over(message),
+            _ => self.world.deliver_message(message),
         }
     }
 
@@ -327,7 +327,7 @@ fn messages_to_catch_up(seed: u64, lacks: u64) -> u64 {
             assert!(messages < 1_000 * lacks, "seed {seed}: it never ends");
             mail.shuffle(&mut rng);
             for message in mail {
-                world.hand_over(message);
+                world.deliver_message(message);
             }
             world.act(id);
         }

@@ -266,7 +266,7 @@ fn a_response_to_an_earlier_incarnation_is_not_for_this_one() {
         world.stabilize();
         read(&mut world, 3, 1);
         for message in late {
-            world.hand_over(message);
+            world.deliver_message(message);
         }
         world.stabilize();
         assert_eq!(

@@ -1,4 +1,4 @@
-//! A group of cores with disks and a network in memory. Nothing happens by itself: a test says what runs, when.
+//! A Raft group with in-memory disks and network. A test drives every step.
 
 use bytes::Bytes;
 use holdfast_raft::{
@@ -8,7 +8,7 @@ use holdfast_raft::{
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// A node's clock goes on by this at a tick; the election timeout is three of them at least.
+/// The duration of a tick. The election timeout is at least three ticks.
 pub const TICK: Nanos = 1_000_000;
 pub const ELECTION_TICKS: u64 = 3;
 
@@ -63,14 +63,14 @@ impl DurableState {
     }
 }
 
-/// What the leader refused of what a node had passed on to it.
+/// The forwarded requests that the leader rejected.
 #[derive(Clone, Debug, Default)]
 pub struct Rejections {
     pub proposals: Vec<u64>,
     pub reads: Vec<u64>,
 }
 
-/// What happened at a node when it was told to act on its core's outputs.
+/// The effects of processing a node's outputs.
 #[derive(Clone, Debug, Default)]
 pub struct Done {
     pub sent: Vec<Message>,
@@ -82,7 +82,7 @@ pub struct Done {
 pub struct Node {
     pub raft: Raft,
     pub now: Nanos,
-    /// How long a tick of this node is.
+    /// The duration of this node's tick.
     pub tick: Nanos,
     pub durable: DurableState,
     pub applied: Vec<Entry>,
@@ -94,7 +94,7 @@ pub struct Node {
     outputs: VecDeque<Output>,
     /// Batches that are not yet durable.
     writing: VecDeque<Vec<Persist>>,
-    /// Numbers of persists that are durable, which the core was not told yet.
+    /// The ids of durable writes that have not been reported to the core.
     written: VecDeque<Vec<u64>>,
 }
 
@@ -162,7 +162,7 @@ pub fn text(payload: &Bytes) -> &str {
     std::str::from_utf8(payload).expect("tests propose text")
 }
 
-/// Whether a message promises something, so that it leaves after a write.
+/// Returns whether a message reports persistent state, and so waits for a write.
 fn is_promise(message: &Message) -> bool {
     matches!(
         message.body,
@@ -176,11 +176,11 @@ pub struct World {
     pub network: Vec<Message>,
     /// Messages between these are lost.
     pub cut: BTreeSet<(NodeId, NodeId)>,
-    /// Writes end when [`write`](World::write) says so, instead of at once.
+    /// Whether writes complete only in [`write`](World::write).
     pub is_async: bool,
     /// Hosts have a snapshot of whatever is applied, as the scripts' have.
     pub has_snapshots: bool,
-    /// Who led in which term.
+    /// The leader of each term.
     pub leaders: BTreeMap<Term, NodeId>,
 }
 
@@ -210,7 +210,7 @@ impl World {
         &self.nodes[&id].raft
     }
 
-    /// Calls a core and takes note of what it puts out.
+    /// Calls a core and collects its outputs.
     pub fn call<T>(&mut self, id: NodeId, call: impl FnOnce(&mut Raft, Nanos) -> T) -> T {
         let node = self.nodes.get_mut(&id).expect("there is such a node");
         let result = call(&mut node.raft, node.now);
@@ -233,7 +233,7 @@ impl World {
             .expect("the proposal is accepted");
     }
 
-    /// Lets a node's clock go on, and everybody else's stand still.
+    /// Advances only this node's clock.
     pub fn tick(&mut self, id: NodeId) {
         self.pass(id, self.node(id).tick);
     }
@@ -246,7 +246,7 @@ impl World {
         }
     }
 
-    /// All clocks go on, and nobody looks at them.
+    /// Advances all clocks without handling timeouts.
     pub fn wait(&mut self, time: Nanos) {
         for node in self.nodes.values_mut() {
             node.now += time;
@@ -260,7 +260,7 @@ impl World {
         self.nodes.insert(id, new);
     }
 
-    /// Nothing gets from or to these nodes any more.
+    /// Partitions these nodes from all others.
     pub fn isolate(&mut self, ids: &[NodeId]) {
         for id in ids {
             for other in self.nodes.keys() {
@@ -281,7 +281,7 @@ impl World {
         !self.nodes[&id].outputs.is_empty()
     }
 
-    /// Acts on the outputs that there are: sends, writes (or begins to), applies.
+    /// Processes the pending outputs: sends messages, starts writes and applies entries.
     pub fn act(&mut self, id: NodeId) -> Done {
         let node = self.nodes.get_mut(&id).expect("there is such a node");
         let mut done = Done::default();
@@ -320,7 +320,7 @@ impl World {
         }
         self.network.extend(done.sent.iter().cloned());
         if !self.is_async && self.node(id).is_writing() {
-            // What was promised has been sent above.
+            // The messages that wait for this write were sent above.
             self.make_durable(id);
             self.acknowledge(id);
         }
@@ -369,7 +369,7 @@ impl World {
         }
     }
 
-    /// It takes the place of the log up to `index`.
+    /// Replaces the log up to `index` with a snapshot.
     pub fn compact(&mut self, id: NodeId, index: Index) {
         let meta = self.snapshot(id);
         self.call(id, |raft, _| {
@@ -383,34 +383,34 @@ impl World {
 
     // ---- The network ----
 
-    /// Hands a node all that is on the way to it, and what its disk has to say.
+    /// Delivers a node's in-flight messages and write completions.
     pub fn deliver(&mut self, id: NodeId) -> Vec<Message> {
         let messages = self.take(id);
         self.acknowledge(id);
         for message in &messages {
             if !self.cut.contains(&(message.from, message.to)) {
-                self.hand_over(message.clone());
+                self.deliver_message(message.clone());
             }
         }
         messages
     }
 
-    pub fn hand_over(&mut self, message: Message) {
+    pub fn deliver_message(&mut self, message: Message) {
         self.call(message.to, |raft, now| raft.handle_message(now, message));
     }
 
-    /// Takes what is on the way to a node off the network.
+    /// Removes and returns a node's in-flight messages.
     pub fn take(&mut self, id: NodeId) -> Vec<Message> {
         self.network
             .extract_if(.., |message| message.to == id)
             .collect()
     }
 
-    fn has_mail(&self, id: NodeId) -> bool {
+    fn has_messages(&self, id: NodeId) -> bool {
         self.network.iter().any(|message| message.to == id)
     }
 
-    /// Lets these nodes work until none has anything to do; `seen` is told what each did, with messages received.
+    /// Runs these nodes until all are idle. `seen` gets the effects and received messages of each step.
     pub fn stabilize_with(
         &mut self,
         ids: &[NodeId],
@@ -426,7 +426,7 @@ impl World {
                 }
             }
             for id in ids {
-                if self.has_mail(*id) {
+                if self.has_messages(*id) {
                     let received = self.deliver(*id);
                     seen(*id, Done::default(), received);
                     is_idle = false;
@@ -449,11 +449,11 @@ impl World {
         }
     }
 
-    /// Lets these nodes act and receive in turns until something is so.
-    pub fn run_until(&mut self, ids: &[NodeId], is_so: impl Fn(&World) -> bool) {
+    /// Runs these nodes in round-robin order until a condition holds.
+    pub fn run_until(&mut self, ids: &[NodeId], is_reached: impl Fn(&World) -> bool) {
         for _ in 0..50 {
             for id in ids {
-                if is_so(self) {
+                if is_reached(self) {
                     return;
                 }
                 self.act(*id);

@@ -33,7 +33,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Queues an applied entry for the driver, if it is a control entry.
-    pub(super) fn note_control(&mut self, entry: &Entry) {
+    pub(super) fn queue_control(&mut self, entry: &Entry) {
         if let Some(control) = Control::of(entry) {
             self.controls
                 .push_back((entry.index, control, self.state.clone()));
@@ -71,10 +71,10 @@ impl<S: StateMachine> Replica<S> {
         if !is_leader || self.state.members().is_able() || self.all_able_term == term {
             return;
         }
-        let is_met = |id: &NodeId| *id == own || self.capable_peers.contains(id);
+        let is_capable = |id: &NodeId| *id == own || self.capable_peers.contains(id);
         let is_guessed = planted!(self.settings.mutant, AbleUnasked);
         let all_met =
-            self.state.group().members().iter().all(is_met) && !self.capable_peers.is_empty();
+            self.state.group().members().iter().all(is_capable) && !self.capable_peers.is_empty();
         if all_met || is_guessed {
             self.all_able_term = term;
             // A timestamp of zero keeps the previous command's time, so no clock is needed.
@@ -205,8 +205,8 @@ impl<S: StateMachine> Replica<S> {
             self.propose_directory_id(now, node, 0);
         }
         // An unapplied entry may contain the old directory id, which would lock out the new directory.
-        let is_hasty = planted!(self.settings.mutant, FoldersFromHearsay);
-        is_vacant && (self.state.applied() >= self.directory_ids_until || is_hasty)
+        let trusts_unverified_ids = planted!(self.settings.mutant, FoldersFromHearsay);
+        is_vacant && (self.state.applied() >= self.directory_ids_until || trusts_unverified_ids)
     }
 
     /// Proposes a data id if the data has none yet, using this incarnation's random id.
@@ -234,7 +234,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Performs the next step of a membership change, if there is one and this replica is the leader.
-    pub(super) fn steer(&mut self, now: Nanos) {
+    pub(super) fn advance_membership_change(&mut self, now: Nanos) {
         if self.raft.role() != Role::Leader {
             self.removal = None;
             return;
@@ -264,7 +264,7 @@ impl<S: StateMachine> Replica<S> {
         match members.next_step(&group, own, is_ready) {
             None => {}
             // Wait if too few of the remaining voters are responsive to form a quorum after the change.
-            Some(Step::Change(changes)) if !self.can_go_on_after(&changes) => {}
+            Some(Step::Change(changes)) if !self.has_quorum_after(&changes) => {}
             Some(Step::Change(changes)) => {
                 // This fails while another change is in progress, and is retried at the next check.
                 let changed = self
@@ -285,7 +285,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// Returns whether a majority of the voters remaining after `changes` has responded since the removal became due.
     /// Older responses do not count, because a node that has just crashed or lost its disk still appears active.
-    fn can_go_on_after(&mut self, changes: &[Change]) -> bool {
+    fn has_quorum_after(&mut self, changes: &[Change]) -> bool {
         let is_removal = |change: &Change| matches!(change, Change::Remove(_));
         if !changes.iter().any(is_removal) {
             return true;
@@ -310,7 +310,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Handles an event from the Raft core and forwards it to the host.
-    pub(super) fn heed(&mut self, event: Event) {
+    pub(super) fn handle_raft_event(&mut self, event: Event) {
         if event == Event::SnapshotWanted {
             self.want_snapshot();
         }

@@ -26,7 +26,7 @@ use holdfast_raft::{
     Body, ConfigError, Entry, Index, Nanos, NodeId, Proposal, ProposeError, Raft, Role, Term,
 };
 use rand_chacha::ChaCha8Rng;
-use snapshots::Lent;
+use snapshots::TransferSnapshot;
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     ops::Range,
@@ -79,13 +79,13 @@ pub struct Replica<S> {
     withheld: VecDeque<(u64, Vec<holdfast_raft::Message>)>,
     snapshot: Option<SnapshotFile>,
     taking_snapshot: bool,
-    lent: Option<Lent>,
+    transfer_snapshot: Option<TransferSnapshot>,
     /// Whether a snapshot of a file-backed state is being prepared for transfer.
-    is_lending: bool,
+    is_preparing_transfer: bool,
     /// Whether entries that only lagging followers need are read from the stored log, instead of staying in memory.
     evicts: bool,
     /// The size of the last full snapshot that was prepared for a follower.
-    lent_bytes: u64,
+    transfer_snapshot_bytes: u64,
     /// Whether a member needs a snapshot and none is available.
     wants_snapshot: bool,
     /// Peers known to support membership changes.
@@ -163,10 +163,10 @@ impl<S: StateMachine> Replica<S> {
             withheld: VecDeque::new(),
             snapshot,
             taking_snapshot: false,
-            lent: None,
-            is_lending: false,
+            transfer_snapshot: None,
+            is_preparing_transfer: false,
             evicts: false,
-            lent_bytes: 0,
+            transfer_snapshot_bytes: 0,
             wants_snapshot: false,
             capable_peers: BTreeSet::new(),
             all_able_term: 0,
@@ -274,9 +274,9 @@ impl<S: StateMachine> Replica<S> {
         while let Some(retry) = self.transfers.due(now) {
             self.request_chunk(retry);
         }
-        self.take_back_if_unused(now);
+        self.release_if_unused(now);
         self.release_evicted_if_unused();
-        self.steer(now);
+        self.advance_membership_change(now);
         self.drain_raft(now);
     }
 
@@ -483,7 +483,10 @@ impl<S: StateMachine> Replica<S> {
         let deadline = self.deadlines.front().map(|(at, _)| *at);
         let transfer = self.transfers.timeout();
         let first = |a: Option<Nanos>, b| a.zip(b).map(|(a, b)| a.min(b)).or(a).or(b);
-        first(first(raft, deadline), first(transfer, self.lent_until()))
+        first(
+            first(raft, deadline),
+            first(transfer, self.transfer_snapshot_deadline()),
+        )
     }
 
     // ---- Getters ----
@@ -655,7 +658,7 @@ impl<S: StateMachine> Replica<S> {
                 holdfast_raft::Output::ReadRefused { context } => {
                     self.reject(context, Rejection::Overloaded);
                 }
-                holdfast_raft::Output::Event(event) => self.heed(event),
+                holdfast_raft::Output::Event(event) => self.handle_raft_event(event),
             }
         }
         self.serve_reads();
@@ -713,10 +716,12 @@ impl<S: StateMachine> Replica<S> {
             };
             match applied {
                 Applied::Nothing => {}
-                Applied::Here(request, outcome) => self.applied_here(entry.index, request, outcome),
+                Applied::Here(request, outcome) => {
+                    self.handle_applied_command(entry.index, request, outcome)
+                }
                 Applied::OnDisk(request, command) => self.apply_on_disk(request, command),
             }
-            self.note_control(entry);
+            self.queue_control(entry);
             // This must follow the entry's command for the disk state machine, because the snapshot includes it.
             self.take_snapshot_if_due();
         }
@@ -738,7 +743,7 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    fn applied_here(&mut self, index: Index, request: RequestId, outcome: Outcome) {
+    fn handle_applied_command(&mut self, index: Index, request: RequestId, outcome: Outcome) {
         if matches!(outcome, Outcome::Duplicate(_) | Outcome::NotKept) {
             let event = Event::DuplicateSuppressed { index };
             self.outputs.push_back(Output::Event(event));

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 /// A full snapshot kept for followers, because the replica's local snapshots omit the disk state machine's data.
 #[derive(Clone, Debug)]
-pub(super) struct Lent {
+pub(super) struct TransferSnapshot {
     file: SnapshotFile,
     /// The last time that the snapshot was found to be in use.
     needed_at: Nanos,
@@ -90,10 +90,11 @@ impl<S: StateMachine> Replica<S> {
             return self.take_snapshot_if_due();
         }
         // An earlier snapshot may still be in flight to another follower.
-        if !self.taking_snapshot && !self.is_lending && self.lent.is_none() {
+        if !self.taking_snapshot && !self.is_preparing_transfer && self.transfer_snapshot.is_none()
+        {
             self.taking_snapshot = true;
             self.state.seal();
-            self.is_lending = self.state.files().is_some();
+            self.is_preparing_transfer = self.state.files().is_some();
             let state = Box::new(self.state.clone());
             self.outputs.push_back(Output::TakeWholeSnapshot {
                 meta: state.meta(),
@@ -105,18 +106,18 @@ impl<S: StateMachine> Replica<S> {
     /// Reports that a snapshot of a file-backed state could not be prepared for transfer. Another attempt is made when
     /// a follower next needs one.
     pub fn handle_no_whole_snapshot(&mut self) {
-        self.is_lending = false;
+        self.is_preparing_transfer = false;
     }
 
     /// Reports that a full snapshot is ready to send. See [`Output::TakeWholeSnapshot`].
     pub fn handle_whole_snapshot(&mut self, now: Nanos, file: SnapshotFile) {
-        let was_lending = std::mem::take(&mut self.is_lending);
-        self.lent_bytes = file.bytes;
-        if was_lending && self.evicts && !self.has_log_after(&file) {
+        let was_preparing = std::mem::take(&mut self.is_preparing_transfer);
+        self.transfer_snapshot_bytes = file.bytes;
+        if was_preparing && self.evicts && !self.has_log_after(&file) {
             // The log reached its limit meanwhile, so a follower would need another snapshot after this one.
             return self.outputs.push_back(Output::DropWholeSnapshot);
         }
-        self.lent = Some(Lent {
+        self.transfer_snapshot = Some(TransferSnapshot {
             file,
             needed_at: now,
         });
@@ -125,7 +126,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// Returns the index of the full snapshot in transfer, if the log after it is still retained.
     pub(super) fn transfer_index(&self) -> Option<Index> {
-        let file = &self.lent.as_ref()?.file;
+        let file = &self.transfer_snapshot.as_ref()?.file;
         (self.evicts && self.has_log_after(file) && self.transfers.is_sending(file))
             .then_some(file.meta.index)
     }
@@ -136,41 +137,48 @@ impl<S: StateMachine> Replica<S> {
 
     /// Returns the snapshot to send to followers.
     pub(super) fn sendable(&self) -> Option<SnapshotFile> {
-        let lent = self.lent.as_ref().map(|lent| &lent.file);
-        lent.or(self.snapshot.as_ref()).cloned()
+        let full = self.transfer_snapshot.as_ref().map(|full| &full.file);
+        full.or(self.snapshot.as_ref()).cloned()
     }
 
     /// Notifies Raft of the snapshot that can be sent.
     pub(super) fn update_sendable(&mut self) {
         let is_partial = self.snapshot.as_ref().is_some_and(|own| !own.is_whole);
-        let lent = || self.lent.as_ref().map(|lent| lent.file.meta.clone());
+        let full = || {
+            self.transfer_snapshot
+                .as_ref()
+                .map(|full| full.file.meta.clone())
+        };
         // A partial local snapshot must never be offered. Index 0 makes Raft request a full one when a follower needs
         // it.
-        let other = is_partial.then(|| lent().unwrap_or_default());
+        let other = is_partial.then(|| full().unwrap_or_default());
         self.raft.send_other_snapshot(other);
     }
 
     /// Returns when to next check whether the full snapshot is still needed.
-    pub(super) fn lent_until(&self) -> Option<Nanos> {
+    pub(super) fn transfer_snapshot_deadline(&self) -> Option<Nanos> {
         let timeout = 2 * self.settings.raft.election_timeout;
-        let lent = self.lent.as_ref();
-        lent.map(|lent| lent.needed_at.saturating_add(timeout))
+        let full = self.transfer_snapshot.as_ref();
+        full.map(|full| full.needed_at.saturating_add(timeout))
     }
 
-    pub(super) fn take_back_if_unused(&mut self, now: Nanos) {
-        if self.lent_until().is_none_or(|until| until > now) {
+    pub(super) fn release_if_unused(&mut self, now: Nanos) {
+        if self
+            .transfer_snapshot_deadline()
+            .is_none_or(|until| until > now)
+        {
             return;
         }
-        match &mut self.lent {
-            Some(lent) if self.transfers.is_sending(&lent.file) => lent.needed_at = now,
+        match &mut self.transfer_snapshot {
+            Some(full) if self.transfers.is_sending(&full.file) => full.needed_at = now,
             _ => self.take_back(),
         }
     }
 
     /// Drops a full snapshot whose recipients are unresponsive, once the log after it is gone. It would keep obsolete
     /// files on disk, and prevent a newer snapshot for another follower.
-    fn take_back_if_abandoned(&mut self) {
-        let Some(Lent { file, .. }) = &self.lent else {
+    fn release_if_abandoned(&mut self) {
+        let Some(TransferSnapshot { file, .. }) = &self.transfer_snapshot else {
             return;
         };
         let is_stalled =
@@ -181,7 +189,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     pub(super) fn take_back(&mut self) {
-        if self.lent.take().is_some() {
+        if self.transfer_snapshot.take().is_some() {
             self.update_sendable();
             self.outputs.push_back(Output::DropWholeSnapshot);
         }
@@ -203,7 +211,7 @@ impl<S: StateMachine> Replica<S> {
         self.raft.handle_snapshot_durable(file.meta.clone());
         let before = self.compact_log(&file);
         self.snapshot = Some(file);
-        self.take_back_if_abandoned();
+        self.release_if_abandoned();
         self.update_sendable();
         self.compact_files(before);
         self.outputs

@@ -3,7 +3,7 @@
 use super::Driver;
 use crate::{
     Cluster, GroupCommand, Members, StateMachine,
-    transport::{Arrival, Introduction},
+    transport::{Introduction, PeerEvent},
 };
 use holdfast_host::{Host, Moment};
 use holdfast_planted::{minority::Mutant, planted};
@@ -12,15 +12,15 @@ use std::{sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
 
 /// An additional group's view of the cluster state.
-pub(super) struct Followed {
+pub(super) struct ClusterView {
     cluster: watch::Receiver<Arc<Cluster>>,
     /// The earliest time at which a membership update may be proposed again.
     again_at: Moment,
 }
 
-impl Followed {
+impl ClusterView {
     pub(super) fn new(cluster: watch::Receiver<Arc<Cluster>>) -> Self {
-        Followed {
+        ClusterView {
             cluster,
             again_at: Moment::from_nanos(0),
         }
@@ -31,11 +31,11 @@ impl Followed {
 pub(super) fn wake_on_cluster_change(
     host: &Host,
     mut cluster: watch::Receiver<Arc<Cluster>>,
-    arrivals: mpsc::Sender<Arrival>,
+    arrivals: mpsc::Sender<PeerEvent>,
 ) {
     host.spawn("group-members", async move {
         while cluster.changed().await.is_ok() {
-            if arrivals.send(Arrival::ClusterChanged).await.is_err() {
+            if arrivals.send(PeerEvent::ClusterChanged).await.is_err() {
                 return;
             }
         }

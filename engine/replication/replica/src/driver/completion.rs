@@ -27,7 +27,7 @@ pub(crate) enum Done<S> {
     /// A snapshot of a file-backed state could not be prepared for transfer.
     NotWhole,
     /// The state machine's files have changed.
-    Tidied,
+    FilesChanged,
     /// The state at the index of a comparison has this hash.
     Hashed(Index, u64),
     /// A joining member's version was checked. If it is new enough, this has the member's incarnation.

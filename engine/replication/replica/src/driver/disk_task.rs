@@ -219,7 +219,7 @@ impl<S: StateMachine> DiskTask<S> {
         let now = self.host.unix_time();
         let spare = self.directory.join(COPY_NAME);
         // A crash may have left an earlier copy.
-        remove_if_there(disk, &spare)?;
+        remove_if_exists(disk, &spare)?;
         let pinned = self.machine.hold(disk, now, &spare)?;
         Ok(OnDisk {
             applied: self.machine.applied(),
@@ -229,7 +229,7 @@ impl<S: StateMachine> DiskTask<S> {
 
     fn release(&mut self, disk: &mut dyn Disk) -> Result<(), DiskMachineError> {
         self.machine.release(disk, self.host.unix_time())?;
-        remove_if_there(disk, &self.directory.join(COPY_NAME))
+        remove_if_exists(disk, &self.directory.join(COPY_NAME))
     }
 
     fn install(&mut self, disk: &mut dyn Disk, file: &SnapshotFile) -> Result<(), StoreError> {
@@ -282,7 +282,7 @@ pub(crate) fn install(
     let applied = machine.applied();
     match snapshot::find_machine_file(disk, directory, file, applied)? {
         // This also runs at every start, so the file may have been adopted already.
-        MachineFile::Known => Ok(remove_if_there(disk, &received)?),
+        MachineFile::Known => Ok(remove_if_exists(disk, &received)?),
         MachineFile::There(expected) => {
             machine.replace(disk, now, &received)?;
             let found = machine.applied();
@@ -302,7 +302,7 @@ pub(crate) fn install(
     }
 }
 
-fn remove_if_there(disk: &mut dyn Disk, path: &Path) -> Result<(), DiskMachineError> {
+fn remove_if_exists(disk: &mut dyn Disk, path: &Path) -> Result<(), DiskMachineError> {
     match disk.remove(path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
             Err(DiskMachineError(format!("disk: {error}")))

@@ -53,7 +53,7 @@ impl<S> Default for FileWork<S> {
 
 impl<S: StateMachine> Driver<S> {
     /// Records the state of a durable snapshot that the replica has adopted.
-    pub(super) fn note_durable(&mut self, index: Index, machine: S) {
+    pub(super) fn record_durable(&mut self, index: Index, machine: S) {
         match &self.files.compactor {
             Some((durable, _)) if *durable.borrow() <= index => {
                 if let Some((_, passed)) = swap(&self.files.newest, Some((index, machine))) {
@@ -94,14 +94,14 @@ impl<S: StateMachine> Driver<S> {
         if let Some((index, machine)) = received
             && self.replica.raft().snapshot_index() == index
         {
-            self.note_durable(index, machine);
+            self.record_durable(index, machine);
         }
     }
 
     /// Notifies the core that a local snapshot of a file-backed state is durable.
     pub(super) fn handle_sealed(&mut self, now: u64, file: SnapshotFile, machine: S) {
         self.refresh();
-        self.note_durable(file.meta.index, machine);
+        self.record_durable(file.meta.index, machine);
         self.replica
             .handle_stored(now, StoreDone::SnapshotTaken(file));
     }
@@ -160,7 +160,7 @@ impl<S: StateMachine> Compactor<S> {
             (current, has_worked) = step.await;
             match has_worked {
                 Ok(true) => {
-                    let _ = self.done.send(Done::Tidied);
+                    let _ = self.done.send(Done::FilesChanged);
                     let elapsed = self.host.now().since(began);
                     self.host.sleep(elapsed.min(MAX_DELAY)).await;
                 }

@@ -116,7 +116,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let recovery = link.recovery;
         let template = machine.clone();
         let recovered = self.host.blocking(move |disk| {
-            recover_too(
+            recover_additional_group(
                 disk,
                 &directory,
                 recovery,
@@ -264,7 +264,7 @@ pub fn reach_of_groups<S: StateMachine>(
 
 /// Recovers an additional group as a single-member group if the first group was recovered after this group's data was
 /// written.
-fn recover_too<S: StateMachine>(
+fn recover_additional_group<S: StateMachine>(
     disk: &mut dyn Disk,
     directory: &Path,
     recovery: RecoveryId,

@@ -3,7 +3,7 @@
 use super::{Driver, completion::Done, disk_task::Work};
 use crate::{
     Message, StateFiles, StateMachine, StoreError, Target, meet, snapshot,
-    state::control::{Agreement, Comparison, Control},
+    state::control::{Comparison, ComparisonResult, Control},
 };
 use holdfast_raft::{Body, Index, NodeId, Role};
 use std::{sync::atomic::Ordering, time::Duration};
@@ -23,7 +23,7 @@ pub(super) enum VersionCheck {
 
 impl<S: StateMachine> Driver<S> {
     /// Records any corruption that reads of the state machine's files have found.
-    pub(super) fn note_state_corruption(&self) {
+    pub(super) fn record_state_corruption(&self) {
         let files = self.replica.state().machine().files();
         if let Some(corruption) = files.and_then(StateFiles::corruption) {
             self.findings.note_corruption(corruption);
@@ -137,15 +137,15 @@ impl<S: StateMachine> Driver<S> {
         let agreement = self
             .comparison
             .agreement(raft.id(), &raft.configuration().voters);
-        if agreement != Agreement::Pending {
+        if agreement != ComparisonResult::Pending {
             let mut split_at = self
                 .findings
                 .split_at
                 .lock()
                 .expect("no panic under this lock");
-            *split_at = (agreement == Agreement::Split).then_some(index);
+            *split_at = (agreement == ComparisonResult::Split).then_some(index);
         }
-        if agreement == Agreement::Diverged {
+        if agreement == ComparisonResult::Diverged {
             self.diverged_at = Some(index);
         }
     }

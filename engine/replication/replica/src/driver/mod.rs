@@ -41,11 +41,11 @@ use crate::{
     node::{hints::PeerHints, writes::Writes},
     snapshot::WholeSnapshot,
     state::control::{Comparison, Control},
-    transport::{Arrival, Gossip, Last, Outboxes, PeerPort},
+    transport::{Gossip, Last, Outboxes, PeerEvent, PeerPort},
 };
 use acks::AckFilter;
 use bytes::Bytes;
-use cluster::Followed;
+use cluster::ClusterView;
 use completion::Done;
 use disk_handle::{CallWork, DiskRequest};
 use disk_task::Work;
@@ -186,7 +186,7 @@ struct Driver<S> {
     full_snapshot: Option<Arc<WholeSnapshot>>,
     files: FileWork<S>,
     standing: watch::Sender<Standing>,
-    arrivals: mpsc::Receiver<Arrival>,
+    arrivals: mpsc::Receiver<PeerEvent>,
     /// Completions. The channel is unbounded, but there is only one message per batch of commands, and Raft limits the
     /// commands in flight.
     done: mpsc::UnboundedReceiver<Done<S>>,
@@ -205,7 +205,7 @@ struct Driver<S> {
     /// The configuration and members that were last published.
     published_cluster: Option<(Arc<Configuration>, Members)>,
     /// The cluster state that this group follows, if it is not the first group.
-    followed: Option<Followed>,
+    followed: Option<ClusterView>,
     applied: watch::Sender<Index>,
     failed: watch::Sender<Option<String>>,
     timer: Option<(Moment, Sleep)>,
@@ -247,7 +247,7 @@ struct Driver<S> {
 
 enum Input<S> {
     Stored(Done<S>),
-    Arrival(Arrival),
+    PeerEvent(PeerEvent),
     Request(Request<S>),
     DiskRequest(DiskRequest),
     Timer,
@@ -268,7 +268,7 @@ impl<S: StateMachine> Driver<S> {
             if let Some(index) = self.diverged_at {
                 break Some(Failure::Diverged(index));
             }
-            if self.is_done_stopping() {
+            if self.is_ready_to_stop() {
                 break None;
             }
             let input = self.next_input().await;
@@ -320,7 +320,7 @@ impl<S: StateMachine> Driver<S> {
                 return Poll::Ready(Input::Stored(done));
             }
             if let Poll::Ready(Some(arrival)) = self.arrivals.poll_recv(cx) {
-                return Poll::Ready(Input::Arrival(arrival));
+                return Poll::Ready(Input::PeerEvent(arrival));
             }
             if let Poll::Ready(Some(request)) = self.requests.poll_recv(cx) {
                 return Poll::Ready(Input::Request(request));
@@ -348,7 +348,7 @@ impl<S: StateMachine> Driver<S> {
             let input = if let Ok(done) = self.done.try_recv() {
                 Input::Stored(done)
             } else if let Ok(arrival) = self.arrivals.try_recv() {
-                Input::Arrival(arrival)
+                Input::PeerEvent(arrival)
             } else if let Ok(request) = self.requests.try_recv() {
                 Input::Request(request)
             } else if let Ok(request) = self.disk_requests.try_recv() {
@@ -381,7 +381,7 @@ impl<S: StateMachine> Driver<S> {
         let now = self.now();
         match input {
             Input::Timer => self.replica.handle_timeout(now),
-            Input::Arrival(Arrival::Message(message)) => {
+            Input::PeerEvent(PeerEvent::Message(message)) => {
                 // A follower starts again from zero when the checksum fails. If the local file is the cause, resending
                 // it would never succeed.
                 if matches!(message, Message::SnapshotReceived { received: 0, .. }) {
@@ -390,31 +390,37 @@ impl<S: StateMachine> Driver<S> {
                 let wall = self.host.unix_time().as_nanos();
                 self.replica.handle_message(now, wall, message);
             }
-            Input::Arrival(Arrival::Unreachable(peer)) => {
+            Input::PeerEvent(PeerEvent::Unreachable(peer)) => {
                 self.replica.handle_unreachable(now, peer);
             }
-            Input::Arrival(Arrival::Partial(peer)) => self.replica.handle_partial(now, peer),
-            Input::Arrival(Arrival::Met(peer)) => {
+            Input::PeerEvent(PeerEvent::Partial(peer)) => self.replica.handle_partial(now, peer),
+            Input::PeerEvent(PeerEvent::Met(peer)) => {
                 self.is_rejected = false;
                 self.replica.handle_met(peer);
             }
-            Input::Arrival(Arrival::Called(peer, directory)) if self.followed.is_none() => {
+            Input::PeerEvent(PeerEvent::Called(peer, directory)) if self.followed.is_none() => {
                 self.replica.handle_directory_id(peer, directory);
             }
-            Input::Arrival(Arrival::Called(..)) => {}
-            Input::Arrival(Arrival::Rejected(peer)) => {
+            Input::PeerEvent(PeerEvent::Called(..)) => {}
+            Input::PeerEvent(PeerEvent::Rejected(peer)) => {
                 self.is_rejected = true;
                 self.introduce_members(peer);
             }
-            Input::Arrival(Arrival::Introduced(introduction)) => self.learn_members(introduction),
-            Input::Arrival(Arrival::GiveWay) => self.give_way(now),
+            Input::PeerEvent(PeerEvent::Introduced(introduction)) => {
+                self.learn_members(introduction)
+            }
+            Input::PeerEvent(PeerEvent::GiveWay) => self.give_way(now),
             // The change is handled at the end of the batch.
-            Input::Arrival(Arrival::ClusterChanged) => {}
-            Input::Arrival(Arrival::Claimed(peer)) => self.check_conflicting_bootstrap(peer)?,
-            Input::Arrival(Arrival::NonMember(peer)) => self.check_duplicate_bootstrap(peer)?,
-            Input::Arrival(Arrival::LeftBehind(peer)) => self.check_superseded_by_recovery(peer)?,
-            Input::Arrival(Arrival::Elsewhere(peer)) => self.join_elsewhere(peer)?,
-            Input::Arrival(Arrival::RolledBack(peer)) => return Err(Failure::RolledBack(peer)),
+            Input::PeerEvent(PeerEvent::ClusterChanged) => {}
+            Input::PeerEvent(PeerEvent::Claimed(peer)) => self.check_conflicting_bootstrap(peer)?,
+            Input::PeerEvent(PeerEvent::NonMember(peer)) => self.check_duplicate_bootstrap(peer)?,
+            Input::PeerEvent(PeerEvent::LeftBehind(peer)) => {
+                self.check_superseded_by_recovery(peer)?
+            }
+            Input::PeerEvent(PeerEvent::Elsewhere(peer)) => self.restart_to_join_peer(peer)?,
+            Input::PeerEvent(PeerEvent::RolledBack(peer)) => {
+                return Err(Failure::RolledBack(peer));
+            }
             Input::Stored(Done::Failed(error)) => return Err(Failure::of_storage(error)),
             Input::Stored(Done::Hashed(index, hash)) => self.handle_hashed(now, index, hash),
             Input::Stored(Done::VersionChecked(peer, passed)) => {
@@ -425,7 +431,7 @@ impl<S: StateMachine> Driver<S> {
                 commands,
                 elapsed,
             }) => {
-                self.note_sync(commands, elapsed);
+                self.record_sync(commands, elapsed);
                 for done in done {
                     self.handle_stored(now, done);
                 }
@@ -443,7 +449,7 @@ impl<S: StateMachine> Driver<S> {
             }
             Input::Stored(Done::Sealed(file, machine)) => self.handle_sealed(now, file, machine),
             Input::Stored(Done::NotWhole) => self.replica.handle_no_whole_snapshot(),
-            Input::Stored(Done::Tidied) => self.refresh(),
+            Input::Stored(Done::FilesChanged) => self.refresh(),
             Input::Request(request) => self.handle_request(now, request, proposals),
             Input::DiskRequest(request) => self.handle_disk_request(now, request, proposals),
         }
@@ -467,7 +473,7 @@ impl<S: StateMachine> Driver<S> {
                     self.waiters.insert(request.number, Waiter::Read(reply));
                 }
                 Err(rejection) => {
-                    let _ = reply.send(Err(self.explained(rejection).into()));
+                    let _ = reply.send(Err(self.refine_rejection(rejection).into()));
                 }
             },
             Request::Capture {
@@ -481,7 +487,7 @@ impl<S: StateMachine> Driver<S> {
                 Err(rejection) => capture(self.replica.state())(Err(rejection.into())),
             },
             Request::Status { with_state, reply } => {
-                self.note_state_corruption();
+                self.record_state_corruption();
                 let state = with_state.then(|| self.replica.state().clone());
                 let _ = reply.send((self.status(), state));
             }
@@ -494,7 +500,7 @@ impl<S: StateMachine> Driver<S> {
                         self.waiters.insert(request.number, waiter);
                     }
                     Err(rejection) => {
-                        let _ = reply.send(Err(self.explained(rejection).into()));
+                        let _ = reply.send(Err(self.refine_rejection(rejection).into()));
                     }
                 }
             }

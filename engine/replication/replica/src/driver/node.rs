@@ -3,7 +3,7 @@
 use super::ReplicaHandle;
 use crate::{
     ClusterClock, Fetched, StateMachine,
-    transport::{Arrival, FileFetcher, own_version},
+    transport::{FileFetcher, PeerEvent, own_version},
 };
 use holdfast_raft::NodeId;
 use std::{
@@ -76,7 +76,7 @@ impl<S> ReplicaHandle<S> {
     pub fn give_way(&self) {
         for link in self.port.links() {
             // If a replica's queue is full, the caller retries later.
-            let _ = link.arrivals.try_send(Arrival::GiveWay);
+            let _ = link.arrivals.try_send(PeerEvent::GiveWay);
         }
     }
 

@@ -51,7 +51,7 @@ impl<S: StateMachine> Driver<S> {
                 }
                 Err(rejection) => {
                     self.log_failed_proposal(rejection);
-                    let _ = reply.send(Err(self.explained(rejection).into()));
+                    let _ = reply.send(Err(self.refine_rejection(rejection).into()));
                 }
             }
         }
@@ -87,14 +87,14 @@ impl<S: StateMachine> Driver<S> {
                     self.waiters
                         .insert(request.number, Waiter::Call(execution, work));
                 }
-                Err(rejection) => work(Err(self.explained(rejection).into())),
+                Err(rejection) => work(Err(self.refine_rejection(rejection).into())),
             },
         }
         self.drain_outputs();
     }
 
     /// Replaces "no leader" with the actual reason if this replica is no longer a member.
-    pub(super) fn explained(&self, rejection: Rejection) -> Rejection {
+    pub(super) fn refine_rejection(&self, rejection: Rejection) -> Rejection {
         match rejection {
             Rejection::NoLeader if self.is_outside() => Rejection::NotMember,
             other => other,

@@ -41,7 +41,7 @@ impl<S: StateMachine> Driver<S> {
         }
         let name = match event {
             Event::Raft(event) => {
-                self.note_raft(event);
+                self.report_raft_event(event);
                 // This event also reports the loss of a leader. `log_leader_change` counts each new one once.
                 if matches!(event, RaftEvent::Leader { .. }) {
                     return;
@@ -85,7 +85,7 @@ impl<S: StateMachine> Driver<S> {
     }
 
     /// Records a log fsync, and logs a warning if it was slow.
-    pub(super) fn note_sync(&mut self, commands: u64, elapsed: Duration) {
+    pub(super) fn record_sync(&mut self, commands: u64, elapsed: Duration) {
         self.stats.syncs += 1;
         self.stats.commands += commands;
         self.stats.sync_time += elapsed;
@@ -136,7 +136,7 @@ impl<S: StateMachine> Driver<S> {
         *self.counters.entry("leader_changes").or_default() += 1;
     }
 
-    fn note_raft(&self, event: RaftEvent) {
+    fn report_raft_event(&self, event: RaftEvent) {
         match event {
             RaftEvent::Newcomer { node } => tracing::info!(
                 group = self.name(),
@@ -215,7 +215,7 @@ impl<S: StateMachine> Driver<S> {
     fn publish_node_state(&self) {
         let node = &self.port.link().node;
         if let Some(clock) = node.clock.get() {
-            clock.note_last_command(self.replica.state().last_time());
+            clock.record_last_command(self.replica.state().last_time());
         }
         let is_outside =
             self.is_outside() || self.waiting().is_some_and(|waiting| waiting.is_stranger);
@@ -277,7 +277,7 @@ impl<S: StateMachine> Driver<S> {
             return Ok(());
         }
         if self.replica.raft().last_index() == 0 {
-            return self.start_again(&format!(
+            return self.restart_to_join(&format!(
                 "node {peer} was recovered with `engine cluster recover`"
             ));
         }
@@ -286,7 +286,7 @@ impl<S: StateMachine> Driver<S> {
 
     /// Restarts a replica without data because `peer` is running in this cluster with different initial members than
     /// configured. The replica keeps waiting instead if members of its own group have data.
-    pub(super) fn join_elsewhere(&self, peer: NodeId) -> Result<(), StoreError> {
+    pub(super) fn restart_to_join_peer(&self, peer: NodeId) -> Result<(), StoreError> {
         let raft = self.replica.raft();
         let has_group = raft.waiting().is_none_or(|waiting| waiting.has_log);
         // If addresses are misconfigured, a restart does not help, so avoid a tight restart loop.
@@ -298,11 +298,11 @@ impl<S: StateMachine> Driver<S> {
         if raft.last_index() > 0 || has_group || is_early {
             return Ok(());
         }
-        self.start_again(&format!("node {peer} is already running in this cluster"))
+        self.restart_to_join(&format!("node {peer} is already running in this cluster"))
     }
 
     /// Stops this replica, which has no data, so that it restarts and joins the others.
-    fn start_again(&self, reason: &str) -> Result<(), StoreError> {
+    fn restart_to_join(&self, reason: &str) -> Result<(), StoreError> {
         self.starts_again.store(true, Ordering::Relaxed);
         Err(StoreError::Inconsistent(format!(
             "this node has no data, and {reason}; a restart lets it join"
@@ -348,7 +348,7 @@ impl<S: StateMachine> Driver<S> {
             return;
         }
         let Some(waiting) = waiting else {
-            let lost = self.unplaced();
+            let lost = self.members_without_address();
             if let Some(group) = self.name() {
                 tracing::warn!(
                     group,
@@ -416,7 +416,7 @@ impl<S: StateMachine> Driver<S> {
     }
 
     /// Returns the members whose addresses are unknown.
-    fn unplaced(&self) -> Vec<NodeId> {
+    fn members_without_address(&self) -> Vec<NodeId> {
         let is_lost = |member: &NodeId| self.outboxes.address(*member).is_none();
         self.others().filter(is_lost).collect()
     }

@@ -23,7 +23,7 @@ impl<S: StateMachine> Driver<S> {
         let group = self.group;
         let mutant = self.replica.settings().mutant;
         let Due { meta, state } = due;
-        self.beside_the_log("replica-snapshot", move |disk| {
+        self.spawn_disk_work("replica-snapshot", move |disk| {
             let applied = on_disk.applied;
             let own = snapshot::write(disk, &directory, group, &meta, &state, applied, mutant)?;
             let full_snapshot = match on_disk.pinned {
@@ -88,7 +88,7 @@ impl<S: StateMachine> Driver<S> {
             return;
         };
         let len = self.snapshot_chunk_bytes;
-        self.beside_the_log("replica-piece", move |disk| {
+        self.spawn_disk_work("replica-piece", move |disk| {
             let read = match full_snapshot.read(disk, offset, len) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
                 read => read.ok().flatten(),
@@ -107,7 +107,7 @@ impl<S: StateMachine> Driver<S> {
     }
 
     /// Runs disk work in a separate task, and reports the result in the same way as the storage task.
-    fn beside_the_log(
+    fn spawn_disk_work(
         &self,
         name: &'static str,
         work: impl FnOnce(&mut dyn Disk) -> Result<(StoreDone<S>, Option<WholeSnapshot>), StoreError>

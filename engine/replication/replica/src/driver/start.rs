@@ -1,7 +1,7 @@
 //! Starts a replica: its driver, its storage tasks and its connections.
 
 use super::{
-    Driver, FileWork, Findings, Followed, ReplicaHandle, cluster::wake_on_cluster_change,
+    ClusterView, Driver, FileWork, Findings, ReplicaHandle, cluster::wake_on_cluster_change,
     disk_task::DiskTask, groups::ExtraGroup, recover, storage_task::Storage,
 };
 use crate::{
@@ -336,7 +336,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             published_cluster: None,
             port: port.clone(),
             number,
-            followed: extra_group.map(|extra_group| Followed::new(extra_group.cluster)),
+            followed: extra_group.map(|extra_group| ClusterView::new(extra_group.cluster)),
             host: host.clone(),
             group: config.cluster,
             directory: config.directory,
@@ -378,7 +378,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             is_new,
             starts_again: starts_again.clone(),
         };
-        driver.note_durable(durable.0, durable.1);
+        driver.record_durable(durable.0, durable.1);
         host.spawn("replica", driver.run());
         Ok(ReplicaHandle {
             host: host.clone(),

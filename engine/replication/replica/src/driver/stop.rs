@@ -89,7 +89,7 @@ impl<S: StateMachine> Driver<S> {
 
     /// Returns whether another replica is the leader or the deadline has passed. Stepping down is not enough, because
     /// the successor may need this replica's vote.
-    pub(super) fn is_done_stopping(&self) -> bool {
+    pub(super) fn is_ready_to_stop(&self) -> bool {
         self.stopping.as_ref().is_some_and(|stopping| {
             let raft = self.replica.raft();
             let is_handed_over = raft.leader().is_some_and(|leader| leader != raft.id());

@@ -149,7 +149,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             };
             match error {
                 None => break,
-                Some(error) if is_confirmation => self.note_scrub_error(&error),
+                Some(error) if is_confirmation => self.record_scrub_error(&error),
                 Some(_) => self.host.sleep(CONFIRMATION_DELAY).await,
             }
         }
@@ -160,7 +160,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             let verify =
                 move |_: &mut dyn Disk| machine.files().map_or(Ok(()), |files| files.verify());
             if let Err(error) = self.host.blocking(verify).await {
-                self.note_scrub_error(&error.into());
+                self.record_scrub_error(&error.into());
             }
             pace(total).await;
         }
@@ -174,14 +174,14 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 Ok(Some(next)) => pace(next - std::mem::replace(&mut offset, next)).await,
                 Ok(None) => return Ok(total + offset),
                 Err(error) => {
-                    self.note_scrub_error(&error.into());
+                    self.record_scrub_error(&error.into());
                     return Ok(total + offset);
                 }
             }
         }
     }
 
-    fn note_scrub_error(&self, error: &StoreError) {
+    fn record_scrub_error(&self, error: &StoreError) {
         if error.is_corruption() {
             self.findings.note_corruption(error)
         } else {

@@ -287,12 +287,14 @@ impl Members {
         // A single member is known to support membership changes.
         self.is_able = true;
         match command {
-            GroupCommand::Add { node, address } if self.is_coming(node, &address, None, group) => {
+            GroupCommand::Add { node, address }
+                if self.is_in_progress(node, &address, None, group) =>
+            {
                 Ok(())
             }
             GroupCommand::Add { node, address } => self.add(node, address, None, group),
             GroupCommand::Replace { old, new, address }
-                if self.is_coming(new, &address, Some(old), group) =>
+                if self.is_in_progress(new, &address, Some(old), group) =>
             {
                 Ok(())
             }
@@ -375,7 +377,7 @@ impl Members {
     }
 
     /// Returns whether the same change is already in progress. Repeated requests are accepted.
-    fn is_coming(
+    fn is_in_progress(
         &self,
         node: NodeId,
         address: &str,

@@ -91,7 +91,7 @@ impl ClusterClock {
         self.offsets().retain(|peer, _| is_member(peer));
     }
 
-    pub(crate) fn note_last_command(&self, time: u64) {
+    pub(crate) fn record_last_command(&self, time: u64) {
         self.last_command.store(time, Relaxed);
     }
 
@@ -211,7 +211,7 @@ mod tests {
     #[test]
     fn the_log_decides_between_two_clocks() {
         let clock = clock(&[0, -DAY]);
-        clock.note_last_command(time(-60));
+        clock.record_last_command(time(-60));
         assert_eq!(clock.unix_time().as_nanos(), time(0));
         assert_eq!(clock.wrong_clocks(1), BTreeMap::from([(2, -DAY)]));
         assert_eq!(clock.future_timestamp(), None);
@@ -220,7 +220,7 @@ mod tests {
     #[test]
     fn a_timestamp_from_the_future_is_reported_and_not_followed() {
         let clock = clock(&[0, 0, 2 * DAY]);
-        clock.note_last_command(time(DAY));
+        clock.record_last_command(time(DAY));
         assert_eq!(clock.unix_time().as_nanos(), time(0));
         assert_eq!(
             clock.future_timestamp(),

@@ -135,7 +135,7 @@ impl WholeSnapshot {
             match part {
                 Part::Bytes(bytes) => checksum = crc32c::crc32c_append(checksum, bytes),
                 Part::File(path, range) => with_file(disk, path, |disk, file| {
-                    Source::new(disk, file, range.clone()).pass_on(|_, chunk| {
+                    Source::new(disk, file, range.clone()).for_each_chunk(|_, chunk| {
                         checksum = crc32c::crc32c_append(checksum, chunk);
                         Ok(())
                     })

@@ -162,8 +162,8 @@ impl Incoming {
     /// Opens the file for the disk state machine's data, if the header indicates that there is any.
     fn open_machine(&self, disk: &mut dyn Disk, head: &[u8]) -> io::Result<Option<MachinePart>> {
         // A corrupt header is detected at the end by the checksum.
-        let is_there = |head: &Head| !head.file.is_empty() && head.file.end <= self.file.bytes;
-        let Some(head) = Head::decode(head).ok().filter(is_there) else {
+        let is_present = |head: &Head| !head.file.is_empty() && head.file.end <= self.file.bytes;
+        let Some(head) = Head::decode(head).ok().filter(is_present) else {
             return Ok(None);
         };
         let part = self.path.file_name().unwrap_or_default();
@@ -323,7 +323,7 @@ impl Incoming {
                 },
             )
             .map(|(_, state)| (OnDisk::default(), state)),
-            Some(machine) => self.read_beside(disk, machine, identity, template),
+            Some(machine) => self.verify_with_machine_file(disk, machine, identity, template),
         };
         match result {
             Ok((on_disk, state)) => {
@@ -340,7 +340,7 @@ impl Incoming {
 
     /// Verifies a snapshot that includes the disk state machine's file. The files are read back, so that a lost write is
     /// detected too.
-    fn read_beside<S: StateMachine>(
+    fn verify_with_machine_file<S: StateMachine>(
         &self,
         disk: &mut dyn Disk,
         machine: &MachinePart,
@@ -357,7 +357,7 @@ impl Incoming {
         // The announced checksum covers the bytes in the order sent: header, disk state machine's file, state.
         // Combining avoids a second pass over that file.
         let mut combined = crc32c::crc32c_combine(of_head, checksum, machine.bytes() as usize);
-        Source::new(disk, self.handle, state_at..end).pass_on(|_, chunk| {
+        Source::new(disk, self.handle, state_at..end).for_each_chunk(|_, chunk| {
             combined = crc32c::crc32c_append(combined, chunk);
             Ok(())
         })?;

@@ -257,7 +257,7 @@ pub fn needs_machine(
 fn copy_range(disk: &mut dyn Disk, from: FileId, to: FileId, range: Range<u64>) -> io::Result<()> {
     disk.set_len(to, 0)?;
     let mut at = 0;
-    Source::new(disk, from, range).pass_on(|disk, chunk| {
+    Source::new(disk, from, range).for_each_chunk(|disk, chunk| {
         write_all_at(disk, to, at, chunk)?;
         at += chunk.len() as u64;
         Ok(())
@@ -434,7 +434,7 @@ fn verify(
 
 fn checksum_of(disk: &mut dyn Disk, file: FileId, len: u64) -> io::Result<u32> {
     let mut checksum = 0;
-    Source::new(disk, file, 0..len).pass_on(|_, chunk| {
+    Source::new(disk, file, 0..len).for_each_chunk(|_, chunk| {
         checksum = crc32c::crc32c_append(checksum, chunk);
         Ok(())
     })?;
@@ -465,7 +465,7 @@ impl<'a> Source<'a> {
     }
 
     /// Passes all remaining bytes to `take`, one chunk at a time.
-    fn pass_on(
+    fn for_each_chunk(
         mut self,
         mut take: impl FnMut(&mut dyn Disk, &[u8]) -> io::Result<()>,
     ) -> io::Result<()> {

@@ -52,7 +52,7 @@ pub(crate) struct Comparison {
 
 /// The result of a [`Comparison`] for one replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Agreement {
+pub(crate) enum ComparisonResult {
     /// More hashes are needed.
     Pending,
     /// A majority has this replica's hash.
@@ -64,9 +64,9 @@ pub(crate) enum Agreement {
 }
 
 impl Comparison {
-    pub fn agreement(&self, node: NodeId, voters: &[NodeId]) -> Agreement {
+    pub fn agreement(&self, node: NodeId, voters: &[NodeId]) -> ComparisonResult {
         let Some(own) = self.own else {
-            return Agreement::Pending;
+            return ComparisonResult::Pending;
         };
         let hash_of = |voter: &NodeId| {
             if *voter == node {
@@ -79,10 +79,10 @@ impl Comparison {
         let has_majority =
             |hash: &&u64| hashes.iter().filter(|other| other == hash).count() * 2 > voters.len();
         match hashes.iter().find(has_majority) {
-            Some(hash) if *hash == own => Agreement::WithMajority,
-            Some(_) => Agreement::Diverged,
-            None if hashes.iter().any(|hash| *hash != own) => Agreement::Split,
-            None => Agreement::Pending,
+            Some(hash) if *hash == own => ComparisonResult::WithMajority,
+            Some(_) => ComparisonResult::Diverged,
+            None if hashes.iter().any(|hash| *hash != own) => ComparisonResult::Split,
+            None => ComparisonResult::Pending,
         }
     }
 }
@@ -108,16 +108,19 @@ mod tests {
             };
             comparison.agreement(1, voters)
         };
-        assert_eq!(agreement(&[], &[1, 2, 3]), Agreement::Pending);
+        assert_eq!(agreement(&[], &[1, 2, 3]), ComparisonResult::Pending);
         assert_eq!(
             agreement(&[(2, 7), (3, 8)], &[1, 2, 3]),
-            Agreement::WithMajority
+            ComparisonResult::WithMajority
         );
         assert_eq!(
             agreement(&[(2, 8), (3, 8)], &[1, 2, 3]),
-            Agreement::Diverged
+            ComparisonResult::Diverged
         );
-        assert_eq!(agreement(&[(2, 8), (4, 8)], &[1, 2, 3]), Agreement::Split);
-        assert_eq!(agreement(&[(2, 8)], &[1, 2]), Agreement::Split);
+        assert_eq!(
+            agreement(&[(2, 8), (4, 8)], &[1, 2, 3]),
+            ComparisonResult::Split
+        );
+        assert_eq!(agreement(&[(2, 8)], &[1, 2]), ComparisonResult::Split);
     }
 }

@@ -76,7 +76,7 @@ impl Sessions {
     /// Checks the command at log index `index` before it is applied.
     pub fn check(&self, session: Session, command: &[u8], index: u64) -> Verdict {
         let Some(known) = self.clients.get(&session.client) else {
-            let may_begin = session.sequence == 1 && self.opens_after_forgotten(session, index);
+            let may_begin = session.sequence == 1 && self.starts_after_evicted(session, index);
             return if may_begin {
                 Verdict::New
             } else {
@@ -98,7 +98,7 @@ impl Sessions {
     }
 
     /// Returns whether the session starts late enough that it cannot be an evicted session.
-    fn opens_after_forgotten(&self, session: Session, index: u64) -> bool {
+    fn starts_after_evicted(&self, session: Session, index: u64) -> bool {
         // A client cannot have observed an index that the log has not reached. Treat such an id as having no start
         // index.
         let opens_at = match session.opens_at() {

@@ -223,7 +223,7 @@ impl<S: StateMachine> Store<S> {
         let log_directory = directory.join("log");
         disk.create_dir(&log_directory)?;
         let mut entries = Vec::new();
-        let mut strange = None;
+        let mut unexpected = None;
         let (mut log, recovery) = Log::open(
             disk,
             &log_directory,
@@ -239,11 +239,11 @@ impl<S: StateMachine> Store<S> {
                 // A leader may have retained more of these than fit in memory.
                 Some(entry) if entry.index < base => {}
                 Some(entry) => entries.push(entry),
-                None => strange = strange.or(Some((record.position, record.kind))),
+                None => unexpected = unexpected.or(Some((record.position, record.kind))),
             },
         )?;
         // An unknown record is an error, because skipping it would leave a gap in the entries.
-        let fitted = match (strange, &snapshot) {
+        let fitted = match (unexpected, &snapshot) {
             (Some((position, kind)), _) => Err(StoreError::Inconsistent(format!(
                 "log record {position} has unknown kind {kind}"
             ))),

@@ -4,7 +4,7 @@
 //! An older copy of a directory therefore never overwrites the evidence against it.
 
 use super::{
-    Arrival, Link, PeerPort, call, read_frame,
+    Link, PeerEvent, PeerPort, call, read_frame,
     wire::{self, Hello},
 };
 use crate::{
@@ -134,7 +134,7 @@ impl Link {
         let announcement = announcement.map_err(|_| io::ErrorKind::TimedOut)??;
 
         if announcement.has_diverged {
-            self.note_lost_writes(format!(
+            self.record_lost_writes(format!(
                 "node {peer} has committed entries that the other members lack"
             ));
         }
@@ -150,14 +150,14 @@ impl Link {
         match self.node.epochs.check(peer, seen) {
             Finding::Consistent => {}
             // The replica may have stopped already.
-            Finding::RolledBack => drop(self.arrivals.send(Arrival::RolledBack(peer)).await),
-            Finding::RolledBackEarlier => self.note_lost_writes(format!(
+            Finding::RolledBack => drop(self.arrivals.send(PeerEvent::RolledBack(peer)).await),
+            Finding::RolledBackEarlier => self.record_lost_writes(format!(
                 "this node has voted with an older copy of its data directory, as node {peer} has now shown"
             )),
         }
     }
 
-    fn note_lost_writes(&self, evidence: String) {
+    fn record_lost_writes(&self, evidence: String) {
         tracing::error!("{evidence}: acknowledged writes may be lost");
         self.node.epochs.lost_writes.send_replace(Some(evidence));
     }

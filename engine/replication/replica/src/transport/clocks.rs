@@ -7,7 +7,7 @@ use holdfast_raft::NodeId;
 use std::{io, sync::atomic::Ordering, time::Duration};
 use tokio::io::AsyncReadExt;
 
-/// The group number in the [`Hello`] of a request for the time. Older versions close the connection, and so have no say.
+/// The group number in the [`Hello`] of a request for the time. Older versions close the connection, and so are not counted.
 pub(super) const READING_CLOCK: u64 = u64::MAX - 1;
 /// The maximum duration of a request, which bounds the error of its reading.
 const TIMEOUT: Duration = Duration::from_secs(2);

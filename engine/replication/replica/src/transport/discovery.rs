@@ -226,7 +226,7 @@ pub async fn await_members(
     let open = Arc::new(AtomicUsize::new(0));
     let (send, mut callers) = mpsc::channel(1);
     let until = host.now().saturating_add(timeout);
-    while let Some(left) = left(host, until) {
+    while let Some(time_left) = time_left(host, until) {
         let mut accepting = pin!(listener.accept());
         let next = poll_fn(|cx| {
             if let Poll::Ready(peer) = callers.poll_recv(cx) {
@@ -234,7 +234,7 @@ pub async fn await_members(
             }
             accepting.as_mut().poll(cx).map(Ok)
         });
-        let stream = match host.timeout(left, next).await {
+        let stream = match host.timeout(time_left, next).await {
             Err(_) => return Ok(None),
             Ok(Err(peer)) => return Ok(peer),
             Ok(Ok(Ok((stream, _)))) => stream,
@@ -253,7 +253,10 @@ pub async fn await_members(
         let open = open.clone();
         let inner = host.clone();
         host.spawn("recovery-caller", async move {
-            if let Ok(Ok(Some(peer))) = inner.timeout(left, handle_caller(stream, id, &own)).await {
+            if let Ok(Ok(Some(peer))) = inner
+                .timeout(time_left, handle_caller(stream, id, &own))
+                .await
+            {
                 let _ = send.send(peer).await;
             }
             open.fetch_sub(1, Ordering::Relaxed);
@@ -262,9 +265,9 @@ pub async fn await_members(
     Ok(None)
 }
 
-fn left(host: &Host, until: Moment) -> Option<Duration> {
-    let left = until.since(host.now());
-    (!left.is_zero()).then_some(left)
+fn time_left(host: &Host, until: Moment) -> Option<Duration> {
+    let time_left = until.since(host.now());
+    (!time_left.is_zero()).then_some(time_left)
 }
 
 /// Handles one connection. Returns the caller's id if it is a leader of the group from before the recovery.

@@ -174,7 +174,7 @@ impl Gossip {
         let link = &self.0.link;
         hello.cluster == link.cluster ^ GOSSIP
             && !link.is_foreign(hello.data_id)
-            && link.is_meant(hello)
+            && link.is_intended_recipient(hello)
             && !link.is_replaced(hello)
             && callable.has(hello.from)
     }

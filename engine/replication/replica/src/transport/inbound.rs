@@ -1,7 +1,7 @@
 //! Connections from peers.
 
 use super::{
-    ACKNOWLEDGED, Arrival, GroupEndpoint, Link, NO_MEMBER, PeerPort, READ_AHEAD, SILENT_BYTES,
+    ACKNOWLEDGED, GroupEndpoint, Link, NO_MEMBER, PeerEvent, PeerPort, READ_AHEAD, SILENT_BYTES,
     announce::ANNOUNCING,
     clocks::READING_CLOCK,
     discovery, files,
@@ -75,13 +75,13 @@ pub(super) async fn receive(
     }
     let is_other = hello.cluster != link.cluster || link.is_foreign(hello.data_id);
     let mut first = None;
-    if !is_other && link.is_meant(&hello) && link.is_replaced(&hello) {
+    if !is_other && link.is_intended_recipient(&hello) && link.is_replaced(&hello) {
         first = first_message(link, &mut stream, &mut body).await;
     }
     // This replica may be the one that has not yet learned of the replacement.
     let is_ahead = first.as_ref().is_some_and(|first| link.is_behind(first));
     let is_member = callable.has(hello.from) && (is_ahead || !link.is_replaced(&hello));
-    if is_other || !link.is_meant(&hello) || !is_member {
+    if is_other || !link.is_intended_recipient(&hello) || !is_member {
         if callable
             .rejected_callers
             .is_due(hello.from, link.host.now())
@@ -90,7 +90,7 @@ pub(super) async fn receive(
         }
         if !is_other && hello.to == link.id {
             // A caller that expects a different data directory gets no response, so it tries another address.
-            if link.is_meant(&hello) {
+            if link.is_intended_recipient(&hello) {
                 link.write(&mut stream, &[NO_MEMBER]).await?;
             }
             // A caller with a nonzero term has belonged to this group before. A new node has term zero.
@@ -100,7 +100,7 @@ pub(super) async fn receive(
             if let Some(Message::Raft(message)) = first
                 && message.term > 0
             {
-                let _ = link.arrivals.send(Arrival::NonMember(hello.from)).await;
+                let _ = link.arrivals.send(PeerEvent::NonMember(hello.from)).await;
             }
         }
         if is_other && hello.cluster != discovery::PROBE_GROUP {
@@ -111,7 +111,7 @@ pub(super) async fn receive(
                     first_message(link, &mut stream, &mut body).await
                 && first.term > 0
             {
-                let _ = link.arrivals.send(Arrival::Claimed(hello.from)).await;
+                let _ = link.arrivals.send(PeerEvent::Claimed(hello.from)).await;
             }
             link.write(&mut stream, &link.described().encode()).await?;
         }
@@ -119,11 +119,11 @@ pub(super) async fn receive(
     }
     link.write(&mut stream, &[ACKNOWLEDGED]).await?;
     if hello.directory_id != 0 {
-        let called = Arrival::Called(hello.from, hello.directory_id);
+        let called = PeerEvent::Called(hello.from, hello.directory_id);
         let _ = link.arrivals.send(called).await;
     }
     if let Some(first) = first.filter(|first| first.from() == hello.from) {
-        let _ = link.arrivals.send(Arrival::Message(first)).await;
+        let _ = link.arrivals.send(PeerEvent::Message(first)).await;
     }
     let ended = callers.note(hello.from, hello.directory_id);
     let is_over = Notify::new();
@@ -177,7 +177,7 @@ fn log_rejected_caller(link: &Link, from: SocketAddr, hello: &Hello) {
     let caller = hello.from;
     let called = hello.to;
     let reason = match () {
-        () if !link.is_meant(hello) => "it was addressed to a different node",
+        () if !link.is_intended_recipient(hello) => "it was addressed to a different node",
         () if link.is_replaced(hello) => {
             "the caller's data directory has been replaced: restart it with an empty directory, or stop it"
         }
@@ -233,7 +233,7 @@ async fn take_messages(
             stream.read_exact(chunk).await?;
             if chunks.peek().is_some() && !is_shut_down {
                 link.write(stream.get_mut(), &[ACKNOWLEDGED]).await?;
-                let _ = link.arrivals.send(Arrival::Partial(hello.from)).await;
+                let _ = link.arrivals.send(PeerEvent::Partial(hello.from)).await;
             }
         }
         let received = &link.node.received_bytes;
@@ -247,10 +247,15 @@ async fn take_messages(
                 "the message's sender does not match the handshake",
             ));
         }
-        if link.arrivals.send(Arrival::Message(message)).await.is_err() {
+        if link
+            .arrivals
+            .send(PeerEvent::Message(message))
+            .await
+            .is_err()
+        {
             return Ok(());
         }
-        acks.note_message();
+        acks.record_message();
     }
 }
 
@@ -259,7 +264,7 @@ struct DelayedAcks<'a> {
     link: &'a Link,
     /// The earliest time of the next acknowledgement.
     next_at: Moment,
-    is_owed: bool,
+    is_ack_due: bool,
     timer: Option<Sleep>,
 }
 
@@ -268,19 +273,19 @@ impl DelayedAcks<'_> {
         DelayedAcks {
             link,
             next_at: link.host.now(),
-            is_owed: false,
+            is_ack_due: false,
             timer: None,
         }
     }
 
-    fn note_message(&mut self) {
-        self.is_owed = true;
+    fn record_message(&mut self) {
+        self.is_ack_due = true;
     }
 
     /// Completes when an acknowledgement must be sent. Dropping the future loses nothing.
     async fn due(&mut self) {
         let host = &self.link.host;
-        if !self.is_owed {
+        if !self.is_ack_due {
             return pending().await;
         }
         if self.timer.is_some() || host.now() < self.next_at {
@@ -289,7 +294,7 @@ impl DelayedAcks<'_> {
                 .get_or_insert_with(|| host.clock.sleep_until(self.next_at));
             timer.as_mut().await;
         }
-        (self.is_owed, self.timer) = (false, None);
+        (self.is_ack_due, self.timer) = (false, None);
         self.next_at = host
             .now()
             .saturating_add(self.link.ack_timeout / ACKS_PER_TIMEOUT);

@@ -2,7 +2,7 @@
 //!
 //! Their addresses are in the log. If one of them leads, the returning member needs its address to receive that log.
 
-use super::{Arrival, Link, call, read_frame, wire::Hello};
+use super::{Link, PeerEvent, call, read_frame, wire::Hello};
 use holdfast_host::Stream;
 use holdfast_raft::{Index, NodeId};
 use serde::{Deserialize, Serialize};
@@ -47,7 +47,7 @@ impl Link {
         // This member has no data id if it stopped right after bootstrap.
         let is_same_cluster =
             hello.cluster == self.cluster && hello.data_id != 0 && !self.is_foreign(hello.data_id);
-        if !is_same_cluster || !self.is_meant(hello) {
+        if !is_same_cluster || !self.is_intended_recipient(hello) {
             return Ok(());
         }
 
@@ -56,7 +56,10 @@ impl Link {
         let read = self.host.timeout(self.ack_timeout, read).await;
         let introduction = read.map_err(|_| io::ErrorKind::TimedOut)??;
         // The replica may have stopped.
-        let _ = self.arrivals.send(Arrival::Introduced(introduction)).await;
+        let _ = self
+            .arrivals
+            .send(PeerEvent::Introduced(introduction))
+            .await;
         Ok(())
     }
 }

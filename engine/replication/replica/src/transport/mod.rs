@@ -83,7 +83,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(30);
 const MAX_INBOUND: usize = 256;
 
 /// An event that the transport reports to the replica.
-pub(crate) enum Arrival {
+pub(crate) enum PeerEvent {
     /// A message.
     Message(Message),
     /// Part of a large message was received from or delivered to this peer.
@@ -146,7 +146,7 @@ pub(crate) struct Link {
     /// The disk state machine's files that other members can fetch.
     pub files: Option<Arc<dyn SharedFiles>>,
     pub node: Arc<NodeState>,
-    pub arrivals: mpsc::Sender<Arrival>,
+    pub arrivals: mpsc::Sender<PeerEvent>,
 }
 
 /// Returns true if both ids are known and differ. Zero means unknown.
@@ -391,7 +391,7 @@ impl Sender {
     async fn run(mut self) {
         let mut backoff = Duration::from_millis(20);
         while let Some(first) = self.queue.recv().await {
-            self.note_dequeued(&first);
+            self.record_dequeued(&first);
             self.reconnect.mark_unchanged();
             match self
                 .link
@@ -430,11 +430,11 @@ impl Sender {
     /// Returns the next queued message, if any.
     fn take_waiting(&mut self) -> Option<Message> {
         let message = self.queue.try_recv().ok()?;
-        self.note_dequeued(&message);
+        self.record_dequeued(&message);
         Some(message)
     }
 
-    fn note_dequeued(&self, message: &Message) {
+    fn record_dequeued(&self, message: &Message) {
         self.bytes
             .fetch_sub(message.wire_bytes(), Ordering::Relaxed);
     }
@@ -443,7 +443,7 @@ impl Sender {
         let _ = self
             .link
             .arrivals
-            .send(Arrival::Unreachable(self.peer))
+            .send(PeerEvent::Unreachable(self.peer))
             .await;
     }
 
@@ -481,17 +481,17 @@ impl Sender {
         let mut buffer = Vec::new();
         let mut seen = 0;
         let mut waiting: Option<Moment> = None;
-        let born = self.link.data_id.load(Ordering::Relaxed);
+        let initial_data_id = self.link.data_id.load(Ordering::Relaxed);
         let result = loop {
-            if next.is_none() && self.link.data_id.load(Ordering::Relaxed) != born {
+            if next.is_none() && self.link.data_id.load(Ordering::Relaxed) != initial_data_id {
                 // The data id is now known. Reconnect to include it in the handshake.
-                return self.take_leave(write, reader).await;
+                return self.close_gracefully(write, reader).await;
             }
             let message = match next.take() {
                 Some(message) => message,
                 None => match self.next_message(&mut reader).await {
                     Ok(Some(message)) => message,
-                    Ok(None) => return self.take_leave(write, reader).await,
+                    Ok(None) => return self.close_gracefully(write, reader).await,
                     Err(error) => break Err(error),
                 },
             };
@@ -533,7 +533,7 @@ impl Sender {
     }
 
     /// Closes a connection gracefully, after the peer has read all data written to it.
-    async fn take_leave(
+    async fn close_gracefully(
         &self,
         mut write: WriteHalf<Stream>,
         mut reader: TaskHandle,
@@ -572,7 +572,7 @@ impl Sender {
         };
         next.inspect(|message| {
             if let Some(message) = message {
-                self.note_dequeued(message);
+                self.record_dequeued(message);
             }
         })
     }
@@ -622,7 +622,7 @@ impl Link {
     }
 
     /// Returns true if this node is the caller's intended recipient.
-    fn is_meant(&self, hello: &Hello) -> bool {
+    fn is_intended_recipient(&self, hello: &Hello) -> bool {
         hello.to == self.id && !differ(hello.expected, self.directory_id)
     }
 
@@ -655,7 +655,7 @@ impl Link {
 
     /// Returns true if this replica has no data, and the other group belongs to this node's cluster but has different
     /// initial members.
-    fn is_elsewhere(&self, other: &Met) -> bool {
+    fn has_other_initial_members(&self, other: &Met) -> bool {
         let is_same_cluster =
             |check: &SameClusterCheck| other.founders != *self.initial_members && check(other);
         self.last.get().1 == 0
@@ -738,23 +738,23 @@ impl Acks {
                     self.log_other_group(&other);
                     let is_newer = self.link.recovery.is_before(other.recovery);
                     if self.link.is_related(&other) && is_newer {
-                        let _ = self.link.arrivals.send(Arrival::LeftBehind(peer)).await;
-                    } else if self.link.is_elsewhere(&other) {
-                        let _ = self.link.arrivals.send(Arrival::Elsewhere(peer)).await;
+                        let _ = self.link.arrivals.send(PeerEvent::LeftBehind(peer)).await;
+                    } else if self.link.has_other_initial_members(&other) {
+                        let _ = self.link.arrivals.send(PeerEvent::Elsewhere(peer)).await;
                     }
                 }
                 break;
             }
             if bytes[0] == NO_MEMBER {
-                let _ = self.link.arrivals.send(Arrival::Rejected(peer)).await;
+                let _ = self.link.arrivals.send(PeerEvent::Rejected(peer)).await;
                 break;
             }
             let knows_changes = bytes.iter().all(|byte| *byte == ACKNOWLEDGED);
             if ack_state.is_long.load(Ordering::Relaxed) {
-                let _ = self.link.arrivals.send(Arrival::Partial(peer)).await;
+                let _ = self.link.arrivals.send(PeerEvent::Partial(peer)).await;
             }
             if knows_changes && !ack_state.knows_changes.swap(true, Ordering::Relaxed) {
-                let _ = self.link.arrivals.send(Arrival::Met(peer)).await;
+                let _ = self.link.arrivals.send(PeerEvent::Met(peer)).await;
             }
         }
     }

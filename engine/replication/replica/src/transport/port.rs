@@ -80,7 +80,7 @@ impl Callers {
     }
 
     /// Closes a peer's connection immediately.
-    fn hang_up(&self, peer: NodeId) {
+    fn disconnect(&self, peer: NodeId) {
         self.lock().remove(&peer);
     }
 
@@ -141,14 +141,16 @@ impl PeerPort {
             return;
         }
         let callers = &self.0.first.callers;
-        forgotten.into_iter().for_each(|peer| callers.hang_up(peer));
+        forgotten
+            .into_iter()
+            .for_each(|peer| callers.disconnect(peer));
     }
 
     /// Makes a member resend its data directory id.
     pub fn request_directory_id(&self, peer: NodeId) {
         let callers = &self.0.first.callers;
         if planted!(self.0.mutant, MessagesCutOff) {
-            callers.hang_up(peer)
+            callers.disconnect(peer)
         } else {
             callers.request_again(peer)
         }

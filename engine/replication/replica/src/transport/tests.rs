@@ -10,7 +10,7 @@ use tokio::runtime::Runtime;
 const LONG: Duration = Duration::from_secs(60);
 
 /// Replica 1 of three, on this operating system.
-fn link(runtime: &Runtime, timeout: Duration) -> (Link, mpsc::Receiver<Arrival>) {
+fn link(runtime: &Runtime, timeout: Duration) -> (Link, mpsc::Receiver<PeerEvent>) {
     let (arrivals, arrived) = mpsc::channel(16);
     let link = Link {
         host: tokio_host::host(PathBuf::from("."), runtime.handle().clone()),
@@ -151,7 +151,7 @@ fn only_peers_that_support_membership_changes_are_notified_of_them() {
             peer.write_all(&[acknowledgement]).await.expect("sent");
             if acknowledgement == ACKNOWLEDGED {
                 // Behind the news that the peer of before has gone.
-                while !matches!(arrived.recv().await, Some(Arrival::Met(2))) {}
+                while !matches!(arrived.recv().await, Some(PeerEvent::Met(2))) {}
             }
             link.host.sleep(Duration::from_millis(50)).await;
             assert!(outboxes.send(2, request(1, 2)));
@@ -304,12 +304,12 @@ fn a_long_message_is_acknowledged_while_it_arrives() {
         let (part, rest) = frame.split_at(2 * SILENT_BYTES);
         stream.write_all(part).await.expect("sent");
         assert_eq!(stream.read_u8().await.ok(), Some(ACKNOWLEDGED));
-        assert!(matches!(arrived.recv().await, Some(Arrival::Partial(2))));
+        assert!(matches!(arrived.recv().await, Some(PeerEvent::Partial(2))));
         stream.write_all(rest).await.expect("sent");
         loop {
             match arrived.recv().await.expect("it arrives") {
-                Arrival::Partial(2) => {}
-                Arrival::Message(complete) => break assert_eq!(complete.from(), 2),
+                PeerEvent::Partial(2) => {}
+                PeerEvent::Message(complete) => break assert_eq!(complete.from(), 2),
                 _ => panic!("nothing else arrives"),
             }
         }
@@ -338,7 +338,7 @@ fn a_cluster_of_another_name_is_no_recovery_of_this_one() {
 fn data_with_another_data_id_are_rejected() {
     let runtime = Runtime::new().expect("a runtime");
     let (own, _arrived) = link(&runtime, LONG);
-    let born = |data_id| Link {
+    let link_with_data_id = |data_id| Link {
         data_id: Arc::new(AtomicU64::new(data_id)),
         ..own.clone()
     };
@@ -349,14 +349,14 @@ fn data_with_another_data_id_are_rejected() {
             (8, 0, ACKNOWLEDGED),
             (0, 9, ACKNOWLEDGED),
         ] {
-            let address = open(&born(data_id)).await;
-            let mut stream = call(&born(caller), address, 2).await;
+            let address = open(&link_with_data_id(data_id)).await;
+            let mut stream = call(&link_with_data_id(caller), address, 2).await;
             let response = stream.read_u8().await.expect("an answer");
             assert_eq!(response, expected, "{caller} calls {data_id}");
             if response == OTHER_GROUP {
                 let group_info = Met::read(&mut stream).await.expect("a group");
                 assert_eq!(group_info.birth, data_id);
-                assert!(!born(caller).is_related(&group_info));
+                assert!(!link_with_data_id(caller).is_related(&group_info));
             }
         }
     });
@@ -438,7 +438,7 @@ fn an_unknown_directory_is_believed_if_it_leads_and_not_otherwise() {
             send(&mut stream, &message(body)).await;
             assert!(has_ended(&link, &mut stream).await);
             let arrival = arrived.recv().await;
-            assert!(matches!(arrival, Some(Arrival::NonMember(2))));
+            assert!(matches!(arrival, Some(PeerEvent::NonMember(2))));
         }
         let heartbeat = Body::Heartbeat {
             commit: 0,
@@ -447,8 +447,8 @@ fn an_unknown_directory_is_believed_if_it_leads_and_not_otherwise() {
         let mut stream = call(&other, address, 2).await;
         send(&mut stream, &message(heartbeat)).await;
         let called = arrived.recv().await;
-        assert!(matches!(called, Some(Arrival::Called(2, 60))));
+        assert!(matches!(called, Some(PeerEvent::Called(2, 60))));
         let first = arrived.recv().await;
-        assert!(matches!(first, Some(Arrival::Message(_))));
+        assert!(matches!(first, Some(PeerEvent::Message(_))));
     });
 }

@@ -40,11 +40,11 @@ impl ActiveLease {
 
 /// Tracks a lease that another worker may hold.
 #[derive(Default)]
-pub(super) struct Contender {
+pub(super) struct LeaseObserver {
     seen: Option<(LeaseView, Moment, UnixTime)>,
 }
 
-impl Contender {
+impl LeaseObserver {
     /// Records the current state of the lease.
     pub fn observe(&mut self, now: Moment, wall: UnixTime, lease: LeaseView) {
         if self.seen.is_none_or(|(seen, ..)| seen != lease) {
@@ -88,7 +88,7 @@ mod tests {
         let second = Duration::from_secs(1);
         let start = Moment::from_nanos(1_000_000_000_000);
         let mut lease = ActiveLease::new(1, start, settings.lease);
-        let mut contender = Contender::default();
+        let mut observer = LeaseObserver::default();
         let mut view = LeaseView {
             holder: 7,
             epoch: 1,
@@ -96,19 +96,19 @@ mod tests {
         };
         let wall = UnixTime::from_nanos(0);
         // Seen as soon as it is there.
-        contender.observe(start, wall, view);
+        observer.observe(start, wall, view);
         let renewed = start.saturating_add(second);
         lease.renewed(renewed);
         view.renewals = 1;
-        contender.observe(renewed, wall, view);
+        observer.observe(renewed, wall, view);
         for tenths in 0..60 {
             let now = renewed.saturating_add(second / 10 * tenths);
-            contender.observe(now, wall, view);
-            let may = contender.may_take((now, wall), &settings);
+            observer.observe(now, wall, view);
+            let may = observer.may_take((now, wall), &settings);
             assert!(!(lease.holds(now) && may), "both at {tenths}");
         }
         let late = renewed.saturating_add(settings.lease * 2);
-        assert!(contender.may_take((late, wall), &settings));
+        assert!(observer.may_take((late, wall), &settings));
     }
 
     #[test]
@@ -118,16 +118,16 @@ mod tests {
                 mutant,
                 ..PoolSettings::default()
             };
-            let mut contender = Contender::default();
+            let mut observer = LeaseObserver::default();
             let view = LeaseView {
                 holder: 7,
                 epoch: 1,
                 renewals: 0,
             };
             let now = Moment::from_nanos(5);
-            contender.observe(now, UnixTime::from_nanos(0), view);
+            observer.observe(now, UnixTime::from_nanos(0), view);
             let set = UnixTime::from_nanos(3_600_000_000_000);
-            contender.may_take((now, set), &settings)
+            observer.may_take((now, set), &settings)
         };
         assert!(!may_take(None));
         assert!(may_take(Some(Mutant::LeaseByWallClock)), "planted");
@@ -135,10 +135,10 @@ mod tests {
 
     #[test]
     fn a_lease_that_was_given_back_is_free_at_once() {
-        let mut contender = Contender::default();
+        let mut observer = LeaseObserver::default();
         let now = (Moment::from_nanos(5), UnixTime::from_nanos(5));
-        assert!(!contender.may_take(now, &PoolSettings::default()));
-        contender.observe(now.0, now.1, LeaseView::default());
-        assert!(contender.may_take(now, &PoolSettings::default()));
+        assert!(!observer.may_take(now, &PoolSettings::default()));
+        observer.observe(now.0, now.1, LeaseView::default());
+        assert!(observer.may_take(now, &PoolSettings::default()));
     }
 }

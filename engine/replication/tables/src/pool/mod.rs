@@ -14,7 +14,7 @@ use holdfast_replica::{
     Consistency, Standing,
     tasks::{Next, Schedule, Task, TaskResult},
 };
-use lease::{ActiveLease, Contender};
+use lease::{ActiveLease, LeaseObserver};
 use rand_chacha::rand_core::RngCore;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
@@ -98,7 +98,7 @@ impl Pool {
             .backoff(MIN_BACKOFF, MAX_BACKOFF)
             .uncancellable();
         let worker = Worker {
-            contender: Contender::default(),
+            observer: LeaseObserver::default(),
             host: host.clone(),
             // The id must be nonzero, because zero means that there is no holder.
             holder: rng.next_u64() | 1,
@@ -123,7 +123,7 @@ impl Drop for Pool {
 struct Worker {
     host: Host,
     holder: u64,
-    contender: Contender,
+    observer: LeaseObserver,
     service: &'static str,
     tables: TablesHandle,
     standing: watch::Receiver<Standing>,
@@ -154,7 +154,7 @@ impl Task for Worker {
         Box::pin(async {
             let Some(lease) = self.contend().await? else {
                 let delay = self
-                    .contender
+                    .observer
                     .next_check_delay(self.host.now(), &self.settings);
                 return Ok(Next::Within(delay));
             };
@@ -188,8 +188,8 @@ impl Worker {
             });
         let (has_rows, lease) = query.await?;
         let now = (self.host.now(), self.host.unix_time());
-        self.contender.observe(now.0, now.1, lease);
-        if !has_rows || !self.contender.may_take(now, &self.settings) {
+        self.observer.observe(now.0, now.1, lease);
+        if !has_rows || !self.observer.may_take(now, &self.settings) {
             return Ok(None);
         }
         let requested_at = self.host.now();
@@ -218,7 +218,7 @@ impl Worker {
                 while changed.changed().await.is_ok() && events.send(Event::Changed).is_ok() {}
             }
         });
-        let mut shift = Shift {
+        let mut shift = LeaseHolder {
             worker: self,
             lease,
             work_queue: WorkQueue::new(bounds),
@@ -241,7 +241,7 @@ impl Worker {
 }
 
 /// The state of a worker while it holds the lease.
-struct Shift<'a> {
+struct LeaseHolder<'a> {
     worker: &'a mut Worker,
     lease: ActiveLease,
     work_queue: WorkQueue,
@@ -259,7 +259,7 @@ struct Shift<'a> {
     events: mpsc::UnboundedSender<Event>,
 }
 
-impl Shift<'_> {
+impl LeaseHolder<'_> {
     async fn work(&mut self, queue: &mut mpsc::UnboundedReceiver<Event>) -> Result<(), CallError> {
         self.refill().await?;
         loop {

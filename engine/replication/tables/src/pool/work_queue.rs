@@ -241,7 +241,7 @@ impl WorkQueue {
         let Some(mut effect) = self.under_way.remove(&settled.id) else {
             return;
         };
-        let is_gone = self.suspects.remove(&settled.id);
+        let is_suspect = self.suspects.remove(&settled.id);
         let name = effect.lane.clone();
         let lane = self
             .lanes
@@ -250,7 +250,7 @@ impl WorkQueue {
         lane.under_way -= 1;
         match &settled.end {
             End::Retry { after, reason }
-                if !is_gone && effect.attempts + 1 < crate::MAX_ATTEMPTS =>
+                if !is_suspect && effect.attempts + 1 < crate::MAX_ATTEMPTS =>
             {
                 effect.attempts += 1;
                 effect.last_reason.clone_from(reason);

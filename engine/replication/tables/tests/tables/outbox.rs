@@ -114,11 +114,11 @@ async fn try_start(
 }
 
 /// Says words; some only at the third attempt, some never.
-struct Mouth {
+struct FlakyPerformer {
     attempts: Mutex<BTreeMap<String, u32>>,
 }
 
-impl Performer for Mouth {
+impl Performer for FlakyPerformer {
     fn service(&self) -> &'static str {
         "tally"
     }
@@ -178,10 +178,10 @@ fn everything_is_performed_once_in_effect_and_what_cannot_be_is_a_dead_letter() 
     run(|host| {
         Box::pin(async move {
             let (replica, tables) = start(&host).await;
-            let mouth = Arc::new(Mouth {
+            let performer = Arc::new(FlakyPerformer {
                 attempts: Mutex::default(),
             });
-            let pool = Pool::start(&host, tables.clone(), mouth.clone(), settings());
+            let pool = Pool::start(&host, tables.clone(), performer.clone(), settings());
             let mut words: Vec<(String, String)> = (0..300)
                 .map(|number| (format!("lane{}", number % 5), format!("w{number}")))
                 .collect();
@@ -213,7 +213,7 @@ fn everything_is_performed_once_in_effect_and_what_cannot_be_is_a_dead_letter() 
                 owned("never", "not yet"),
             ];
             assert_eq!(unsaid, expected);
-            let tried = mouth.attempts.lock().expect("nobody panics").clone();
+            let tried = performer.attempts.lock().expect("nobody panics").clone();
             assert_eq!(tried["never"], holdfast_tables::MAX_ATTEMPTS);
             assert_eq!(tried["w0"], 1, "nothing disturbed it");
             drop(pool);
@@ -239,10 +239,10 @@ fn a_restart_goes_on_and_lost_tables_are_reported() {
             assert!(status.snapshot_index >= 16, "{status:?}");
             replica.shutdown().await;
             let (replica, tables) = start(&host).await;
-            let mouth = Arc::new(Mouth {
+            let performer = Arc::new(FlakyPerformer {
                 attempts: Mutex::default(),
             });
-            let pool = Pool::start(&host, tables.clone(), mouth.clone(), settings());
+            let pool = Pool::start(&host, tables.clone(), performer.clone(), settings());
             settled(&host, &tables).await;
             let output = tables.read(Consistency::Linearizable, |reader| {
                 reader.one("SELECT count(DISTINCT word) FROM said", [], |row| {

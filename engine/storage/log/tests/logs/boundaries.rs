@@ -17,7 +17,7 @@ fn large(mutant: Option<Mutant>) -> Options {
 
 /// Whether a record of `length` bytes between two short ones, each synced by itself, comes back whole: at a start, from
 /// its position on, and after a recovery that copied it.
-fn comes_back(length: usize, options: Options) {
+fn assert_round_trip(length: usize, options: Options) {
     let mut disk = CrashDisk::default();
     let open = |disk: &mut CrashDisk| {
         let mut records = Vec::new();
@@ -57,7 +57,7 @@ fn records_around_every_boundary_come_back() {
         let near = (boundary - 9..boundary + 10)
             .chain((boundary.saturating_sub(AROUND)..boundary + 64).step_by(149));
         for length in near.filter(|length| *length >= 8) {
-            comes_back(length, large(None));
+            assert_round_trip(length, large(None));
         }
     }
 }
@@ -65,7 +65,7 @@ fn records_around_every_boundary_come_back() {
 #[test]
 fn small_segments_are_read_in_small_chunks() {
     for length in (8..2_200).step_by(7) {
-        comes_back(
+        assert_round_trip(
             length,
             Options {
                 max_record_bytes: 4096,
@@ -78,5 +78,5 @@ fn small_segments_are_read_in_small_chunks() {
 #[test]
 #[should_panic(expected = "range end index")]
 fn a_window_that_moves_back_is_found() {
-    comes_back(300 << 10, large(Some(Mutant::PaddingReadLast)));
+    assert_round_trip(300 << 10, large(Some(Mutant::PaddingReadLast)));
 }

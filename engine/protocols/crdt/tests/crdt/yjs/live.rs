@@ -60,7 +60,7 @@ struct History<'a> {
     ours: Vec<Document>,
     updates: Vec<Vec<u8>>,
     /// For each document, the updates that have not come yet.
-    coming: Vec<Vec<usize>>,
+    in_flight: Vec<Vec<usize>>,
 }
 
 impl History<'_> {
@@ -81,9 +81,9 @@ impl History<'_> {
 
     fn broadcast(&mut self, from: usize, update: Vec<u8>) {
         self.updates.push(update);
-        for (document, coming) in self.coming.iter_mut().enumerate() {
+        for (document, in_flight) in self.in_flight.iter_mut().enumerate() {
             if document != from {
-                coming.push(self.updates.len() - 1);
+                in_flight.push(self.updates.len() - 1);
             }
         }
     }
@@ -117,11 +117,11 @@ impl History<'_> {
 
     /// The next update comes to a document; whether there was one.
     fn deliver(&mut self, document: usize) -> bool {
-        if self.coming[document].is_empty() {
+        if self.in_flight[document].is_empty() {
             return false;
         }
-        let next = self.draw(self.coming[document].len());
-        let update = self.coming[document].swap_remove(next);
+        let next = self.draw(self.in_flight[document].len());
+        let update = self.in_flight[document].swap_remove(next);
         match document.checked_sub(THEIRS) {
             Some(own) => self.ours[own]
                 .apply(&self.updates[update])
@@ -172,7 +172,7 @@ fn random_edits_end_alike_in_yjs_and_here() {
             rng: ChaCha8Rng::seed_from_u64(seed),
             ours: vec![Document::default(); OURS],
             updates: Vec::new(),
-            coming: vec![Vec::new(); THEIRS + OURS],
+            in_flight: vec![Vec::new(); THEIRS + OURS],
         };
         history.call(&json!({"do": "begin", "clients": clients}));
         for _ in 0..40 {

@@ -119,19 +119,19 @@ pub fn run_planted(input: &[u8], mutant: Option<Mutant>) -> Played {
 }
 
 /// One of the two address families in a history.
-trait Sided: Family {
+trait HistoryFamily: Family {
     /// Returns the node of this family and its sibling.
     fn split(history: &mut History) -> (&mut Side<Self>, Sibling<'_>, &mut ChaCha8Rng);
 }
 
-impl Sided for SocketAddrV4 {
+impl HistoryFamily for SocketAddrV4 {
     fn split(history: &mut History) -> (&mut Side<Self>, Sibling<'_>, &mut ChaCha8Rng) {
         let sibling = Sibling::V6(&history.v6.node);
         (&mut history.v4, sibling, &mut history.rng)
     }
 }
 
-impl Sided for SocketAddrV6 {
+impl HistoryFamily for SocketAddrV6 {
     fn split(history: &mut History) -> (&mut Side<Self>, Sibling<'_>, &mut ChaCha8Rng) {
         let sibling = Sibling::V4(&history.v4.node);
         (&mut history.v6, sibling, &mut history.rng)
@@ -139,11 +139,11 @@ impl Sided for SocketAddrV6 {
 }
 
 impl History {
-    fn side<A: Sided>(&mut self) -> &mut Side<A> {
+    fn side<A: HistoryFamily>(&mut self) -> &mut Side<A> {
         A::split(self).0
     }
 
-    fn apply<A: Sided>(&mut self, op: Op<'_>) {
+    fn apply<A: HistoryFamily>(&mut self, op: Op<'_>) {
         let now = self.now;
         match op {
             Op::Datagram { from, bytes } => self.deliver(A::address(from), bytes),
@@ -221,7 +221,7 @@ impl History {
         }
     }
 
-    fn deliver<A: Sided>(&mut self, from: A, datagram: &[u8]) {
+    fn deliver<A: HistoryFamily>(&mut self, from: A, datagram: &[u8]) {
         if self.budget == 0 {
             return;
         }
@@ -232,7 +232,7 @@ impl History {
     }
 
     /// Picks an in-flight query, counting from the newest, and returns its destination and transaction id.
-    fn pick<A: Sided>(&mut self, query: u8) -> Option<(A, Vec<u8>)> {
+    fn pick<A: HistoryFamily>(&mut self, query: u8) -> Option<(A, Vec<u8>)> {
         let pending = &self.side::<A>().in_flight;
         let index = usize::from(query) % pending.len().max(1);
         let pending = pending.iter().rev().nth(index)?;
@@ -240,7 +240,7 @@ impl History {
     }
 
     /// Returns the id of the node at an address, if known.
-    fn id_at<A: Sided>(&mut self, address: A) -> Id {
+    fn id_at<A: HistoryFamily>(&mut self, address: A) -> Id {
         let is_secure = self.is_secure;
         let inhabitant = address.inhabitant().map(|byte| A::id(byte, is_secure));
         let named = &self.side::<A>().named;
@@ -249,7 +249,7 @@ impl History {
     }
 
     /// Delivers a response with fuzzer-chosen contents.
-    fn respond<A: Sided>(&mut self, query: u8, id: u8, extras: u8, named: &[u8]) {
+    fn respond<A: HistoryFamily>(&mut self, query: u8, id: u8, extras: u8, named: &[u8]) {
         let Some((to, transaction)) = self.pick::<A>(query) else {
             return;
         };
@@ -314,7 +314,7 @@ impl History {
     }
 
     /// Delivers honest responses to all in-flight queries, except from the nodes selected by `silent`.
-    fn respond_to_all<A: Sided>(&mut self, silent: u8) {
+    fn respond_to_all<A: HistoryFamily>(&mut self, silent: u8) {
         let pending = std::mem::take(&mut self.side::<A>().in_flight);
         self.advance_to(self.now + ROUND_TRIP);
         let mut left = Vec::new();
@@ -342,7 +342,7 @@ impl History {
     }
 
     /// Returns an honest node's response, or `None` if no honest node has that address.
-    fn honest_response<A: Sided>(&mut self, pending: &PendingQuery<A>) -> Option<Vec<u8>> {
+    fn honest_response<A: HistoryFamily>(&mut self, pending: &PendingQuery<A>) -> Option<Vec<u8>> {
         let number = pending.to.inhabitant()?;
         let Ok(Message {
             body: Body::Query(query),
@@ -406,7 +406,7 @@ impl History {
     }
 
     /// Delivers an incoming query.
-    fn send_query<A: Sided>(&mut self, from: A, id: Id, kind: u8, target: u8, flags: u8) {
+    fn send_query<A: HistoryFamily>(&mut self, from: A, id: Id, kind: u8, target: u8, flags: u8) {
         let has = |bit: u8| flags & 1 << bit != 0;
         let item = world::item(target);
         let target = world::target(target);

@@ -190,10 +190,10 @@ impl<A: Family> Side<A> {
             Ok(message) => match &message.body {
                 Body::Query(query) => Cause::Query(from, message, query),
                 Body::Reply(_) | Body::Error(_) => {
-                    let is_it = |pending: &PendingQuery<A>| {
+                    let is_match = |pending: &PendingQuery<A>| {
                         pending.to == from && pending.transaction == message.transaction
                     };
-                    let index = self.in_flight.iter().rposition(is_it);
+                    let index = self.in_flight.iter().rposition(is_match);
                     if let Some(index) = index {
                         self.in_flight.remove(index);
                         self.proven.insert(from, now);

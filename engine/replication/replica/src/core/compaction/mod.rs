@@ -27,10 +27,10 @@ impl<S: StateMachine> Replica<S> {
     pub(super) fn compact_log(&mut self, snapshot: &SnapshotFile) -> Index {
         let index = snapshot.meta.index;
         // The log in memory should not be much larger than the in-memory state.
-        let worth = snapshot.bytes.max(RETAINED_BYTES);
+        let retained_limit = snapshot.bytes.max(RETAINED_BYTES);
         let by_bytes = self
             .raft
-            .log_within(index, self.settings.snapshot_bytes.min(worth));
+            .log_within(index, self.settings.snapshot_bytes.min(retained_limit));
         let unneeded = index
             .saturating_sub(self.settings.keep_entries)
             .max(by_bytes);
@@ -58,12 +58,13 @@ impl<S: StateMachine> Replica<S> {
     /// Returns the size of the snapshot for followers. While one is prepared, this is an estimate: the size of the state on
     /// disk, or of the previous one. If that is too low, the next attempt knows the size.
     fn transfer_bytes(&self, local: &SnapshotFile) -> u64 {
-        if !self.is_lending {
-            return self.lent_bytes;
+        if !self.is_preparing_transfer {
+            return self.transfer_snapshot_bytes;
         }
         let files = self.state.machine().files();
         let file_bytes = files.map_or(0, StateFiles::file_bytes);
-        self.lent_bytes.max(local.bytes.saturating_add(file_bytes))
+        self.transfer_snapshot_bytes
+            .max(local.bytes.saturating_add(file_bytes))
     }
 
     /// Returns the index after which a catch-up in progress needs the stored log, even if its follower is unresponsive.
@@ -73,7 +74,7 @@ impl<S: StateMachine> Replica<S> {
             return None;
         }
         let base = self.raft.first_retained() - 1;
-        if self.is_lending {
+        if self.is_preparing_transfer {
             return Some(base);
         }
         let evicted = base..self.raft.first_index() - 1;

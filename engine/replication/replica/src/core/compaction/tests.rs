@@ -152,7 +152,7 @@ fn no_entries_are_retained_for_a_follower_that_was_not_catching_up() {
 fn the_log_is_retained_up_to_the_limit_while_a_snapshot_is_prepared() {
     let mut leader = Leader::new();
     leader.wait();
-    leader.replica.is_lending = true;
+    leader.replica.is_preparing_transfer = true;
     assert!(leader.retains_log_after(RETAINED_COMMANDS / 2));
     assert!(!leader.retains_log_after(RETAINED_COMMANDS));
 }
@@ -165,14 +165,14 @@ fn a_slow_preparation_keeps_a_limited_log_and_its_retry_succeeds() {
     let prepare = |leader: &mut Leader| {
         let mut file = leader.replica.snapshot.clone().unwrap();
         file.bytes = 2 * RETAINED_COMMANDS * COMMAND_BYTES as u64;
-        leader.replica.is_lending = true;
+        leader.replica.is_preparing_transfer = true;
         leader.retains_log_after(2 * RETAINED_COMMANDS);
         leader.replica.handle_whole_snapshot(leader.now, file);
     };
 
     prepare(&mut leader);
     assert!(leader.replica.raft.evicted_bytes() <= settings().hold_bytes);
-    assert!(leader.replica.lent.is_none());
+    assert!(leader.replica.transfer_snapshot.is_none());
     let mut outputs = std::iter::from_fn(|| leader.replica.poll_output());
     assert!(outputs.any(|output| matches!(output, Output::DropWholeSnapshot)));
 
@@ -180,7 +180,7 @@ fn a_slow_preparation_keeps_a_limited_log_and_its_retry_succeeds() {
     leader.retains_log_after(SNAPSHOT_ENTRIES);
     prepare(&mut leader);
     let index = leader.replica.sendable().unwrap().meta.index;
-    assert!(leader.replica.lent.is_some());
+    assert!(leader.replica.transfer_snapshot.is_some());
     assert!(leader.replica.raft.first_retained() <= index + 1);
 }
 
@@ -203,5 +203,5 @@ fn a_stalled_transfer_keeps_its_snapshot_and_log_up_to_the_limit() {
     leader.retains_log_after(RETAINED_COMMANDS);
     assert!(leader.replica.raft.first_retained() > index + 1);
     assert!(leader.oldest_snapshot > index);
-    assert!(leader.replica.lent.is_none());
+    assert!(leader.replica.transfer_snapshot.is_none());
 }

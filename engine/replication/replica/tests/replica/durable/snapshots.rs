@@ -1,4 +1,4 @@
-//! Snapshot files: damaged, interrupted, and on their way from another node.
+//! Snapshot files: corruption, interrupted writes, and transfer between nodes.
 
 use crate::durable::{
     Journal, Opened, compact, directory,
@@ -85,7 +85,7 @@ fn what_interrupted_writes_left_is_removed() {
     assert!(!left.contains(&received), "what is there is newer");
 }
 
-/// A snapshot of more than two strides of pieces.
+/// A snapshot of more than two strides of chunks.
 fn large() -> (CrashDisk, SnapshotFile, State<Journal>) {
     let mut disk = CrashDisk::default();
     let (mut a, _) = open(&mut disk).unwrap();
@@ -99,7 +99,7 @@ fn large() -> (CrashDisk, SnapshotFile, State<Journal>) {
     (disk, file.clone(), state)
 }
 
-/// Reads a snapshot in pieces, as a leader does.
+/// Reads a snapshot in chunks, as a leader does.
 fn read_chunks(
     a: &mut Store<Journal>,
     disk: &mut CrashDisk,
@@ -124,7 +124,7 @@ fn read_chunks(
     chunks
 }
 
-/// Hands over a piece; how much is there then, and the state when it is complete.
+/// Delivers a chunk. Returns the number of bytes received, and the state once it is complete.
 fn receive(
     b: &mut Store<Journal>,
     disk: &mut CrashDisk,
@@ -154,7 +154,7 @@ fn a_snapshot_travels_in_chunks() {
     let chunks = read_chunks(&mut a, &mut disk_a, &file);
     assert!(chunks.len() > 5);
     let (mut b, _): Opened = open(&mut disk_b).unwrap();
-    // What comes early is kept, what comes twice is not taken twice, and the answer says what is wanted.
+    // Early chunks are buffered, duplicates are ignored, and the response has the next expected offset.
     let end = |chunk: &(u64, Bytes)| chunk.0 + chunk.1.len() as u64;
     for _ in 0..2 {
         assert_eq!(receive(&mut b, &mut disk_b, &file, chunks[2].clone()).0, 0);
@@ -205,7 +205,7 @@ fn a_snapshot_corrupt_on_its_way_is_received_again() {
     assert_eq!(last.digest(), state.digest());
 }
 
-/// Puts a file of the disk machine into a snapshot, as a leader does that sends it, and cuts it into pieces.
+/// Puts a file of the disk machine into a snapshot, as a leader does that sends it, and cuts it into chunks.
 fn with_machine(
     own: &[u8],
     file: &SnapshotFile,
@@ -230,7 +230,7 @@ fn with_machine(
     (file, chunks.collect())
 }
 
-/// The receiver dies after every piece in turn; what it then has is synced, or is not taken for more than it is.
+/// The receiver dies after every chunk in turn; what it then has is synced, or is not taken for more than it is.
 #[test]
 fn a_snapshot_goes_on_where_a_dead_receiver_left_off() {
     let (mut disk_a, file, state) = large();
