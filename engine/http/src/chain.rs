@@ -96,7 +96,20 @@ pub struct Fetched {
     pub outcome: Result<Response, FetchError>,
 }
 
-pub(crate) async fn follow(
+impl Client {
+    /// Sends a request and follows its redirects; see [`Fetched`]. Every hop, including the first, is
+    /// checked by `gate`. `choose` is not called for redirects, whose bodies are not read.
+    pub fn fetch<'a>(
+        &'a self,
+        request: &'a Request,
+        gate: &'a dyn Gate,
+        choose: &'a (dyn Fn(&Head) -> BodyPolicy + Sync),
+    ) -> BoxFuture<'a, Fetched> {
+        Box::pin(async move { follow(self, request, gate, choose).await })
+    }
+}
+
+async fn follow(
     client: &Client,
     request: &Request,
     gate: &dyn Gate,
@@ -187,7 +200,7 @@ impl Chain<'_> {
             {
                 return Ok(response);
             }
-            self.turn_to(target, response.head.status);
+            self.redirect_to(target, response.head.status);
         }
     }
 
@@ -214,7 +227,7 @@ impl Chain<'_> {
     }
 
     /// Updates the request to follow a redirect (RFC 9110, section 15.4).
-    fn turn_to(&mut self, target: Url, status: StatusCode) {
+    fn redirect_to(&mut self, target: Url, status: StatusCode) {
         let becomes_get = match status.as_u16() {
             303 => self.method != Method::HEAD,
             // This is the traditional behavior of user agents, and the RFC allows it.

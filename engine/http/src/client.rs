@@ -2,8 +2,7 @@
 
 use crate::{
     BodyPolicy, ClientConfig, ConfigError, FetchError, Head, Origin, Request, Response, Stage,
-    chain,
-    exchange::{Call, Choose, Exchanger, Missed, OriginSlot},
+    exchange::{Call, Choose, ExchangeError, Exchanger, OriginSlot},
     origin::Origins,
     pool::Pool,
     tls::{self, Roots},
@@ -166,8 +165,8 @@ impl Client {
         let Inner { origins, exchanger } = &*self.inner;
         let host = &exchanger.host;
         let config = &exchanger.config;
-        let came = host.now();
-        let politeness = origins.get(&origin, came)?;
+        let queued_at = host.now();
+        let politeness = origins.get(&origin, queued_at)?;
         let mut was_stale = false;
         loop {
             let turn = politeness
@@ -188,37 +187,26 @@ impl Client {
                 politeness: &politeness,
                 turn,
             };
-            let began = host.now();
+            let started_at = host.now();
             let exchange = exchanger.exchange(call, &mut slot, reservation, choose);
             let result = host.timeout(*left, Box::pin(exchange)).await;
-            *left = left.saturating_sub(host.now().since(began));
+            *left = left.saturating_sub(host.now().since(started_at));
             return match result {
                 Ok(Ok(mut response)) => {
-                    response.timings.queue = began.since(came);
+                    response.timings.queue = started_at.since(queued_at);
                     Ok(response)
                 }
-                Ok(Err(Missed::Stale(_))) if !was_stale => {
+                Ok(Err(ExchangeError::Stale(_))) if !was_stale => {
                     was_stale = true;
                     continue;
                 }
-                Ok(Err(Missed::Stale(error) | Missed::Failed(error))) => Err(error),
+                Ok(Err(ExchangeError::Stale(error) | ExchangeError::Failed(error))) => Err(error),
                 Err(_) => Err(FetchError::Timeout {
                     stage: Stage::Total,
                     after: config.timeouts.total,
                 }),
             };
         }
-    }
-
-    /// Sends a request and follows its redirects; see [`Fetched`](crate::Fetched). Every hop, including the first, is
-    /// checked by `gate`. `choose` is not called for redirects, whose bodies are not read.
-    pub fn fetch<'a>(
-        &'a self,
-        request: &'a Request,
-        gate: &'a dyn crate::Gate,
-        choose: &'a (dyn Fn(&Head) -> BodyPolicy + Sync),
-    ) -> BoxFuture<'a, crate::Fetched> {
-        Box::pin(async move { chain::follow(self, request, gate, choose).await })
     }
 }
 

@@ -22,7 +22,7 @@ pub(crate) struct RaftLog {
     /// The index of the last durable entry.
     pub stable: Index,
     /// The index of the last entry submitted to storage.
-    pub handed: Index,
+    pub submitted: Index,
     pub commit: Index,
     /// The index of the last entry passed to the host to be applied.
     pub applying: Index,
@@ -56,7 +56,7 @@ impl RaftLog {
             snapshot,
             to_send: None,
             stable: last,
-            handed: last,
+            submitted: last,
             commit: commit.max(applied),
             applying: applied,
             applied,
@@ -159,12 +159,16 @@ impl RaftLog {
         );
         let keep = (first.index - self.first_index()) as usize;
         assert!(keep <= self.entries.len(), "the log must not have a gap");
+        assert!(
+            self.term_at(first.index - 1) <= Some(first.term),
+            "terms must not decrease along the log"
+        );
         self.bytes -= bytes_of(self.entries.range(keep..));
         self.bytes += bytes_of(&entries);
         self.entries.truncate(keep);
         // The disk still has the old entries at these indexes, so the new ones are neither durable nor submitted.
         self.stable = self.stable.min(first.index - 1);
-        self.handed = self.handed.min(first.index - 1);
+        self.submitted = self.submitted.min(first.index - 1);
         self.entries.extend(entries);
     }
 
@@ -199,12 +203,16 @@ impl RaftLog {
     }
 
     pub fn restore(&mut self, meta: SnapshotMeta) {
+        assert!(
+            meta.index > self.commit,
+            "a snapshot must advance the commit index"
+        );
         self.base = (meta.index, meta.term);
         self.evicted = Evicted::after(self.base);
         self.entries.clear();
         self.bytes = 0;
         self.stable = meta.index;
-        self.handed = meta.index;
+        self.submitted = meta.index;
         self.commit = meta.index;
         self.applying = meta.index;
         self.applied = meta.index;

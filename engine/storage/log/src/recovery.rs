@@ -8,7 +8,7 @@ use crate::{
     log::{Active, Health},
     manifest::{Cut, Manifest, ManifestState},
     reader::{Cursor, Evidence, SegmentReader, Step},
-    truncate::{finish_cut, list_segments, remove_left_over, remove_segments, restart},
+    truncate::{finish_cut, list_segments, remove_if_exists, remove_segments, restart},
 };
 use holdfast_host::{Disk, OpenMode};
 use holdfast_planted::planted;
@@ -98,7 +98,7 @@ fn prepare(
     state: Option<ManifestState>,
     first_if_new: u64,
 ) -> Result<ManifestState, LogError> {
-    remove_left_over(disk, layout, TEMPORARY)?;
+    remove_if_exists(disk, layout, TEMPORARY)?;
     // Sync the directory first, because recovery must not rely on entries that exist only in the page cache.
     layout.sync_names(disk)?;
     let Some(mut state) = state else {
@@ -167,6 +167,17 @@ fn recover(
     let hole = scan.read_all(disk, &firsts, visitor)?;
     // Classify before repairing, so that the segments of a corrupt log are left as they were found.
     let torn = scan.classify_hole(disk, &firsts, hole)?;
+    // Planted bugs are left for the simulator's checkers to find.
+    if !holdfast_planted::ENABLED || scan.layout.options.mutant.is_none() {
+        let durable_next = scan
+            .state
+            .durable_next
+            .max(scan.known_durable.saturating_add(1));
+        assert!(
+            scan.cursor.position >= durable_next,
+            "recovery must not drop durable records"
+        );
+    }
     let keep_torn = torn.is_some() && planted!(scan.layout.options.mutant, KeepTornTail);
     let end = if keep_torn {
         scan.keep_torn_tail(disk)?

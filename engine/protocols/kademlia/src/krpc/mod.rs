@@ -16,7 +16,7 @@
 
 mod compact;
 mod error;
-mod query;
+pub(crate) mod query;
 mod reply;
 
 pub use compact::{Contact, ContactV4, ContactV6, Contacts, Endpoint, Ids, Peers, PeersIter};
@@ -128,7 +128,7 @@ impl<'a> Message<'a> {
             transaction, kind, ..
         } = envelope;
         let reject = |problem| match kind {
-            b"q" => Malformed::answerable(problem, transaction),
+            b"q" => Malformed::with_transaction(problem, transaction),
             _ => Malformed::silent(problem),
         };
         let body = match kind {

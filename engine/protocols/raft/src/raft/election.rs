@@ -9,6 +9,16 @@ use holdfast_planted::planted;
 
 impl Raft {
     pub(super) fn start_campaign(&mut self, now: Nanos, kind: Campaign) {
+        // `campaign_soon` overrides the promise, and marks that with a timeout of zero.
+        debug_assert!(
+            kind != Campaign::Timeout
+                || now >= self.promised_until
+                || self.randomized_timeout == 0
+                || self.configuration.is_alone(self.config.id),
+            "a node does not campaign while a lease may depend on it: {now} < {}",
+            self.promised_until
+        );
+
         // A won pre-vote is exempt: it passed this check when it began.
         if kind != Campaign::Election && self.has_change_to_apply() {
             return self.reset_election_clock(now);
@@ -140,7 +150,7 @@ impl Raft {
             };
             // This node's term, so that a pre-candidate that is behind learns of it.
             let term = self.term;
-            self.promise_at(message.from, term, body);
+            self.send_when_durable_in_term(message.from, term, body);
         }
     }
 

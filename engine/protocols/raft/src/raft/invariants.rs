@@ -32,6 +32,12 @@ impl Raft {
             indexes.is_sorted(),
             "compacted <= snapshot <= applied <= applying <= commit, durable <= last: {indexes:?}"
         );
+
+        let writes = [log.stable, log.submitted, log.last_index()];
+        assert!(
+            writes.is_sorted(),
+            "durable <= submitted <= last: {writes:?}"
+        );
     }
 
     fn assert_vote(&self) {
@@ -54,7 +60,7 @@ impl Raft {
 
     fn assert_leader(&self) {
         let commit = self.log.commit;
-        if commit > self.seen.commit {
+        if commit > self.reported.commit {
             assert_eq!(
                 self.log.term_at(commit),
                 Some(self.term),
@@ -69,6 +75,12 @@ impl Raft {
                 "no replica matches more than the leader's log: node {} matches {} of {last}",
                 progress.id,
                 progress.matched
+            );
+            assert!(
+                progress.id != self.config.id || progress.matched <= self.log.stable,
+                "a leader's own entries count only once they are durable: {} > {}",
+                progress.matched,
+                self.log.stable
             );
         }
     }
