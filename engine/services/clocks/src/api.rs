@@ -1,17 +1,21 @@
 //! Client operations: keys with siblings, and event logs.
 
+pub use crate::scopes::{READS, WRITES};
+
 use crate::{
-    Clocks, ClocksError, Command, Event, Outcome, SERVICE_NAME, Stored,
+    Clocks, Command, Event, Outcome, SERVICE_NAME, Stored,
     conditional::Conditional,
     counters::CounterDeletes,
     events::{self, LogPosition},
     extended::Extended,
     journal::JournalWrites,
-    keys, riak, service,
+    keys::{self, context},
+    problem::to_problem,
+    riak, service,
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
-    Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope, TypedResponse,
+    Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, TypedResponse,
     backend::{COMMAND, READ},
     launch::Manifest,
     operations,
@@ -69,11 +73,6 @@ const DEFINITION: Service = Service {
     begin: Some(keys::Keys::begin),
     page: Some(include_str!("console.js")),
 };
-
-/// The scope required for reads.
-pub const READS: Scope = Scope::new("clocks:read");
-/// The scope required for writes.
-pub const WRITES: Scope = Scope::new("clocks:write");
 
 /// The last event of a page.
 #[derive(Serialize, Deserialize)]
@@ -337,15 +336,6 @@ async fn put(
     };
     let context = context(&request.key, request.context.as_deref())?;
     write(request_context, request.key, context, Some(value), quorum).await
-}
-
-/// Decodes the causal context that a client sends back.
-pub(crate) fn context(key: &str, token: Option<&str>) -> Result<Clock<u64>, Problem> {
-    let Some(token) = token else {
-        return Ok(Clock::default());
-    };
-    let context = token::decode(key.as_bytes(), token);
-    context.map_err(|error| Problem::bad_request(error.to_string()).with("field", "context"))
 }
 
 async fn write(
@@ -661,15 +651,4 @@ async fn event(context: &RequestContext<'_>, log: &str, name: &str) -> Result<Ev
         .read_tables(Consistency::Linearizable, read)
         .await?;
     found.ok_or_else(|| Problem::new(P::NotFound, format!("event {name} not found in the log")))
-}
-
-/// Converts the service's error into a problem document.
-pub(crate) fn to_problem(rejection: ClocksError) -> Problem {
-    let kind = match &rejection {
-        ClocksError::Invalid { .. } => P::BadRequest,
-        ClocksError::Exists => P::PreconditionFailed,
-        ClocksError::TooManyValues => P::QuotaReached,
-        ClocksError::OtherEvent { .. } => P::WrongStatus,
-    };
-    Problem::new(kind, rejection.to_string())
 }

@@ -2,17 +2,18 @@
 
 use crate::{
     Stored, Values,
-    api::to_problem,
+    command::check_name,
     fold::{Fold, FoldCache, KeyState},
     journal::JournalWrites,
     merge::Write,
-    service::{check_limits, check_name, check_value},
+    problem::to_problem,
+    service::{check_limits, check_value},
 };
 use holdfast_api::{
     Backend, Begin, Consistency, Parts, Problem,
     launch::{Launcher, StartContext, Step},
 };
-use holdfast_causality::Clock;
+use holdfast_causality::{Clock, token};
 use holdfast_journal::{Journal, Quorum};
 use holdfast_tables::{CallError, Reader};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -173,4 +174,13 @@ impl Keys {
         self.journal.acknowledge(ticket, quorum).await?;
         Ok((ticket.actor, ticket.sequence))
     }
+}
+
+/// Decodes the causal context that a client sends back.
+pub(crate) fn context(key: &str, token: Option<&str>) -> Result<Clock<u64>, Problem> {
+    let Some(token) = token else {
+        return Ok(Clock::default());
+    };
+    let context = token::decode(key.as_bytes(), token);
+    context.map_err(|error| Problem::bad_request(error.to_string()).with("field", "context"))
 }

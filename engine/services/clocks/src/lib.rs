@@ -10,7 +10,9 @@ mod compat;
 pub mod fold;
 mod journal;
 mod keys;
+mod problem;
 pub mod riak;
+mod scopes;
 
 pub use command::{ClocksError, Command, Event, Outcome, Stored, Values};
 pub use compat::*;

@@ -5,13 +5,12 @@
 
 use crate::{
     LifecycleMutant, Rooms,
-    api::{READS, WRITES},
     extended::{Extended, ExtendedCommand},
     lifecycle,
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
 use holdfast_api::{
-    Consistency, Problem, ProblemKind,
+    Consistency, Problem, ProblemKind, Scope,
     auth::{Actor, Identity},
 };
 use holdfast_host::Execution;
@@ -22,6 +21,10 @@ use rand_chacha::rand_core::RngCore;
 use ring::hmac;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
+
+pub(crate) const READS: Scope = Scope::new("documents:read");
+
+pub(crate) const WRITES: Scope = Scope::new("documents:write");
 
 const PREFIX: &str = "hfd_";
 /// The time for which a node waits to learn of the latest revocations before it issues a token.

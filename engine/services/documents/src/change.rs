@@ -1,4 +1,6 @@
-use holdfast_crdt::{Any, Edit, EditError, MAX_DEPTH, Marks, Shape, TypeRef, Wins, is_node};
+use holdfast_crdt::{
+    Any, Edit, EditError, InvalidNode, MAX_DEPTH, Marks, Shape, TypeRef, Wins, is_node,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -182,6 +184,35 @@ fn depth(value: &Any) -> usize {
     deepest.map_or(0, |deepest| deepest + 1)
 }
 
+/// The reason why a change cannot be applied.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ChangeError {
+    #[error(
+        "a value is nested more than {MAX_DEPTH} levels deep: flatten it, or store it as a string"
+    )]
+    TooDeep,
+    #[error(
+        "`{name}` is reserved for counters, flags, registers, sets and trees: change them with `count`, `turn`, \
+         `assign`, `add`, `remove`, `place` and `prune`"
+    )]
+    Reserved { name: String },
+    #[error("node `{name}` not found")]
+    NodeNotFound { name: String },
+    #[error("wrong type for `{name}`: expected {expected}, found {article} {found}")]
+    WrongType {
+        name: String,
+        expected: String,
+        article: &'static str,
+        found: String,
+    },
+    #[error("out of range: `{name}` has length {length}")]
+    OutOfRange { name: String, length: u32 },
+    #[error(transparent)]
+    Node(#[from] InvalidNode),
+    #[error(transparent)]
+    Edit(EditError),
+}
+
 impl Change {
     /// Returns whether the change only removes content.
     pub(crate) fn only_removes(&self) -> bool {
@@ -204,16 +235,13 @@ impl Change {
         }
     }
 
-    /// Applies the change, or returns the reason it cannot be applied.
-    pub(crate) fn make(&self, edit: &mut Edit<'_>) -> Result<(), String> {
+    pub(crate) fn apply(&self, edit: &mut Edit<'_>) -> Result<(), ChangeError> {
         if self
             .values()
             .iter()
             .any(|value| depth(&value.into()) > MAX_DEPTH)
         {
-            return Err(format!(
-                "a value is nested more than {MAX_DEPTH} levels deep: flatten it, or store it as a string"
-            ));
+            return Err(ChangeError::TooDeep);
         }
 
         let (name, result) = match self {
@@ -223,7 +251,7 @@ impl Change {
                 text,
                 marks,
             } => {
-                let (target, end) = seek(edit, to, Some(Shape::Text))?;
+                let (target, end) = resolve_target(edit, to, Some(Shape::Text))?;
                 let at = at.unwrap_or(end);
                 let result = match marks {
                     None => edit.write(&target, at, text),
@@ -232,31 +260,28 @@ impl Change {
                 (to, result)
             }
             Change::Insert { to, at, values } if values.iter().any(is_node) => {
-                let (target, end) = seek(edit, to, None)?;
+                let (target, end) = resolve_target(edit, to, None)?;
                 for (value, offset) in values.iter().zip(0..) {
                     let at = at.unwrap_or(end).saturating_add(offset);
-                    edit.push_node(&target, at, value)
-                        .map_err(|error| error.to_string())?;
+                    edit.push_node(&target, at, value)?;
                 }
                 return Ok(());
             }
             Change::Insert { to, at, values } => {
-                let (target, end) = seek(edit, to, Some(Shape::Array))?;
+                let (target, end) = resolve_target(edit, to, Some(Shape::Array))?;
                 let values: Vec<Any> = values.iter().map(Any::from).collect();
                 (to, edit.push(&target, at.unwrap_or(end), &values))
             }
             Change::Delete { from, at, length } => {
-                let (target, _) = seek(edit, from, None)?;
+                let (target, _) = resolve_target(edit, from, None)?;
                 (from, edit.delete(&target, *at, *length))
             }
             Change::Set { of, key, value } => {
-                let (target, _) = seek(edit, of, Some(Shape::Map))?;
-                return edit
-                    .set_node(&target, key, value)
-                    .map_err(|error| error.to_string());
+                let (target, _) = resolve_target(edit, of, Some(Shape::Map))?;
+                return Ok(edit.set_node(&target, key, value)?);
             }
             Change::Unset { of, key } => {
-                let (target, _) = seek(edit, of, Some(Shape::Map))?;
+                let (target, _) = resolve_target(edit, of, Some(Shape::Map))?;
                 (of, edit.unset(&target, key))
             }
             Change::Count { counter, by } => (counter, edit.count(counter, *by)),
@@ -293,25 +318,33 @@ impl Change {
             Change::Prune { r#in, id } => (r#in, edit.prune(r#in, id)),
         };
         result.map_err(|error| match error {
-            EditError::TooFar { length } => format!("out of range: `{name}` has length {length}"),
-            error => error.to_string(),
+            EditError::TooFar { length } => ChangeError::OutOfRange {
+                name: name.clone(),
+                length,
+            },
+            error => ChangeError::Edit(error),
         })
     }
 }
 
 /// Returns the location and length of the named text, array or map. Fails if it has a different type.
-fn seek(edit: &Edit<'_>, name: &str, shape: Option<Shape<'_>>) -> Result<(TypeRef, u32), String> {
+fn resolve_target(
+    edit: &Edit<'_>,
+    name: &str,
+    shape: Option<Shape<'_>>,
+) -> Result<(TypeRef, u32), ChangeError> {
     if edit.document().shared(name).is_some() {
-        return Err(format!(
-            "`{name}` is reserved for counters, flags, registers, sets and trees: change them with `count`, `turn`, \
-             `assign`, `add`, `remove`, `place` and `prune`"
-        ));
+        return Err(ChangeError::Reserved {
+            name: name.to_owned(),
+        });
     }
     let nested = TypeRef::parse_id(name).filter(|_| edit.document().shape_of(name).is_none());
     let target = nested.unwrap_or_else(|| TypeRef::from(name));
     let known = edit.document().shape_at(&target);
     if known.is_none() && matches!(target, TypeRef::Unit(_)) {
-        return Err(format!("node `{name}` not found"));
+        return Err(ChangeError::NodeNotFound {
+            name: name.to_owned(),
+        });
     }
     // Any nested type can have attributes, and so can a root that holds XML.
     let has_attributes = matches!(target, TypeRef::Unit(_)) || known == Some(Shape::XmlFragment);
@@ -322,9 +355,12 @@ fn seek(edit: &Edit<'_>, name: &str, shape: Option<Shape<'_>>) -> Result<(TypeRe
         && !is_attribute
     {
         let article = if known == Shape::Array { "an" } else { "a" };
-        return Err(format!(
-            "wrong type for `{name}`: expected {shape}, found {article} {known}"
-        ));
+        return Err(ChangeError::WrongType {
+            name: name.to_owned(),
+            expected: shape.to_string(),
+            article,
+            found: known.to_string(),
+        });
     }
     let length = edit.document().length(&target);
     Ok((target, length))

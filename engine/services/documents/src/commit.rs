@@ -5,12 +5,12 @@
 
 use crate::{
     Command, Documents, DocumentsError, Rooms,
-    api::to_problem,
+    apply::{Changes, MAX_CLOCK, apply, new_author},
     cache::View,
-    edit::{Changes, MAX_CLOCK, apply, new_author},
     extended::{Extended, ExtendedCommand},
     lifecycle::{Lifecycle, LifecycleCommand},
     load::refresh,
+    problem::to_problem,
     replica::Replica,
 };
 use holdfast_api::{Problem, ProblemKind};

@@ -204,7 +204,7 @@ mod tests {
         let mut document = Document::default();
         let mut edit = document.edit(1);
         for change in serde_json::from_value::<Vec<Change>>(changes).unwrap() {
-            change.make(&mut edit).unwrap();
+            change.apply(&mut edit).unwrap();
         }
         edit.finish();
 

@@ -3,32 +3,18 @@
 use crate::{
     DocumentsError, Rooms, SERVICE_NAME,
     access::user_of,
-    api::to_problem,
+    apply::{Changes, MAX_CLOCK, apply, new_author},
     cache::View,
-    command::{MAX_DOCUMENT_BYTES, MAX_UPDATE_BYTES, check_name},
+    command::check_name,
     commit::submit,
     generation::{self, is_earlier_state},
     load::{DECODED, current, stored_size},
+    problem::to_problem,
     room::Event,
 };
 use holdfast_api::{Consistency, Problem, RequestContext, budget::admit_write};
-use holdfast_crdt::{Document, Edit, Extent};
-use holdfast_host::Host;
+use holdfast_crdt::Extent;
 use holdfast_journal::Quorum;
-use rand_chacha::rand_core::RngCore;
-
-/// An author id is replaced beyond this clock value, so that no change overflows the clock's 32 bits.
-pub(crate) const MAX_CLOCK: u32 = u32::MAX / 2;
-
-/// A request's changes.
-pub(crate) struct Changes {
-    pub make: Box<MakeChanges>,
-    /// Whether they only remove content. They are then accepted at any limit, although a removal from a set or a tree is
-    /// recorded in a small entry.
-    pub only_remove: bool,
-}
-
-type MakeChanges = dyn Fn(&mut Edit<'_>) -> Result<(), Problem> + Send + Sync;
 
 /// Whether an import may bring back the content of a deleted document.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -36,11 +22,6 @@ pub(crate) enum Undelete {
     /// Only if the document does not exist, and the update is an earlier state of it.
     EarlierState,
     Always,
-}
-
-/// Generates a new random author id.
-pub(crate) fn new_author(host: &Host) -> u64 {
-    host.rng("document").next_u64() >> 11
 }
 
 /// Edits a document. Returns whether an earlier request with the same `Idempotency-Key` already did.
@@ -64,33 +45,6 @@ pub(crate) async fn edit(
             .map(|()| false);
     }
     edit_through_log(ctx, name, changes).await
-}
-
-/// Applies the changes. Returns their update, if they have an effect.
-pub(crate) fn apply(
-    document: &mut Document,
-    author: u64,
-    changes: &Changes,
-) -> Result<Option<Vec<u8>>, Problem> {
-    let size = document.size();
-    let mut edit = document.edit(author);
-    (changes.make)(&mut edit)?;
-    let Some(update) = edit.finish() else {
-        return Ok(None);
-    };
-
-    let has_grown = !changes.only_remove && document.size() > size;
-    if has_grown && document.encodes_to_more_than(MAX_DOCUMENT_BYTES) {
-        return Err(to_problem(DocumentsError::TooLarge));
-    }
-    if update.len() > MAX_UPDATE_BYTES {
-        let detail = format!(
-            "the edit takes {} bytes, but the limit is {MAX_UPDATE_BYTES}",
-            update.len()
-        );
-        return Err(Problem::new(holdfast_api::ProblemKind::TooLarge, detail));
-    }
-    Ok(Some(update))
 }
 
 async fn edit_through_log(

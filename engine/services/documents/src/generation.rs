@@ -5,8 +5,8 @@
 
 use crate::{
     LifecycleMutant, Rooms,
-    lifecycle::{Lifecycle, LifecycleCommand, has_generations},
-    store::Tombstone,
+    lifecycle::{Lifecycle, LifecycleCommand},
+    store::{Tombstone, has_generations},
 };
 use holdfast_api::Consistency;
 use holdfast_crdt::{Document, Extent, StateVector};

@@ -6,6 +6,7 @@
 
 mod access;
 pub mod api;
+mod apply;
 mod awareness;
 mod cache;
 mod change;
@@ -21,6 +22,7 @@ mod launch;
 mod load;
 mod member;
 mod mutant;
+mod problem;
 mod protocol;
 mod replica;
 mod room;

@@ -2,8 +2,8 @@
 
 use crate::{
     DocumentsError, Rooms,
-    api::to_problem,
     cache::{Cached, Lease, View},
+    problem::to_problem,
     replica::Replica,
     store::{self, Encoded},
     versions,

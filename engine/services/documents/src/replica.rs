@@ -2,10 +2,10 @@
 
 use crate::{
     DocumentsError, Rooms, SERVICE_NAME,
-    api::to_problem,
     command::{MAX_DOCUMENT_BYTES, MAX_UPDATE_BYTES},
     generation::is_deleted_copy,
     merge::Write,
+    problem::to_problem,
     store::{self, Encoded, Tombstone},
 };
 use holdfast_api::{

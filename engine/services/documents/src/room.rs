@@ -13,7 +13,6 @@ use crate::{
         STEP_2, SYNC, SYNC_STATUS, message,
     },
     replica::{Rejection, Replica},
-    rooms::RETRY_DELAY,
     store,
     sync_reply::{SyncReplies, broadcast},
 };
@@ -27,6 +26,9 @@ use holdfast_host::{
 use holdfast_planted::planted;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::sync::{mpsc, oneshot};
+
+/// The delay before retrying a read of the tables.
+pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Yjs clients disconnect after 30 s without a message.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);

@@ -2,12 +2,12 @@
 
 use crate::{
     LifecycleMutant, Mutant, SERVICE_NAME,
+    apply::new_author,
     awareness::AwarenessGossip,
     cache::{Cache, MEMORY_FACTOR},
     commit::EditQueues,
-    edit::new_author,
     journal::JournalWrites,
-    room::{Event, Room},
+    room::{Event, RETRY_DELAY, Room},
     store::{self, DocumentChange},
 };
 use bytes::Bytes;
@@ -43,8 +43,6 @@ const MAX_UNAUTHENTICATED: usize = 256;
 const MEMORY_SHARE: u64 = 4;
 /// A document that needs at most this fraction of that share is always served. `limits.watches` bounds their number.
 const SMALL_SHARE: usize = 4096;
-/// The delay before retrying a read of the tables.
-pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// The documents being edited on this node.
 #[derive(Clone)]

@@ -6,9 +6,9 @@
 use crate::{
     Rooms,
     access::Access,
-    api::to_problem,
     command::{MAX_DOCUMENT_BYTES, MAX_NAME_BYTES, check_name},
     member::{Durability, Member, Outgoing, Queue},
+    problem::to_problem,
     protocol::{AUTH, AUTHENTICATED, CLOSE, Close, DENIED, Parts, STEP_1, SYNC, TOKEN, message},
     room::Event,
 };

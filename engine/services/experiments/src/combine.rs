@@ -1,6 +1,6 @@
 //! Combines concurrent small uploads into one transaction, which costs far more than a row does.
 
-use crate::handle::Table;
+use crate::table::Table;
 use holdfast_api::Problem;
 use holdfast_host::race::{First, first};
 use std::sync::{Mutex, MutexGuard};

@@ -1,6 +1,7 @@
 //! Converts a file of exposures or events into table rows. Nothing is stored until the whole file is validated.
 
 use crate::Table;
+use holdfast_api::Problem;
 use holdfast_experiment::{
     ALIAS_EVENT, Admission, Aliases, Design, Mutant,
     events::{self, Attributes, Each, Fault, Kind, Options, Row, Summary, format_time},
@@ -195,7 +196,7 @@ pub(crate) fn of_exposures(
     file: &[u8],
     options: &FileOptions,
     only: Option<&str>,
-    designs: &BTreeMap<String, Result<Design, String>>,
+    designs: &BTreeMap<String, Result<Design, Problem>>,
 ) -> Result<(Batches, Summary), Fault> {
     let mut flag = None;
     loop {
@@ -205,7 +206,7 @@ pub(crate) fn of_exposures(
         let mut summary = options.read(Kind::Exposures, file, &mut |row, attributes| {
             let id = only.map_or_else(|| experiment_of(row), Ok)?;
             let (id, design) = designs.get_key_value(id).expect("each has a design");
-            let design = design.as_ref().map_err(String::clone)?;
+            let design = design.as_ref().map_err(|problem| problem.detail.clone())?;
             let admission = admissions
                 .entry(id)
                 .or_insert_with(|| Admission::new(design, flag.as_deref()));

@@ -15,14 +15,16 @@ mod lifecycle;
 mod lookup;
 mod progress;
 mod rules;
+mod table;
 mod witness;
 
 pub use apply::{Experiments, FlagChange, FlagRule, FlagTables};
 pub use compat::*;
 pub use guard::Guard;
-pub use handle::{ExperimentsHandle, ExperimentsSection, Reading, Refresh, Store, Table};
+pub use handle::{ExperimentsHandle, ExperimentsSection, Reading, Refresh, Store};
 pub use launch::MANIFEST;
 pub use ramps::Ramps;
 pub use record::{Experiment, State};
+pub use table::Table;
 
 use holdfast_experiments_state::{apply, ramps, record};

@@ -1,6 +1,6 @@
 //! The configuration of the service.
 
-use crate::{BlobStore, Mutant, service::MAX_CALLERS};
+use crate::{BlobStore, Mutant};
 use holdfast_api::units;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,6 +10,9 @@ use std::{
     sync::Arc,
     time::Duration,
 };
+
+/// Maximum number of connections other than links, in total and per address.
+pub(crate) const MAX_CALLERS: (usize, usize) = (512, 32);
 
 /// Maximum number of peers that can be configured, or added at runtime.
 pub(crate) const MAX_PEERS: usize = 64;
@@ -96,8 +99,15 @@ impl Default for GnutellaSection {
     }
 }
 
+/// A peer address that is not `host:port`.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "invalid peer address `{0:.80}`: expected a host name or IPv4 address with a port, such as 192.0.2.7:6346"
+)]
+pub(crate) struct InvalidPeer(String);
+
 /// Splits `host:port`.
-pub(crate) fn split_peer(peer: &str) -> Result<(&str, u16), String> {
+pub(crate) fn split_peer(peer: &str) -> Result<(&str, u16), InvalidPeer> {
     let is_host = |host: &str| {
         (1..=253).contains(&host.len())
             && host
@@ -109,11 +119,7 @@ pub(crate) fn split_peer(peer: &str) -> Result<(&str, u16), String> {
         .and_then(|(host, port)| Some((host, port.parse().ok()?)));
     split
         .filter(|(host, port)| is_host(host) && *port != 0)
-        .ok_or_else(|| {
-            format!(
-                "invalid peer address `{peer:.80}`: expected a host name or IPv4 address with a port, such as 192.0.2.7:6346"
-            )
-        })
+        .ok_or_else(|| InvalidPeer(peer.to_owned()))
 }
 
 impl GnutellaSection {

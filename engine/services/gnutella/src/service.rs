@@ -2,6 +2,7 @@
 
 use crate::{
     BlobStore, Error, GnutellaSection, Mutant, Settings, StartError,
+    config::MAX_CALLERS,
     connection_limits::Slots,
     download::{self, Downloads},
     listener,
@@ -22,8 +23,6 @@ use std::{
 use tokio::sync::oneshot;
 
 pub(crate) const AGENT: &str = concat!("Holdfast/", env!("CARGO_PKG_VERSION"));
-/// Maximum number of connections other than links, in total and per address.
-pub(crate) const MAX_CALLERS: (usize, usize) = (512, 32);
 /// Maximum time that shutdown waits for downloads to save their state.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -118,6 +118,13 @@ pub(crate) fn failure(error: &FetchError) -> Judgement {
     }
 }
 
+pub(crate) fn is_html(head: &Head) -> bool {
+    matches!(
+        head.media_type().as_str(),
+        "text/html" | "application/xhtml+xml" | "text/markdown" | ""
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

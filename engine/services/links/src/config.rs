@@ -2,7 +2,7 @@
 
 use crate::{Choice, InvalidChoice, LinksSettings, report::PathMap};
 use holdfast_api::units;
-use holdfast_http::{Addresses, Origin, tls::Roots};
+use holdfast_http::{Addresses, Origin, RequestError, tls::Roots};
 use holdfast_web::robots::ProductToken;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use serde::Deserialize;
@@ -71,21 +71,37 @@ impl fmt::Debug for SiteSection {
     }
 }
 
+/// The reason why the sites or the filters of `[links]` are invalid.
+#[derive(Debug, thiserror::Error)]
+enum ConfigError {
+    #[error("links.sites: `{0}` is not a valid origin, such as `https://staging.example.org`")]
+    Origin(String),
+    #[error(
+        "links.sites.headers: the value of {name} contains characters that are not allowed in a header"
+    )]
+    HeaderValue { name: String },
+    #[error("links.sites.headers: {0}")]
+    Header(#[from] RequestError),
+    #[error("links.{key}: {error}")]
+    Filter {
+        key: &'static str,
+        error: InvalidChoice,
+    },
+}
+
 impl SiteSection {
-    fn headers(&self) -> Result<HeaderMap, String> {
+    fn headers(&self) -> Result<HeaderMap, ConfigError> {
         let mut headers = HeaderMap::new();
         for (name, text) in &self.headers {
-            let value = HeaderValue::from_str(text).map_err(|_| {
-                format!("the value of {name} contains characters that are not allowed in a header")
-            })?;
+            let value = HeaderValue::from_str(text)
+                .map_err(|_| ConfigError::HeaderValue { name: name.clone() })?;
             if name.eq_ignore_ascii_case("cookie") {
                 headers.append(header::COOKIE, value);
                 continue;
             }
             // Check that the HTTP client accepts the header.
             let url = Url::parse("http://localhost/").expect("a URL");
-            let request = holdfast_http::Request::get(url).header(name, text);
-            request.map_err(|error| error.to_string())?;
+            holdfast_http::Request::get(url).header(name, text)?;
             let name = HeaderName::from_str(name).expect("a request has taken it");
             headers.append(name, value);
         }
@@ -134,31 +150,29 @@ impl LinksSection {
         if self.lease < second / 4 || self.lease > second * 600 {
             return Some("links.lease must be between 250 ms and 10 min".into());
         }
-        let faults = [self.own_headers().err(), self.choice().err()];
-        faults.into_iter().flatten().next()
+        let error = self.site_headers().err().or_else(|| self.choice().err());
+        error.map(|error| error.to_string())
     }
 
-    fn sites(&self) -> impl Iterator<Item = Result<(Origin, &SiteSection), String>> {
+    fn sites(&self) -> impl Iterator<Item = Result<(Origin, &SiteSection), ConfigError>> {
         self.sites.iter().map(|(text, site)| {
             let origin = Url::parse(text).ok().and_then(|url| Origin::of(&url).ok());
-            let example = "https://staging.example.org";
-            origin.map(|origin| (origin, site)).ok_or_else(|| {
-                format!("links.sites: `{text}` is not a valid origin, such as `{example}`")
-            })
+
+            origin
+                .map(|origin| (origin, site))
+                .ok_or_else(|| ConfigError::Origin(text.clone()))
         })
     }
 
-    fn own_headers(&self) -> Result<BTreeMap<Origin, HeaderMap>, String> {
+    fn site_headers(&self) -> Result<BTreeMap<Origin, HeaderMap>, ConfigError> {
         let headers = self.sites().map(|found| {
             let (origin, site) = found?;
-            let headers = site.headers();
-            let headers = headers.map_err(|fault| format!("links.sites.headers: {fault}"))?;
-            Ok((origin, headers))
+            Ok((origin, site.headers()?))
         });
         headers.collect()
     }
 
-    fn choice(&self) -> Result<Choice, String> {
+    fn choice(&self) -> Result<Choice, ConfigError> {
         let choice = Choice::read(&self.exclude, &self.include, &self.accept);
         let mut choice = choice.map_err(|error| {
             let key = match &error {
@@ -168,7 +182,7 @@ impl LinksSection {
                 InvalidChoice::Pattern { .. } => "include",
                 InvalidChoice::Status(_) => "accept",
             };
-            format!("links.{key}: {error}")
+            ConfigError::Filter { key, error }
         })?;
         for found in self.sites() {
             let (origin, site) = found?;
@@ -204,7 +218,7 @@ impl LinksSection {
             },
             roots: roots.map_or(Roots::Bundled, Roots::Pem),
             lease: self.lease,
-            own_headers: self.own_headers().expect("they are valid"),
+            own_headers: self.site_headers().expect("they are valid"),
             choice: self.choice().expect("it is valid"),
             ..LinksSettings::default()
         }

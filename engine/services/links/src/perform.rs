@@ -2,7 +2,7 @@
 
 use crate::{
     Choice, Mutant, Redirect, Timings, Verdict,
-    classify::{self, Judgement},
+    classify::{self, Judgement, is_html},
     collect::Harvest,
     command::{Checked, Onward, Task, authority},
     probe::{Probes, Soft404},
@@ -564,13 +564,6 @@ fn millis(duration: Duration) -> u32 {
 fn header_text(head: &Head, name: &str) -> Option<String> {
     let value = head.headers.get(name)?;
     value.to_str().ok().map(str::to_owned)
-}
-
-pub(crate) fn is_html(head: &Head) -> bool {
-    matches!(
-        head.media_type().as_str(),
-        "text/html" | "application/xhtml+xml" | "text/markdown" | ""
-    )
 }
 
 fn is_xml(media: &str) -> bool {

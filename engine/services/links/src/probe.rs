@@ -1,6 +1,6 @@
 //! Detects soft 404s by probing a host with a path that cannot exist.
 
-use crate::{Verdict, command::Checked, perform::is_html};
+use crate::{Verdict, classify::is_html, command::Checked};
 use holdfast_http::{BodyPolicy, Client, Gate, Origin, Request};
 use holdfast_web::{
     page,

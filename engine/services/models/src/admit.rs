@@ -7,6 +7,7 @@ use crate::{
     runner::{join, rows_of, run},
     runtimes::{LoadError, Runtimes, encoder},
     trial::try_made_up,
+    upload::{Heritage, Upload},
 };
 use bytes::Bytes;
 use holdfast_host::Host;
@@ -86,28 +87,6 @@ enum BatchError {
     DependentRows,
 }
 
-/// An uploaded file and its options.
-#[derive(Default)]
-pub(crate) struct Upload {
-    pub file: Bytes,
-    /// The runtime to use; by default, [`Runtimes`] chooses one.
-    pub runtime: Option<String>,
-    /// Inputs and their expected outputs.
-    pub golden: Option<(Vec<Named>, Vec<Named>)>,
-    pub tolerance: Option<f64>,
-    /// Rows of the training data.
-    pub sample: Option<Vec<Named>>,
-    pub columns: Vec<String>,
-}
-
-/// The live version and its sample inputs. A new version with the same inputs inherits the columns and sample if its
-/// upload omits them.
-pub(crate) struct Heritage {
-    pub version: Version,
-    pub sample: Option<Vec<Tensor>>,
-    pub categories: Categories,
-}
-
 impl Heritage {
     /// Drops the sample if its codes mean other categories in a new version, and returns a note that says so.
     fn check_codes(&mut self, categories: &Categories) -> Option<String> {
@@ -121,37 +100,6 @@ impl Heritage {
              is not inherited",
             self.version.number
         ))
-    }
-}
-
-impl Upload {
-    fn inherit(&mut self, heritage: Heritage, inputs: &[Spec]) -> Option<String> {
-        let Heritage {
-            version, sample, ..
-        } = heritage;
-        if version.signature.inputs != inputs
-            || !(self.columns.is_empty() || self.columns == version.columns)
-        {
-            return None;
-        }
-        let mut inherited = Vec::new();
-        if self.columns.is_empty() && !version.columns.is_empty() {
-            self.columns = version.columns;
-            inherited.push("columns");
-        }
-        if let Some(sample) = sample.filter(|_| self.sample.is_none()) {
-            self.sample = Some(
-                inputs
-                    .iter()
-                    .map(|spec| spec.name.clone())
-                    .zip(sample)
-                    .collect(),
-            );
-            inherited.push("sample");
-        }
-        let number = version.number;
-        let inherited = inherited.join(" and the ");
-        (!inherited.is_empty()).then(|| format!("inherited the {inherited} of version {number}"))
     }
 }
 

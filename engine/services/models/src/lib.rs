@@ -29,6 +29,7 @@ mod store;
 mod tail;
 mod tally;
 mod trial;
+mod upload;
 mod watch;
 
 pub use apply::Models;

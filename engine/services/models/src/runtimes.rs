@@ -2,9 +2,9 @@
 
 use crate::{
     Version,
-    admit::Upload,
     runner::run,
     trial::{made_up, try_made_up},
+    upload::Upload,
 };
 use holdfast_host::{Host, contained};
 use holdfast_onnx::{Description, prove_independent_rows};

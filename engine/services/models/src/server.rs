@@ -2,7 +2,7 @@
 
 use crate::{
     Changed, Model, ModelsConfig, Mutant, Share, Version,
-    admit::{Admitted, Heritage, Upload},
+    admit::Admitted,
     apply::{Order, Placing},
     cache::{ModelCache, Served},
     entry::{Entry, Packed},
@@ -15,6 +15,7 @@ use crate::{
     runtimes::Runtimes,
     store::Store,
     trial::evaluate,
+    upload::{Heritage, Upload},
 };
 use holdfast_api::{Backend, LateGroup, Parts, Problem, ProblemKind};
 use holdfast_host::{

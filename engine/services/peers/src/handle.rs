@@ -1,9 +1,10 @@
 use crate::{
-    MAX_REPUBLISHED, NodeContact, RepublishKind, RepublishStatus, Status, Via,
+    NodeContact, RepublishKind, RepublishStatus, Status, Via,
+    error::DhtError,
     pending::{Found, Outcome},
 };
 use holdfast_kademlia::{
-    Id, LookupError, PutRequest, Request, SignedPut,
+    Id, PutRequest, Request, SignedPut,
     bencode::{Raw, write_bytes},
     item::{self, ItemError, SecretKey},
 };
@@ -12,51 +13,12 @@ use std::{
     num::NonZeroU16,
     sync::{Arc, Mutex},
 };
-use thiserror::Error;
 use tokio::sync::{mpsc, oneshot};
 
 /// Maximum number of commands queued for the task.
 pub(crate) const COMMANDS: usize = 1_024;
 /// Maximum number of a lookup's intermediate results buffered for its reader.
 const FOUND: usize = 64;
-
-/// An error from a DHT request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub enum DhtError {
-    /// The nodes are stopping or have stopped.
-    #[error("the DHT is stopped")]
-    Stopped,
-    /// Too many requests are in flight.
-    #[error("too many concurrent DHT requests; raise `dht.lookups` in the node's configuration")]
-    Overloaded,
-    /// There is no local node with this index.
-    #[error("local node {0} not found")]
-    NoSuchNode(usize),
-    /// There are too many local nodes to run the request on each in turn.
-    #[error("too many local nodes to run the request on each in turn")]
-    TooManyNodes,
-    /// The item is invalid, so no node would accept it.
-    #[error("{0}")]
-    Invalid(ItemError),
-    /// The request timed out.
-    #[error("the lookup timed out")]
-    TimedOut,
-    /// The request stores nothing, so it cannot be republished.
-    #[error("only announcements and items can be republished")]
-    NotKept,
-    /// The limit of republished entries is reached.
-    #[error("limit of {MAX_REPUBLISHED} republished announcements and items reached")]
-    KeepsEnough,
-}
-
-impl From<LookupError> for DhtError {
-    fn from(rejection: LookupError) -> Self {
-        match rejection {
-            LookupError::Busy => DhtError::Overloaded,
-            LookupError::Invalid(error) => DhtError::Invalid(error),
-        }
-    }
-}
 
 /// A command for the driver task.
 pub(crate) enum Command {

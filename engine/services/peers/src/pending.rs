@@ -2,7 +2,7 @@
 
 use crate::{
     RepublishKind,
-    handle::DhtError,
+    error::DhtError,
     local::Side,
     republish::{Keep, Republisher},
 };

@@ -2,12 +2,13 @@
 
 use super::{Options, name, options, response};
 use crate::{
-    api::{READS, to_problem},
+    command::check_name,
     counters::{CounterDeletes, DeleteCounter},
     extended::{self, Extended, ExtendedCommand},
     keys::Keys,
     merge::Write,
-    service::check_name,
+    problem::to_problem,
+    scopes::READS,
 };
 use holdfast_api::{Problem, ProblemKind, Query, ReplyBody, table::Call};
 use holdfast_causality::Clock;

@@ -4,13 +4,15 @@
 mod buckets;
 mod counters;
 mod options;
+mod properties;
 
 use crate::{
     Clocks, Command, Stored, Values,
-    api::{READS, WRITES, to_problem},
     conditional::{Conditional, ConditionalCommand, ConditionalError, Precondition, tag},
     fold::KeyState,
     keys::Keys,
+    problem::to_problem,
+    scopes::{READS, WRITES},
     service::{MAX_KEYS, keys_and_counters},
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};

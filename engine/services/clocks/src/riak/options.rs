@@ -1,8 +1,11 @@
 //! The query parameters and headers of Riak requests. Anything not listed here is rejected with an
 //! error that names it.
 
-use super::buckets::Properties;
-use crate::{api::context, conditional::Precondition, keys::Keys};
+use super::properties::Properties;
+use crate::{
+    conditional::Precondition,
+    keys::{Keys, context},
+};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
     Problem, ProblemKind, Query,

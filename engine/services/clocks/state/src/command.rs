@@ -115,3 +115,21 @@ pub enum ClocksError {
         number: u64,
     },
 }
+
+pub(crate) fn invalid(field: &str, reason: impl Into<String>) -> ClocksError {
+    ClocksError::Invalid {
+        field: field.to_owned(),
+        reason: reason.into(),
+    }
+}
+
+pub fn check_name(field: &str, name: &str) -> Result<(), ClocksError> {
+    if (1..=MAX_NAME_BYTES).contains(&name.len()) {
+        Ok(())
+    } else {
+        Err(invalid(
+            field,
+            format!("must be 1 to {MAX_NAME_BYTES} bytes long"),
+        ))
+    }
+}

@@ -1,6 +1,10 @@
 //! Bucket properties and counters, which need data version 19.
 
-use crate::{ClocksError, service::check_name, storage::StorageMut};
+use crate::{
+    ClocksError,
+    command::check_name,
+    storage::{StorageMut, counter},
+};
 use holdfast_tables::{Change, Fault, Reader, Schema, Service, SqlError};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -85,12 +89,4 @@ pub fn add(counter: Option<i64>, increment: i64) -> Result<i64, ClocksError> {
             field: "increment".to_owned(),
             reason: "the counter would exceed 64 bits".to_owned(),
         })
-}
-
-pub fn counter(reader: Reader<'_>, key: &str) -> Result<Option<i64>, SqlError> {
-    reader.first(
-        "SELECT value FROM clock_counters WHERE name = ?1",
-        [key],
-        |row| row.get(0),
-    )
 }

@@ -1,7 +1,8 @@
 use crate::{
     ClocksError, Command, Event, Mutant, Outcome, SERVICE_NAME, Stored, Values,
-    command::{MAX_HOSTS, MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_SIBLINGS, MAX_TEXT_BYTES},
+    command::{MAX_HOSTS, MAX_KEY_BYTES, MAX_SIBLINGS, MAX_TEXT_BYTES, check_name, invalid},
     events, rules,
+    storage::values,
 };
 use holdfast_causality::Clock;
 use holdfast_planted::planted;
@@ -61,15 +62,6 @@ impl Clocks {
         }
         Ok(Some(values(reader, key)?.context().get(&0) + 1))
     }
-}
-
-/// Reads the values of a key.
-pub fn values(reader: Reader<'_>, key: &str) -> Result<Values, SqlError> {
-    let sql = "SELECT siblings FROM clock_keys WHERE name = ?1";
-    let found = reader.first(sql, [key], |row| row.get::<_, Vec<u8>>(0))?;
-    Ok(found.map_or_else(Values::default, |bytes| {
-        postcard::from_bytes(&bytes).expect("written as values")
-    }))
 }
 
 /// The maximum number of keys per page.
@@ -180,24 +172,6 @@ fn record(
         }
     }
     Ok(Outcome::Recorded(new))
-}
-
-fn invalid(field: &str, reason: impl Into<String>) -> ClocksError {
-    ClocksError::Invalid {
-        field: field.to_owned(),
-        reason: reason.into(),
-    }
-}
-
-pub fn check_name(field: &str, name: &str) -> Result<(), ClocksError> {
-    if (1..=MAX_NAME_BYTES).contains(&name.len()) {
-        Ok(())
-    } else {
-        Err(invalid(
-            field,
-            format!("must be 1 to {MAX_NAME_BYTES} bytes long"),
-        ))
-    }
 }
 
 fn check_event(event: &Event) -> Result<(), ClocksError> {

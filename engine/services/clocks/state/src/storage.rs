@@ -1,6 +1,6 @@
 //! The rows that the [rules](crate::rules) read and write. Production has them in SQL tables, and the simulator's fast lane in memory.
 
-use crate::{SERVICE_NAME, Values, extended, service};
+use crate::{SERVICE_NAME, Values};
 use holdfast_causality::{Clock, Mutant};
 use holdfast_tables::{Change, Reader, SqlError, params};
 
@@ -51,7 +51,7 @@ impl Sql for Change<'_> {
 
 impl<T: Sql> Storage for T {
     fn values(&self, key: &str) -> Result<Values, SqlError> {
-        service::values(self.reader(), key)
+        values(self.reader(), key)
     }
 
     fn tombstones(&self, key: &str) -> Result<Clock<u64>, SqlError> {
@@ -66,7 +66,7 @@ impl<T: Sql> Storage for T {
     }
 
     fn counter(&self, key: &str) -> Result<Option<i64>, SqlError> {
-        extended::counter(self.reader(), key)
+        counter(self.reader(), key)
     }
 
     fn merged(&self, actor: u64) -> Result<u64, SqlError> {
@@ -112,4 +112,21 @@ impl StorageMut for Change<'_> {
         self.execute(sql, [actor.cast_signed(), number.cast_signed()])
             .map(drop)
     }
+}
+
+/// Reads the values of a key.
+pub fn values(reader: Reader<'_>, key: &str) -> Result<Values, SqlError> {
+    let sql = "SELECT siblings FROM clock_keys WHERE name = ?1";
+    let found = reader.first(sql, [key], |row| row.get::<_, Vec<u8>>(0))?;
+    Ok(found.map_or_else(Values::default, |bytes| {
+        postcard::from_bytes(&bytes).expect("written as values")
+    }))
+}
+
+pub fn counter(reader: Reader<'_>, key: &str) -> Result<Option<i64>, SqlError> {
+    reader.first(
+        "SELECT value FROM clock_counters WHERE name = ?1",
+        [key],
+        |row| row.get(0),
+    )
 }

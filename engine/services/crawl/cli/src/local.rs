@@ -296,7 +296,7 @@ impl Local {
         links.roots = os::roots_file(self.roots.as_deref())?;
         self.credentials
             .configure(SiteSection::default(), &mut links, urls)
-            .map_err(Stopped::Usage)?;
+            .map_err(|error| Stopped::Usage(error.to_string()))?;
         Ok(links)
     }
 

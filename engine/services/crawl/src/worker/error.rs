@@ -1,8 +1,10 @@
-//! The failures that pause a job.
+//! The failures that pause a job, and those that block a host's URLs.
 
 use crate::rules::PatternError;
 use holdfast_api::Problem;
+use holdfast_http::FetchError;
 use holdfast_tables::CallError;
+use http::StatusCode;
 use std::{io, path::PathBuf};
 
 /// A failure to write a job's archive or its search index.
@@ -27,4 +29,16 @@ pub(super) enum OutputError {
     Tables(#[from] CallError),
     #[error(transparent)]
     Pattern(#[from] PatternError),
+}
+
+/// The reason why a host's robots.txt is unavailable.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(super) enum RobotsError {
+    #[error(transparent)]
+    Fetch(FetchError),
+    #[error("robots.txt returned status {0}, which disallows all URLs")]
+    Status(StatusCode),
+    /// The message of an earlier failure, from the tables.
+    #[error("{0}")]
+    Stored(String),
 }

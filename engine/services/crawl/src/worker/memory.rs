@@ -1,5 +1,6 @@
 //! A job's cookies, page hashes and cached files, kept in memory. Losing them only costs requests.
 
+use super::error::RobotsError;
 use crate::rules::host_of;
 use bytes::Bytes;
 use holdfast_host::{Moment, UnixTime};
@@ -29,7 +30,7 @@ pub(super) struct Memory {
     /// The scripts and style sheets of rendered pages.
     pub files: Cache<Response>,
     /// The robots.txt of the other origins that those pages use, or the error from fetching it.
-    pub robots: Cache<Result<Bytes, String>>,
+    pub robots: Cache<Result<Bytes, RobotsError>>,
     /// The time at which an outage was last confirmed, by origin and symptom.
     pub outages: Cache<Moment>,
     /// For each digest of a page's bytes, a hash of the first URL that had them.

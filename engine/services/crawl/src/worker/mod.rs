@@ -10,6 +10,7 @@
 mod archive;
 mod capture;
 mod error;
+mod exchange;
 mod memory;
 mod outage;
 mod pacer;

@@ -5,9 +5,8 @@
 //! counts only if one of them still works.
 
 use super::{
-    read,
+    exchange::{UNWANTED, Visiting, location},
     recorder::Recorded,
-    visit::{UNWANTED, Visiting},
 };
 use crate::{
     SiteIndex,
@@ -50,7 +49,7 @@ impl Symptom {
         if head.status.is_success() {
             return Symptom::Body(Facts::digest_of(body));
         }
-        match head.url.join(&read::location(head)) {
+        match head.url.join(&location(head)) {
             Ok(mut target) if head.status.is_redirection() => {
                 target.set_query(None);
                 target.set_fragment(None);

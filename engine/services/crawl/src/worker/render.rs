@@ -1,7 +1,7 @@
 //! Renders a page in Chromium. The page's requests are sent like the crawler's own: paced, after robots.txt, and only
 //! to permitted addresses.
 
-use super::{robots, visit::Visiting};
+use super::{exchange::Visiting, robots};
 use crate::{
     chromium::{Error, Rendered, Subrequest},
     command::Kind,
@@ -141,7 +141,7 @@ impl Renderer<'_> {
                 .ok_or(NotRendered::Stopped)?;
             match &other {
                 Ok(robots) => robots,
-                Err(error) => return Ok(Err(Omission::Failed(error.clone()))),
+                Err(error) => return Ok(Err(Omission::Failed(error.to_string()))),
             }
         };
         if !rules.options.ignore_robots && !robots.allows(path_and_query(url)) {

@@ -1,6 +1,11 @@
 //! Fetches a host's robots.txt according to RFC 9309. No page is fetched before the rules are in the log.
 
-use super::{archive, read, recorder::Recorded, visit::Visiting};
+use super::{
+    archive,
+    error::RobotsError,
+    exchange::{Visiting, location},
+    recorder::Recorded,
+};
 use crate::{
     Mutant,
     command::{Found, Kind, Note, Report, RobotsCopy, Trail},
@@ -27,11 +32,11 @@ pub(super) async fn rules(
     visit: &Visiting<'_>,
     origin: &Url,
     known: Option<RobotsCopy>,
-) -> Option<Result<Robots, String>> {
+) -> Option<Result<Robots, RobotsError>> {
     let session = visit.session;
-    let parse = |file: &Result<Bytes, String>| parse(visit, file);
+    let parse = |file: &Result<Bytes, RobotsError>| parse(visit, file);
     if let Some(copy) = known.as_ref().filter(|copy| copy.until > session.clock()) {
-        return Some(parse(&copy.file));
+        return Some(parse(&copy.file.clone().map_err(RobotsError::Stored)));
     }
     let earlier = known.and_then(|copy| copy.file.ok());
     let before = parse(&Ok(earlier.clone().unwrap_or_default())).ok()?;
@@ -51,7 +56,10 @@ pub(super) async fn rules(
     }
     recorded.reports.push(Report::Robots {
         queue: visit.queue,
-        copy: RobotsCopy { until, file },
+        copy: RobotsCopy {
+            until,
+            file: file.map_err(|error| error.to_string()),
+        },
     });
     visit.record_now(recorded).await.then_some(robots)
 }
@@ -60,7 +68,7 @@ pub(super) async fn rules(
 pub(super) async fn rules_of_other(
     visit: &Visiting<'_>,
     url: &Url,
-) -> Option<Result<Robots, String>> {
+) -> Option<Result<Robots, RobotsError>> {
     let cache = &visit.job.memory.robots;
     let host = &visit.session.worker.host;
     let origin = url.origin().ascii_serialization();
@@ -83,7 +91,7 @@ pub(super) async fn rules_of_other(
     Some(parse(visit, &file))
 }
 
-fn parse(visit: &Visiting<'_>, file: &Result<Bytes, String>) -> Result<Robots, String> {
+fn parse(visit: &Visiting<'_>, file: &Result<Bytes, RobotsError>) -> Result<Robots, RobotsError> {
     match file {
         Ok(file) => Ok(Robots::parse(file, &visit.session.worker.settings.product)),
         Err(_) if visit.job.rules.options.ignore_robots => Ok(Robots::allow_all()),
@@ -140,7 +148,7 @@ async fn fetch(
     origin: &Url,
     pause: Duration,
     warc: &mut Vec<u8>,
-) -> Option<Result<Bytes, String>> {
+) -> Option<Result<Bytes, RobotsError>> {
     let worker = &visit.session.worker;
     let mut request = Request::get(origin.join("/robots.txt").ok()?);
     let mut attempts = 1;
@@ -152,8 +160,8 @@ async fn fetch(
         let mut exchange = visit.exchange(&request, pause, &choose).await?;
         let is_troubled = visit.back_off(&mut exchange);
         let reason = match &exchange.result {
-            Err(error) if !is_troubled => return Some(Err(error.to_string())),
-            Err(error) => error.to_string(),
+            Err(error) if !is_troubled => return Some(Err(RobotsError::Fetch(error.clone()))),
+            Err(error) => RobotsError::Fetch(error.clone()),
             Ok(response) => {
                 if visit.job.rules.options.archive {
                     warc.extend(archive::records(
@@ -165,7 +173,7 @@ async fn fetch(
                     ));
                 }
                 let status = response.head.status;
-                let location = read::location(&response.head);
+                let location = location(&response.head);
                 let target = request
                     .url
                     .join(&location)
@@ -187,7 +195,7 @@ async fn fetch(
                     (StatusRule::DisallowAll, _)
                         if !planted!(visit.session.worker.settings.mutant, RobotsErrorAllows) =>
                     {
-                        format!("robots.txt returned status {status}, which disallows all URLs")
+                        RobotsError::Status(status)
                     }
                     _ => return Some(Ok(Bytes::new())),
                 }

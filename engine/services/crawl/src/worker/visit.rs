@@ -1,13 +1,15 @@
 //! A visit fetches the next URLs of one queue, and ends when their results are in the log.
 
 use super::{
-    Batch, Running, Session, archive,
+    Batch, Session, archive,
     capture::Capture,
+    error::RobotsError,
+    exchange::{BACKOFF, Exchange, UNWANTED, Visiting, location},
     outage::{OutageCheck, Symptom},
-    pacer::{PER_HOST, Turn},
-    read,
+    pacer::PER_HOST,
+    read::{self, Fetched},
     recorder::{Outdated, Recorded},
-    render::{self, NotRendered, Rendering},
+    render::{self, NotRendered},
     robots,
 };
 use crate::{
@@ -19,11 +21,7 @@ use crate::{
     rules::{host_of, origin},
 };
 use futures_util::{StreamExt, stream};
-use holdfast_host::{
-    Moment,
-    race::{First, first},
-};
-use holdfast_http::{BodyPolicy, FetchError, Head, Origin, Request, Response, retry_after};
+use holdfast_http::{BodyPolicy, Head, Request};
 use holdfast_planted::planted;
 use holdfast_replica::Consistency;
 use holdfast_tables::{Reader, SqlError};
@@ -33,56 +31,14 @@ use holdfast_web::{
     urls::{self, path_and_query},
 };
 use std::{
-    future::poll_fn,
-    pin::pin,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
-    task::Poll,
+    sync::atomic::{AtomicU64, Ordering},
     time::Duration,
 };
-use tokio::sync::{SemaphorePermit, oneshot};
+use tokio::sync::SemaphorePermit;
 use url::Url;
 
 /// A visit starts no request after this time, so that other queues and higher-ranked URLs are not starved.
 const LONGEST: Duration = Duration::from_secs(3);
-/// The minimum backoff after a host fails or requests a delay, and the maximum `Retry-After` that is honored.
-const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(3600));
-/// The remaining lease that a request needs to start. After an idle period, the lease could otherwise expire before its
-/// renewal, and the cancelled request would be sent again.
-const LEASE_MARGIN: Duration = Duration::from_secs(1);
-/// The number of bytes to drain from an unneeded body, so that its connection can be reused.
-pub(super) const UNWANTED: u64 = 64 << 10;
-
-/// A visit in progress.
-pub(super) struct Visiting<'a> {
-    pub session: &'a Session,
-    pub job: &'a Arc<Running>,
-    pub queue: i64,
-    began: Moment,
-    /// The backoff for the host, in milliseconds. The visit ends once it is nonzero.
-    backoff: AtomicU64,
-}
-
-/// The response to a request, together with the host's permit, which is still held.
-pub(super) struct Exchange<'a> {
-    /// Counts the request as in flight until its body is read.
-    permit: SemaphorePermit<'a>,
-    pub turn: Turn,
-    pub result: Result<Response, FetchError>,
-}
-
-/// A page's response, with everything else that its result depends on.
-pub(super) struct Fetched {
-    request: Request,
-    pub response: Response,
-    /// The earlier capture, if the request was conditional.
-    capture: Option<Capture>,
-    pub rendering: Option<Rendering>,
-    /// The hash of the page's text at the previous visit.
-    pub previous: Option<u64>,
-}
 
 pub(super) async fn run(session: &Session, batch: Batch) {
     let Batch {
@@ -135,135 +91,12 @@ pub(super) async fn run(session: &Session, batch: Batch) {
 }
 
 impl Visiting<'_> {
-    pub fn pause(&self, origin: &Url, robots: &Robots) -> Duration {
-        if planted!(self.session.worker.settings.mutant, CrawlDelayIgnored) {
-            self.job.rules.pause(origin, &Robots::allow_all()).0
-        } else {
-            self.job.rules.pause(origin, robots).0
-        }
-    }
-
-    pub async fn record(&self, recorded: Recorded) {
-        let recorded = Recorded {
-            job: Some(self.job.clone()),
-            ..recorded
-        };
-        // If the recorder has stopped, this task is about to be aborted.
-        let _ = self.session.results.send(recorded).await;
-    }
-
-    /// Records results and waits until they and all earlier ones are in the log. Returns false if they never will be.
-    pub async fn record_now(&self, recorded: Recorded) -> bool {
-        let (done, is_done) = oneshot::channel();
-        self.record(Recorded {
-            done: Some(done),
-            ..recorded
-        })
-        .await;
-        is_done.await.is_ok()
-    }
-
-    /// Sends a request once the pacer permits it. Returns `None` if the job has stopped or this node may no longer
-    /// crawl.
-    pub async fn exchange(
-        &self,
-        request: &Request,
-        pause: Duration,
-        choose: &(dyn Fn(&Head) -> BodyPolicy + Sync),
-    ) -> Option<Exchange<'_>> {
-        let session = self.session;
-        let worker = &self.session.worker;
-        let mut name = host_of(request.url.as_str()).to_owned();
-        if planted!(session.worker.settings.mutant, PacedByJob) {
-            name += &self.job.id;
-        }
-        let mut running = session.running.subscribe();
-        let mut lease = session.lease.subscribe();
-        let stopped = async {
-            drop(
-                running
-                    .wait_for(|all| !all.contains(&self.job.number))
-                    .await,
-            )
-        };
-        let admitted = async {
-            let turn = session.pacer.turn(&name, pause).await.ok()?;
-            let permit = session.in_flight.acquire().await.ok()?;
-            lease
-                .wait_for(|until| until.since(worker.host.now()) > LEASE_MARGIN)
-                .await
-                .ok()?;
-            Some((turn, permit))
-        };
-        let First::Other(Some((turn, permit))) = first(stopped, admitted).await else {
-            return None;
-        };
-        // The HTTP client retries a request that hit a closed connection, so it needs the delay too.
-        if !pause.is_zero() && !planted!(session.worker.settings.mutant, PacedByJob) {
-            let _ =
-                Origin::of(&request.url).and_then(|origin| worker.client.set_gap(&origin, pause));
-        }
-        let cookies = self
-            .job
-            .memory
-            .cookies(&request.url, worker.host.unix_time());
-        let result = self
-            .while_leased(worker.client.send_with_cookies(request, cookies, choose))
-            .await?;
-        if let Ok(response) = &result {
-            self.job
-                .memory
-                .store_cookies(&response.head, worker.host.unix_time());
-        }
-        Some(Exchange {
-            permit,
-            turn,
-            result,
-        })
-    }
-
-    /// Cancels a request when the lease expires. The clock is read on every poll, since the process may have been
-    /// suspended.
-    async fn while_leased<T>(&self, work: impl Future<Output = T>) -> Option<T> {
-        let host = &self.session.worker.host;
-        let mut work = pin!(work);
-        let until = || *self.session.lease.borrow();
-        let mut alarm = host.clock.sleep_until(until());
-        poll_fn(|context| {
-            while until() > host.now() {
-                if alarm.as_mut().poll(context).is_pending() {
-                    return work.as_mut().poll(context).map(Some);
-                }
-                alarm = host.clock.sleep_until(until());
-            }
-            Poll::Ready(None)
-        })
-        .await
-    }
-
-    /// Increases the delay if the response shows that the host is overloaded or failing. Returns whether that was the
-    /// case.
-    pub fn back_off(&self, Exchange { turn, result, .. }: &mut Exchange<'_>) -> bool {
-        let retry_after = match result {
-            Ok(response) if matches!(response.head.status.as_u16(), 429 | 502..=504) => {
-                retry_after(&response.head.headers, self.session.worker.host.unix_time())
-            }
-            Err(error) if error.is_transient() => None,
-            _ => return false,
-        };
-        let retry_after = retry_after
-            .filter(|_| !planted!(self.session.worker.settings.mutant, RetryAfterIgnored))
-            .unwrap_or_default();
-        turn.pause = turn.pause.max(retry_after.clamp(BACKOFF.0, BACKOFF.1));
-        true
-    }
-
     async fn fetch(
         &self,
         index: usize,
         entry: Entry,
         before: Option<Page>,
-        robots: &Result<Robots, String>,
+        robots: &Result<Robots, RobotsError>,
         pause: Duration,
     ) {
         let worker = &self.session.worker;
@@ -287,7 +120,7 @@ impl Visiting<'_> {
             {
                 Err(Visit::Excluded)
             }
-            (_, Err(reason)) => Err(Visit::Unasked(reason.clone())),
+            (_, Err(error)) => Err(Visit::Unasked(error.to_string())),
             (Ok(url), Ok(robots))
                 if !options.ignore_robots && !robots.allows(path_and_query(&url)) =>
             {
@@ -499,7 +332,7 @@ fn other_spelling(head: &Head) -> Option<Url> {
     if !head.status.is_redirection() {
         return None;
     }
-    let target = urls::split(head.url.join(&read::location(head)).ok()?).url;
+    let target = urls::split(head.url.join(&location(head)).ok()?).url;
     let is_equivalent = urls::key(&target) == urls::key(&head.url);
     let is_respelled = path_and_query(&target) != path_and_query(&head.url);
     (is_equivalent && is_respelled).then_some(target)

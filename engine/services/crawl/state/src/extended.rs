@@ -16,17 +16,6 @@ use serde::{Deserialize, Serialize};
 /// The name of the note on documents that an incomplete crawl did not remove.
 const RETAINED_NOTE: &str = "index-kept";
 
-/// The part of a job's state that only an [`ExtendedCommand`] creates.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Extension {
-    pub renders: bool,
-    /// The job's `version` with which its index was last reconciled.
-    pub indexed: Option<u64>,
-    /// Whether the job fetches no more, and only waits for its index.
-    pub is_ending: bool,
-}
-
 /// A command for [`ExtendedCrawls`]. New variants may only be appended.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]

@@ -3,7 +3,6 @@
 use crate::{
     Options,
     command::Note,
-    extended::Extension,
     frontier::{NEW, Queue, SCHEDULED},
     unreadable,
 };
@@ -266,4 +265,15 @@ pub fn newest(
     reader.all(sql, params![before.unwrap_or("~"), limit as i64], |row| {
         Ok(Job::read(row)?.told)
     })
+}
+
+/// The part of a job's state that only an [`ExtendedCommand`](crate::extended::ExtendedCommand) creates.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Extension {
+    pub renders: bool,
+    /// The job's `version` with which its index was last reconciled.
+    pub indexed: Option<u64>,
+    /// Whether the job fetches no more, and only waits for its index.
+    pub is_ending: bool,
 }

@@ -1,10 +1,13 @@
 //! The stored record of a URL that a job has visited.
 
-use crate::{command::Validators, date, decode, record::UNIT, rules::origin};
+use crate::{command::Validators, date, decode, rules::origin};
 use holdfast_tables::{Reader, SqlError, params};
 use holdfast_web::sitemap::Frequency;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+/// The PageRank of a page with no inbound links.
+pub(crate) const UNIT: i64 = 1 << 16;
 
 /// The time in milliseconds after which an unchanged page gets a `changefreq`.
 const STEADY: i64 = 3 * 86_400_000;

@@ -10,7 +10,7 @@ use crate::{
     frontier::{DONE, Entry, NEW, SCHEDULED, SERIAL_BITS, Touched},
     job::Job,
     millis,
-    page::Page,
+    page::{Page, UNIT},
     rules::{host_of, origin},
 };
 use holdfast_planted::planted;
@@ -18,8 +18,6 @@ use holdfast_tables::{Change, SqlError, params};
 use holdfast_web::{sitemap::Facts, soft404::MIN_WORDS};
 use std::collections::BTreeMap;
 
-/// The PageRank of a page with no inbound links.
-pub(crate) const UNIT: i64 = 1 << 16;
 /// The number of retries after a transient failure: by default, and when the whole host appears to be down.
 const RETRIES: (u32, u32) = (2, 4);
 /// The delay before the first retry, in milliseconds. It quadruples with each retry.

@@ -1,8 +1,9 @@
 //! Operations for applications: lossless JSON, Yjs updates and the change feed.
 
-use super::{GetRequest, READS, WRITES, in_one_line, load};
+use super::{GetRequest, in_one_line, load};
 use crate::{
     Rooms,
+    access::{READS, WRITES},
     command::MAX_DOCUMENT_BYTES,
     content,
     edit::{self, Undelete},

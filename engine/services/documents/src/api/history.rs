@@ -1,8 +1,10 @@
 //! The history of a document: its versions with their authors, and restoring one.
 
-use super::{READS, VersionRequest, VersionsRequest, WRITES, in_one_line, versions::list};
+use super::{VersionRequest, VersionsRequest, in_one_line, versions::list};
 use crate::{
-    edit::{Changes, edit},
+    access::{READS, WRITES},
+    apply::Changes,
+    edit::edit,
     load::{DECODED, DocumentRequest, Loaded},
     versions::{Origin, Version},
 };

@@ -15,17 +15,20 @@ pub use versions::{
 };
 
 use crate::{
-    Change, Command, Documents, DocumentsError, Rooms, SERVICE_NAME, content,
+    Change, Command, Documents, Rooms, SERVICE_NAME,
+    access::{READS, WRITES},
+    content,
     extended::Extended,
     generation,
     journal::JournalWrites,
     lifecycle::Lifecycle,
     load::{AS_VALUES, DECODED, DocumentRequest, Loaded},
+    problem::to_problem,
     session,
     store::{self, Listed},
 };
 use holdfast_api::{
-    Consistency, HandlerResult, Problem, ProblemKind as P, ReplyBody, RequestContext, Scope,
+    Consistency, HandlerResult, Problem, ProblemKind as P, ReplyBody, RequestContext,
     TypedResponse,
     backend::{COMMAND, READ},
     call::json_response,
@@ -91,9 +94,6 @@ const DEFINITION: Service = Service {
     page: Some(include_str!("../console.js")),
     ..Service::BARE
 };
-
-pub(crate) const READS: Scope = Scope::new("documents:read");
-pub(crate) const WRITES: Scope = Scope::new("documents:write");
 
 /// The start of a page of documents.
 #[derive(Debug, Serialize, Deserialize)]
@@ -335,11 +335,11 @@ async fn edit(ctx: RequestContext<'_>, request: EditRequest, quorum: Quorum) -> 
             .enumerate()
             .try_for_each(|(index, change)| {
                 change
-                    .make(edit)
+                    .apply(edit)
                     .map_err(|error| Problem::bad_request(format!("changes[{index}]: {error}")))
             })
     };
-    let changes = crate::edit::Changes {
+    let changes = crate::apply::Changes {
         make: Box::new(make),
         only_remove,
     };
@@ -376,19 +376,4 @@ async fn delete(
 /// Replaces control characters in a name, so that it cannot break a table's rows or columns.
 fn in_one_line(name: &str) -> String {
     name.replace(char::is_control, "\u{fffd}")
-}
-
-/// Converts the service's error into a problem document.
-pub(crate) fn to_problem(rejection: DocumentsError) -> Problem {
-    let kind = match rejection {
-        DocumentsError::NotFound | DocumentsError::NoVersion => P::NotFound,
-        DocumentsError::TooLarge => P::TooLarge,
-        DocumentsError::TooManyVersions => P::QuotaReached,
-        DocumentsError::VersionExists => P::WrongStatus,
-        DocumentsError::Name
-        | DocumentsError::VersionName
-        | DocumentsError::Malformed(_)
-        | DocumentsError::Deleted => P::BadRequest,
-    };
-    Problem::new(kind, rejection.to_string())
 }

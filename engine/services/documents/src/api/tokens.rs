@@ -1,11 +1,11 @@
 //! Issuing and revoking the tokens of WebSocket clients.
 
-use super::{READS, WRITES, to_problem};
 use crate::{
     Rooms,
-    access::{self, Claims},
+    access::{self, Claims, READS, WRITES},
     command::check_name,
     lifecycle::{Lifecycle, LifecycleCommand},
+    problem::to_problem,
 };
 use holdfast_api::{
     HandlerResult, Problem, RequestContext, TypedResponse,

@@ -1,9 +1,12 @@
 //! Operations on document versions.
 
-use super::{READS, WRITES, in_one_line, to_problem};
+use super::in_one_line;
 use crate::{
-    Command, Documents, DocumentsError, content,
+    Command, Documents, DocumentsError,
+    access::{READS, WRITES},
+    content,
     load::{COMPARED, DocumentRequest},
+    problem::to_problem,
     store, versions,
 };
 use holdfast_api::{

@@ -83,12 +83,6 @@ impl Service for Lifecycle {
     }
 }
 
-/// Returns whether journals are merged by generation. Before that, replicas must agree with those of earlier releases.
-pub fn has_generations(reader: Reader<'_>) -> Result<bool, SqlError> {
-    let sql = "SELECT count(*) FROM document_generations";
-    reader.one(sql, [], |row| row.get(0))
-}
-
 /// Returns the epoch of the change feed, which is 0 until the first restore or recovery.
 pub fn feed_epoch(reader: Reader<'_>) -> Result<u64, SqlError> {
     let sql = "SELECT coalesce(max(epoch), 0) FROM document_feed";

@@ -1,9 +1,8 @@
 //! Stores the updates that nodes have accepted into their journals.
 
 use crate::{
-    lifecycle::has_generations,
     service,
-    store::{self, Tombstone},
+    store::{self, Tombstone, has_generations},
     versions,
 };
 use holdfast_merge::{Entry, MIGRATION};

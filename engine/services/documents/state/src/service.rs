@@ -3,8 +3,7 @@
 use crate::{
     Command, DocumentsError, Outcome, SERVICE_NAME,
     command::{MAX_DOCUMENT_BYTES, MAX_STORED_BYTES, check_name},
-    lifecycle::has_generations,
-    store::{self, Stored, Tombstone},
+    store::{self, Stored, Tombstone, has_generations},
     versions,
 };
 use holdfast_crdt::{StateVector, authors};

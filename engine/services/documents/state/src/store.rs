@@ -272,3 +272,9 @@ fn list_from(
         })
     })
 }
+
+/// Returns whether journals are merged by generation. Before that, replicas must agree with those of earlier releases.
+pub fn has_generations(reader: Reader<'_>) -> Result<bool, SqlError> {
+    let sql = "SELECT count(*) FROM document_generations";
+    reader.one(sql, [], |row| row.get(0))
+}

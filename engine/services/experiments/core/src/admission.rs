@@ -1,6 +1,6 @@
 //! Decides which rows of an exported file are exposures to an experiment.
 
-use crate::{Design, text::count};
+use crate::{Design, format::count};
 use holdfast_events::{Attributes, Row};
 use holdfast_flags::Filter;
 use std::collections::BTreeSet;

@@ -9,6 +9,9 @@ use crate::{
 };
 use std::collections::BTreeSet;
 
+/// The minimum number of units or clusters per arm for a look to count. The tests rely on a normal approximation.
+pub(crate) const LEAST_UNITS: u64 = 20;
+
 /// The maximum size of a plan, in bytes.
 const MAX_BYTES: usize = 64 << 10;
 /// The maximum number of variants or level combinations.

@@ -2,9 +2,9 @@
 
 use crate::{
     Report,
+    format::{count, number, percent, signed},
     plan::{Correction, Direction, Method, Role},
     report::{Comparison, Decision, MetricResult, Point, Status, Test},
-    text::{count, number, percent, signed},
 };
 use askama::Template;
 

@@ -2,9 +2,9 @@
 
 use crate::{
     Design, Join, SLOTS, Share,
+    format::{count, moment, percent},
     join::Unit,
     quantity::DAY,
-    text::{count, moment, percent},
 };
 use holdfast_statistics::homogeneity_p;
 use std::ops::Range;

@@ -3,8 +3,8 @@
 use crate::{
     Design, Join, Span,
     design::Fold,
+    format::count,
     quantity::{DAY, SECOND},
-    text::count,
 };
 use std::collections::BTreeSet;
 

@@ -2,7 +2,7 @@
 //!
 //! A ratio is a mean weighted by its denominators. Units without one add no information, however many there are.
 
-use crate::compare::LEAST_UNITS;
+use crate::design::LEAST_UNITS;
 use holdfast_statistics::Comoments;
 
 /// The minimum effective sample size. Below it, one unit can account for half of the denominator, which masks its own

@@ -1,6 +1,6 @@
 //! Groups units by the attributes of their first exposure.
 
-use crate::{Join, text::count};
+use crate::{Join, format::count};
 use holdfast_events::Attributes;
 use std::collections::BTreeMap;
 

@@ -2,10 +2,10 @@
 
 use crate::{
     Design,
-    compare::family,
+    contrast::family,
+    format::{count, percent},
     plan::{Correction, Kind, Method, Metric, Role},
     quantity::DAY,
-    text::{count, percent},
 };
 use holdfast_statistics::{
     group_sequential_bounds, normal_quantile, power, sample_size, sequential_sample_size, spending,

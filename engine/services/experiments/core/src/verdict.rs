@@ -2,11 +2,13 @@
 
 use crate::{
     Horizon, Join, Report, Sizing,
-    compare::{contrasts, results},
+    compare::results,
+    contrast::contrasts,
     design::Fold,
+    format::{count, moment, percent},
     plan::{Direction, Method, Role},
     report::{Comparison, Decision, MetricResult, Split, Status, VariantShare, VariantValue},
-    text::{change, count, moment, percent},
+    text::change,
 };
 use holdfast_events::format_time;
 use holdfast_statistics::sample_ratio_p;

@@ -3,7 +3,6 @@
 use crate::{
     Kind, Options,
     cells::{quote, shorten},
-    json::PROPERTIES,
     zones::HeaderZone,
 };
 use holdfast_money::{
@@ -11,6 +10,9 @@ use holdfast_money::{
     text::{Vocabulary, key},
 };
 use std::sync::LazyLock;
+
+/// The key under which PostHog has an object, which some of its exports write as JSON text.
+pub const PROPERTIES: &str = "properties";
 
 /// The keys of the option `columns`.
 pub const SETTABLE: [&str; 8] = [

@@ -253,7 +253,7 @@ async fn exposures(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
             Err(problem)
                 if only.is_none() && matches!(problem.kind, P::NotFound | P::WrongStatus) =>
             {
-                Err(problem.detail)
+                Err(problem)
             }
             record => Ok(record?.design(None)?),
         };

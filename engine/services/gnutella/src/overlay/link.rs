@@ -11,6 +11,7 @@ use holdfast_host::{
     race::{First, first},
 };
 use std::{
+    io,
     net::SocketAddrV4,
     sync::{Arc, Mutex},
     time::Duration,
@@ -71,7 +72,7 @@ pub(super) enum Begin {
 pub(super) async fn run(shared: Arc<Shared>, id: LinkId, queue: Arc<Queue>, begin: Begin) {
     let stream = match begin {
         Begin::Accepted(stream) => Ok(stream),
-        Begin::Call(address) => call(&shared, id, &queue, address).await,
+        Begin::Call(address) => connect(&shared, id, &queue, address).await,
     };
     let reason = match stream {
         Ok(stream) => {
@@ -89,26 +90,36 @@ pub(super) async fn run(shared: Arc<Shared>, id: LinkId, queue: Arc<Queue>, begi
                 First::Other(First::One(reason) | First::Other(reason)) => reason,
             }
         }
-        Err(reason) => reason,
+        Err(error) => error.to_string(),
     };
     shared.overlay.link_ended(id, &queue, &reason);
 }
 
-async fn call(
+/// The reason why an outgoing link has no stream.
+#[derive(Debug, thiserror::Error)]
+enum ConnectError {
+    /// The core closed the link, and has its own reason.
+    #[error("")]
+    Closed,
+    #[error("connection timed out")]
+    TimedOut,
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+async fn connect(
     shared: &Shared,
     id: LinkId,
     queue: &Queue,
     address: SocketAddrV4,
-) -> Result<Stream, String> {
-    let call = shared
+) -> Result<Stream, ConnectError> {
+    let connecting = shared
         .host
         .timeout(CONNECT_TIMEOUT, shared.host.network.connect(address.into()));
-    let First::Other(called) = first(queue.closed.raised(), call).await else {
-        return Err(String::new());
+    let First::Other(connected) = first(queue.closed.raised(), connecting).await else {
+        return Err(ConnectError::Closed);
     };
-    let stream = called
-        .map_err(|_| "connection timed out")?
-        .map_err(|error| error.to_string())?;
+    let stream = connected.map_err(|_| ConnectError::TimedOut)??;
     shared.overlay.turn(|core, turn| {
         core.learn_address(&stream);
         core.servent.connected(turn, id);

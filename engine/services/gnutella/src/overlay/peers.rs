@@ -2,7 +2,7 @@
 
 use crate::{
     EndedLink, Error, Gnutella, LinkStatus, PeersStatus, Role,
-    config::{MAX_PEERS, split_peer},
+    config::{InvalidPeer, MAX_PEERS, split_peer},
     service::Shared,
     stored,
     tasks::lock,
@@ -11,6 +11,7 @@ use holdfast_gnutella::{PeerInfo, SECOND};
 use holdfast_host::Disk;
 use std::{
     collections::BTreeSet,
+    io,
     net::{SocketAddr, SocketAddrV4},
     path::Path,
     sync::Arc,
@@ -59,11 +60,11 @@ pub(super) fn follow(shared: &Arc<Shared>, peer: String) {
                             .turn(|core, turn| core.point(turn, &peer, addresses));
                         RESOLVE_EVERY.0
                     }
-                    Err(reason) => {
+                    Err(error) => {
                         lock(&own.overlay.core).note_end(
                             own.host.now().as_nanos(),
                             peer.clone(),
-                            reason,
+                            error.to_string(),
                         );
                         RESOLVE_EVERY.1
                     }
@@ -75,14 +76,27 @@ pub(super) fn follow(shared: &Arc<Shared>, peer: String) {
     });
 }
 
-async fn resolve(shared: &Shared, peer: &str) -> Result<Vec<SocketAddrV4>, String> {
+/// The reason why a peer's name yields no address.
+#[derive(Debug, thiserror::Error)]
+enum ResolveError {
+    #[error(transparent)]
+    Invalid(#[from] InvalidPeer),
+    #[error("DNS lookup timed out")]
+    TimedOut,
+    #[error("failed to resolve the host name: {0}")]
+    Failed(io::Error),
+    #[error("the host name has no IPv4 address")]
+    NoIpv4Address,
+}
+
+async fn resolve(shared: &Shared, peer: &str) -> Result<Vec<SocketAddrV4>, ResolveError> {
     let (name, port) = split_peer(peer)?;
     let found = shared
         .host
         .timeout(RESOLVE_TIMEOUT, shared.host.network.resolve(name, port))
         .await;
-    let found = found.map_err(|_| "DNS lookup timed out")?;
-    let found = found.map_err(|error| format!("failed to resolve the host name: {error}"))?;
+    let found = found.map_err(|_| ResolveError::TimedOut)?;
+    let found = found.map_err(ResolveError::Failed)?;
     let usable = found.into_iter().filter_map(|address| match address {
         SocketAddr::V4(address) => Some(address),
         SocketAddr::V6(_) => None,
@@ -90,7 +104,7 @@ async fn resolve(shared: &Shared, peer: &str) -> Result<Vec<SocketAddrV4>, Strin
     let usable = Vec::from_iter(usable.take(MAX_ADDRESSES_OF_NAME));
     (!usable.is_empty())
         .then_some(usable)
-        .ok_or_else(|| "the host name has no IPv4 address".to_owned())
+        .ok_or(ResolveError::NoIpv4Address)
 }
 
 /// Saves the hosts that the core has learned, if they have changed.
@@ -143,7 +157,7 @@ async fn save_added(
 impl Gnutella {
     /// Adds a persistent peer at `host:port`, which is kept across restarts.
     pub async fn add_peer(&self, peer: &str) -> Result<(), Error> {
-        split_peer(peer).map_err(Error::Invalid)?;
+        split_peer(peer).map_err(|error| Error::Invalid(error.to_string()))?;
         let peer = peer.to_owned();
         self.to_its_end(|shared| async move {
             let mut added = shared.overlay.added.lock().await;

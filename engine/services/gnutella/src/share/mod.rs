@@ -1,6 +1,7 @@
 //! The directories, files and blobs that the node shares.
 
 mod catalog;
+mod error;
 mod origin;
 pub(crate) mod scan;
 mod walk;
@@ -15,6 +16,7 @@ use crate::{
     stored,
     tasks::{lock, until},
 };
+use error::ShareError;
 use holdfast_gnutella::MAX_FILES;
 use holdfast_host::{Disk, write_durably};
 use serde::{Deserialize, Serialize};
@@ -240,7 +242,7 @@ async fn edit(
     Ok(())
 }
 
-async fn check(shared: &Shared, share: &Share) -> Result<(), String> {
+async fn check(shared: &Shared, share: &Share) -> Result<(), ShareError> {
     match share.clone() {
         Share::Path(root) => {
             let signs = shared.shares.signs.clone();
@@ -249,12 +251,12 @@ async fn check(shared: &Shared, share: &Share) -> Result<(), String> {
                 .blocking(move |disk| check_root(disk, &root, &signs))
                 .await
         }
-        Share::Blob { name, .. } if crate::file_name(&name).as_ref() != Some(&name) => Err(
-            format!("{name:?} is not a plain file name of at most 200 bytes"),
-        ),
+        Share::Blob { name, .. } if crate::file_name(&name).as_ref() != Some(&name) => {
+            Err(ShareError::BlobName(name))
+        }
         Share::Blob { id, .. } => {
-            let size = async { origin::blobs(shared)?.size(&id).await };
-            size.await.map(drop).map_err(|error| error.to_string())
+            origin::blobs(shared)?.size(&id).await?;
+            Ok(())
         }
     }
 }

@@ -5,6 +5,7 @@
 
 use super::{
     Item, Origin, Scanned, Share,
+    error::ShareError,
     origin::{Hashing, blobs},
     publish,
     walk::{Skipped, Walk, check_root},
@@ -105,13 +106,12 @@ pub(crate) async fn run(shared: Arc<Shared>) {
 }
 
 impl Scanner {
-    async fn find(&self, share: &Share) -> Result<(Vec<(String, Origin)>, Skipped), String> {
+    async fn find(&self, share: &Share) -> Result<(Vec<(String, Origin)>, Skipped), ShareError> {
         let host = &self.shared.host;
         let signs = self.shared.shares.signs.clone();
         match share.clone() {
             Share::Blob { id, name } => {
-                let size = async { blobs(&self.shared)?.size(&id).await };
-                let bytes = size.await.map_err(|error| error.to_string())?;
+                let bytes = blobs(&self.shared)?.size(&id).await?;
                 Ok((vec![(name, Origin::Blob { id, bytes })], Skipped::default()))
             }
             Share::Path(root) => {
@@ -160,7 +160,7 @@ impl Scanner {
     async fn list(&self, share: Share) -> Work {
         let found = self.find(&share).await;
         self.update(&share, |scanned| {
-            scanned.fault = found.as_ref().err().cloned()
+            scanned.fault = found.as_ref().err().map(ShareError::to_string)
         });
         let (found, skipped) = found.unwrap_or_else(|reason| {
             let mut skipped = Skipped::default();

@@ -1,6 +1,9 @@
 //! Finds the files of a shared directory, in bounded batches.
 
-use super::Origin;
+use super::{
+    Origin,
+    error::{ShareError, WalkError},
+};
 use crate::download::FINISHED;
 use holdfast_gnutella::MAX_FILES;
 use holdfast_host::{Disk, Entry};
@@ -48,20 +51,19 @@ fn is_private(disk: &mut dyn Disk, directory: &Path, signs: &[String]) -> bool {
     has_signs || is_own(disk, directory)
 }
 
-/// Checks that a path may be shared, and returns the reason if not.
-pub(super) fn check_root(disk: &mut dyn Disk, root: &Path, signs: &[String]) -> Result<(), String> {
+/// Checks that a path may be shared.
+pub(super) fn check_root(
+    disk: &mut dyn Disk,
+    root: &Path,
+    signs: &[String],
+) -> Result<(), ShareError> {
     if root.components().any(|part| part == Component::ParentDir) {
-        return Err("the path must not contain `..`".to_owned());
+        return Err(ShareError::ParentComponent);
     }
-    match disk.describe(root).map_err(|error| error.to_string())? {
-        Entry::Other => {
-            return Err(
-                "it is a symbolic link or a special file; share a directory or a regular file"
-                    .to_owned(),
-            );
-        }
+    match disk.describe(root)? {
+        Entry::Other => return Err(ShareError::SpecialFile),
         Entry::File { .. } if name_of(root).starts_with('.') => {
-            return Err("hidden files are never shared".to_owned());
+            return Err(ShareError::Hidden);
         }
         _ => {}
     }
@@ -70,9 +72,7 @@ pub(super) fn check_root(disk: &mut dyn Disk, root: &Path, signs: &[String]) -> 
             return Ok(());
         }
         if is_private(disk, directory, signs) {
-            return Err(format!(
-                "a node's data directory is never shared, except for its `gnutella/{FINISHED}`"
-            ));
+            return Err(ShareError::DataDirectory);
         }
     }
     Ok(())
@@ -118,19 +118,17 @@ impl Walk {
         }
     }
 
-    fn visit(&mut self, disk: &mut dyn Disk, path: &Path) -> Result<(), String> {
+    fn visit(&mut self, disk: &mut dyn Disk, path: &Path) -> Result<(), WalkError> {
         if path.to_str().is_none() {
-            return Err("its name is not valid UTF-8".to_owned());
+            return Err(WalkError::NotUtf8);
         }
-        match disk.describe(path).map_err(|error| error.to_string())? {
-            Entry::Other => Err("it is a symbolic link or a special file".to_owned()),
-            Entry::File { .. } if self.found.len() >= MAX_FILES => {
-                Err(format!("a node shares at most {MAX_FILES} files"))
-            }
+        match disk.describe(path)? {
+            Entry::Other => Err(WalkError::SpecialFile),
+            Entry::File { .. } if self.found.len() >= MAX_FILES => Err(WalkError::FileLimit),
             Entry::File { bytes, modified } => {
                 let name = name_of(path);
                 if name.contains(char::is_control) {
-                    return Err("its name contains control characters".to_owned());
+                    return Err(WalkError::ControlCharacters);
                 }
                 let path = path.to_owned();
                 self.found.push((
@@ -144,12 +142,12 @@ impl Walk {
                 Ok(())
             }
             Entry::Directory if is_private(disk, path, &self.signs) => {
-                Err("it is a node's data directory".to_owned())
+                Err(WalkError::DataDirectory)
             }
             Entry::Directory => {
-                let names = disk.list_any(path).map_err(|error| error.to_string())?;
+                let names = disk.list_any(path)?;
                 if self.pending.len() + names.len() > MAX_PENDING {
-                    return Err("it contains too many files".to_owned());
+                    return Err(WalkError::DirectoryTooLarge);
                 }
                 let visible = names
                     .iter()

@@ -239,7 +239,7 @@ impl Check {
         }
         self.check_options
             .configure(&mut links, &start.urls)
-            .map_err(Failure::Other)?;
+            .map_err(|error| Failure::Other(error.to_string()))?;
         if let Some(directory) = &start.directory {
             // The site's robots.txt rules are meant for other crawlers. Its sitemap entries are still used.
             let origin = directory.places.server.origin().ascii_serialization();

@@ -1,4 +1,4 @@
-use crate::credentials::Credentials;
+use crate::credentials::{Credentials, CredentialsError};
 use clap::Args;
 use holdfast_links::{LinksSection, SiteSection};
 
@@ -26,7 +26,11 @@ impl CheckOptions {
     ///
     /// # Errors
     /// Fails if an option is not a valid header.
-    pub fn configure(&self, links: &mut LinksSection, starts: &[String]) -> Result<(), String> {
+    pub fn configure(
+        &self,
+        links: &mut LinksSection,
+        starts: &[String],
+    ) -> Result<(), CredentialsError> {
         links.exclude.clone_from(&self.exclude);
         links.include.clone_from(&self.include);
         links.accept.clone_from(&self.accept);

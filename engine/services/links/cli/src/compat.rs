@@ -13,5 +13,6 @@ impl Credentials {
         starts: &[String],
     ) -> Result<(), String> {
         self.configure(site, links, starts)
+            .map_err(|error| error.to_string())
     }
 }

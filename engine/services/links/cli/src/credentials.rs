@@ -20,6 +20,18 @@ pub struct Credentials {
     user: Option<String>,
 }
 
+/// A malformed flag of [`Credentials`].
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum CredentialsError {
+    /// This `--header` has no colon.
+    #[error("invalid --header `{0}`: expected NAME: VALUE")]
+    Header(String),
+    /// This `--user` has no colon.
+    #[error("invalid --user `{0}`: expected NAME:PASSWORD")]
+    User(String),
+}
+
 impl Credentials {
     /// Adds the headers to `site`, and writes that into the configuration for the origins of `starts`.
     pub fn configure(
@@ -27,7 +39,7 @@ impl Credentials {
         mut site: SiteSection,
         links: &mut LinksSection,
         starts: &[String],
-    ) -> Result<(), String> {
+    ) -> Result<(), CredentialsError> {
         let mut add = |name: &str, value: &str, between: &str| {
             let value = value.trim();
             let known = site.headers.entry(name.trim().to_ascii_lowercase());
@@ -39,7 +51,7 @@ impl Credentials {
         };
         for header in &self.header {
             let Some((name, value)) = header.split_once(':') else {
-                return Err(format!("invalid --header `{header}`: expected NAME: VALUE"));
+                return Err(CredentialsError::Header(header.clone()));
             };
             add(name, value, ", ");
         }
@@ -48,7 +60,7 @@ impl Credentials {
         }
         if let Some(user) = &self.user {
             if !user.contains(':') {
-                return Err(format!("invalid --user `{user}`: expected NAME:PASSWORD"));
+                return Err(CredentialsError::User(user.clone()));
             }
             add(
                 "authorization",

@@ -8,6 +8,17 @@ use toml::{Table, Value};
 /// The file's key for the positional arguments.
 const SITES: &str = "sites";
 
+/// The reason why a file of options is invalid.
+#[derive(Debug, thiserror::Error)]
+enum OptionsError {
+    #[error(transparent)]
+    Syntax(#[from] toml::de::Error),
+    #[error("unknown key `{key}` (known: {known})")]
+    UnknownKey { key: String, known: String },
+    #[error("`{key}` must be a string, a number, a boolean, or a list of these")]
+    WrongType { key: String },
+}
+
 /// Parses the arguments from `arguments` and its `matches`, adding the options from the `--config` file. The command line
 /// takes precedence, and repeatable options are combined.
 pub fn completed<Arguments: Parser>(
@@ -29,7 +40,7 @@ pub fn completed<Arguments: Parser>(
         .and_then(|links| links.find_subcommand("check"))
         .expect("it was matched");
     let more = text.and_then(|text| {
-        let more = in_file(&text, known, check);
+        let more = to_arguments(&text, known, check);
         more.map_err(|fault| format!("{}: {fault}", file.display()))
     });
     match more {
@@ -44,10 +55,12 @@ pub fn completed<Arguments: Parser>(
 }
 
 /// Converts the file's options to command-line arguments.
-fn in_file(text: &str, known: &Command, matches: &ArgMatches) -> Result<Vec<OsString>, String> {
-    let table: Table = text
-        .parse()
-        .map_err(|error: toml::de::Error| error.to_string())?;
+fn to_arguments(
+    text: &str,
+    known: &Command,
+    matches: &ArgMatches,
+) -> Result<Vec<OsString>, OptionsError> {
+    let table: Table = text.parse()?;
     let mut words = Vec::new();
     for (key, value) in table {
         let name = key.replace('_', "-");
@@ -70,11 +83,7 @@ fn in_file(text: &str, known: &Command, matches: &ArgMatches) -> Result<Vec<OsSt
                 Value::String(text) => Some(text),
                 Value::Integer(number) => Some(number.to_string()),
                 Value::Float(number) => Some(number.to_string()),
-                _ => {
-                    return Err(format!(
-                        "`{key}` must be a string, a number, a boolean, or a list of these"
-                    ));
-                }
+                _ => return Err(OptionsError::WrongType { key }),
             };
             words.push(match (option.get_long(), value) {
                 (Some(long), Some(value)) => format!("--{long}={value}").into(),
@@ -93,11 +102,14 @@ fn is_named(option: &Arg, name: &str) -> bool {
     }
 }
 
-fn unknown(key: &str, known: &Command) -> String {
+fn unknown(key: &str, known: &Command) -> OptionsError {
     let names = known.get_arguments().filter_map(Arg::get_long);
     let names = names.filter(|name| !matches!(*name, "config" | "help"));
     let names: Vec<&str> = [SITES].into_iter().chain(names).collect();
-    format!("unknown key `{key}` (known: {})", names.join(", "))
+    OptionsError::UnknownKey {
+        key: key.to_owned(),
+        known: names.join(", "),
+    }
 }
 
 #[cfg(test)]
@@ -105,7 +117,7 @@ mod tests {
     use super::*;
     use clap::Subcommand;
 
-    fn words(text: &str, line: &[&str]) -> Result<Vec<String>, String> {
+    fn words(text: &str, line: &[&str]) -> Result<Vec<String>, OptionsError> {
         let links = crate::Links::augment_subcommands(Command::new("links"));
         let mut command = Command::new("engine").subcommand(links);
         command.build();
@@ -114,7 +126,7 @@ mod tests {
         let check_matches = links.subcommand_matches("check").expect("check");
         let known = command.find_subcommand("links").expect("links");
         let known = known.find_subcommand("check").expect("check");
-        let words = in_file(text, known, check_matches)?;
+        let words = to_arguments(text, known, check_matches)?;
         Ok(words
             .into_iter()
             .map(|word| word.into_string().expect("a text"))
@@ -148,7 +160,9 @@ mod tests {
     #[test]
     fn a_key_that_is_none_is_named_with_those_that_are() {
         let line = ["engine", "links", "check", "--config=f"];
-        let fault = words("exclud = ['a']", &line).expect_err("no such key");
+        let fault = words("exclud = ['a']", &line)
+            .expect_err("no such key")
+            .to_string();
         assert!(
             fault.contains("`exclud`") && fault.contains("exclude"),
             "{fault}"

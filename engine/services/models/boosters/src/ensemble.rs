@@ -89,3 +89,5 @@ pub struct Ensemble {
 
 /// The maximum number of features, and of scores.
 pub const MAX_WIDTH: usize = 1 << 22;
+/// The maximum number of coefficients of all linear leaves, each padded to the length of the longest.
+pub const MAX_COEFFICIENTS: usize = 1 << 26;

@@ -1,6 +1,6 @@
 //! The errors of converting a model.
 
-use crate::{ensemble::MAX_WIDTH, graph::MAX_COEFFICIENTS};
+use crate::ensemble::{MAX_COEFFICIENTS, MAX_WIDTH};
 
 /// The reason why a model file cannot be converted.
 #[derive(Debug, thiserror::Error)]

@@ -1,7 +1,9 @@
 //! Writes an ensemble as an ONNX graph.
 
 use crate::{
-    ensemble::{Child, Ensemble, Leaf, Link, MAX_WIDTH, Split, Test, Tree, View, ZERO},
+    ensemble::{
+        Child, Ensemble, Leaf, Link, MAX_COEFFICIENTS, MAX_WIDTH, Split, Test, Tree, View, ZERO,
+    },
     error::ConvertError,
 };
 use holdfast_onnx::{
@@ -14,8 +16,6 @@ const INPUT: &str = "input";
 const OUTPUT: &str = "prediction";
 /// The ONNX code of INT64.
 const INT64: i64 = 7;
-/// The maximum number of coefficients of all linear leaves, each padded to the length of the longest.
-pub const MAX_COEFFICIENTS: usize = 1 << 26;
 
 struct Graph<'a> {
     ensemble: &'a Ensemble,

@@ -6,7 +6,7 @@
 use crate::{
     Mutant,
     budget::{Budget, Fault},
-    kernel::Setting,
+    settings::Setting,
     values,
 };
 use fearless_simd::{Simd, dispatch, f32x16, prelude::*};

@@ -5,8 +5,8 @@ use crate::{
     budget::{self, Budget, Fault},
     describe,
     file::File,
-    kernel::Setting,
     plan::{self, Plan},
+    settings::Setting,
     values,
 };
 use fearless_simd::Level;

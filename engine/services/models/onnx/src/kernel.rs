@@ -2,24 +2,14 @@
 //! handles [`Call`]s.
 
 use crate::{
-    Mutant,
     budget::{Budget, Fault},
     dense::Dense,
     file::Node,
+    settings::Setting,
     values,
 };
-use fearless_simd::Level;
 use holdfast_tensor::{DataType, ModelError, Tensor};
 use std::borrow::Cow;
-
-/// Settings shared by all nodes of a model.
-#[derive(Clone, Copy)]
-pub struct Setting {
-    pub opset: i64,
-    pub mutant: Option<Mutant>,
-    /// The SIMD instruction set to use.
-    pub level: Level,
-}
 
 /// The location of a value during a run.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -5,6 +5,7 @@
 //!
 //! [`File`] and [`Writer`] serve other runtimes and converters, which inspect, rewrite and create graphs.
 
+mod activation;
 mod analysis;
 mod budget;
 mod dense;
@@ -18,6 +19,7 @@ mod ml;
 mod mutant;
 mod ops;
 mod plan;
+mod settings;
 mod values;
 mod wire;
 mod write;

@@ -3,9 +3,9 @@
 use crate::{
     budget::{self, Budget, Fault},
     file::{self, Graph, ML, Node},
-    kernel::{Builder, Call, Kernel, Setting, Site, Source, Store, Value, Work},
-    kernel::{malformed, unsupported},
+    kernel::{Builder, Call, Kernel, Site, Source, Store, Value, Work, malformed, unsupported},
     ml, ops,
+    settings::Setting,
 };
 use holdfast_tensor::{DataType, ModelError, Tensor};
 use std::collections::BTreeMap;

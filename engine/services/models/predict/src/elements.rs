@@ -1,10 +1,22 @@
 //! Converts cells to tensor elements. Each error is the reason why a row is bad.
 
-use crate::{Result, gather::ShapeError, source::Cell, survey::Mark};
+use crate::{Result, source::Cell, survey::Mark};
 use holdfast_columnar::sql::{Type, Value, excerpt};
 use holdfast_columns::file::{is_blank, number};
-use holdfast_tensor::{Data, DataType, bf16_from_f32, bf16_to_f32, f16_from_f32, f16_to_f32};
+use holdfast_tensor::{Data, DataType, Spec, bf16_from_f32, bf16_to_f32, f16_from_f32, f16_to_f32};
 use std::borrow::Cow;
+
+/// The reason why the values of a row do not fit an input.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ShapeError {
+    #[error("found {count} values, but the input is {spec}")]
+    Count { count: usize, spec: Box<Spec> },
+    #[error("found shape {written:?}, but the input is {spec}")]
+    Dimensions {
+        written: Vec<usize>,
+        spec: Box<Spec>,
+    },
+}
 
 /// The magnitude below which a 64-bit float represents every integer exactly.
 const EXACT: f64 = (1u64 << 53) as f64;

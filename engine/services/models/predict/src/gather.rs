@@ -2,7 +2,7 @@
 
 use crate::{
     At, Error, Result,
-    elements::{CellError, push, push_list},
+    elements::{CellError, ShapeError, push, push_list},
     features::{self, Feed, row_shape},
     source::{Cell, Rows, Source},
     survey::Survey,
@@ -160,18 +160,6 @@ impl<'a> Gatherer<'a> {
             .map(|tensor| tensor.expect("each row has the shape"))
             .collect()
     }
-}
-
-/// The reason why the values of a row do not fit an input.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum ShapeError {
-    #[error("found {count} values, but the input is {spec}")]
-    Count { count: usize, spec: Box<Spec> },
-    #[error("found shape {written:?}, but the input is {spec}")]
-    Dimensions {
-        written: Vec<usize>,
-        spec: Box<Spec>,
-    },
 }
 
 /// The reason why a row is rejected.

@@ -1,7 +1,7 @@
 //! The operation that uploads a new version.
 
 use super::{OF_CHANGES, WRITES, body, changes::check_percent};
-use crate::{Changed, Role, Server, admit::Upload, apply::Placing};
+use crate::{Changed, Role, Server, apply::Placing, upload::Upload};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
     Problem, Query, ReplyBody,

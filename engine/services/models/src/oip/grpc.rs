@@ -1,6 +1,6 @@
 //! The protocol over gRPC.
 
-use super::{Described, PLATFORM, check_unload, rest::TENSOR_FACTOR, server_metadata, unsupported};
+use super::{Described, PLATFORM, TENSOR_FACTOR, check_unload, server_metadata, unsupported};
 use crate::{
     Server,
     api::{INFERS, WRITES},

@@ -11,20 +11,29 @@ pub(crate) use rest::PATHS;
 
 use crate::{
     Model, Server, Version, VersionStats,
-    admit::Upload,
     apply::{Order, Placing, Retuning},
     server::{PRIORITY, resolve},
     store::Store,
+    upload::Upload,
 };
 use bytes::Bytes;
-use holdfast_api::{Consistency, Problem};
+use holdfast_api::{Consistency, Problem, ReplyBody};
 use holdfast_inference::grpc::{
     InferStatistics, ModelIndex, ModelMetadataResponse, ModelStatistics, ServerMetadataResponse,
     StatisticDuration, TensorMetadata,
 };
 use holdfast_tables::Caller;
 use holdfast_tensor::Spec;
+use http::Response;
 use std::{sync::Arc, time::Duration};
+
+type RestResult = Result<Response<ReplyBody>, Problem>;
+
+/// The memory for the input and output tensors and the response, per byte of a request.
+const TENSOR_FACTOR: u64 = 16;
+
+/// A body of at least this size is parsed on a blocking thread.
+const LARGE_BYTES: usize = 256 << 10;
 
 const PLATFORM: &str = "onnx_onnxv1";
 /// The timeout for a probe's query to the cluster.

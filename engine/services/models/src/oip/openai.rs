@@ -1,6 +1,6 @@
 //! OpenAI's `/v1/embeddings`.
 
-use super::rest::{LARGE_BYTES, RestResult, TENSOR_FACTOR};
+use super::{LARGE_BYTES, RestResult, TENSOR_FACTOR};
 use crate::{
     Server,
     api::body,

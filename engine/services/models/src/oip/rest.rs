@@ -1,6 +1,9 @@
 //! The protocol over REST, with binary tensors.
 
-use super::{Described, PLATFORM, check_unload, openai::embeddings, server_metadata, unsupported};
+use super::{
+    Described, LARGE_BYTES, PLATFORM, RestResult, TENSOR_FACTOR, check_unload, openai::embeddings,
+    server_metadata, unsupported,
+};
 use crate::{
     Server,
     api::{INFERS, OF_CHANGES, WRITES, body},
@@ -23,13 +26,6 @@ use holdfast_tensor::{DataType, Spec};
 use http::{HeaderName, HeaderValue, Method, Response, header};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Map, Value, json};
-
-pub(super) type RestResult = Result<Response<ReplyBody>, Problem>;
-
-/// The memory for the input and output tensors and the response, per byte of a request.
-pub(super) const TENSOR_FACTOR: u64 = 16;
-/// A body of at least this size is parsed on a blocking thread.
-pub(super) const LARGE_BYTES: usize = 256 << 10;
 
 const fn operation(
     id: &'static str,

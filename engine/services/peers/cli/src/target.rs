@@ -1,7 +1,11 @@
 //! Parses torrent and item identifiers: IDs and magnet links.
 
 use data_encoding::BASE32_NOPAD;
-use holdfast_kademlia::{Id, item::mutable_target, magnet::Magnet};
+use holdfast_kademlia::{
+    Id, IdError,
+    item::mutable_target,
+    magnet::{Magnet, MagnetError},
+};
 use url::Url;
 
 const MAGNET: &str = "magnet:";
@@ -10,21 +14,32 @@ const SHA1: &str = "urn:btih:";
 /// Prefix of a torrent's SHA-256 (BEP 52). The DHT uses its first 20 bytes.
 const SHA256: &str = "urn:btmh:1220";
 
+/// The reason why an argument identifies no torrent or item.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TargetError {
+    #[error(transparent)]
+    Id(#[from] IdError),
+    #[error(transparent)]
+    Url(#[from] url::ParseError),
+    #[error(transparent)]
+    Magnet(#[from] MagnetError),
+    #[error(
+        "the magnet link does not identify a torrent: expected {SHA1} with 40 hexadecimal digits or 32 base32 \
+         characters, or {SHA256} with 64 hexadecimal digits"
+    )]
+    NoInfoHash,
+}
+
 /// Parses a torrent's info-hash: 40 hexadecimal digits or a magnet link.
-pub fn torrent(text: &str) -> Result<Id, String> {
+pub fn torrent(text: &str) -> Result<Id, TargetError> {
     if !is_magnet(text) {
-        return text.parse().map_err(|error| format!("{error}"));
+        return Ok(text.parse()?);
     }
-    let url = Url::parse(text).map_err(|error| error.to_string())?;
+    let url = Url::parse(text)?;
     let topics = url.query_pairs();
     let topics = topics.filter(|(key, _)| key == "xt" || key.starts_with("xt."));
     let mut ids = topics.filter_map(|(_, name)| id(&name));
-    ids.next().ok_or_else(|| {
-        format!(
-            "the magnet link does not identify a torrent: expected {SHA1} with 40 hexadecimal digits or 32 base32 \
-             characters, or {SHA256} with 64 hexadecimal digits"
-        )
-    })
+    ids.next().ok_or(TargetError::NoInfoHash)
 }
 
 fn id(name: &str) -> Option<Id> {
@@ -62,15 +77,11 @@ impl Item {
 }
 
 /// Parses an item's id, 40 hexadecimal digits, or a magnet link of BEP 46.
-pub fn item(text: &str) -> Result<Item, String> {
+pub fn item(text: &str) -> Result<Item, TargetError> {
     if is_magnet(text) {
-        text.parse()
-            .map(Item::Linked)
-            .map_err(|error| format!("{error}"))
+        Ok(Item::Linked(text.parse()?))
     } else {
-        text.parse()
-            .map(Item::Id)
-            .map_err(|error| format!("{error}"))
+        Ok(Item::Id(text.parse()?))
     }
 }
 

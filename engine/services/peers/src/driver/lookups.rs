@@ -3,7 +3,8 @@
 use super::{Driver, SWEEP_INTERVAL, multihoming::MAX_TURNS};
 use crate::{
     Family, FoundItem, Mutant, Outcome, Via,
-    handle::{DhtError, Start},
+    error::DhtError,
+    handle::Start,
     local::{Half, Local, Side},
     pending::{Pending, rejected_with},
     republish::{ANY, Keep, Republisher},

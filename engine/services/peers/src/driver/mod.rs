@@ -6,7 +6,8 @@ mod multihoming;
 use crate::{
     Mutant, NodeContact, Settings, Status, Traffic, Via,
     direct::{Direct, Parcel},
-    handle::{Command, DhtError, Known},
+    error::DhtError,
+    handle::{Command, Known},
     local::{Half, Local, Outboxes, Side},
     pending::Pending,
     ready::Ready,

@@ -2,7 +2,7 @@
 
 use super::Driver;
 use crate::{
-    handle::DhtError,
+    error::DhtError,
     pending::{Pending, Rounds},
     republish::SPACING,
 };

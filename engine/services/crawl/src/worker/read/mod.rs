@@ -5,10 +5,11 @@ mod indexing;
 use super::{
     Mode, Running,
     capture::Capture,
+    exchange::location,
     memory::{Memory, sets_cookie},
     recorder::{Indexed, Outdated, Recorded},
     references,
-    visit::Fetched,
+    render::Rendering,
 };
 use crate::{
     command::{Found, Kind, Link, Note, Print, Read, Report, Trail, Validators, Visit, Visited},
@@ -17,7 +18,7 @@ use crate::{
     rules::Rules,
     sitemap::orphans,
 };
-use holdfast_http::Head;
+use holdfast_http::{Head, Request, Response};
 use holdfast_web::{
     Limits, LinkKind, Page, Problem, charset, css, gzip, header,
     page::{self, Options},
@@ -33,6 +34,17 @@ use std::{
     time::UNIX_EPOCH,
 };
 use url::Url;
+
+/// A page's response, with everything else that its result depends on.
+pub(super) struct Fetched {
+    pub request: Request,
+    pub response: Response,
+    /// The earlier capture, if the request was conditional.
+    pub capture: Option<Capture>,
+    pub rendering: Option<Rendering>,
+    /// The hash of the page's text at the previous visit.
+    pub previous: Option<u64>,
+}
 
 /// The percentage of its PageRank that a page distributes to its links.
 const DAMPING: i64 = 85;
@@ -104,23 +116,6 @@ pub(super) fn unasked(
 
 fn header_text(head: &Head, name: &str) -> Option<String> {
     Some(String::from_utf8_lossy(head.headers.get(name)?.as_bytes()).into_owned())
-}
-
-/// Returns `Location`, with non-ASCII bytes percent-encoded so that the server gets them back unchanged in any
-/// encoding.
-pub(super) fn location(head: &Head) -> String {
-    let bytes = head
-        .headers
-        .get("location")
-        .map_or(&[][..], |value| value.as_bytes());
-    let escaped = |byte: &u8| {
-        if byte.is_ascii() {
-            char::from(*byte).to_string()
-        } else {
-            format!("%{byte:02X}")
-        }
-    };
-    bytes.iter().map(escaped).collect()
 }
 
 /// Returns `Last-Modified` in milliseconds, unless it merely shows that the page was generated for this request.

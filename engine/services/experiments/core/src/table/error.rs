@@ -1,7 +1,8 @@
 //! The errors of analysing a table.
 
-use super::{repeats::Cluster, survey::MAX_VARIANTS};
+use super::MAX_VARIANTS;
 use crate::error::PlanError;
+use std::fmt;
 
 /// The reason why a table cannot be analysed.
 #[derive(Debug, thiserror::Error)]
@@ -83,4 +84,20 @@ pub(super) enum RowError {
     Time(String),
     #[error("{0}")]
     Exposure(String),
+}
+
+/// A column whose values repeat, and keep their variant.
+#[derive(Debug)]
+pub(super) struct Cluster {
+    pub column: String,
+}
+
+impl fmt::Display for Cluster {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let column = &self.column;
+        write!(
+            f,
+            "Rows with the same `{column}` have the same variant, so variants may have been assigned per `{column}`"
+        )
+    }
 }

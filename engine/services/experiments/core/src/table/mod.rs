@@ -11,9 +11,10 @@ use crate::{
     Design, Exposed, Horizon, Join, Report,
     design::{Fold, Measure},
     extension::Source,
+    format::percent,
     plan::Direction,
     report::Decision,
-    text::{capping, percent},
+    text::capping,
 };
 use error::{RowError, TableError};
 use holdfast_events::{Attributes, Options};
@@ -21,6 +22,9 @@ use serde_json::{Map, Value, json};
 use std::sync::Arc;
 use survey::Table;
 use values::add_values;
+
+/// The maximum number of variants.
+const MAX_VARIANTS: usize = 32;
 
 /// The usual names of a control, in order of preference.
 const CONTROLS: [&str; 11] = [

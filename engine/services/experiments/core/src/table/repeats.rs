@@ -4,10 +4,10 @@
 
 use super::{
     Aggregation,
-    error::TableError,
+    error::{Cluster, TableError},
     survey::{Table, is_identifier},
 };
-use std::{collections::BTreeMap, fmt};
+use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The number of values per column that are followed.
@@ -18,22 +18,6 @@ const MIN_AGREEMENT: f64 = 0.8;
 const MIN_DEVIATIONS: f64 = 4.0;
 /// The number of values per variant below which a column describes the variants, unless it is named like an identifier.
 const MIN_VALUES_PER_VARIANT: usize = 4;
-
-/// A column whose values repeat, and keep their variant.
-#[derive(Debug)]
-pub(super) struct Cluster {
-    pub column: String,
-}
-
-impl fmt::Display for Cluster {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let column = &self.column;
-        write!(
-            f,
-            "Rows with the same `{column}` have the same variant, so variants may have been assigned per `{column}`"
-        )
-    }
-}
 
 #[derive(Default)]
 struct Repeats {

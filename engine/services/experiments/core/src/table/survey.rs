@@ -1,10 +1,10 @@
 //! Finds out what the columns of a table with one row per unit hold.
 
 use super::{
-    Aggregation, TableOptions,
+    Aggregation, MAX_VARIANTS, TableOptions,
     error::{RowError, TableError},
 };
-use crate::text::count;
+use crate::format::count;
 use holdfast_events::{Decimal, ExposureColumns, MAX_VALUE, OnError, Row, parse_time};
 use holdfast_tabular::{Form, Layout, Mark, Rows, is_missing, number};
 use std::{
@@ -12,9 +12,6 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 use xxhash_rust::xxh3::xxh3_128;
-
-/// The maximum number of variants.
-pub(super) const MAX_VARIANTS: usize = 32;
 
 /// The meaning of a cell as a metric.
 pub(super) enum Reading {

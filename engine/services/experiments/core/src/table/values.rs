@@ -5,7 +5,7 @@ use super::{
     error::TableError,
     survey::{Reading, Table},
 };
-use crate::{Design, Join, text::count};
+use crate::{Design, Join, format::count};
 use holdfast_events::Row;
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_128;

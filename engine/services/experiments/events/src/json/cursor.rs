@@ -3,6 +3,7 @@
 //! `serde_json` cannot resume at a chunk boundary or after a malformed row, and rejects Python's `NaN`. It still decodes escapes and
 //! skips nested values.
 
+use crate::columns::PROPERTIES;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use std::borrow::Cow;
@@ -41,9 +42,6 @@ fn parameters<'a>(outer: &Cow<'a, str>, list: &Value) -> Vec<Member<'a>> {
         });
     members.collect()
 }
-
-/// The key under which PostHog has an object, which some of its exports write as JSON text.
-pub const PROPERTIES: &str = "properties";
 
 /// Returns the members of an object that is written as text, if the text is one.
 pub fn embedded<'a>(outer: &str, text: &str) -> Option<Vec<Member<'a>>> {

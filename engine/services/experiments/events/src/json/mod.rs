@@ -5,10 +5,10 @@ mod cursor;
 use crate::{
     Fault, Kind, MAX_ROW, Options,
     cells::{quote, shorten},
-    columns::{FIELDS, Field, Layout},
+    columns::{FIELDS, Field, Layout, PROPERTIES},
     rows::{Record, Scanner, Sink},
 };
-pub use cursor::PROPERTIES;
+
 use cursor::{Cursor, Member, Nesting, Reached, Stop, Type, embedded};
 use holdfast_money::text::key;
 use holdfast_tabular::{Ending, Mark, line_breaks, trim};

@@ -7,8 +7,6 @@ mod scores;
 mod svm;
 mod trees;
 
-pub use scores::logistic;
-
 use crate::{budget::Fault, file::Node, kernel::Builder};
 use holdfast_tensor::{Data, ModelError, Tensor};
 

@@ -1,19 +1,15 @@
 //! Turns the raw scores of a model into labels and probabilities.
 
 use crate::{
+    activation::{logistic, softmax},
     budget::{Budget, Fault},
     file::Node,
     kernel::malformed,
-    layout, ops,
+    layout,
     values::{from_floats, tensor},
 };
 use holdfast_tensor::{Data, DataType, ModelError, Tensor};
 use std::f64::consts::{PI, SQRT_2};
-
-/// The logistic function.
-pub fn logistic(x: f64) -> f64 {
-    1.0 / (1.0 + libm::exp(-x))
-}
 
 /// Computes the normal quantile function with Winitzki's approximation, as the ONNX reference implementation does.
 fn probit(p: f64) -> f64 {
@@ -29,7 +25,7 @@ fn softmax_zero(row: &mut [f64]) {
     let is_zero = |x: &f64| x.abs() <= 1e-7;
     if !row.iter().all(is_zero) {
         (row.iter_mut().filter(|x| is_zero(x))).for_each(|x| *x = f64::NEG_INFINITY);
-        ops::softmax(row, row.len(), DataType::F64);
+        softmax(row, row.len(), DataType::F64);
     }
 }
 
@@ -61,7 +57,7 @@ impl Transform {
     pub fn apply(self, mut all: Vec<f64>, width: usize, to: DataType) -> Result<Tensor, Fault> {
         match self {
             Transform::None => {}
-            Transform::Softmax => ops::softmax(&mut all, width, to),
+            Transform::Softmax => softmax(&mut all, width, to),
             Transform::SoftmaxZero => all.chunks_mut(width).for_each(softmax_zero),
             Transform::Logistic => all.iter_mut().for_each(|x| *x = logistic(*x)),
             Transform::Probit => all.iter_mut().for_each(|x| *x = probit(*x)),

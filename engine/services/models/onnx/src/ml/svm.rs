@@ -1,7 +1,8 @@
 //! Support vector machines, computed in double precision.
 
-use super::scores::{Classes, Transform, both_sides, logistic, winner};
+use super::scores::{Classes, Transform, both_sides, winner};
 use crate::{
+    activation::logistic,
     budget::Fault,
     file::Node,
     kernel::{Built, Call, Kernel, Site, Types, malformed},

@@ -1,11 +1,11 @@
 //! Elementwise operators, with broadcasting.
 
 use crate::{
+    activation::logistic,
     budget::{Budget, Fault, TEXT_OVERHEAD},
     file,
     kernel::{Built, Kernel, Site, Types, Work, unsupported},
     layout::{self, broadcast, expand},
-    ml::logistic,
     values::{self, floats, from_floats, from_ints, ints, tensor},
 };
 use holdfast_tensor::{Data, DataType, ModelError, Tensor};

@@ -4,8 +4,9 @@ use super::elementwise::{ADD, MULTIPLY};
 use crate::{
     budget::{Budget, Fault},
     dense::Dense,
-    kernel::{Built, Kernel, Setting, Site, Types, Work},
+    kernel::{Built, Kernel, Site, Types, Work},
     layout,
+    settings::Setting,
     values::{floats, from_floats, from_ints, ints, tensor},
 };
 use fearless_simd::dispatch;

@@ -9,8 +9,6 @@ mod pad;
 mod scan;
 mod shapes;
 
-pub use normalize::softmax;
-
 use crate::kernel::Builder;
 
 /// Returns the builder for an operator.

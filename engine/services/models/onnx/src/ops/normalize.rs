@@ -5,6 +5,7 @@ use super::{
     elementwise::{ADD, MULTIPLY},
 };
 use crate::{
+    activation::softmax,
     budget::Fault,
     kernel::{Built, Kernel, Site, Types, unsupported},
     layout::{self, around, swap_last},
@@ -12,22 +13,6 @@ use crate::{
 };
 use holdfast_tensor::DataType;
 use std::borrow::Cow;
-
-/// Converts lanes of `width` scores to probabilities, with the precision that the type `to` requires.
-pub fn softmax(all: &mut [f64], width: usize, to: DataType) {
-    for lane in all.chunks_mut(width) {
-        let top = (lane.iter()).fold(f64::NEG_INFINITY, |top, x| if *x > top { *x } else { top });
-        lane.iter_mut().for_each(|x| *x -= top);
-    }
-    match to {
-        DataType::F64 => all.iter_mut().for_each(|x| *x = libm::exp(*x)),
-        _ => (all.iter_mut()).for_each(|x| *x = libm::expf(*x as f32).into()),
-    }
-    for lane in all.chunks_mut(width) {
-        let share = 1.0 / lane.iter().sum::<f64>();
-        lane.iter_mut().for_each(|x| *x *= share);
-    }
-}
 
 fn log_softmax(lane: &mut [f64]) {
     let total = log_sum_exp(lane);
