@@ -246,7 +246,7 @@ impl Part {
         let host = host.clone();
         let settings = *settings;
         let target = target.to_owned();
-        let own = host.clone();
+        let task_host = host.clone();
         let opened = host.blocking(move |disk| {
             let lock = disk.lock(&path).map_err(|error| match error.kind() {
                 io::ErrorKind::WouldBlock => FetchError::InUse { target },
@@ -258,12 +258,12 @@ impl Part {
                     settings,
                     path,
                     files: OpenFiles {
-                        host: own.clone(),
+                        host: task_host.clone(),
                         part,
                         lock,
                         are_open: true,
                     },
-                    host: own,
+                    host: task_host,
                     bytes,
                     hasher,
                     sources: (bytes > 0).then_some(None).into_iter().collect(),

@@ -358,9 +358,9 @@ async fn write(
         .caller()
         .is_some_and(|caller| caller.idempotency.is_some());
     if keys.journal.serves(quorum).await && !has_idempotency_key {
-        let own = keys.replace(&key, context, value, quorum).await?;
+        let written_dot = keys.replace(&key, context, value, quorum).await?;
         let values = keys.values(&key, Quorum::Nodes(1)).await?;
-        let has_seen_all = values.values().iter().all(|(dot, _)| *dot == own);
+        let has_seen_all = values.values().iter().all(|(dot, _)| *dot == written_dot);
         return Ok(reply(
             values.values().len() as u64,
             has_seen_all.then(|| values.context()),

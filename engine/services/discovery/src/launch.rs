@@ -1,6 +1,6 @@
 //! Starts the task that publishes and follows the members' addresses.
 
-use crate::{DiscoveryConfig, Keeper, KeeperParts, SERVICE, secret_of};
+use crate::{DiscoveryConfig, Publisher, PublisherParts, SERVICE, secret_of};
 use holdfast_api::launch::{
     LaunchError, Launcher, Manifest, NodeSettings, Setup, StartContext, Step,
 };
@@ -35,7 +35,7 @@ impl Launcher for DiscoveryConfig<'_> {
             let secret = setup.resources.remove();
             let starter: &Starter = setup.resources.get().expect("the node provides it");
             let initial_members = &starter.settings.raft.membership.voters;
-            let parts = KeeperParts {
+            let parts = PublisherParts {
                 host: &setup.host,
                 config: self.clone(),
                 secret,
@@ -46,7 +46,10 @@ impl Launcher for DiscoveryConfig<'_> {
                 file: roster_file(&setup.node.data),
                 mutant: setup.planted.get(),
             };
-            if let Some(discovery) = Keeper::start(parts).await.map_err(LaunchError::service)? {
+            if let Some(discovery) = Publisher::start(parts)
+                .await
+                .map_err(LaunchError::service)?
+            {
                 context.add_service(discovery);
             }
             Ok(())

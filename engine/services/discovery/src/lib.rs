@@ -33,6 +33,7 @@
 //! The item's contents are public: its public key is enough to read it.
 
 pub mod api;
+mod compat;
 mod config;
 mod handlers;
 mod launch;
@@ -41,6 +42,7 @@ mod publisher;
 mod resolve;
 mod table;
 
+pub use compat::*;
 pub use config::DiscoverySection;
 pub use holdfast_peers::cluster::{
     Addresses, ClusterKey, ClusterSecret, ItemName, LookError, MAX_MEMBERS, MalformedClusterKey,
@@ -54,5 +56,5 @@ pub use table::SERVICE;
 // Used by the node's wiring.
 #[doc(hidden)]
 pub use config::DiscoveryConfig;
-pub use publisher::{Keeper, KeeperParts};
+pub use publisher::{Publisher, PublisherParts};
 pub use resolve::{dht_mutant, find_members, secret_of};

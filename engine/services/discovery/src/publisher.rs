@@ -164,7 +164,7 @@ impl DiscoveryHandle {
 
 /// The task's dependencies.
 #[doc(hidden)]
-pub struct KeeperParts<'a> {
+pub struct PublisherParts<'a> {
     pub host: &'a Host,
     pub config: DiscoveryConfig<'a>,
     pub secret: Option<ClusterSecret>,
@@ -182,14 +182,14 @@ pub struct KeeperParts<'a> {
 
 /// The discovery task.
 #[doc(hidden)]
-pub struct Keeper {
+pub struct Publisher {
     host: Host,
     dht: DhtHandle,
     replica: ReplicaHandle<Kv>,
     name: ItemName,
     secret: Option<ClusterSecret>,
     node: u64,
-    own: Addresses,
+    addresses: Addresses,
     /// The members and their addresses: initially from the configuration, later from the replica.
     members: BTreeMap<u64, String>,
     initial_members: BTreeSet<u64>,
@@ -204,10 +204,12 @@ pub struct Keeper {
     mutant: Option<Mutant>,
 }
 
-impl Keeper {
+impl Publisher {
     /// Starts the task. Returns `None` if discovery is disabled.
-    pub async fn start(parts: KeeperParts<'_>) -> Result<Option<DiscoveryHandle>, DiscoveryError> {
-        let KeeperParts {
+    pub async fn start(
+        parts: PublisherParts<'_>,
+    ) -> Result<Option<DiscoveryHandle>, DiscoveryError> {
+        let PublisherParts {
             host,
             config,
             secret,
@@ -236,7 +238,7 @@ impl Keeper {
             .advertise_client
             .clone()
             .unwrap_or(client.to_string());
-        let own = Addresses {
+        let addresses = Addresses {
             peer: Some(peer.unwrap_or_else(|| replica.address().to_string())),
             client: Some(client),
         };
@@ -249,7 +251,7 @@ impl Keeper {
             error: None,
         }));
         let (requests, queue) = mpsc::channel(MAX_WAITERS);
-        let keeper = Keeper {
+        let publisher = Publisher {
             rng: host.rng("discovery"),
             host: host.clone(),
             dht,
@@ -257,7 +259,7 @@ impl Keeper {
             name,
             secret,
             node: config.base.node.id,
-            own,
+            addresses,
             members,
             initial_members,
             decides: false,
@@ -267,7 +269,7 @@ impl Keeper {
             known,
             mutant,
         };
-        drop(host.spawn("discovery", keeper.run(queue)));
+        drop(host.spawn("discovery", publisher.run(queue)));
         Ok(Some(DiscoveryHandle { requests, state }))
     }
 
@@ -362,7 +364,7 @@ impl Keeper {
             let newest = self.known.as_ref();
             let desired = match newest {
                 Some(newest) if !self.decides => {
-                    newest.roster().with(self.node, self.own.clone())?
+                    newest.roster().with(self.node, self.addresses.clone())?
                 }
                 newest => self.list(newest.map(SignedRoster::roster))?,
             };
@@ -479,8 +481,8 @@ impl Keeper {
             .members
             .iter()
             .filter(|(member, _)| **member != self.node);
-        let own = (self.node, self.own.clone());
-        Roster::new(others.map(address).chain([own]).collect())
+        let local = (self.node, self.addresses.clone());
+        Roster::new(others.map(address).chain([local]).collect())
     }
 
     /// Updates the members from the replica. A node that is not a member yet keeps those of its configuration.

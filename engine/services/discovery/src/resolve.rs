@@ -166,7 +166,7 @@ pub async fn secret_of(
     let Some(file) = config.discovery.key_file.clone() else {
         return Ok(None);
     };
-    let fault = |detail: String| DiscoveryError::Secret {
+    let failure = |detail: String| DiscoveryError::Secret {
         file: file.clone(),
         detail,
     };
@@ -174,8 +174,8 @@ pub async fn secret_of(
     let read = host.blocking(move |disk| read_file(disk, &path, MAX_SECRET_BYTES));
     let text = read
         .await
-        .map_err(|error: io::Error| fault(error.to_string()))?;
-    let secret = ClusterSecret::parse(&text).map_err(|error| fault(error.to_string()))?;
+        .map_err(|error: io::Error| failure(error.to_string()))?;
+    let secret = ClusterSecret::parse(&text).map_err(|error| failure(error.to_string()))?;
     Ok(Some(secret))
 }
 

@@ -59,13 +59,13 @@ pub(crate) enum Event {
 
 /// The recipients of a message.
 #[derive(Clone, Copy)]
-enum To {
+enum Recipients {
     One(u64),
     All,
 }
 
 /// The state of the document before an update.
-struct Before {
+struct PriorState {
     edits: (u64, u64),
     retries: u64,
     /// Its units, if updates are waiting that this one may unblock.
@@ -96,7 +96,7 @@ pub(crate) struct Room {
     members: BTreeMap<u64, Member>,
     awareness: Awareness,
     /// The messages of the current batch.
-    outbox: Vec<(To, Parts)>,
+    outbox: Vec<(Recipients, Parts)>,
     replies: SyncReplies,
     /// The reason for which the room closes after the current batch.
     closing: Option<Close>,
@@ -210,14 +210,14 @@ impl Room {
         fits
     }
 
-    fn send(&mut self, to: To, message: Bytes) {
+    fn send(&mut self, to: Recipients, message: Bytes) {
         self.outbox.push((to, message.into()));
     }
 
     /// Requests the edits that a client has and the room lacks.
     fn request_sync(&mut self, id: u64) {
         let known = self.replica.document.state_vector().encode();
-        self.send(To::One(id), message(&[SYNC, STEP_1], &known));
+        self.send(Recipients::One(id), message(&[SYNC, STEP_1], &known));
     }
 
     /// Returns the journal position that covers all updates in the room.
@@ -244,12 +244,12 @@ impl Room {
 
         for (to, message) in self.outbox.drain(..) {
             match to {
-                To::One(id) => self
+                Recipients::One(id) => self
                     .members
                     .get(&id)
                     .into_iter()
                     .for_each(|member| member.send(message.clone())),
-                To::All => self
+                Recipients::All => self
                     .members
                     .values()
                     .for_each(|member| member.send(message.clone())),
@@ -263,7 +263,7 @@ impl Room {
                 if joined.send(()).is_ok() {
                     self.members.insert(id, member);
                     self.request_sync(id);
-                    self.send_awareness(To::One(id), self.awareness.all());
+                    self.send_awareness(Recipients::One(id), self.awareness.all());
                 }
             }
             Event::Message(id, bytes) => {
@@ -300,7 +300,7 @@ impl Room {
             }
             Event::Awareness(Some(states)) => {
                 let changes = self.awareness.take_in(&states, self.host.now(), ELSEWHERE);
-                self.send_awareness(To::All, changes.unwrap_or(None));
+                self.send_awareness(Recipients::All, changes.unwrap_or(None));
             }
         }
     }
@@ -332,12 +332,12 @@ impl Room {
                     let document = &self.replica.document;
                     let member = self.members.get_mut(&id).expect("the sender is a member");
                     member.end_sync_if(position, |known| {
-                        let own = (step != STEP_2).then(|| document.state_vector());
-                        own.is_none_or(|own| {
+                        let local = (step != STEP_2).then(|| document.state_vector());
+                        local.is_none_or(|local| {
                             known
                                 .0
                                 .iter()
-                                .all(|(client, clock)| own.get(*client) >= *clock)
+                                .all(|(client, clock)| local.get(*client) >= *clock)
                         })
                     });
                 }
@@ -347,13 +347,13 @@ impl Room {
                     self.awareness
                         .take_in(reader.buffer()?, self.host.now(), id)?
                 {
-                    self.send_awareness(To::All, Some(changes.clone()));
+                    self.send_awareness(Recipients::All, Some(changes.clone()));
                     self.gossip(Some(changes));
                 }
             }
-            QUERY_AWARENESS => self.send_awareness(To::One(id), self.awareness.all()),
+            QUERY_AWARENESS => self.send_awareness(Recipients::One(id), self.awareness.all()),
             SAVE_STATUS if self.members[&id].has_rejected_edits => {
-                self.send(To::One(id), HEARTBEAT);
+                self.send(Recipients::One(id), HEARTBEAT);
             }
             SAVE_STATUS => {
                 let position = self.position();
@@ -394,8 +394,11 @@ impl Room {
             self.check_generation(&known).await?;
         }
         let messages = (self.replies).messages(&self.host, &self.replica.document, &known)?;
-        self.outbox
-            .extend(messages.into_iter().map(|message| (To::One(id), message)));
+        self.outbox.extend(
+            messages
+                .into_iter()
+                .map(|message| (Recipients::One(id), message)),
+        );
 
         // Hocuspocus' `forceSync` counts the document as unsaved until it has responded to a request of ours.
         let member = &self.members[&id];
@@ -421,7 +424,7 @@ impl Room {
                 ),
                 Dialect::Hocuspocus => Bytes::from_static(&[SYNC_STATUS as u8, 0]),
             };
-            self.send(To::One(id), denial);
+            self.send(Recipients::One(id), denial);
             self.member(id).has_rejected_edits = true;
             return Ok(());
         }
@@ -452,9 +455,9 @@ impl Room {
         self.after_apply(before, update);
     }
 
-    fn before_apply(&self) -> Before {
+    fn before_apply(&self) -> PriorState {
         let document = &self.replica.document;
-        Before {
+        PriorState {
             edits: document.edits(),
             retries: document.retries(),
             known: document.waiting().next().map(|_| document.state_vector()),
@@ -462,7 +465,7 @@ impl Room {
     }
 
     /// Broadcasts what an update changed. Its sender gets it too, as from other Yjs servers.
-    fn after_apply(&mut self, before: Before, update: &[u8]) {
+    fn after_apply(&mut self, before: PriorState, update: &[u8]) {
         let document = &self.replica.document;
         if document.edits() == before.edits {
             return;
@@ -473,10 +476,10 @@ impl Room {
             .filter(|_| document.retries() != before.retries);
         let unblocked = known.map(|known| document.encode(&known));
         let message = broadcast(&self.host, unblocked.as_deref().unwrap_or(update));
-        self.send(To::All, message);
+        self.send(Recipients::All, message);
     }
 
-    fn send_awareness(&mut self, to: To, states: Option<Vec<u8>>) {
+    fn send_awareness(&mut self, to: Recipients, states: Option<Vec<u8>>) {
         if let Some(states) = states {
             self.send(to, message(&[AWARENESS], &states));
         }
@@ -486,7 +489,7 @@ impl Room {
         if self.members.remove(&id).is_some()
             && let Some(gone) = self.awareness.leave(self.host.now(), Some(id))
         {
-            self.send_awareness(To::All, Some(gone.clone()));
+            self.send_awareness(Recipients::All, Some(gone.clone()));
             self.gossip(Some(gone));
         }
     }
@@ -505,7 +508,7 @@ impl Room {
         let now = self.host.now();
         let gone = self.awareness.leave(now, None);
         let message = gone.map_or(HEARTBEAT, |gone| message(&[AWARENESS], &gone));
-        self.send(To::All, message);
+        self.send(Recipients::All, message);
         now
     }
 }

@@ -70,14 +70,14 @@ pub(crate) async fn upgrade(
 ) -> Result<Response<ReplyBody>, Problem> {
     let rooms = Rooms::of(call.parts).clone();
     // Applications add parameters of their own to a provider's URL.
-    let own = call
+    let known_pairs = call
         .head
         .uri
         .query()
         .unwrap_or_default()
         .split('&')
         .filter(|part| part.starts_with("w=") || part.starts_with("token="));
-    let mut query = Query::parse(Some(&Vec::from_iter(own).join("&")))?;
+    let mut query = Query::parse(Some(&Vec::from_iter(known_pairs).join("&")))?;
     let credential = query.text("token")?.unwrap_or_default();
     let durability = match Quorum::of_query(&mut query)? {
         Quorum::Nodes(1) => Durability::ThisNode,

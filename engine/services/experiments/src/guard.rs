@@ -17,7 +17,7 @@ use std::{collections::BTreeMap, time::Duration};
 const PAUSE: Duration = Duration::from_secs(2);
 /// The retry delay after a failed analysis, and the maximum interval between analyses, which picks up late events.
 const RETRY: Duration = Duration::from_secs(20);
-const LONGEST: Duration = Duration::from_secs(3_600);
+const MAX_INTERVAL: Duration = Duration::from_secs(3_600);
 const WORK: &str = "watching the guardrails of ";
 const ACTOR: &str = "guardrail";
 const SCHEDULER: &str = "schedule";
@@ -110,7 +110,7 @@ async fn watch(handle: &ExperimentsHandle, record: &Record) -> Result<Duration, 
     let design = record.design(handle.mutant)?;
     let stops = design.plan.metrics.iter().any(|metric| metric.stops);
     if !stops && design.schedule(0).is_empty() {
-        return Ok(LONGEST);
+        return Ok(MAX_INTERVAL);
     }
     let progress = handle.progress(record).await?;
     let next = progress.next_phase(record);
@@ -144,13 +144,13 @@ async fn watch(handle: &ExperimentsHandle, record: &Record) -> Result<Duration, 
     let until_look =
         micros(every - (handle.now() - delay - design.start.unwrap_or(0)).rem_euclid(every));
     let phase = match next.map(|(time, _)| time - handle.now()) {
-        None => LONGEST,
+        None => MAX_INTERVAL,
         Some(left @ 1..) => micros(left),
         Some(_) if due.is_some() => BLOCKED_RETRY_DELAY,
         Some(_) if stops => RETRY,
         Some(_) => PAUSE,
     };
-    Ok(until_look.min(phase).min(LONGEST))
+    Ok(until_look.min(phase).min(MAX_INTERVAL))
 }
 
 fn caller(actor: &str, operation: &str) -> Caller {

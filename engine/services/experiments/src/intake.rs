@@ -214,7 +214,7 @@ pub(crate) fn of_exposures(
                 excluded += 1;
                 return Ok(());
             };
-            if let Some(other) = row.experiment.filter(|own| own != id) {
+            if let Some(other) = row.experiment.filter(|named| named != id) {
                 return Err(format!("the row belongs to another experiment, `{other}`"));
             }
             let segments = design

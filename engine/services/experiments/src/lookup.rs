@@ -5,9 +5,9 @@ use holdfast_api::{Backend, Consistency, Problem, ProblemKind as P};
 
 /// Reads an experiment linearizably.
 pub(crate) async fn record(backend: &Backend, id: &str) -> Result<Record, Problem> {
-    let own = id.to_owned();
+    let owned_id = id.to_owned();
     let found = backend.read_tables(Consistency::Linearizable, move |tables| {
-        Record::find(tables, &own)
+        Record::find(tables, &owned_id)
     });
     found
         .await?

@@ -76,7 +76,7 @@ impl ExperimentsHandle {
             .pending()
             .compiled
             .get(id)
-            .filter(|(own, _)| own == terms)
+            .filter(|(cached, _)| cached == terms)
         {
             return known.clone();
         }
@@ -117,16 +117,16 @@ impl ExperimentsHandle {
 
     /// Records that a flag of an experiment was evaluated for a context. This is an exposure if the unit is enrolled.
     pub fn witness(&self, id: &str, terms: &str, context: &Value) {
-        let Some(own) = self.compiled(id, terms) else {
+        let Some(compiled) = self.compiled(id, terms) else {
             return;
         };
         let (Ok(variant), Some(unit)) = (
-            own.assigner.assign(context),
-            named(context, own.design.unit()),
+            compiled.assigner.assign(context),
+            named(context, compiled.design.unit()),
         ) else {
             return;
         };
-        let cluster = own
+        let cluster = compiled
             .design
             .plan
             .cluster
@@ -151,8 +151,8 @@ impl ExperimentsHandle {
         pending.waiting += 1;
         // Truncate to a whole second, so that an event in the same second without a fraction does not precede the
         // exposure. This node's clock may lag the leader's.
-        let time = (self.now() / 1_000_000 * 1_000_000).max(own.started);
-        let segments = own
+        let time = (self.now() / 1_000_000 * 1_000_000).max(compiled.started);
+        let segments = compiled
             .design
             .segments()
             .iter()

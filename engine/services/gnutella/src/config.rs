@@ -134,7 +134,7 @@ impl GnutellaSection {
         if let Some(fault) = self.peers.iter().find_map(|peer| split_peer(peer).err()) {
             return Some(format!("gnutella.peers: {fault}"));
         }
-        let is_odd = |path: &PathBuf| {
+        let is_invalid = |path: &PathBuf| {
             path.as_os_str().is_empty()
                 || path.components().any(|part| part == Component::ParentDir)
         };
@@ -145,7 +145,7 @@ impl GnutellaSection {
             .is_some_and(|address| address.ip().is_unspecified() || address.port() == 0)
         {
             "gnutella.advertise must be an address and port that peers can connect to"
-        } else if self.folders.iter().any(is_odd) {
+        } else if self.folders.iter().any(is_invalid) {
             "a path in gnutella.folders is empty or contains `..`: use the full path"
         } else if self
             .ultrapeers

@@ -37,12 +37,12 @@ impl Slots {
 
     pub fn take(&self, address: Ipv4Addr) -> Option<Slot> {
         let mut usage = lock(&self.usage);
-        let own = usage.by_address.get(&address).copied().unwrap_or(0);
-        if usage.all >= self.max || own >= self.max_per_address {
+        let count = usage.by_address.get(&address).copied().unwrap_or(0);
+        if usage.all >= self.max || count >= self.max_per_address {
             return None;
         }
         usage.all += 1;
-        usage.by_address.insert(address, own + 1);
+        usage.by_address.insert(address, count + 1);
         Some(Slot {
             address,
             usage: self.usage.clone(),
@@ -58,8 +58,8 @@ impl Drop for Slot {
     fn drop(&mut self) {
         let mut usage = lock(&self.usage);
         usage.all -= 1;
-        if let Some(own @ 2..) = usage.by_address.remove(&self.address) {
-            usage.by_address.insert(self.address, own - 1);
+        if let Some(count @ 2..) = usage.by_address.remove(&self.address) {
+            usage.by_address.insert(self.address, count - 1);
         }
     }
 }

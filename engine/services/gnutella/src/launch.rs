@@ -41,11 +41,14 @@ impl GnutellaSection {
 impl Launcher for GnutellaSection {
     fn validate(&self, node: &NodeSettings) -> Option<String> {
         let clashes = |other: &SocketAddr| {
-            self.listen.is_some_and(|own| {
-                let is_same_host = other.ip() == *own.ip()
+            self.listen.is_some_and(|listen| {
+                let is_same_host = other.ip() == *listen.ip()
                     || other.ip().is_unspecified()
-                    || own.ip().is_unspecified();
-                own.port() != 0 && own.port() == other.port() && other.is_ipv4() && is_same_host
+                    || listen.ip().is_unspecified();
+                listen.port() != 0
+                    && listen.port() == other.port()
+                    && other.is_ipv4()
+                    && is_same_host
             })
         };
         match [node.listen, node.peer_listen].into_iter().find(clashes) {

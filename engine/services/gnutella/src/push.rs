@@ -69,7 +69,7 @@ pub(crate) async fn request(shared: &Shared, source: &Source) -> Result<Stream, 
 }
 
 /// Handles a Push: connects to the downloader and serves its requests on that stream.
-pub(crate) fn call_back(shared: &Arc<Shared>, own: Guid, index: u32, address: SocketAddrV4) {
+pub(crate) fn call_back(shared: &Arc<Shared>, servent_id: Guid, index: u32, address: SocketAddrV4) {
     let Some(slot) = shared.callers.take(*address.ip()) else {
         return add(&shared.counters.callers_rejected, 1);
     };
@@ -80,19 +80,19 @@ pub(crate) fn call_back(shared: &Arc<Shared>, own: Guid, index: u32, address: So
         .map_or("", |item| &item.file.name);
     let greeting = format!(
         "GIV {index}:{}/{}\n\n",
-        HEX.encode(&own.0),
+        HEX.encode(&servent_id.0),
         percent_encode(name.as_bytes())
     );
-    let own = shared.clone();
+    let task_shared = shared.clone();
     shared.spawn("gnutella-give", async move {
         let _slot = slot;
-        let call = own.host.timeout(TIMEOUT, async {
-            let mut stream = own.host.network.connect(address.into()).await?;
+        let call = task_shared.host.timeout(TIMEOUT, async {
+            let mut stream = task_shared.host.network.connect(address.into()).await?;
             stream.write_all(greeting.as_bytes()).await?;
             stream.flush().await.map(|()| stream)
         });
         match call.await {
-            Ok(Ok(stream)) => upload::serve(own, stream, *address.ip(), Bytes::new()).await,
+            Ok(Ok(stream)) => upload::serve(task_shared, stream, *address.ip(), Bytes::new()).await,
             _ => tracing::debug!(%address, "failed to connect back for a Gnutella push request"),
         }
     });

@@ -80,17 +80,17 @@ impl Gnutella {
         let listener = host.network.listen(address.into()).await;
         let listener = listener.map_err(|error| StartError::Listen { address, error })?;
         address.set_port(listener.local_addr().port());
-        let own = settings.clone();
+        let task_settings = settings.clone();
         let opened = host.blocking(move |disk| {
-            let shares = Shares::open(disk, &own)?;
-            let downloads = Downloads::open(disk, &own)?;
+            let shares = Shares::open(disk, &task_settings)?;
+            let downloads = Downloads::open(disk, &task_settings)?;
             Ok::<_, StartError>((
                 shares,
                 downloads,
-                overlay::Remembered::load(disk, &own.folder),
+                overlay::SavedHosts::load(disk, &task_settings.folder),
             ))
         });
-        let (shares, downloads, remembered) = opened.await?;
+        let (shares, downloads, saved) = opened.await?;
         let Settings {
             section,
             folder: directory,
@@ -100,7 +100,7 @@ impl Gnutella {
         } = settings;
         let shared = Arc::new_cyclic(|shared| Shared {
             host: host.clone(),
-            overlay: Overlay::new(host, shared.clone(), &section, address, remembered),
+            overlay: Overlay::new(host, shared.clone(), &section, address, saved),
             slots: Slots::new(section.upload_slots, section.upload_slots.div_ceil(2)),
             callers: Slots::new(MAX_CALLERS.0, MAX_CALLERS.1),
             section,
@@ -162,7 +162,7 @@ impl Gnutella {
     }
 
     /// Runs a change in its own task, so that cancelling the caller cannot leave disk and memory inconsistent.
-    pub(crate) async fn to_its_end<F>(
+    pub(crate) async fn run_to_completion<F>(
         &self,
         change: impl FnOnce(Arc<Shared>) -> F,
     ) -> Result<(), Error>

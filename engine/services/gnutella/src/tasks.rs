@@ -57,9 +57,9 @@ impl Signal {
 }
 
 /// A task that is aborted when this is dropped.
-pub(crate) struct Owned(pub TaskHandle);
+pub(crate) struct AbortOnDrop(pub TaskHandle);
 
-impl Drop for Owned {
+impl Drop for AbortOnDrop {
     fn drop(&mut self) {
         self.0.abort();
     }

@@ -5,47 +5,47 @@ use holdfast_http::{FetchError, Head, Stage};
 
 /// The outcome of one attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Judgement {
+pub(crate) struct Classification {
     pub verdict: Verdict,
     /// The machine-readable reason.
     pub reason: String,
     /// The human-readable reason.
     pub detail: String,
     /// Whether the failure may be transient.
-    pub may_pass: bool,
+    pub is_transient: bool,
 }
 
-impl Judgement {
+impl Classification {
     pub fn new(
         verdict: Verdict,
         reason: impl Into<String>,
         detail: impl Into<String>,
-    ) -> Judgement {
-        Judgement {
+    ) -> Classification {
+        Classification {
             verdict,
             reason: reason.into(),
             detail: detail.into(),
-            may_pass: false,
+            is_transient: false,
         }
     }
 
-    fn passing(self) -> Judgement {
-        Judgement {
-            may_pass: true,
+    fn transient(self) -> Classification {
+        Classification {
+            is_transient: true,
             ..self
         }
     }
 }
 
 /// Classifies the final status, without inspecting the body.
-pub(crate) fn status(status: u16) -> Judgement {
+pub(crate) fn status(status: u16) -> Classification {
     let reason = format!("status_{status}");
     let with = |verdict, detail: &str| {
         let detail = format!("the server returned {status}: {detail}");
-        Judgement::new(verdict, reason.clone(), detail)
+        Classification::new(verdict, reason.clone(), detail)
     };
     match status {
-        200..=300 => Judgement::new(Verdict::Alive, "ok", ""),
+        200..=300 => Classification::new(Verdict::Alive, "ok", ""),
         304 => with(Verdict::Alive, "not modified"),
         301..=399 => with(Verdict::Dead, "redirect without a valid target"),
         // The resource exists; it may be an API endpoint.
@@ -56,19 +56,19 @@ pub(crate) fn status(status: u16) -> Judgement {
         999 => with(Verdict::Blocked, "access is denied to automated clients"),
         404 => with(Verdict::Dead, "page not found"),
         410 => with(Verdict::Dead, "the page is gone"),
-        429 => with(Verdict::Throttled, "too many requests").passing(),
-        503 => with(Verdict::Dead, "the service is unavailable").passing(),
-        408 | 421 | 425 | 500..=599 => with(Verdict::Dead, "server error").passing(),
+        429 => with(Verdict::Throttled, "too many requests").transient(),
+        503 => with(Verdict::Dead, "the service is unavailable").transient(),
+        408 | 421 | 425 | 500..=599 => with(Verdict::Dead, "server error").transient(),
         _ => with(Verdict::Dead, "the request was rejected"),
     }
 }
 
 /// Classifies the final response from the checked site itself. It serves its other pages to this client, so a 403 is
 /// what readers get too, unless it is a bot challenge.
-pub(crate) fn own_response(head: &Head) -> Judgement {
+pub(crate) fn own_response(head: &Head) -> Classification {
     let is_challenge = head.headers.contains_key("cf-mitigated");
     match head.status.as_u16() {
-        403 if !is_challenge => Judgement::new(
+        403 if !is_challenge => Classification::new(
             Verdict::Dead,
             "status_403",
             "the server returned 403: access is forbidden",
@@ -78,25 +78,25 @@ pub(crate) fn own_response(head: &Head) -> Judgement {
 }
 
 /// Classifies a request that got no response.
-pub(crate) fn failure(error: &FetchError) -> Judgement {
+pub(crate) fn failure(error: &FetchError) -> Classification {
     let name = error.name().replace('-', "_");
     let detail = error.to_string();
     match error {
         FetchError::Tls { reason } => {
             let name = format!("tls_{}", reason.name().replace('-', "_"));
-            Judgement::new(Verdict::TlsProblem, name, detail)
+            Classification::new(Verdict::TlsProblem, name, detail)
         }
         FetchError::TooManyRedirects { .. } | FetchError::RedirectLoop { .. } => {
-            Judgement::new(Verdict::RedirectLoop, name, detail)
+            Classification::new(Verdict::RedirectLoop, name, detail)
         }
         FetchError::RedirectScheme { .. } | FetchError::AddressNotAllowed { .. } => {
-            Judgement::new(Verdict::Unverifiable, name, detail)
+            Classification::new(Verdict::Unverifiable, name, detail)
         }
         FetchError::NotAdmitted(rejection) => {
-            let judgement = Judgement::new(Verdict::Unverifiable, rejection.name, detail);
+            let classification = Classification::new(Verdict::Unverifiable, rejection.name, detail);
             match rejection.name {
-                crate::robots::UNAVAILABLE => judgement.passing(),
-                _ => judgement,
+                crate::robots::UNAVAILABLE => classification.transient(),
+                _ => classification,
             }
         }
         FetchError::Timeout { stage, .. } => {
@@ -106,15 +106,19 @@ pub(crate) fn failure(error: &FetchError) -> Judgement {
                 Stage::Queue => Verdict::Unverifiable,
                 _ => Verdict::Dead,
             };
-            Judgement::new(verdict, name, detail).passing()
+            Classification::new(verdict, name, detail).transient()
         }
-        FetchError::Busy { .. } => Judgement::new(Verdict::Unverifiable, name, detail).passing(),
-        error if error.is_transient() => Judgement::new(Verdict::Dead, name, detail).passing(),
+        FetchError::Busy { .. } => {
+            Classification::new(Verdict::Unverifiable, name, detail).transient()
+        }
+        error if error.is_transient() => {
+            Classification::new(Verdict::Dead, name, detail).transient()
+        }
         // DNS failures can be transient, too.
         FetchError::NameNotFound { .. } | FetchError::BadResponse { .. } => {
-            Judgement::new(Verdict::Dead, name, detail).passing()
+            Classification::new(Verdict::Dead, name, detail).transient()
         }
-        _ => Judgement::new(Verdict::Dead, name, detail),
+        _ => Classification::new(Verdict::Dead, name, detail),
     }
 }
 
@@ -131,11 +135,11 @@ mod tests {
 
     #[test]
     fn statuses_are_read_as_users_read_them() {
-        let check = |code: u16, verdict: Verdict, may_pass: bool| {
+        let check = |code: u16, verdict: Verdict, is_transient: bool| {
             let outcome = status(code);
             assert_eq!(
-                (outcome.verdict, outcome.may_pass),
-                (verdict, may_pass),
+                (outcome.verdict, outcome.is_transient),
+                (verdict, is_transient),
                 "{code}"
             );
         };

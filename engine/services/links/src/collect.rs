@@ -13,7 +13,7 @@ use url::Url;
 const LINK_BYTES: usize = 7 << 20;
 
 /// Links that were found in one document.
-pub(crate) struct Harvest<'a> {
+pub(crate) struct LinkCollector<'a> {
     choice: &'a Choice,
     /// The document's URL, with the password used to read it.
     document: &'a Url,
@@ -23,9 +23,9 @@ pub(crate) struct Harvest<'a> {
     pub left_out: u32,
 }
 
-impl<'a> Harvest<'a> {
+impl<'a> LinkCollector<'a> {
     pub fn new(choice: &'a Choice, document: &'a Url) -> Self {
-        Harvest {
+        LinkCollector {
             choice,
             document,
             links: Vec::new(),

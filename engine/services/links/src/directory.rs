@@ -169,13 +169,13 @@ fn find(disk: &mut dyn Disk, paths: &[Named], working: &Path) -> io::Result<Opti
     if !is_there.contains(&true) {
         return Ok(None);
     }
-    let fault = |kind, text| Err(io::Error::new(kind, text));
+    let failure = |kind, text| Err(io::Error::new(kind, text));
     if let Some(at) = is_there.iter().position(|is_there| !is_there) {
         let name = &paths[at].0;
         let text = format!(
             "file or directory `{name}` not found (files and URLs cannot be checked in the same run)"
         );
-        return fault(io::ErrorKind::NotFound, text);
+        return failure(io::ErrorKind::NotFound, text);
     }
     let mut directory = Directory {
         root: PathBuf::from("/"),
@@ -192,16 +192,16 @@ fn find(disk: &mut dyn Disk, paths: &[Named], working: &Path) -> io::Result<Opti
             directory.pages.push(below);
         } else {
             let text = format!("cannot check `{name}`: it is neither HTML nor Markdown");
-            return fault(io::ErrorKind::InvalidInput, text);
+            return failure(io::ErrorKind::InvalidInput, text);
         }
     }
     if directory.pages.is_empty() {
         let text = format!("no HTML or Markdown pages found in `{}`", paths[0].0);
-        return fault(io::ErrorKind::NotFound, text);
+        return failure(io::ErrorKind::NotFound, text);
     }
     if directory.pages.len() > MAX_PAGES {
         let text = format!("more than {MAX_PAGES} pages: check one subdirectory at a time");
-        return fault(io::ErrorKind::InvalidInput, text);
+        return failure(io::ErrorKind::InvalidInput, text);
     }
     match site_of(disk, paths, &directory.pages, working) {
         Some(site) => directory.enter(&site, paths),
@@ -320,7 +320,7 @@ fn media_type(path: &str, known: &[(&str, &'static str)]) -> Option<&'static str
     let (_, ending) = name.rsplit_once('.')?;
     let found = known
         .iter()
-        .find(|(own, _)| own.eq_ignore_ascii_case(ending));
+        .find(|(extension, _)| extension.eq_ignore_ascii_case(ending));
     found.map(|(_, media)| *media)
 }
 

@@ -2,8 +2,8 @@
 
 use crate::{
     Choice, Mutant, Redirect, Timings, Verdict,
-    classify::{self, Judgement, is_html},
-    collect::Harvest,
+    classify::{self, Classification, is_html},
+    collect::LinkCollector,
     command::{Checked, Onward, Task, authority},
     probe::{Probes, Soft404},
     redirects::RECOVERED,
@@ -72,9 +72,9 @@ pub(crate) struct Checker {
 }
 
 /// The service's [`Performer`].
-pub(crate) struct Checking(pub Arc<Checker>);
+pub(crate) struct CheckPerformer(pub Arc<Checker>);
 
-impl Performer for Checking {
+impl Performer for CheckPerformer {
     fn service(&self) -> &'static str {
         "links"
     }
@@ -128,7 +128,7 @@ impl Checker {
             return End::Done(encoded(&checked));
         }
         let began = self.host.now();
-        let (fetched, judgement, onward) = self.fetch(&task, &url).await;
+        let (fetched, classification, onward) = self.fetch(&task, &url).await;
         let put_off = self.put_off(&task, &effect, &fetched);
         if let Some(after) = put_off {
             return End::Retry {
@@ -137,13 +137,15 @@ impl Checker {
             };
         }
         let is_final = is_put_off_for_good(&fetched);
-        if judgement.may_pass && !is_final && effect.attempts < task.retries {
+        if classification.is_transient && !is_final && effect.attempts < task.retries {
             return End::Retry {
                 after: retry_delay(&task, effect.attempts),
-                reason: judgement.reason,
+                reason: classification.reason,
             };
         }
-        let mut checked = self.read(&task, &url, fetched, judgement, onward).await;
+        let mut checked = self
+            .read(&task, &url, fetched, classification, onward)
+            .await;
         checked.attempts = effect.attempts + 1;
         let last = effect.last_reason;
         let is_good = matches!(checked.verdict, Verdict::Alive | Verdict::Moved);
@@ -158,7 +160,7 @@ impl Checker {
 
     /// Fetches the target and classifies the outcome without parsing the body. Also returns the redirect destination,
     /// if it was not requested.
-    async fn fetch(&self, task: &Task, url: &Url) -> (Fetched, Judgement, Option<Url>) {
+    async fn fetch(&self, task: &Task, url: &Url) -> (Fetched, Classification, Option<Url>) {
         // URL credentials apply to the whole redirect chain, but must not pass to another target.
         let has_credentials = !url.username().is_empty() || url.password().is_some();
         let gate = RobotsGate {
@@ -181,10 +183,10 @@ impl Checker {
         let fetched = self.client.fetch(&request, &gate, &choose).await;
         let failure = gate.failure.lock().expect("nobody panics with it").take();
         let onward = gate.onward.lock().expect("nobody panics with it").take();
-        let judgement = match &fetched.outcome {
-            Ok(_) if onward.is_some() => Judgement::new(Verdict::Alive, "ok", ""),
+        let classification = match &fetched.outcome {
+            Ok(_) if onward.is_some() => Classification::new(Verdict::Alive, "ok", ""),
             Ok(response) => match response.head.status.as_u16() {
-                status if self.choice.accepts(status) => Judgement::new(
+                status if self.choice.accepts(status) => Classification::new(
                     Verdict::Alive,
                     "accepted",
                     format!("status {status} is configured as accepted"),
@@ -200,7 +202,7 @@ impl Checker {
             }
             Err(error) => classify::failure(error),
         };
-        (fetched, judgement, onward)
+        (fetched, classification, onward)
     }
 
     /// Applies the server's `Retry-After`, and returns the delay if a retry is worthwhile.
@@ -254,7 +256,7 @@ impl Checker {
         task: &Task,
         url: &Url,
         fetched: Fetched,
-        judgement: Judgement,
+        classification: Classification,
         onward: Option<Url>,
     ) -> Checked {
         let redirects = redirects(&fetched);
@@ -263,10 +265,10 @@ impl Checker {
             verdict: if is_put_off {
                 Verdict::Throttled
             } else {
-                judgement.verdict
+                classification.verdict
             },
-            reason: judgement.reason,
-            detail: judgement.detail.chars().take(MAX_DETAIL).collect(),
+            reason: classification.reason,
+            detail: classification.detail.chars().take(MAX_DETAIL).collect(),
             status: None,
             final_url: (!redirects.is_empty()).then(|| without_fragment(&fetched.url)),
             timings: timings(&fetched),
@@ -318,9 +320,9 @@ impl Checker {
             .scope
             .as_ref()
             .is_some_and(|scope| is_start || scope.contains(&document));
-        let mut harvest = Harvest::new(&self.choice, &document);
+        let mut collector = LinkCollector::new(&self.choice, &document);
         if is_start {
-            self.read_robots(task, &document, &mut checked, &mut harvest)
+            self.read_robots(task, &document, &mut checked, &mut collector)
                 .await;
         }
         if fetched.hops.is_empty() || is_same(url, &document) {
@@ -330,7 +332,7 @@ impl Checker {
                 &document,
                 is_inside,
                 &mut checked,
-                &mut harvest,
+                &mut collector,
             )
             .await;
         } else {
@@ -344,8 +346,8 @@ impl Checker {
             // The last fragment in a redirect overrides the link's fragment.
             checked.names = None;
         }
-        checked.left_out = harvest.left_out;
-        checked.links = harvest.links;
+        checked.left_out = collector.left_out;
+        checked.links = collector.links;
         checked
     }
 
@@ -355,14 +357,14 @@ impl Checker {
         task: &Task,
         document: &Url,
         checked: &mut Checked,
-        harvest: &mut Harvest<'_>,
+        collector: &mut LinkCollector<'_>,
     ) {
         let Ok(Rules::Known(robots)) = self.robots.rules(document, Duration::ZERO).await else {
             return;
         };
         if task.sitemaps {
             for text in robots.sitemaps() {
-                harvest.add_sitemap(text);
+                collector.add_sitemap(text);
             }
         }
 
@@ -389,7 +391,7 @@ impl Checker {
         document: &Url,
         is_inside: bool,
         checked: &mut Checked,
-        harvest: &mut Harvest<'_>,
+        collector: &mut LinkCollector<'_>,
     ) {
         let limits = limits();
         let media = response.head.media_type();
@@ -398,7 +400,7 @@ impl Checker {
             // A sitemap on another host is trusted if the site refers to it.
             if is_inside || task.kind == LinkKind::Sitemap {
                 checked.is_page = task.referer.is_none();
-                self.take_list(response, content_type, document, harvest)
+                self.take_list(response, content_type, document, collector)
                     .await;
             }
             return;
@@ -428,32 +430,32 @@ impl Checker {
                     checked.detail =
                         "a script builds the page, so its links were not checked".into();
                 }
-                harvest.count_cut(response.is_truncated, &page.problems);
+                collector.count_cut(response.is_truncated, &page.problems);
                 for link in &page.links {
-                    harvest.add(link);
+                    collector.add(link);
                 }
             }
         } else if is_inside && media == "text/css" {
             let text = charset::decode_css(&response.body, content_type.as_deref());
             let style = css::parse(&text.text, document, &limits);
-            harvest.count_cut(response.is_truncated, &style.problems);
+            collector.count_cut(response.is_truncated, &style.problems);
             for link in &style.links {
-                harvest.add(link);
+                collector.add(link);
             }
         }
         if is_inside {
-            let mut ordinal = harvest.next_ordinal();
+            let mut ordinal = collector.next_ordinal();
             for value in response.head.headers.get_all("link") {
                 let value = value.to_str().unwrap_or("");
                 for link in header::links(value, document, ordinal, &limits) {
                     ordinal = link.ordinal + 1;
-                    harvest.add(&link);
+                    collector.add(&link);
                 }
             }
             if let Some(value) = header_text(&response.head, "refresh")
                 && let Some(link) = header::refresh_link(&value, document, ordinal, &limits)
             {
-                harvest.add(&link);
+                collector.add(&link);
             }
         }
     }
@@ -464,7 +466,7 @@ impl Checker {
         response: Response,
         content_type: Option<String>,
         document: &Url,
-        harvest: &mut Harvest<'_>,
+        collector: &mut LinkCollector<'_>,
     ) {
         let at = document.clone();
         let is_truncated = response.is_truncated;
@@ -476,9 +478,9 @@ impl Checker {
             )
         };
         let (map, is_cut) = self.host.blocking(move |_| read()).await;
-        harvest.count_cut(is_truncated || is_cut, &map.problems);
+        collector.count_cut(is_truncated || is_cut, &map.problems);
         for entry in &map.entries {
-            harvest.add(&entry.link);
+            collector.add(&entry.link);
         }
     }
 

@@ -154,7 +154,7 @@ impl RobotsCache {
         let request = Request::get(robots);
         let fetched = self
             .client
-            .fetch(&request, &Spaced(gap), &|_| BodyPolicy::Prefix {
+            .fetch(&request, &IntervalGate(gap), &|_| BodyPolicy::Prefix {
                 max: MAX_BYTES,
             })
             .await;
@@ -194,9 +194,9 @@ impl RobotsCache {
 }
 
 /// A gate that admits every request, at the given minimum interval.
-struct Spaced(Duration);
+struct IntervalGate(Duration);
 
-impl Gate for Spaced {
+impl Gate for IntervalGate {
     fn admit<'a>(&'a self, _hop: &'a Url) -> BoxFuture<'a, Result<(), GateError>> {
         Box::pin(std::future::ready(Ok(())))
     }

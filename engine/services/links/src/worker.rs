@@ -1,7 +1,7 @@
 use crate::{
     Choice, Command, Links, Mutant, Outcome,
     command::MAX_REDIRECTS,
-    perform::{Checker, Checking},
+    perform::{CheckPerformer, Checker},
     probe::Probes,
     query,
     robots::RobotsCache,
@@ -122,7 +122,7 @@ impl LinksWorker {
             mutant: settings.tables_mutant,
             ..PoolSettings::default()
         };
-        let performer = Arc::new(Checking(Arc::new(checker)));
+        let performer = Arc::new(CheckPerformer(Arc::new(checker)));
         let scheduler = Scheduler {
             host: host.clone(),
             tables: tables.clone(),

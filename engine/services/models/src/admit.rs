@@ -6,8 +6,8 @@ use crate::{
     inputs::{Layout, arrange},
     runner::{join, rows_of, run},
     runtimes::{LoadError, Runtimes, encoder},
-    trial::try_made_up,
-    upload::{Heritage, Upload},
+    trial::try_synthetic,
+    upload::{Predecessor, Upload},
 };
 use bytes::Bytes;
 use holdfast_host::Host;
@@ -87,7 +87,7 @@ enum BatchError {
     DependentRows,
 }
 
-impl Heritage {
+impl Predecessor {
     /// Drops the sample if its codes mean other categories in a new version, and returns a note that says so.
     fn check_codes(&mut self, categories: &Categories) -> Option<String> {
         // A version without categories takes the codes that its clients have chosen.
@@ -122,7 +122,7 @@ impl Runtimes {
         &self,
         host: &Host,
         mut upload: Upload,
-        mut heritage: Option<Heritage>,
+        mut predecessor: Option<Predecessor>,
     ) -> Result<Admitted, AdmitError> {
         let mut notes = Vec::new();
         if let Some(converted) = holdfast_boosters::convert(&upload.file)? {
@@ -142,8 +142,11 @@ impl Runtimes {
         notes.extend(check_tokenizer(&upload.file));
         let encoder = encoder(&description)?;
         let has_sample = upload.sample.is_some();
-        notes.extend((heritage.as_mut()).and_then(|live| live.check_codes(encoder.categories())));
-        notes.extend(heritage.and_then(|heritage| upload.inherit(heritage, &signature.inputs)));
+        notes
+            .extend((predecessor.as_mut()).and_then(|live| live.check_codes(encoder.categories())));
+        notes.extend(
+            predecessor.and_then(|predecessor| upload.inherit(predecessor, &signature.inputs)),
+        );
         let layout = Layout {
             signature: &signature,
             columns: &upload.columns,
@@ -176,7 +179,7 @@ impl Runtimes {
                 .filter(|inputs| rows_of(inputs) > Some(1))
                 .or(tried);
         }
-        let tried = tried.map_or_else(|| try_made_up(&*model), Ok);
+        let tried = tried.map_or_else(|| try_synthetic(&*model), Ok);
         let batched = match tried {
             Ok(inputs) => check_rows(&*model, &upload.file, &inputs, runtime.is_exact()),
             Err(reason) => Err(BatchError::SyntheticRun { reason }),

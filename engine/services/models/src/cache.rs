@@ -32,16 +32,16 @@ pub(crate) struct Served {
 }
 
 /// The reason why a version could not be loaded.
-enum Unloaded {
+enum LoadFailure {
     /// This node lacks the version's runtime, or has a corrupt copy of its file.
     Unloadable(String),
     /// The tables could not be read, or the version was deleted.
     Unread(Problem),
 }
 
-impl From<Problem> for Unloaded {
+impl From<Problem> for LoadFailure {
     fn from(problem: Problem) -> Self {
-        Unloaded::Unread(problem)
+        LoadFailure::Unread(problem)
     }
 }
 
@@ -111,16 +111,16 @@ impl ModelCache {
         lock(&self.state).served.get(name).cloned()
     }
 
-    /// Returns the cached model if it satisfies `suffices`. Otherwise reads it from the cluster, since the client may
+    /// Returns the cached model if it satisfies `is_sufficient`. Otherwise reads it from the cluster, since the client may
     /// have seen a newer revision.
     pub async fn find(
         &self,
         name: &str,
-        suffices: impl Fn(&Model) -> bool,
+        is_sufficient: impl Fn(&Model) -> bool,
     ) -> Result<Arc<Served>, Problem> {
         let known = self
             .served(name)
-            .filter(|served| !served.model.is_deleted() && suffices(&served.model));
+            .filter(|served| !served.model.is_deleted() && is_sufficient(&served.model));
         if let Some(served) = known {
             return Ok(served);
         }
@@ -145,8 +145,8 @@ impl ModelCache {
                 lock(&self.state).evict(SPARE_VERSIONS);
                 match loaded {
                     Ok(runner) => return Ok(runner),
-                    Err(Unloaded::Unread(problem)) => return Err(problem),
-                    Err(Unloaded::Unloadable(reason)) => reason,
+                    Err(LoadFailure::Unread(problem)) => return Err(problem),
+                    Err(LoadFailure::Unloadable(reason)) => reason,
                 }
             }
         };
@@ -161,8 +161,8 @@ impl ModelCache {
         lock(&self.state).evict(SPARE_VERSIONS);
         match loaded {
             Ok(runner) => Ok(Some(runner)),
-            Err(Unloaded::Unloadable(_)) => Ok(None),
-            Err(Unloaded::Unread(problem)) => Err(problem),
+            Err(LoadFailure::Unloadable(_)) => Ok(None),
+            Err(LoadFailure::Unread(problem)) => Err(problem),
         }
     }
 
@@ -225,9 +225,9 @@ impl ModelCache {
             bytes + version.file.bytes <= self.max_bytes
         };
         if !fits(state) {
-            let own = state.slots.remove(&key);
+            let excluded = state.slots.remove(&key);
             state.evict(0);
-            state.slots.extend(own.map(|slot| (key.clone(), slot)));
+            state.slots.extend(excluded.map(|slot| (key.clone(), slot)));
         }
 
         let fits = fits(state);
@@ -237,11 +237,11 @@ impl ModelCache {
         fits
     }
 
-    async fn load(&self, name: &str, number: u64) -> Result<Arc<Runner>, Unloaded> {
+    async fn load(&self, name: &str, number: u64) -> Result<Arc<Runner>, LoadFailure> {
         let slot = self.slot(name, number);
         let host = &self.store.backend.host;
         let unloadable = |reason: &str| {
-            Unloaded::Unloadable(format!(
+            LoadFailure::Unloadable(format!(
                 "version {number} of `{name}` cannot be loaded: {reason}"
             ))
         };
@@ -291,8 +291,8 @@ let mut version = self.store.version(name, number).await?;
         for number in model.routed().into_iter().filter(|_| !model.is_unloaded) {
             match self.load(&model.name, number).await {
                 Ok(runner) => drop(runners.insert(number, runner)),
-                Err(Unloaded::Unloadable(reason)) => drop(faults.insert(number, reason)),
-                Err(Unloaded::Unread(problem)) => return Err(problem),
+                Err(LoadFailure::Unloadable(reason)) => drop(faults.insert(number, reason)),
+                Err(LoadFailure::Unread(problem)) => return Err(problem),
             }
         }
         let working =
@@ -379,26 +379,29 @@ let mut version = self.store.version(name, number).await?;
                     .pending
                     .insert(model.name.clone(), (seen, None));
                 // Loading one model's large file must not delay the rollback of another.
-                host.spawn("model-loading", self.clone().pursue(model, changed.clone()));
+                host.spawn(
+                    "model-loading",
+                    self.clone().adopt_with_retries(model, changed.clone()),
+                );
             }
         }
     }
 
     /// Retries adopting a revision until it is served, a newer one supersedes it, or the replica stops.
-    async fn pursue(self: Arc<Self>, model: Model, replica: watch::Receiver<u64>) {
+    async fn adopt_with_retries(self: Arc<Self>, model: Model, replica: watch::Receiver<u64>) {
         let mut pause = RETRY.0;
         while replica.has_changed().is_ok() {
             let adopted = self.adopt(model.clone()).await;
             {
                 let pending = &mut lock(&self.state).pending;
-                let own = pending
+                let entry = pending
                     .get_mut(&model.name)
                     .filter(|(revision, _)| *revision == model.revision);
                 let failure = adopted.map_or_else(
                     |problem| Some(problem.detail),
                     |served| served.faults.values().next().cloned(),
                 );
-                match (own, failure) {
+                match (entry, failure) {
                     (Some((_, fault)), Some(failure)) => *fault = Some(failure),
                     (Some(_), None) => return drop(pending.remove(&model.name)),
                     (None, _) => return,

@@ -68,7 +68,7 @@ impl FromStr for Id {
 }
 
 #[derive(Default)]
-struct Gathered {
+struct PageBuffer {
     last_number: u64,
     /// The open page of each model: its first sequence number and its bytes.
     open: BTreeMap<String, (u64, Vec<u8>)>,
@@ -79,7 +79,7 @@ struct Gathered {
 
 pub(crate) struct Journal {
     writer: u64,
-    gathered: Mutex<Gathered>,
+    gathered: Mutex<PageBuffer>,
     /// Wakes the flush task when predictions are buffered.
     written: Notify,
     /// Held while pages are proposed.

@@ -94,7 +94,7 @@ impl<T> Queue<T> {
     /// Takes the highest-priority batch that is full or has waited long enough. Drops expired and cancelled requests.
     pub fn next(&mut self, now: Moment, tuning: &Tuning, is_live: impl Fn(&T) -> bool) -> Step<T> {
         let delay = Duration::from_micros(tuning.delay_micros);
-        let mut batches = Vec::<Forming<'_>>::new();
+        let mut batches = Vec::<PendingBatch<'_>>::new();
         let mut dead = Vec::new();
         for (key, request) in &self.waiting {
             if now >= request.deadline || !is_live(&request.item) {
@@ -117,7 +117,7 @@ impl<T> Queue<T> {
                 }
                 Some(batch) => batch.add(*key, request.rows, due, tuning),
                 None => {
-                    let mut batch = Forming {
+                    let mut batch = PendingBatch {
                         kind,
                         keys: Vec::new(),
                         rows: 0,
@@ -147,7 +147,7 @@ impl<T> Queue<T> {
 }
 
 /// A batch being assembled from requests with the same row shapes.
-struct Forming<'a> {
+struct PendingBatch<'a> {
     kind: Option<&'a [usize]>,
     keys: Vec<(u64, u64)>,
     rows: usize,
@@ -155,7 +155,7 @@ struct Forming<'a> {
     is_full: bool,
 }
 
-impl Forming<'_> {
+impl PendingBatch<'_> {
     fn add(&mut self, key: (u64, u64), rows: usize, due: Moment, tuning: &Tuning) {
         self.keys.push(key);
         (self.rows, self.due) = (self.rows + rows, self.due.min(due));

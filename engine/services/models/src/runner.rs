@@ -254,12 +254,12 @@ impl Runner {
                     self.step()
                 }
                 Step::Run(_) => {
-                    let own = self.clone();
+                    let runner = self.clone();
                     // Stay on this thread while batches are ready, so that the model's weights stay in the CPU cache.
                     let run = self.host.blocking(move |_| {
                         while let Step::Run(batch) = step {
-                            own.run_batch(batch);
-                            step = own.step();
+                            runner.run_batch(batch);
+                            step = runner.step();
                         }
                         step
                     });
@@ -293,10 +293,13 @@ impl Runner {
             Some(Ok((outputs, None))) if rows_of(&outputs) == Some(rows) => {
                 let mut start = 0;
                 for request in batch {
-                    let own = outputs
+                    let request_outputs = outputs
                         .iter()
                         .map(|output| output.slice(start..start + request.rows));
-                    let _ = request.item.reply.send(Ok((own.collect(), None)));
+                    let _ = request
+                        .item
+                        .reply
+                        .send(Ok((request_outputs.collect(), None)));
                     start += request.rows;
                 }
             }

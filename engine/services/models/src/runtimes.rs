@@ -3,7 +3,7 @@
 use crate::{
     Version,
     runner::run,
-    trial::{made_up, try_made_up},
+    trial::{synthetic_tensor, try_synthetic},
     upload::Upload,
 };
 use holdfast_host::{Host, contained};
@@ -80,7 +80,7 @@ impl Runtimes {
         version.is_batched &= prove_independent_rows(file).is_ok();
         let model = load(self.named(&version.runtime)?, file)?;
         // Some models reject synthetic inputs, but are still served.
-        let _ = try_made_up(&*model);
+        let _ = try_synthetic(&*model);
         let description = holdfast_onnx::describe(file)?;
         Ok((model, encoder(&description)?))
     }
@@ -161,7 +161,7 @@ fn faster<'a>(
         vec![Tensor::new(vec![1], Data::Bytes(vec![b"a ".repeat(MEASURED_SIZE)])).ok()?]
     } else {
         specs
-            .map(|spec| made_up(spec, MEASURED_SIZE))
+            .map(|spec| synthetic_tensor(spec, MEASURED_SIZE))
             .collect::<Option<_>>()?
     };
     // Repeats a run for as long as `is_undecided` holds for the fastest time.

@@ -15,7 +15,7 @@ use crate::{
     runtimes::Runtimes,
     store::Store,
     trial::evaluate,
-    upload::{Heritage, Upload},
+    upload::{Predecessor, Upload},
 };
 use holdfast_api::{Backend, LateGroup, Parts, Problem, ProblemKind};
 use holdfast_host::{
@@ -275,7 +275,7 @@ impl Server {
                 Ok(served) => served
                     .faults
                     .values()
-                    .map(|fault| format!("on this node, {fault}"))
+                    .map(|error| format!("on this node, {error}"))
                     .collect(),
                 Err(problem) => vec![format!(
                     "this node has not applied the change yet: {}",
@@ -296,7 +296,7 @@ impl Server {
         }
     }
 
-    async fn heritage(&self, name: &str) -> Result<Option<Heritage>, Problem> {
+    async fn predecessor(&self, name: &str) -> Result<Option<Predecessor>, Problem> {
         let Some(live) = self.find_model(name).await?.and_then(|model| model.live) else {
             return Ok(None);
         };
@@ -304,7 +304,7 @@ impl Server {
         let sample = self.sample_inputs(&version).await?;
         let runner = self.cache.try_load(name, live).await?;
         let categories = runner.map(|runner| runner.encoder.categories().clone());
-        Ok(Some(Heritage {
+        Ok(Some(Predecessor {
             version,
             sample,
             categories: categories.unwrap_or_default(),
@@ -318,14 +318,16 @@ impl Server {
         upload: Upload,
         placement: Placing,
     ) -> Result<Admitted, Problem> {
-        let heritage = self.heritage(name).await?;
-        let live = heritage.as_ref().map(|heritage| heritage.version.number);
+        let predecessor = self.predecessor(name).await?;
+        let live = predecessor
+            .as_ref()
+            .map(|predecessor| predecessor.version.number);
         let has_golden = upload.golden.is_some();
         let host = self.host.clone();
         let runtimes = self.cache.runtimes.clone();
         let admitted = self
             .host
-            .blocking(move |_| runtimes.admit(&host, upload, heritage));
+            .blocking(move |_| runtimes.admit(&host, upload, predecessor));
         let admitted = admitted
             .await
             .map_err(|error| Problem::bad_request(error.to_string()))?;
@@ -537,7 +539,7 @@ impl Server {
             parameters.push(("prediction".to_owned(), Parameter::Text(id.to_string())));
         }
         if let Some((number, inputs)) = shadow {
-            let copy = Shadowed {
+            let copy = ShadowRequest {
                 served: served.clone(),
                 number,
                 first: runner.clone(),
@@ -587,7 +589,7 @@ impl Server {
     }
 
     /// Runs the shadow, at a lower priority than all client requests queued for that version.
-    async fn shadow(self: Arc<Self>, copy: Shadowed) {
+    async fn shadow(self: Arc<Self>, copy: ShadowRequest) {
         let Ok(runner) = self.cache.runner(&copy.served, copy.number).await else {
             return;
         };
@@ -620,7 +622,7 @@ impl Server {
 }
 
 /// A copy of a served request, for the shadow.
-struct Shadowed {
+struct ShadowRequest {
     served: Arc<Served>,
     /// The shadow's version.
     number: u64,

@@ -31,18 +31,18 @@ impl Store {
 
     /// Reads a model linearizably, even if it is deleted.
     pub async fn model(&self, name: &str) -> Result<Model, Problem> {
-        let own = name.to_owned();
+        let owned_name = name.to_owned();
         let read = self.read(Consistency::Linearizable, move |reader| {
-            Model::find(reader, &own)
+            Model::find(reader, &owned_name)
         });
         read.await?.ok_or_else(|| no_model(name))
     }
 
     /// Reads a version from the local replica.
     pub async fn version(&self, name: &str, number: u64) -> Result<Version, Problem> {
-        let own = name.to_owned();
+        let owned_name = name.to_owned();
         let read = self.read(Consistency::Stale, move |reader| {
-            Version::find(reader, &own, number)
+            Version::find(reader, &owned_name, number)
         });
         read.await?.ok_or_else(|| {
             let detail = format!("version {number} of `{name}` was deleted");

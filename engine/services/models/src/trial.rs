@@ -15,7 +15,7 @@ use std::{ops::ControlFlow, sync::Arc};
 /// The sizes that synthetic inputs try for the dynamic dimensions of a row.
 const OPEN_SIZES: [usize; 3] = [4, 64, 224];
 /// The maximum number of elements in a synthetic input.
-const MAX_MADE_UP: usize = 4 << 20;
+const MAX_SYNTHETIC: usize = 4 << 20;
 /// The number of logged requests that a trial uses.
 const LOGGED_REQUESTS: usize = 8;
 
@@ -65,7 +65,7 @@ pub(crate) fn evaluate(
 ) -> Verdict {
     let mut error = "synthetic inputs would be too large".to_owned();
     let mut has_failed = false;
-    for inputs in made_up_inputs(model).flat_map(|inputs| with_first_row(model, inputs)) {
+    for inputs in synthetic_inputs(model).flat_map(|inputs| with_first_row(model, inputs)) {
         match run(model, &inputs) {
             Ok(_) => return Verdict::Passed,
             Err(failure) => (error, has_failed) = (failure.0, true),
@@ -101,14 +101,18 @@ impl Baseline {
     fn compare(&self, model: &dyn Model) -> Option<Verdict> {
         let Runner {
             version,
-            model: own,
+            model: loaded,
             ..
         } = &*self.runner;
-        let all = self.inputs.iter().cloned().chain(made_up_inputs(&**own));
+        let all = self
+            .inputs
+            .iter()
+            .cloned()
+            .chain(synthetic_inputs(&**loaded));
         let mut verdict = None;
         for inputs in all
-            .flat_map(|inputs| with_first_row(&**own, inputs))
-            .filter(|inputs| run(&**own, inputs).is_ok())
+            .flat_map(|inputs| with_first_row(&**loaded, inputs))
+            .filter(|inputs| run(&**loaded, inputs).is_ok())
         {
             let names = version
                 .signature
@@ -222,17 +226,20 @@ fn with_first_row(
     [inputs].into_iter().chain(first)
 }
 
-fn made_up_inputs(model: &dyn Model) -> impl Iterator<Item = Vec<Tensor>> {
+fn synthetic_inputs(model: &dyn Model) -> impl Iterator<Item = Vec<Tensor>> {
     let specs = &model.signature().inputs;
-    OPEN_SIZES
-        .into_iter()
-        .filter_map(move |open| specs.iter().map(|spec| made_up(spec, open)).collect())
+    OPEN_SIZES.into_iter().filter_map(move |open| {
+        specs
+            .iter()
+            .map(|spec| synthetic_tensor(spec, open))
+            .collect()
+    })
 }
 
 /// Runs a model on synthetic inputs, and returns the first set that it accepts.
-pub(crate) fn try_made_up(model: &dyn Model) -> Result<Vec<Tensor>, Failed> {
+pub(crate) fn try_synthetic(model: &dyn Model) -> Result<Vec<Tensor>, Failed> {
     let mut failure = Failed("the inputs would be too large".to_owned());
-    for inputs in made_up_inputs(model) {
+    for inputs in synthetic_inputs(model) {
         match run(model, &inputs) {
             Ok(_) => return Ok(inputs),
             Err(reason) => failure = reason,
@@ -242,12 +249,12 @@ pub(crate) fn try_made_up(model: &dyn Model) -> Result<Vec<Tensor>, Failed> {
 }
 
 /// Generates two different synthetic rows. Integers are 0 or 1, since they may be indexes or masks.
-pub(crate) fn made_up(spec: &Spec, open: usize) -> Option<Tensor> {
+pub(crate) fn synthetic_tensor(spec: &Spec, open: usize) -> Option<Tensor> {
     let sizes = spec.shape.as_deref().unwrap_or(&[-1]).iter().enumerate();
     let shape = Vec::from_iter(
         sizes.map(|(at, size)| usize::try_from(*size).unwrap_or(if at == 0 { 2 } else { open })),
     );
-    let indexes = 0..Tensor::count(&shape).filter(|count| *count <= MAX_MADE_UP)?;
+    let indexes = 0..Tensor::count(&shape).filter(|count| *count <= MAX_SYNTHETIC)?;
     let float = |at: usize| ((at * 37 + 11) % 101) as f32 / 25.0 - 2.0;
     let integer = |at: usize| u64::from(at % 3 != 1).to_le_bytes();
     let data = match spec.datatype {

@@ -20,17 +20,17 @@ pub(crate) struct Upload {
 
 /// The live version and its sample inputs. A new version with the same inputs inherits the columns and sample if its
 /// upload omits them.
-pub(crate) struct Heritage {
+pub(crate) struct Predecessor {
     pub version: Version,
     pub sample: Option<Vec<Tensor>>,
     pub categories: Categories,
 }
 
 impl Upload {
-    pub fn inherit(&mut self, heritage: Heritage, inputs: &[Spec]) -> Option<String> {
-        let Heritage {
+    pub fn inherit(&mut self, predecessor: Predecessor, inputs: &[Spec]) -> Option<String> {
+        let Predecessor {
             version, sample, ..
-        } = heritage;
+        } = predecessor;
         if version.signature.inputs != inputs
             || !(self.columns.is_empty() || self.columns == version.columns)
         {

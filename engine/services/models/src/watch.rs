@@ -167,13 +167,13 @@ fn complete(rows: &Rows) -> Vec<Tensor> {
 
 /// A collector of tensor list pairs whose row shapes match those of the first pair.
 #[derive(Default)]
-struct Gathering {
+struct PairCollector {
     pairs: Vec<[Vec<Tensor>; 2]>,
     rows: usize,
     bytes: usize,
 }
 
-impl Gathering {
+impl PairCollector {
     fn add(&mut self, pair: [&Packed; 2], limit: usize) -> ControlFlow<()> {
         let pair = pair.map(Packed::tensors);
         let shapes = |pair: &[Vec<Tensor>; 2]| {
@@ -370,7 +370,7 @@ impl Server {
         version: u64,
         limit: usize,
     ) -> Result<Option<Rows>, Problem> {
-        let mut gathering = Gathering::default();
+        let mut gathering = PairCollector::default();
         let search = self.store().search(name, i64::MAX, |_, entry| {
             if entry.version == version {
                 gathering.add([&entry.inputs, &entry.outputs], limit)
@@ -488,7 +488,7 @@ impl Server {
     /// Compares the latest shadow's most recent outputs with those of the version that served the clients.
     pub(crate) async fn shadowing(&self, name: &str, limit: usize) -> Result<Shadowing, Problem> {
         let shadow = self.current(name).await?.model.shadow;
-        let mut gathering = Gathering::default();
+        let mut gathering = PairCollector::default();
         let mut versions = None;
         let search = self
             .store()

@@ -243,10 +243,10 @@ mod tests {
     #[test]
     fn addresses_that_others_could_not_distinguish_are_rejected() {
         let check = |listen: &str, also: &[&str], expected: Option<&str>| {
-            let fault = section(listen, also).fault();
+            let error = section(listen, also).fault();
             match expected {
-                None => assert_eq!(fault, None),
-                Some(part) => assert!(fault.expect(part).contains(part), "{part}"),
+                None => assert_eq!(error, None),
+                Some(part) => assert!(error.expect(part).contains(part), "{part}"),
             }
         };
         check("0.0.0.0:6881", &[], None);

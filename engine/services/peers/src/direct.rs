@@ -11,7 +11,7 @@ use std::{
 const MAX_WAITING: usize = 65_536;
 
 /// A datagram in flight.
-pub(crate) struct Parcel {
+pub(crate) struct Datagram {
     /// The destination socket.
     pub socket: u32,
     pub from: SocketAddr,
@@ -22,7 +22,7 @@ pub(crate) struct Parcel {
 /// Datagrams and their payloads, in the order sent.
 #[derive(Default)]
 struct Batch {
-    parcels: VecDeque<Parcel>,
+    datagrams: VecDeque<Datagram>,
     bytes: Vec<u8>,
 }
 
@@ -40,8 +40,14 @@ impl Direct {
     pub fn of(locals: &[Local]) -> Direct {
         let mut sockets = BTreeMap::new();
         for (number, local) in (0..).zip(locals) {
-            let v4 = local.v4.as_ref().map(|half| SocketAddr::V4(half.address));
-            let v6 = local.v6.as_ref().map(|half| SocketAddr::V6(half.address));
+            let v4 = local
+                .v4
+                .as_ref()
+                .map(|family_state| SocketAddr::V4(family_state.address));
+            let v6 = local
+                .v6
+                .as_ref()
+                .map(|family_state| SocketAddr::V6(family_state.address));
             for (side, address) in [v4, v6].into_iter().enumerate() {
                 if let Some(address) = address.filter(|address| !address.ip().is_unspecified()) {
                     sockets.insert(address, number * 2 + side as u32);
@@ -64,11 +70,11 @@ impl Direct {
             return false;
         };
         let batch = &mut self.batches[1];
-        if batch.parcels.len() < MAX_WAITING {
+        if batch.datagrams.len() < MAX_WAITING {
             let start = batch.bytes.len();
             batch.bytes.extend_from_slice(bytes);
             let bytes = start..batch.bytes.len();
-            batch.parcels.push_back(Parcel {
+            batch.datagrams.push_back(Datagram {
                 socket,
                 from,
                 bytes,
@@ -78,20 +84,20 @@ impl Direct {
     }
 
     /// Removes and returns the next datagram.
-    pub fn next(&mut self) -> Option<Parcel> {
-        if self.batches[0].parcels.is_empty() {
+    pub fn next(&mut self) -> Option<Datagram> {
+        if self.batches[0].datagrams.is_empty() {
             self.batches[0].bytes.clear();
             self.batches.swap(0, 1);
         }
-        self.batches[0].parcels.pop_front()
+        self.batches[0].datagrams.pop_front()
     }
 
     /// Returns the payload of the most recently removed datagram.
-    pub fn bytes(&self, parcel: &Parcel) -> &[u8] {
-        &self.batches[0].bytes[parcel.bytes.clone()]
+    pub fn bytes(&self, datagram: &Datagram) -> &[u8] {
+        &self.batches[0].bytes[datagram.bytes.clone()]
     }
 
     pub fn is_empty(&self) -> bool {
-        self.batches.iter().all(|batch| batch.parcels.is_empty())
+        self.batches.iter().all(|batch| batch.datagrams.is_empty())
     }
 }

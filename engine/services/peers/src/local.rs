@@ -1,6 +1,6 @@
 //! A local node: a core and a socket in each family.
 
-use crate::{Family, FamilyStatus, NodeStatus, ready::Ticket};
+use crate::{Family, FamilyStatus, NodeStatus, ready::Registration};
 use holdfast_host::Datagrams;
 use holdfast_kademlia::{
     Id, LookupId, Nanos, Node, Outbox, SAVED_LIMIT_BYTES, Saved, Sibling,
@@ -15,12 +15,12 @@ use std::{
 const SAVED_CONTACTS: usize = SAVED_LIMIT_BYTES / 128;
 
 /// A node's state in one address family.
-pub(crate) struct Half<A> {
+pub(crate) struct FamilyState<A> {
     pub node: Node<A>,
     pub socket: Datagrams,
     /// The bound address.
     pub address: A,
-    pub ticket: Ticket,
+    pub ticket: Registration,
     /// Maps the core's lookups to the numbers of the pending requests that wait for them.
     pub lookups: BTreeMap<LookupId, u64>,
 }
@@ -30,8 +30,8 @@ pub(crate) struct Local {
     pub id: Id,
     /// Whether its id may change when its external address is learned.
     pub takes_id: bool,
-    pub v4: Option<Half<SocketAddrV4>>,
-    pub v6: Option<Half<SocketAddrV6>>,
+    pub v4: Option<FamilyState<SocketAddrV4>>,
+    pub v6: Option<FamilyState<SocketAddrV6>>,
     /// The wake-up time currently scheduled in the driver.
     pub wakes_at: Nanos,
     /// Whether the wake-up time must be recomputed.
@@ -46,16 +46,16 @@ pub(crate) struct Outboxes {
 }
 
 /// An address family at the type level.
-pub(crate) trait Side: Endpoint {
+pub(crate) trait AddressFamily: Endpoint {
     const FAMILY: Family;
 
     /// Returns the address if it belongs to this family.
     fn of(address: SocketAddr) -> Option<Self>;
-    fn half(local: &mut Local) -> (Option<&mut Half<Self>>, Sibling<'_>);
+    fn family_state(local: &mut Local) -> (Option<&mut FamilyState<Self>>, Sibling<'_>);
     fn outbox(outboxes: &mut Outboxes) -> &mut Outbox<Self>;
 }
 
-impl Side for SocketAddrV4 {
+impl AddressFamily for SocketAddrV4 {
     const FAMILY: Family = Family::V4;
 
     fn of(address: SocketAddr) -> Option<Self> {
@@ -65,9 +65,11 @@ impl Side for SocketAddrV4 {
         }
     }
 
-    fn half(local: &mut Local) -> (Option<&mut Half<Self>>, Sibling<'_>) {
+    fn family_state(local: &mut Local) -> (Option<&mut FamilyState<Self>>, Sibling<'_>) {
         let sibling = local.v6.as_ref();
-        let sibling = sibling.map_or(Sibling::None, |half| Sibling::V6(&half.node));
+        let sibling = sibling.map_or(Sibling::None, |family_state| {
+            Sibling::V6(&family_state.node)
+        });
         (local.v4.as_mut(), sibling)
     }
 
@@ -76,7 +78,7 @@ impl Side for SocketAddrV4 {
     }
 }
 
-impl Side for SocketAddrV6 {
+impl AddressFamily for SocketAddrV6 {
     const FAMILY: Family = Family::V6;
 
     fn of(address: SocketAddr) -> Option<Self> {
@@ -90,9 +92,11 @@ impl Side for SocketAddrV6 {
         }
     }
 
-    fn half(local: &mut Local) -> (Option<&mut Half<Self>>, Sibling<'_>) {
+    fn family_state(local: &mut Local) -> (Option<&mut FamilyState<Self>>, Sibling<'_>) {
         let sibling = local.v4.as_ref();
-        let sibling = sibling.map_or(Sibling::None, |half| Sibling::V4(&half.node));
+        let sibling = sibling.map_or(Sibling::None, |family_state| {
+            Sibling::V4(&family_state.node)
+        });
         (local.v6.as_mut(), sibling)
     }
 
@@ -101,7 +105,7 @@ impl Side for SocketAddrV6 {
     }
 }
 
-impl<A: Side> Half<A> {
+impl<A: AddressFamily> FamilyState<A> {
     fn status(&self, now: Nanos) -> FamilyStatus {
         FamilyStatus {
             family: A::FAMILY,
@@ -127,26 +131,33 @@ impl Local {
         let v4 = self
             .v4
             .as_ref()
-            .map_or(Nanos::MAX, |half| half.node.wake_at());
+            .map_or(Nanos::MAX, |family_state| family_state.node.wake_at());
         let v6 = self
             .v6
             .as_ref()
-            .map_or(Nanos::MAX, |half| half.node.wake_at());
+            .map_or(Nanos::MAX, |family_state| family_state.node.wake_at());
         v4.min(v6)
     }
 
     /// Returns whether the node has had a recent response, which shows that its address has connectivity.
     pub fn has_recent_response(&self, now: Nanos) -> bool {
-        fn good<A: Side>(half: &Option<Half<A>>, now: Nanos) -> bool {
-            half.as_ref()
-                .is_some_and(|half| half.node.health(now).good > 0)
+        fn good<A: AddressFamily>(family_state: &Option<FamilyState<A>>, now: Nanos) -> bool {
+            family_state
+                .as_ref()
+                .is_some_and(|family_state| family_state.node.health(now).good > 0)
         }
         good(&self.v4, now) || good(&self.v6, now)
     }
 
     pub fn status(&self, now: Nanos) -> NodeStatus {
-        let v4 = self.v4.as_ref().map(|half| half.status(now));
-        let v6 = self.v6.as_ref().map(|half| half.status(now));
+        let v4 = self
+            .v4
+            .as_ref()
+            .map(|family_state| family_state.status(now));
+        let v6 = self
+            .v6
+            .as_ref()
+            .map(|family_state| family_state.status(now));
         NodeStatus {
             id: self.id,
             families: v4.into_iter().chain(v6).collect(),
@@ -157,8 +168,16 @@ impl Local {
     pub fn saved(&self) -> Saved {
         Saved {
             id: self.id,
-            v4: self.v4.as_ref().map(Half::contacts).unwrap_or_default(),
-            v6: self.v6.as_ref().map(Half::contacts).unwrap_or_default(),
+            v4: self
+                .v4
+                .as_ref()
+                .map(FamilyState::contacts)
+                .unwrap_or_default(),
+            v6: self
+                .v6
+                .as_ref()
+                .map(FamilyState::contacts)
+                .unwrap_or_default(),
         }
     }
 }

@@ -3,8 +3,8 @@
 use crate::{
     RepublishKind,
     error::DhtError,
-    local::Side,
-    republish::{Keep, Republisher},
+    local::AddressFamily,
+    republish::{EntryId, Republisher},
 };
 use holdfast_kademlia::{Event, Finished, Id, LookupId, Nanos, Request, Step, krpc};
 use std::{
@@ -169,7 +169,7 @@ pub(crate) struct Pending {
     /// `None` when republishing, since no caller is waiting.
     pub reply: Option<oneshot::Sender<Result<Outcome, DhtError>>>,
     pub stream: Option<mpsc::Sender<Found>>,
-    pub keep: Option<Keep>,
+    pub keep: Option<EntryId>,
     /// The turns of the local nodes after this one.
     pub rounds: Option<Box<Rounds>>,
 }
@@ -182,7 +182,7 @@ pub(crate) struct Rounds {
     /// The nodes whose turn is still to come.
     pub left: Range<u32>,
     /// The index of this turn's first report.
-    pub begun: usize,
+    pub started: usize,
     /// The contacts that the previous node found.
     pub named: Vec<NodeContact>,
 }
@@ -190,8 +190,8 @@ pub(crate) struct Rounds {
 impl Pending {
     /// Returns the reports of the current turn.
     pub fn reports(&self) -> &[Report] {
-        let begun = self.rounds.as_ref().map_or(0, |rounds| rounds.begun);
-        &self.outcome.reports[begun..]
+        let started = self.rounds.as_ref().map_or(0, |rounds| rounds.started);
+        &self.outcome.reports[started..]
     }
 
     /// Returns whether another node has yet to run the request.
@@ -215,14 +215,14 @@ impl Pending {
     pub fn end_turn(&mut self) {
         let named = self.reports().iter().flat_map(|report| &report.closest);
         let named: Vec<NodeContact> = named.copied().collect();
-        let begun = self.outcome.reports.len();
+        let started = self.outcome.reports.len();
         if let Some(rounds) = &mut self.rounds {
-            (rounds.named, rounds.begun) = (named, begun);
+            (rounds.named, rounds.started) = (named, started);
         }
     }
 
     /// Returns the contacts that the previous node found in one address family.
-    pub fn named<A: Side>(&self) -> Vec<krpc::Contact<A>> {
+    pub fn named<A: AddressFamily>(&self) -> Vec<krpc::Contact<A>> {
         let named = self.rounds.iter().flat_map(|rounds| &rounds.named);
         let of_family = |node: &NodeContact| {
             let address = A::of(node.address)?;

@@ -30,14 +30,14 @@ struct SocketWaker {
 }
 
 /// One socket's registration in [`Ready`].
-pub struct Ticket {
+pub struct Registration {
     socket: Arc<SocketWaker>,
     waker: Waker,
 }
 
 impl Ready {
     /// Registers socket `number`, initially marked as ready.
-    pub fn ticket(self: &Arc<Ready>, number: u32) -> Ticket {
+    pub fn ticket(self: &Arc<Ready>, number: u32) -> Registration {
         let socket = Arc::new(SocketWaker {
             number,
             is_queued: AtomicBool::new(false),
@@ -45,7 +45,7 @@ impl Ready {
         });
         let waker = Waker::from(socket.clone());
         waker.wake_by_ref();
-        Ticket { socket, waker }
+        Registration { socket, waker }
     }
 
     /// Sets the task to wake when a socket becomes ready. Earlier wake-ups are already queued.
@@ -64,7 +64,7 @@ impl Ready {
     }
 }
 
-impl Ticket {
+impl Registration {
     /// Starts polling the socket. A later wake-up queues it again.
     pub fn begin(&self) -> Context<'_> {
         self.socket.is_queued.store(false, Ordering::Release);

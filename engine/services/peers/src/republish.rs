@@ -49,7 +49,7 @@ pub(crate) const ANY: u32 = u32::MAX;
 /// Identifies an entry: node, kind, target, and port (0: not given).
 pub(crate) type Key = (u32, RepublishKind, Id, u16);
 /// Identifies one generation of an entry; it does not match a later entry with the same key.
-pub(crate) type Keep = (Key, u64);
+pub(crate) type EntryId = (Key, u64);
 
 #[derive(Clone, Debug)]
 struct Entry {
@@ -97,7 +97,7 @@ impl Republisher {
         key: Key,
         request: &Request,
         rng: &mut impl Rng,
-    ) -> Option<Keep> {
+    ) -> Option<EntryId> {
         if self.entries.len() >= MAX_REPUBLISHED && !self.entries.contains_key(&key) {
             return None;
         }
@@ -145,13 +145,13 @@ impl Republisher {
     }
 
     /// Removes this generation of an entry. Does nothing if it has been replaced.
-    pub fn drop_one(&mut self, keep: Keep) {
+    pub fn drop_one(&mut self, keep: EntryId) {
         if self.is_current(keep) {
             self.remove(keep.0);
         }
     }
 
-    fn is_current(&self, (key, number): Keep) -> bool {
+    fn is_current(&self, (key, number): EntryId) -> bool {
         let entry = self.entries.get(&key);
         entry.is_some_and(|entry| entry.number == number)
     }
@@ -162,7 +162,7 @@ impl Republisher {
     }
 
     /// Returns an entry that is due for republishing, and reschedules it.
-    pub fn take_due(&mut self, now: Nanos, rng: &mut impl Rng) -> Option<(Keep, Request)> {
+    pub fn take_due(&mut self, now: Nanos, rng: &mut impl Rng) -> Option<(EntryId, Request)> {
         let (at, key) = *self.due.first()?;
         if at > now {
             return None;
@@ -173,7 +173,7 @@ impl Republisher {
     }
 
     /// Records the number of nodes that accepted an entry. If none did, schedules an early retry.
-    pub fn stored(&mut self, now: Nanos, keep: Keep, count: u32) {
+    pub fn stored(&mut self, now: Nanos, keep: EntryId, count: u32) {
         if !self.is_current(keep) {
             return;
         }

@@ -23,7 +23,7 @@ pub(crate) fn load(
 ) -> Vec<Option<Saved>> {
     let read = |disk: &mut dyn Disk, number| {
         let path = file(directory, number);
-        let fault = |error: &dyn std::fmt::Display| {
+        let failure = |error: &dyn std::fmt::Display| {
             let path = path.display();
             tracing::warn!(%path, %error, "cannot use the saved DHT routing table; starting with an empty one");
         };
@@ -31,12 +31,12 @@ pub(crate) fn load(
             Ok(bytes) => bytes,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
             Err(error) => {
-                fault(&error);
+                failure(&error);
                 return None;
             }
         };
         Saved::decode_planted(&bytes, mutant)
-            .inspect_err(|error| fault(error))
+            .inspect_err(|error| failure(error))
             .ok()
     };
     (0..count).map(|number| read(disk, number)).collect()

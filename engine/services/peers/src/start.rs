@@ -2,7 +2,7 @@ use crate::{
     LocalNode, Mutant, Settings, SettingsError,
     driver::Driver,
     handle::{COMMANDS, Command, DhtHandle, Known},
-    local::{Half, Local, Side},
+    local::{AddressFamily, FamilyState, Local},
     ready::Ready,
     saves,
     settings::split_address,
@@ -85,8 +85,14 @@ impl Dht {
         }
         let known = locals.iter().map(|local| Known {
             id: Mutex::new(local.id),
-            v4: local.v4.as_ref().map(|half| half.address.into()),
-            v6: local.v6.as_ref().map(|half| half.address.into()),
+            v4: local
+                .v4
+                .as_ref()
+                .map(|family_state| family_state.address.into()),
+            v6: local
+                .v6
+                .as_ref()
+                .map(|family_state| family_state.address.into()),
         });
         let known: Arc<[Known]> = known.collect();
         let (commands, queue) = mpsc::channel(COMMANDS);
@@ -187,11 +193,11 @@ impl Start<'_> {
         self.ids.add(id);
         let saved = saved.unwrap_or_default();
         let v4 = match node.v4 {
-            Some(address) => Some(self.half(id, address, &saved.v4).await?),
+            Some(address) => Some(self.family_state(id, address, &saved.v4).await?),
             None => None,
         };
         let v6 = match node.v6 {
-            Some(address) => Some(self.half(id, address, &saved.v6).await?),
+            Some(address) => Some(self.family_state(id, address, &saved.v6).await?),
             None => None,
         };
         Ok(Local {
@@ -204,12 +210,12 @@ impl Start<'_> {
         })
     }
 
-    async fn half<A: Side>(
+    async fn family_state<A: AddressFamily>(
         &mut self,
         id: Id,
         address: A,
         saved: &[Contact<A>],
-    ) -> Result<Half<A>, StartError> {
+    ) -> Result<FamilyState<A>, StartError> {
         let address = address.into();
         let bound = self.host.network.bind(address).await;
         let socket = bound.map_err(|error| StartError::Bind { address, error })?;
@@ -228,7 +234,7 @@ impl Start<'_> {
         for contact in saved {
             node.adopt(responded_at, *contact);
         }
-        Ok(Half {
+        Ok(FamilyState {
             node,
             socket,
             address: bound,

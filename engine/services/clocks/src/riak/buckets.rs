@@ -20,7 +20,7 @@ fn check_options(call: &Call<'_>) -> Result<(), Problem> {
     options::finish(
         call.head,
         Query::parse(call.head.uri.query())?,
-        options::OF_PROPERTIES,
+        options::PROPERTY_PARAMETERS,
     )
 }
 

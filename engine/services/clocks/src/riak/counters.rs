@@ -30,7 +30,7 @@ fn reply(counter: Option<i64>) -> Response<ReplyBody> {
 pub async fn get(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
     let Options { read, .. } = Options::take(&call, &mut query).await?;
-    options::finish(call.head, query, options::OF_OBJECTS)?;
+    options::finish(call.head, query, options::OBJECT_PARAMETERS)?;
     Ok(reply(
         Keys::of(call.parts).counter(&name(&call)?, read).await?,
     ))
@@ -46,7 +46,7 @@ pub async fn increment(mut call: Call<'_>) -> Result<Response<ReplyBody>, Proble
         allows_siblings,
         ..
     } = Options::take(&call, &mut query).await?;
-    options::finish(call.head, query, options::OF_OBJECTS)?;
+    options::finish(call.head, query, options::OBJECT_PARAMETERS)?;
     if let Some(identity) = call.identity.as_ref().filter(|_| returns_value) {
         identity.check(READS)?;
     }

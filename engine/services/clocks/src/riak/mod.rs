@@ -257,7 +257,7 @@ async fn found(
 
 /// Lists the keys of a bucket, including those of counters.
 async fn list(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    check_options(&call, options::OF_KEY_LISTS)?;
+    check_options(&call, options::KEY_LIST_PARAMETERS)?;
     let (bucket, _) = parts(&call)?;
     let mut names = Vec::new();
     let mut after = bucket.clone();
@@ -282,7 +282,7 @@ async fn list(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 
 /// Lists the buckets of the default type.
 async fn list_buckets(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    check_options(&call, options::OF_BUCKET_LISTS)?;
+    check_options(&call, options::BUCKET_LIST_PARAMETERS)?;
     let read = |reader: Reader<'_>| {
         reader.all(
             "SELECT DISTINCT substr(name, 1, instr(name, '/') - 1) AS bucket
@@ -309,7 +309,7 @@ async fn get(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
     let tag = query.text("vtag")?;
     let options = Options::take(&call, &mut query).await?;
-    options::finish(call.head, query, options::OF_OBJECTS)?;
+    options::finish(call.head, query, options::OBJECT_PARAMETERS)?;
     let preconditions = options::preconditions(&call.head.headers, &name)?;
 
     let mut found = found(&call, &name, options.read, &options).await?;
@@ -416,11 +416,11 @@ fn respond(call: &Call<'_>, name: &str, found: &Values) -> Response<ReplyBody> {
 /// Returns the response headers of a value.
 fn headers(value: &Stored) -> impl Iterator<Item = (String, Vec<u8>)> {
     let written = http_date(UnixTime::from_nanos(value.written_at));
-    let own = [
+    let standard = [
         ("Content-Type", value.content_type.clone()),
         ("Last-Modified", written),
     ];
-    let own = own.map(|(name, value)| (name.to_owned(), value.into_bytes()));
+    let standard = standard.map(|(name, value)| (name.to_owned(), value.into_bytes()));
 
     // Riak's clients split a long list of links into several headers, but read only one.
     let (links, others): (Vec<_>, Vec<_>) = value
@@ -431,7 +431,7 @@ fn headers(value: &Stored) -> impl Iterator<Item = (String, Vec<u8>)> {
     let links = links
         .into_iter()
         .reduce(|(name, all), (_, more)| (name, [all, more].join(&b", "[..])));
-    own.into_iter().chain(others).chain(links)
+    standard.into_iter().chain(others).chain(links)
 }
 
 /// Writes or deletes a key if the request's preconditions hold.
@@ -498,7 +498,7 @@ async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
     let returns = query.switch("returnbody")?;
     let options = Options::take(&call, &mut query).await?;
-    options::finish(call.head, query, options::OF_OBJECTS)?;
+    options::finish(call.head, query, options::OBJECT_PARAMETERS)?;
     if let Some(identity) = call.identity.as_ref().filter(|_| returns) {
         identity.check(READS)?;
     }
@@ -547,7 +547,7 @@ async fn delete(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
     let has_read_quorum = Query::parse(call.head.uri.query())?.bytes("r").is_some();
     let options = Options::take(&call, &mut query).await?;
-    options::finish(call.head, query, options::OF_OBJECTS)?;
+    options::finish(call.head, query, options::OBJECT_PARAMETERS)?;
     let read = if has_read_quorum {
         options.read
     } else {

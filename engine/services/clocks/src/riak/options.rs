@@ -31,7 +31,7 @@ const BOOLEAN: &[&str] = &["true", "false", "default"];
 /// A plain response is also a valid stream of one chunk.
 const LISTING: &[&str] = &["true", "stream"];
 
-pub const OF_OBJECTS: InertParameters = &[
+pub const OBJECT_PARAMETERS: InertParameters = &[
     // Every member stores every key, and syncs every write.
     ("basic_quorum", BOOLEAN),
     ("notfound_ok", BOOLEAN),
@@ -41,9 +41,9 @@ pub const OF_OBJECTS: InertParameters = &[
     // Writes consume this parameter earlier. Some clients also send it with reads and deletes.
     ("returnbody", BOOLEAN),
 ];
-pub const OF_KEY_LISTS: InertParameters = &[("keys", LISTING), ("props", &["false"])];
-pub const OF_BUCKET_LISTS: InertParameters = &[("buckets", LISTING)];
-pub const OF_PROPERTIES: InertParameters = &[("keys", &["false"]), ("props", &["true"])];
+pub const KEY_LIST_PARAMETERS: InertParameters = &[("keys", LISTING), ("props", &["false"])];
+pub const BUCKET_LIST_PARAMETERS: InertParameters = &[("buckets", LISTING)];
+pub const PROPERTY_PARAMETERS: InertParameters = &[("keys", &["false"]), ("props", &["true"])];
 
 /// The options of a request for an object: its parameters, or else its bucket's properties.
 pub struct Options {

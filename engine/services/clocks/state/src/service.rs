@@ -41,7 +41,7 @@ impl Service for Clocks {
                 value,
                 is_new,
             } => {
-                let number = self.own_number(**change, &key)?;
+                let number = self.per_key_number(**change, &key)?;
                 put(change, &key, &context, value, is_new, number)
             }
             Command::Delete { key, context } => {
@@ -56,7 +56,7 @@ impl Service for Clocks {
 
 impl Clocks {
     /// Returns a key's next write number if the planted bug numbers writes per key.
-    fn own_number(self, reader: Reader<'_>, key: &str) -> Result<Option<u64>, SqlError> {
+    fn per_key_number(self, reader: Reader<'_>, key: &str) -> Result<Option<u64>, SqlError> {
         if !planted!(self.mutant, NumbersBeginAnew) {
             return Ok(None);
         }
@@ -90,7 +90,7 @@ fn put(
     context: &Clock<u64>,
     mut value: Stored,
     is_new: bool,
-    own_number: Option<u64>,
+    per_key_number: Option<u64>,
 ) -> Result<Outcome, Fault<ClocksError>> {
     check_name("key", key)
         .and(check_value(&value))
@@ -106,7 +106,7 @@ fn put(
         [value.written_at.cast_signed()],
     )?;
     let number: i64 = change.one("SELECT last FROM clock_writes", [], |row| row.get(0))?;
-    let number = own_number.unwrap_or(number.cast_unsigned());
+    let number = per_key_number.unwrap_or(number.cast_unsigned());
     values.put((0, number), context, value);
     check_limits(&values).map_err(Fault::Refused)?;
     keep(change, key, context, values)

@@ -77,8 +77,9 @@ impl StagedArchive {
     pub fn begin(&mut self, job: &str) -> io::Result<PathBuf> {
         if files::is_file(&self.destination)? {
             let start = read_start(&self.destination)?;
-            let is_own = String::from_utf8_lossy(&start).contains(&format!("isPartOf: {job}\r\n"));
-            self.is_foreign = !start.is_empty() && !is_own;
+            let is_of_job =
+                String::from_utf8_lossy(&start).contains(&format!("isPartOf: {job}\r\n"));
+            self.is_foreign = !start.is_empty() && !is_of_job;
         }
 
         self.is_staged = self.is_foreign

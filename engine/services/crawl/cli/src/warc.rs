@@ -92,7 +92,7 @@ impl Warc {
                 if matches!(record.kind(), "response" | "resource")
                     && record
                         .target()
-                        .is_some_and(|own| own == target_url || own == url)
+                        .is_some_and(|recorded| recorded == target_url || recorded == url)
                     && (!is_transient_error(&record)
                         || found.as_ref().is_none_or(is_transient_error))
                 {
@@ -103,9 +103,9 @@ impl Warc {
         }
         let record =
             found.ok_or_else(|| Stopped::Failed(format!("no response found for {target_url}")))?;
-        if let Some(fault) = record.fault() {
+        if let Some(error) = record.fault() {
             return Err(Stopped::Failed(format!(
-                "the record for {target_url} is corrupt: {fault}"
+                "the record for {target_url} is corrupt: {error}"
             )));
         }
         if let Some(target) = record
@@ -131,8 +131,8 @@ impl Warc {
             let mut number = 0;
             read(path, |record| {
                 number += 1;
-                if let Some(fault) = record.fault() {
-                    eprintln!("{}: record {number}: {fault}", path.display());
+                if let Some(error) = record.fault() {
+                    eprintln!("{}: record {number}: {error}", path.display());
                     faults += 1;
                 }
                 let date = record.field("WARC-Date");

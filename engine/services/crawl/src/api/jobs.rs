@@ -1,6 +1,6 @@
 //! Starts, stops and describes jobs.
 
-use super::{OF_CHANGES, OF_READS, READS, WRITES};
+use super::{READ_PROBLEMS, READS, WRITE_PROBLEMS, WRITES};
 use crate::{
     Command, CrawlError, CrawlHandle, CrawlJob, CrawledPage, Done, Options, Size, Span, find_job,
     newest_jobs, pages_after,
@@ -110,7 +110,7 @@ operations! {
     /// Returns a job.
     Show: JobRequest => CrawlJob, at "/v1/crawl/jobs/{job}", by handle_show,
         Operation::read::<Self>("crawlShow", READS, "Show a job and its report", "The job.")
-            .with_errors(OF_READS)
+            .with_errors(READ_PROBLEMS)
             .verb("show", &[]),
         show: describe;
 
@@ -123,7 +123,7 @@ operations! {
             "Pause a job; results of in-flight requests are still recorded",
             Reply::json::<CrawlJob>("The job."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_PROBLEMS)
         .verb("pause", &[]),
         show: |job| format!("{}: {}\n", job.status, job.totals());
 
@@ -136,7 +136,7 @@ operations! {
             "Resume a paused job, or recrawl the pages of a job that has ended",
             Reply::json::<CrawlJob>("The job."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_PROBLEMS)
         .verb("resume", &[]),
         show: Pause::show;
 
@@ -149,13 +149,13 @@ operations! {
             "Stop and delete a job; its archive and search index are kept",
             Reply::nothing("The job was deleted."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_PROBLEMS)
         .verb("delete", &[]);
 
     /// Lists the jobs.
     List: ListRequest => JobsReply, at "/v1/crawl/jobs", by list,
         Operation::read::<Self>("crawlList", READS, "List crawl jobs", "A page of jobs.")
-            .with_errors(OF_READS)
+            .with_errors(READ_PROBLEMS)
             .verb("list", &[]),
         header: "ID\tSTATUS\tURL\tPROGRESS",
         show: show_list;
@@ -168,7 +168,7 @@ operations! {
             "List the URLs that a job has visited",
             "A page of visited URLs.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_PROBLEMS)
         .verb("pages", &[]),
         header: "STATUS\tOUTCOME\tURL\tDETAIL",
         show: show_pages;

@@ -40,5 +40,5 @@ const DEFINITION: Service = Service {
 pub const READS: Scope = Scope::new("crawl:read");
 /// The scope required for writes and for all URLFrontier calls.
 pub const WRITES: Scope = Scope::new("crawl:write");
-const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor], READ];
-const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus], COMMAND, READ];
+const READ_PROBLEMS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor], READ];
+const WRITE_PROBLEMS: &[&[P]] = &[&[P::NotFound, P::WrongStatus], COMMAND, READ];

@@ -1,6 +1,6 @@
 //! Serves the sitemaps of jobs.
 
-use super::{OF_READS, READS};
+use super::{READ_PROBLEMS, READS};
 use crate::{CrawlError, CrawlHandle, job::Job, sitemap::Sitemap};
 use holdfast_api::{
     Consistency, HandlerFuture, HandlerResult, Parts, Problem, ProblemKind, Query, ReplyBody,
@@ -108,7 +108,7 @@ operations! {
             "List the files of a job's sitemap",
             "The files.",
         )
-        .with_errors(OF_READS);
+        .with_errors(READ_PROBLEMS);
 }
 
 async fn sitemaps(
@@ -168,7 +168,7 @@ impl Typed for SitemapFile {
             "application/xml",
             "The file, gzip-compressed if its name ends in `.gz`.",
         );
-        read.with_errors(OF_READS).by(serve)
+        read.with_errors(READ_PROBLEMS).by(serve)
     };
 
     fn carry_out(_: RequestContext<'_>, _: FileRequest) -> HandlerFuture<'_, ()> {

@@ -1,7 +1,7 @@
 //! Starts jobs.
 
 use super::{
-    List, OF_CHANGES, WRITES,
+    List, WRITE_PROBLEMS, WRITES,
     jobs::{change, job_reply},
 };
 use crate::{Command, CrawlHandle, CrawlJob, ExtendedCrawls, Options, index::Definition};
@@ -54,7 +54,7 @@ operations! {
             },
         )
         .with_body::<Self>("The start URLs, rules and budgets.")
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_PROBLEMS)
         .verb("start", &[("urls", ""), ("ignore_parameters", "ignore-parameter")]),
         show: |job| format!("{}\n", job.id);
 

@@ -155,39 +155,44 @@ where
 
 impl Frontier {
     async fn handle(self, request: http::Request<Body>) -> http::Response<Body> {
-        let own = &self;
+        let frontier = &self;
         let method = request.uri().path().rsplit('/').next().unwrap_or_default();
         match method {
-            "PutURLs" => duplex(request, |items| own.acknowledge(items, MESSAGES.0, of_item)).await,
-            "PutDiscovered" => {
-                duplex(request, |batches| {
-                    own.acknowledge(batches, MESSAGES.1, of_batch)
+            "PutURLs" => {
+                duplex(request, |items| {
+                    frontier.acknowledge(items, MESSAGES.0, of_item)
                 })
                 .await
             }
-            "GetURLs" => listed(request, |message| own.take(message)).await,
-            "ListURLs" => listed(request, |message| own.list_urls(message)).await,
-            "ListCrawls" => unary(request, |_: Nothing| own.list_crawls()).await,
-            "ListQueues" => unary(request, |message| own.list_queues(message)).await,
-            "GetStats" => unary(request, |message| own.stats(message)).await,
-            "GetActive" => unary(request, |_: Nothing| own.is_active()).await,
-            "GetURLStatus" => unary(request, |message| own.status(message)).await,
-            "CountURLs" => unary(request, |message| own.count(message)).await,
-            "PurgeURLs" => unary(request, |message| own.purge(message)).await,
+            "PutDiscovered" => {
+                duplex(request, |batches| {
+                    frontier.acknowledge(batches, MESSAGES.1, of_batch)
+                })
+                .await
+            }
+            "GetURLs" => listed(request, |message| frontier.take(message)).await,
+            "ListURLs" => listed(request, |message| frontier.list_urls(message)).await,
+            "ListCrawls" => unary(request, |_: Nothing| frontier.list_crawls()).await,
+            "ListQueues" => unary(request, |message| frontier.list_queues(message)).await,
+            "GetStats" => unary(request, |message| frontier.stats(message)).await,
+            "GetActive" => unary(request, |_: Nothing| frontier.is_active()).await,
+            "GetURLStatus" => unary(request, |message| frontier.status(message)).await,
+            "CountURLs" => unary(request, |message| frontier.count(message)).await,
+            "PurgeURLs" => unary(request, |message| frontier.purge(message)).await,
             "ListNodes" => {
                 unary(request, |_: Nothing| async move {
                     Ok(Texts {
-                        values: (own.nodes)(),
+                        values: (frontier.nodes)(),
                     })
                 })
                 .await
             }
-            "DeleteCrawl" => unary(request, |message| own.delete_crawl(message)).await,
-            "DeleteQueue" => unary(request, |message| own.delete_queue(message)).await,
-            "SetActive" => unary(request, |message| own.set_active(message)).await,
-            "BlockQueueUntil" => unary(request, |message| own.block(message)).await,
-            "SetDelay" => unary(request, |message| own.set_delay(message)).await,
-            "SetCrawlLimit" => unary(request, |message| own.set_limit(message)).await,
+            "DeleteCrawl" => unary(request, |message| frontier.delete_crawl(message)).await,
+            "DeleteQueue" => unary(request, |message| frontier.delete_queue(message)).await,
+            "SetActive" => unary(request, |message| frontier.set_active(message)).await,
+            "BlockQueueUntil" => unary(request, |message| frontier.block(message)).await,
+            "SetDelay" => unary(request, |message| frontier.set_delay(message)).await,
+            "SetCrawlLimit" => unary(request, |message| frontier.set_limit(message)).await,
             "SetLogLevel" => {
                 Status::unimplemented("set the log level with `engine serve --log`").into_http()
             }
@@ -371,9 +376,9 @@ impl Frontier {
         limit: usize,
         open: fn(Q) -> Opened<A>,
     ) -> impl Stream<Item = Result<A, Status>> + Send + use<Q, A> {
-        let own = self.clone();
+        let frontier = self.clone();
         let stored = messages.ready_chunks(limit).then(move |messages| {
-            let own = own.clone();
+            let frontier = frontier.clone();
             async move {
                 let mut opened: Vec<_> = messages
                     .into_iter()
@@ -384,7 +389,7 @@ impl Frontier {
                     .flatten()
                     .flat_map(|opened| &mut opened.items);
                 let items = items.map(Option::take).collect();
-                let mut statuses = own.put(items).await.into_iter();
+                let mut statuses = frontier.put(items).await.into_iter();
                 let mut ack = |opened: Opened<A>| {
                     (opened.ack)(
                         opened.id,

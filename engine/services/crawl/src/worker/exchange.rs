@@ -28,10 +28,10 @@ pub(super) const BACKOFF: (Duration, Duration) =
 const LEASE_MARGIN: Duration = Duration::from_secs(1);
 
 /// The number of bytes to drain from an unneeded body, so that its connection can be reused.
-pub(super) const UNWANTED: u64 = 64 << 10;
+pub(super) const DRAIN_BYTES: u64 = 64 << 10;
 
 /// A visit in progress.
-pub(super) struct Visiting<'a> {
+pub(super) struct ActiveVisit<'a> {
     pub session: &'a Session,
     pub job: &'a Arc<Running>,
     pub queue: i64,
@@ -48,7 +48,7 @@ pub(super) struct Exchange<'a> {
     pub result: Result<Response, FetchError>,
 }
 
-impl Visiting<'_> {
+impl ActiveVisit<'_> {
     pub fn pause(&self, origin: &Url, robots: &Robots) -> Duration {
         if planted!(self.session.worker.settings.mutant, CrawlDelayIgnored) {
             self.job.rules.pause(origin, &Robots::allow_all()).0

@@ -253,7 +253,7 @@ impl Worker {
             running: watch::Sender::default(),
             worker: self.clone(),
             tables: tables.clone(),
-            begun: Begun {
+            start: SessionStart {
                 node,
                 epoch,
                 clock,
@@ -281,7 +281,7 @@ async fn propose(tables: &TablesHandle, command: &Command) -> Result<Done, Ended
 }
 
 #[derive(Clone, Copy)]
-struct Begun {
+struct SessionStart {
     node: u64,
     epoch: i64,
     /// The crawler's clock, and the node's monotonic clock at the same instant.
@@ -293,7 +293,7 @@ struct Begun {
 struct Session {
     worker: Worker,
     tables: TablesHandle,
-    begun: Begun,
+    start: SessionStart,
     pacer: Pacer,
     in_flight: Semaphore,
     readers: Semaphore,
@@ -347,9 +347,9 @@ struct Plan {
 }
 
 /// Aborts a task on drop.
-struct Owned(TaskHandle);
+struct AbortOnDrop(TaskHandle);
 
-impl Drop for Owned {
+impl Drop for AbortOnDrop {
     fn drop(&mut self) {
         self.0.abort();
     }
@@ -363,7 +363,7 @@ impl Session {
         if planted!(self.worker.settings.mutant, WallClockSchedule) {
             millis(host.unix_time())
         } else {
-            self.begun.clock + host.now().since(self.begun.at).as_millis() as i64
+            self.start.clock + host.now().since(self.start.at).as_millis() as i64
         }
     }
 
@@ -414,7 +414,7 @@ impl Session {
     /// Keeps one task for each running job that reconciles an index.
     fn supervise(
         self: &Arc<Self>,
-        tasks: &mut BTreeMap<i64, Owned>,
+        tasks: &mut BTreeMap<i64, AbortOnDrop>,
         jobs: &BTreeMap<i64, Arc<Running>>,
     ) {
         tasks.retain(|number, _| jobs.contains_key(number));
@@ -422,7 +422,7 @@ impl Session {
             tasks.entry(job.number).or_insert_with(|| {
                 let session = self.clone();
 let job = job.clone();
-                Owned(self.worker.host.spawn("crawl-index", async move {
+                AbortOnDrop(self.worker.host.spawn("crawl-index", async move {
                     loop {
                         if let Err(error) = reconcile::run(&session, &job).await {
                             tracing::debug!(job = job.id, %error, "the index will be reconciled again");
@@ -439,7 +439,7 @@ let job = job.clone();
         let host = &self.worker.host;
         let mut changed = self.tables.changed();
         let (ended, mut left) = mpsc::unbounded_channel();
-        let mut visits = BTreeMap::<i64, (ActiveQueue, Owned)>::new();
+        let mut visits = BTreeMap::<i64, (ActiveQueue, AbortOnDrop)>::new();
         let mut jobs = BTreeMap::new();
         let mut renewed = None;
         let mut reconcilers = BTreeMap::new();
@@ -478,7 +478,7 @@ let job = job.clone();
                     visit::run(&session, batch).await;
                     let _ = ended.send(queue);
                 });
-                visits.insert(queue, (active, Owned(task)));
+                visits.insert(queue, (active, AbortOnDrop(task)));
             }
             self.worker.visits.send_replace(visits.len());
             let mut wait = plan
@@ -534,10 +534,12 @@ impl Plan {
             must_sweep: frontier::has_garbage(reader)?,
             ..Plan::default()
         };
-        let own = |job: i64| active.values().filter(move |active| active.job == job);
+        let active_in = |job: i64| active.values().filter(move |active| active.job == job);
         let mut jobs = Job::running(reader)?;
         let mut urls = 0;
-        jobs.sort_by_cached_key(|job| (-i64::from(job.told.priority), own(job.number).count()));
+        jobs.sort_by_cached_key(|job| {
+            (-i64::from(job.told.priority), active_in(job.number).count())
+        });
         for job in jobs {
             let running = Running::of(reader, &job, known.remove(&job.number), mode)?;
             plan.jobs.insert(job.number, running.clone());
@@ -556,8 +558,13 @@ impl Plan {
                 .chain(frontier::next_after(reader, job.number, now)?)
                 .min();
             let capacity = limit.saturating_sub(active.len() + plan.batches.len());
-            let mut in_flight = own(job.number).map(|active| active.new).sum();
-            let ripe = Queue::ripe(reader, job.number, now, capacity + own(job.number).count())?;
+            let mut in_flight = active_in(job.number).map(|active| active.new).sum();
+            let ripe = Queue::ripe(
+                reader,
+                job.number,
+                now,
+                capacity + active_in(job.number).count(),
+            )?;
             for queue in ripe
                 .into_iter()
                 .filter(|queue| !active.contains_key(&queue.id))

@@ -5,7 +5,7 @@
 //! counts only if one of them still works.
 
 use super::{
-    exchange::{UNWANTED, Visiting, location},
+    exchange::{ActiveVisit, DRAIN_BYTES, location},
     recorder::Recorded,
 };
 use crate::{
@@ -70,7 +70,7 @@ impl Symptom {
 
 /// The check of one response.
 pub(super) struct OutageCheck<'a> {
-    pub visit: &'a Visiting<'a>,
+    pub visit: &'a ActiveVisit<'a>,
     pub entry: &'a Entry,
     /// The hash of the page's text at the previous visit.
     pub previous: Option<u64>,
@@ -83,7 +83,7 @@ impl OutageCheck<'_> {
     /// Returns the results of a response. During an outage, they are replaced by a failure that keeps the page's
     /// sitemap entry, its document and its latest capture. `None` means that the visit must end.
     pub async fn filter(&self, results: Vec<Recorded>) -> Option<Vec<Recorded>> {
-        let Some(Report::Visited(visited)) = results.last().and_then(|own| own.reports.last())
+        let Some(Report::Visited(visited)) = results.last().and_then(|page| page.reports.last())
         else {
             return Some(results);
         };
@@ -263,7 +263,7 @@ impl OutageCheck<'_> {
     async fn probe(&self, url: Url) -> Option<Option<Symptom>> {
         let max = match self.symptom {
             Symptom::Body(_) => self.visit.job.rules.page_bytes(),
-            _ => UNWANTED,
+            _ => DRAIN_BYTES,
         };
         let request = Request::get(url);
         let choose = |_: &_| BodyPolicy::Prefix { max };

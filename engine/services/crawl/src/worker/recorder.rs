@@ -82,7 +82,7 @@ pub(super) async fn run(
     mut waiting: mpsc::Receiver<Recorded>,
 ) -> Result<(), Ended> {
     let host = &session.worker.host;
-    let begun = session.begun;
+    let start = session.start;
     let mut archives = BTreeMap::new();
     loop {
         let mut next = Some(waiting.recv().await.ok_or_else(stopped)?);
@@ -90,8 +90,8 @@ pub(super) async fn run(
             host.sleep(LINGER).await;
         }
         let mut results = Results {
-            epoch: begun.epoch,
-            node: begun.node,
+            epoch: start.epoch,
+            node: start.node,
             ..Results::default()
         };
         let mut outputs = BTreeMap::new();
@@ -161,7 +161,7 @@ async fn archive(
     }
     let worker = &session.worker;
     let number = job.number;
-    let node = session.begun.node;
+    let node = session.start.node;
     let file = format!(
         "{node}:{}",
         worker

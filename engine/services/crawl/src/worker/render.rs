@@ -1,7 +1,7 @@
 //! Renders a page in Chromium. The page's requests are sent like the crawler's own: paced, after robots.txt, and only
 //! to permitted addresses.
 
-use super::{exchange::Visiting, robots};
+use super::{exchange::ActiveVisit, robots};
 use crate::{
     chromium::{Error, Rendered, Subrequest},
     command::Kind,
@@ -62,7 +62,7 @@ fn has_script(response: &Response) -> bool {
 }
 
 struct Renderer<'a> {
-    visit: &'a Visiting<'a>,
+    visit: &'a ActiveVisit<'a>,
     page: &'a Url,
     robots: &'a Robots,
     bytes: u64,
@@ -70,7 +70,7 @@ struct Renderer<'a> {
 
 /// Renders the response for `url`, if it has a script. `robots` has the rules of its origin.
 pub(super) async fn render(
-    visit: &Visiting<'_>,
+    visit: &ActiveVisit<'_>,
     url: &str,
     response: &Response,
     robots: &Robots,
@@ -121,19 +121,19 @@ impl Renderer<'_> {
         let worker = &visit.session.worker;
         let rules = &visit.job.rules;
         let memory = &visit.job.memory;
-        let is_own = url.origin() == self.page.origin();
+        let is_same_origin = url.origin() == self.page.origin();
         if !rules.admits(url.as_str(), Kind::Asset) {
             return Ok(Err(Omission::Excluded));
         }
         // The browser does not see these headers, so it would let another site read the response.
-        if !is_own
+        if !is_same_origin
             && Origin::of(url)
                 .is_ok_and(|origin| worker.settings.client.own_headers.contains_key(&origin))
         {
             return Ok(Err(Omission::Credentials));
         }
         let other;
-        let robots = if is_own {
+        let robots = if is_same_origin {
             self.robots
         } else {
             other = robots::rules_of_other(visit, url)
@@ -186,7 +186,7 @@ impl Renderer<'_> {
             Err(error) => error.to_string(),
         };
         // The content would be missing, and the page would replace its last complete version.
-        if is_own {
+        if is_same_origin {
             Err(NotRendered::Transient(format!(
                 "{url}, which the page needs: {error}"
             )))

@@ -3,7 +3,7 @@
 use super::{
     archive,
     error::RobotsError,
-    exchange::{Visiting, location},
+    exchange::{ActiveVisit, location},
     recorder::Recorded,
 };
 use crate::{
@@ -29,7 +29,7 @@ const REDIRECTS: u32 = 5;
 
 /// Returns the rules of an origin, or the error that prevented fetching them. `None` means that the visit must end.
 pub(super) async fn rules(
-    visit: &Visiting<'_>,
+    visit: &ActiveVisit<'_>,
     origin: &Url,
     known: Option<RobotsCopy>,
 ) -> Option<Result<Robots, RobotsError>> {
@@ -66,7 +66,7 @@ pub(super) async fn rules(
 
 /// Like [`rules`], for a URL on an origin other than that of the visit. The copy is only kept in memory.
 pub(super) async fn rules_of_other(
-    visit: &Visiting<'_>,
+    visit: &ActiveVisit<'_>,
     url: &Url,
 ) -> Option<Result<Robots, RobotsError>> {
     let cache = &visit.job.memory.robots;
@@ -91,7 +91,10 @@ pub(super) async fn rules_of_other(
     Some(parse(visit, &file))
 }
 
-fn parse(visit: &Visiting<'_>, file: &Result<Bytes, RobotsError>) -> Result<Robots, RobotsError> {
+fn parse(
+    visit: &ActiveVisit<'_>,
+    file: &Result<Bytes, RobotsError>,
+) -> Result<Robots, RobotsError> {
     match file {
         Ok(file) => Ok(Robots::parse(file, &visit.session.worker.settings.product)),
         Err(_) if visit.job.rules.options.ignore_robots => Ok(Robots::allow_all()),
@@ -100,7 +103,7 @@ fn parse(visit: &Visiting<'_>, file: &Result<Bytes, RobotsError>) -> Result<Robo
 }
 
 /// Returns reports for the host's crawl delay and its sitemaps.
-fn reports(visit: &Visiting<'_>, origin: &Url, robots: &Robots) -> Vec<Report> {
+fn reports(visit: &ActiveVisit<'_>, origin: &Url, robots: &Robots) -> Vec<Report> {
     let rules = &visit.job.rules;
     let host = host_of(origin.as_str()).to_owned();
     let mut reports = Vec::new();
@@ -144,7 +147,7 @@ fn reports(visit: &Visiting<'_>, origin: &Url, robots: &Robots) -> Vec<Report> {
 }
 
 async fn fetch(
-    visit: &Visiting<'_>,
+    visit: &ActiveVisit<'_>,
     origin: &Url,
     pause: Duration,
     warc: &mut Vec<u8>,
@@ -158,9 +161,9 @@ async fn fetch(
             max: PARSE_LIMIT_BYTES as u64 + 1,
         };
         let mut exchange = visit.exchange(&request, pause, &choose).await?;
-        let is_troubled = visit.back_off(&mut exchange);
+        let is_backing_off = visit.back_off(&mut exchange);
         let reason = match &exchange.result {
-            Err(error) if !is_troubled => return Some(Err(RobotsError::Fetch(error.clone()))),
+            Err(error) if !is_backing_off => return Some(Err(RobotsError::Fetch(error.clone()))),
             Err(error) => RobotsError::Fetch(error.clone()),
             Ok(response) => {
                 if visit.job.rules.options.archive {

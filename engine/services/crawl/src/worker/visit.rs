@@ -4,7 +4,7 @@ use super::{
     Batch, Session, archive,
     capture::Capture,
     error::RobotsError,
-    exchange::{BACKOFF, Exchange, UNWANTED, Visiting, location},
+    exchange::{ActiveVisit, BACKOFF, DRAIN_BYTES, Exchange, location},
     outage::{OutageCheck, Symptom},
     pacer::PER_HOST,
     read::{self, Fetched},
@@ -38,7 +38,7 @@ use tokio::sync::SemaphorePermit;
 use url::Url;
 
 /// A visit starts no request after this time, so that other queues and higher-ranked URLs are not starved.
-const LONGEST: Duration = Duration::from_secs(3);
+const MAX_DURATION: Duration = Duration::from_secs(3);
 
 pub(super) async fn run(session: &Session, batch: Batch) {
     let Batch {
@@ -48,7 +48,7 @@ pub(super) async fn run(session: &Session, batch: Batch) {
         entries,
     } = batch;
     let began = session.worker.host.now();
-    let visit = Visiting {
+    let visit = ActiveVisit {
         session,
         job: &job,
         queue: queue.id,
@@ -90,7 +90,7 @@ pub(super) async fn run(session: &Session, batch: Batch) {
         .await;
 }
 
-impl Visiting<'_> {
+impl ActiveVisit<'_> {
     async fn fetch(
         &self,
         index: usize,
@@ -103,8 +103,8 @@ impl Visiting<'_> {
         let options = &self.job.rules.options;
         let rules = &self.job.rules;
         let kind = Kind::of(entry.kind.into());
-        let unasked = |visit| {
-            read::unasked(
+        let without_response = |visit| {
+            read::without_response(
                 self.job,
                 self.queue,
                 &entry,
@@ -132,9 +132,9 @@ impl Visiting<'_> {
             Ok(url) => {
                 Capture::request(url, before.as_ref().map(|page| &page.validators), self.job)
             }
-            Err(visit) => return self.record(unasked(visit)).await,
+            Err(visit) => return self.record(without_response(visit)).await,
         };
-        let is_late = index > 0 && worker.host.now().since(self.began) + pause > LONGEST;
+        let is_late = index > 0 && worker.host.now().since(self.began) + pause > MAX_DURATION;
         if is_late || self.backoff.load(Ordering::Relaxed) > 0 {
             return;
         }
@@ -146,7 +146,7 @@ impl Visiting<'_> {
             max if options.archive || read::wants(head, kind, options) => {
                 BodyPolicy::Prefix { max }
             }
-            _ => BodyPolicy::Prefix { max: UNWANTED },
+            _ => BodyPolicy::Prefix { max: DRAIN_BYTES },
         };
         let Some(mut exchange) = self.request_page(&mut request, pause, &choose).await else {
             return;
@@ -167,9 +167,11 @@ impl Visiting<'_> {
         }
         drop(exchange.turn);
         let mut all = match exchange.result {
-            Err(error) if error.is_transient() => vec![unasked(Visit::Missed(error.to_string()))],
+            Err(error) if error.is_transient() => {
+                vec![without_response(Visit::Missed(error.to_string()))]
+            }
             // An error such as an expired certificate is unrelated to the page, which therefore stays in the sitemap.
-            Err(error) => vec![unasked(Visit::Unasked(error.to_string()))],
+            Err(error) => vec![without_response(Visit::Unasked(error.to_string()))],
             Ok(response) => {
                 let fetched = Fetched {
                     request,
@@ -235,8 +237,13 @@ impl Visiting<'_> {
                 Ok(rendering) => fetched.rendering = rendering,
                 Err(NotRendered::Transient(reason)) => {
                     let wall = millis(self.session.worker.host.unix_time());
-                    let missed =
-                        read::unasked(self.job, self.queue, entry, wall, Visit::Missed(reason));
+                    let missed = read::without_response(
+                        self.job,
+                        self.queue,
+                        entry,
+                        wall,
+                        Visit::Missed(reason),
+                    );
                     return Some(vec![missed]);
                 }
                 Err(NotRendered::NoBrowser(reason)) => {
@@ -290,7 +297,7 @@ impl Visiting<'_> {
             .await
             .unwrap_or_default()
         {
-            self.record(read::unasked(
+            self.record(read::without_response(
                 self.job,
                 queue,
                 &entry,
@@ -311,8 +318,8 @@ impl Visiting<'_> {
         let read = move |_: &mut dyn holdfast_host::Disk| {
             let product = &worker.settings.product;
             let mut all = read::Reading::new(&job, product, queue, &entry, wall).response(&fetched);
-            if let Some(own) = all.last_mut().filter(|_| job.rules.options.archive) {
-                own.warc = archive::records(
+            if let Some(page) = all.last_mut().filter(|_| job.rules.options.archive) {
+                page.warc = archive::records(
                     &worker,
                     &fetched.request,
                     &fetched.response,

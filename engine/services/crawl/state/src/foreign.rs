@@ -1,7 +1,7 @@
 //! Crawls run by URLFrontier clients, which fetch the pages themselves. All times are log timestamps.
 
 use crate::{
-    frontier::{self, BATCH_ROWS, DONE, Entry, LEASED, NEW, Queue, SCHEDULED, Touched},
+    frontier::{self, BATCH_ROWS, DONE, Entry, LEASED, NEW, Queue, QueueCache, SCHEDULED},
     millis,
 };
 use bytes::Bytes;
@@ -133,10 +133,10 @@ pub fn ripe(
     Ok(all)
 }
 
-fn opened(change: &Change<'_>, crawl: &str, now: i64) -> Result<Touched, SqlError> {
+fn opened(change: &Change<'_>, crawl: &str, now: i64) -> Result<QueueCache, SqlError> {
     let sql = "INSERT INTO crawl_crawls (is_job, name, is_running) VALUES (0, ?1, 0)";
     let number = number(**change, crawl)?.map_or_else(|| change.insert(sql, [crawl]), Ok)?;
-    Ok(Touched::new(number, now))
+    Ok(QueueCache::new(number, now))
 }
 
 fn save(change: &Change<'_>, queue: &Queue) -> Result<(), SqlError> {
@@ -264,7 +264,7 @@ fn put(change: &Change<'_>, items: Vec<Item>, now: i64) -> Result<Vec<bool>, Sql
     }
     crawls
         .values()
-        .flat_map(Touched::all)
+        .flat_map(QueueCache::all)
         .try_for_each(|queue| save(change, queue))?;
     Ok(stored)
 }

@@ -278,15 +278,15 @@ impl Entry {
 
 /// The queues of one crawl that a command has touched. Each is read once, and saved at the end.
 #[derive(Debug)]
-pub(crate) struct Touched {
+pub(crate) struct QueueCache {
     crawl: i64,
     now: i64,
     queues: BTreeMap<String, Queue>,
 }
 
-impl Touched {
-    pub fn new(crawl: i64, now: i64) -> Touched {
-        Touched {
+impl QueueCache {
+    pub fn new(crawl: i64, now: i64) -> QueueCache {
+        QueueCache {
             crawl,
             now,
             queues: BTreeMap::new(),

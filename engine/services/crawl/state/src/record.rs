@@ -7,7 +7,7 @@ use crate::{
     Mutant, Outcome,
     command::{Found, Kind, Link, Note, Print, Report, Trail, Visit, Visited},
     date, encode,
-    frontier::{DONE, Entry, NEW, SCHEDULED, SERIAL_BITS, Touched},
+    frontier::{DONE, Entry, NEW, QueueCache, SCHEDULED, SERIAL_BITS},
     job::Job,
     millis,
     page::{Page, UNIT},
@@ -25,14 +25,14 @@ const RETRY_AFTER: i64 = 1000;
 /// A delay of at least this many milliseconds is reported as the reason why a job is waiting.
 const LONG_PAUSE: i64 = 5000;
 /// The ratio of the longest revisit interval (for pages that never change) to the shortest.
-const SLOWEST: i64 = 32;
+const MAX_INTERVAL_FACTOR: i64 = 32;
 /// The limit on waiting URLs: a multiple of the job's URL budget, and a lower bound for the limit.
 const WAITING: (u64, u64) = (10, 100_000);
 /// The maximum number of fingerprints to compare among those that share a 16-bit quarter.
 const CANDIDATES: i64 = 16;
 
 /// A URL that one command has discovered, possibly in several sources.
-struct Gathered {
+struct Discovery {
     link: Link,
     depth: u32,
     cash: i64,
@@ -43,23 +43,23 @@ struct Gathered {
 pub(crate) struct Recording<'a> {
     change: &'a Change<'a>,
     job: Job,
-    queues: Touched,
+    queues: QueueCache,
     /// The crawler's clock.
     now: i64,
-    gathered: Vec<Gathered>,
+    discoveries: Vec<Discovery>,
     indexes: BTreeMap<String, usize>,
     mutant: Option<Mutant>,
 }
 
 impl<'a> Recording<'a> {
     pub fn new(change: &'a Change<'a>, job: Job, now: i64, mutant: Option<Mutant>) -> Self {
-        let queues = Touched::new(job.number, now);
+        let queues = QueueCache::new(job.number, now);
         Recording {
             change,
             job,
             queues,
             now,
-            gathered: Vec::new(),
+            discoveries: Vec::new(),
             indexes: BTreeMap::new(),
             mutant,
         }
@@ -133,13 +133,14 @@ impl<'a> Recording<'a> {
             let cash = cash + if link.is_fresh { UNIT } else { 0 };
             match self.indexes.get(&link.url) {
                 Some(index) => {
-                    let known = &mut self.gathered[*index];
+                    let known = &mut self.discoveries[*index];
                     known.link.kind = known.link.kind.min(link.kind);
                     (known.depth, known.cash) = (known.depth.min(depth), known.cash + cash);
                 }
                 None => {
-                    self.indexes.insert(link.url.clone(), self.gathered.len());
-                    self.gathered.push(Gathered {
+                    self.indexes
+                        .insert(link.url.clone(), self.discoveries.len());
+                    self.discoveries.push(Discovery {
                         link,
                         depth,
                         cash,
@@ -152,8 +153,8 @@ impl<'a> Recording<'a> {
 
     /// Writes the links and the queues. The caller must save the returned job.
     pub fn finish(mut self) -> Result<Job, SqlError> {
-        for gathered in std::mem::take(&mut self.gathered) {
-            self.add(gathered)?;
+        for discoveries in std::mem::take(&mut self.discoveries) {
+            self.add(discoveries)?;
         }
         self.queues
             .all()
@@ -180,12 +181,12 @@ impl<'a> Recording<'a> {
 
     fn add(
         &mut self,
-        Gathered {
+        Discovery {
             link,
             depth,
             cash,
             trail,
-        }: Gathered,
+        }: Discovery,
     ) -> Result<(), SqlError> {
         let change = self.change;
         if link.kind == Kind::Root {
@@ -298,7 +299,7 @@ impl<'a> Recording<'a> {
                     .told
                     .options
                     .revisit
-                    .map(|span| span.millis() * SLOWEST)
+                    .map(|span| span.millis() * MAX_INTERVAL_FACTOR)
             } else {
                 self.keep(&mut entry, visited)?
             }
@@ -334,7 +335,7 @@ impl<'a> Recording<'a> {
             } else {
                 page.interval * 3 / 2
             };
-            next.clamp(shortest, shortest * SLOWEST)
+            next.clamp(shortest, shortest * MAX_INTERVAL_FACTOR)
         });
         self.count(&entry.url, before.as_ref(), &page);
         let stored = encode(&page);

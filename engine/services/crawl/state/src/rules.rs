@@ -170,15 +170,15 @@ impl Rules {
     /// Returns whether the scope includes pages on this URL's host.
     pub fn has_site(&self, url: &Url) -> bool {
         let is_root = |site| self.directories(site).next().is_some();
-        let own = site(url);
+        let url_site = site(url);
         match self.options.scope.unwrap_or_default() {
             Scope::Any => true,
-            Scope::Host | Scope::Prefix => is_root(own),
+            Scope::Host | Scope::Prefix => is_root(url_site),
             Scope::Domain => {
-                is_root(own)
-                    || own
+                is_root(url_site)
+                    || url_site
                         .match_indices('.')
-                        .any(|(at, _)| is_root(&own[at + 1..]))
+                        .any(|(at, _)| is_root(&url_site[at + 1..]))
             }
         }
     }
@@ -250,14 +250,14 @@ impl Rules {
             None => false,
         };
         let usual = if is_local { Duration::ZERO } else { DELAY };
-        let own = self.options.delay.map_or(usual, |span| span.0);
+        let configured = self.options.delay.map_or(usual, |span| span.0);
         let requested = robots.crawl_delay().filter(|_| !self.options.ignore_robots);
         let requested =
             Duration::try_from_secs_f64(requested.unwrap_or_default()).unwrap_or_default();
         let max_delay = self.options.max_delay.map_or(MAX_DELAY, |span| span.0);
         (
-            own.max(requested.min(max_delay)),
-            requested > max_delay.max(own),
+            configured.max(requested.min(max_delay)),
+            requested > max_delay.max(configured),
         )
     }
 

@@ -1,6 +1,6 @@
 //! Operations for applications: lossless JSON, Yjs updates and the change feed.
 
-use super::{GetRequest, in_one_line, load};
+use super::{GetRequest, escape_name, load};
 use crate::{
     Rooms,
     access::{READS, WRITES},
@@ -89,8 +89,8 @@ fn show_changes(reply: &ChangesReply) -> String {
         } else {
             "changed"
         };
-        let name = in_one_line(&change.name);
-        let authors = in_one_line(&change.authors.join(", "));
+        let name = escape_name(&change.name);
+        let authors = escape_name(&change.authors.join(", "));
         format!("{}\t{kind}\t{name}\t{authors}\n", change.position)
     });
     rows.collect()

@@ -1,6 +1,6 @@
 //! The history of a document: its versions with their authors, and restoring one.
 
-use super::{VersionRequest, VersionsRequest, in_one_line, versions::list};
+use super::{VersionRequest, VersionsRequest, escape_name, versions::list};
 use crate::{
     access::{READS, WRITES},
     apply::Changes,
@@ -83,8 +83,8 @@ async fn history(ctx: RequestContext<'_>, request: VersionsRequest) -> HandlerRe
 
 fn show_history(reply: &HistoryReply) -> String {
     let row = |entry: &HistoryEntry| {
-        let version = in_one_line(&entry.version);
-        let authors = in_one_line(&entry.authors.join(", "));
+        let version = escape_name(&entry.version);
+        let authors = escape_name(&entry.authors.join(", "));
         format!("{version}\t{}\t{authors}\n", entry.kept_at)
     };
     reply.versions.iter().map(row).collect()

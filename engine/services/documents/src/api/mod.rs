@@ -219,7 +219,7 @@ async fn list(context: RequestContext<'_>, request: ListRequest) -> HandlerResul
 
 fn show_list(reply: &DocumentsReply) -> String {
     let row = |document: &DocumentInfo| {
-        let name = in_one_line(&document.name);
+        let name = escape_name(&document.name);
         format!("{name}\t{}\t{}\n", document.bytes, document.changed_at)
     };
     reply.documents.iter().map(row).collect()
@@ -374,6 +374,6 @@ async fn delete(
 }
 
 /// Replaces control characters in a name, so that it cannot break a table's rows or columns.
-fn in_one_line(name: &str) -> String {
+fn escape_name(name: &str) -> String {
     name.replace(char::is_control, "\u{fffd}")
 }

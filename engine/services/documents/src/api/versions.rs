@@ -1,6 +1,6 @@
 //! Operations on document versions.
 
-use super::in_one_line;
+use super::escape_name;
 use crate::{
     Command, Documents, DocumentsError,
     access::{READS, WRITES},
@@ -139,7 +139,7 @@ pub(super) async fn list(
 
 fn show_versions(reply: &VersionsReply) -> String {
     let row = |version: &VersionInfo| {
-        let name = in_one_line(&version.version);
+        let name = escape_name(&version.version);
         format!("{name}\t{}\t{}\n", version.bytes, version.kept_at)
     };
     reply.versions.iter().map(row).collect()
@@ -250,7 +250,7 @@ async fn handle_compare(
 fn show_compare(reply: &CompareReply) -> String {
     let mut shown = String::new();
     for (name, spans) in &reply.texts {
-        let _ = writeln!(shown, "{}:", in_one_line(name));
+        let _ = writeln!(shown, "{}:", escape_name(name));
         for (index, span) in spans.iter().enumerate() {
             let _ = match span {
                 Piece::Kept(text) => {
@@ -264,7 +264,7 @@ fn show_compare(reply: &CompareReply) -> String {
         shown.push('\n');
     }
     for (name, values) in &reply.values {
-        let name = in_one_line(name);
+        let name = escape_name(name);
         let _ = writeln!(shown, "{name}:\n[-{}-]\n{{+{}+}}", values.from, values.to);
     }
     shown

@@ -309,7 +309,7 @@ impl Directory<'_> {
                 self.table,
                 on_row,
             );
-            let summary = read.map_err(|fault| about(file, fault))?;
+            let summary = read.map_err(|error| about(file, error))?;
             if self.described.insert(file) {
                 summary
                     .notes

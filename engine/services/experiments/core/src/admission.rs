@@ -48,11 +48,11 @@ impl Admission {
     /// Returns the experience and the variant of `TOOL-EXPERIENCE-VARIANT`. Only the plan's names may contain hyphens.
     fn split_ga4<'r>(&self, text: &'r str) -> Option<(&'r str, &'r str)> {
         let (_, rest) = text.split_once('-')?;
-        let own = self.flags.iter().find_map(|flag| {
+        let matched = self.flags.iter().find_map(|flag| {
             let variant = rest.strip_prefix(flag.as_str())?.strip_prefix('-')?;
             Some((&rest[..flag.len()], variant))
         });
-        own.or_else(|| rest.rsplit_once('-'))
+        matched.or_else(|| rest.rsplit_once('-'))
     }
 
     /// Returns the row, if it counts. Once its flag matches, its own name for the experiment is irrelevant.
@@ -71,7 +71,7 @@ impl Admission {
             (flag, row.name) = (Some(experience), variant);
         }
         if let Some(flag) = flag.filter(|_| row.experiment != Some(&design.plan.id)) {
-            if !self.flags.iter().any(|own| own == flag) {
+            if !self.flags.iter().any(|known| known == flag) {
                 self.of_other_flags += 1;
                 self.other_flags.insert(flag.to_owned());
                 if self.other_flags.len() > 3 {

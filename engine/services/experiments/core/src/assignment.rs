@@ -56,7 +56,7 @@ impl Design {
     }
 
     /// Returns a function that computes the arm that the rules assign to a unit or to its cluster.
-    pub(crate) fn drawing(&self) -> impl Fn(&str) -> usize + use<> {
+    pub(crate) fn arm_assigner(&self) -> impl Fn(&str) -> usize + use<> {
         let factor = |at| {
             (
                 Salted::new(Algorithm::Murmur3, &self.salt(at)),
@@ -231,16 +231,16 @@ impl Assignment<'_> {
             add(Value::Object(variants.collect()), self.levels(at))
         });
         let factors = factors.collect();
-        let reject = |fault: holdfast_flags::Fault| format!("audience: {}", fault.reason);
+        let reject = |error: holdfast_flags::Fault| format!("audience: {}", error.reason);
         let (set, faults) = FlagSet::read(&json!({"flags": flags}).to_string()).map_err(reject)?;
-        let fault = faults.into_iter().find(|fault| !fault.is_doubt);
-        fault.map_or(
+        let error = faults.into_iter().find(|error| !error.is_doubt);
+        error.map_or(
             Ok(Assigner {
                 set,
                 skips,
                 factors,
             }),
-            |fault| Err(reject(fault)),
+            |error| Err(reject(error)),
         )
     }
 }

@@ -31,7 +31,7 @@ pub struct Case {
     pub promise: f64,
     /// The plan fields, excluding those common to all cases.
     plan: [&'static str; 3],
-    world: World,
+    model: DataModel,
     units: usize,
     /// The share of `new` in each third of the experiment, if it is not that of the plan's hash.
     ramp: Option<[f64; 3]>,
@@ -40,7 +40,7 @@ pub struct Case {
 
 /// The model of unit behaviour.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum World {
+enum DataModel {
     /// A unit has an event with this probability.
     Chance(f64),
     /// A unit has an event with a probability of 30 % in the control, and 5 % (relative) less in other arms.
@@ -104,15 +104,15 @@ const PLANNED: &str =
 const RAMP: Option<[f64; 3]> = Some([0.1, 0.5, 0.9]);
 /// The factor by which other arms exceed the control when power is measured.
 const LIFT: f64 = 1.25;
-const COMMON: World = World::Chance(0.3);
-const RARE: World = World::Chance(0.02);
+const COMMON: DataModel = DataModel::Chance(0.3);
+const RARE: DataModel = DataModel::Chance(0.02);
 
-const fn case(name: &'static str, plan: [&'static str; 3], world: World) -> Case {
+const fn case(name: &'static str, plan: [&'static str; 3], model: DataModel) -> Case {
     Case {
         name,
         promise: 0.05,
         plan,
-        world,
+        model,
         units: UNITS,
         ramp: None,
         alarm: Alarm::Status,
@@ -123,44 +123,44 @@ const fn case(name: &'static str, plan: [&'static str; 3], world: World) -> Case
 #[rustfmt::skip]
 pub const CASES: &[Case] = &[
     case("fixed-proportion", [TWO, FIXED, SHARE], COMMON),
-    case("fixed-skewed-mean", [TWO, FIXED, MEAN], World::Skewed),
+    case("fixed-skewed-mean", [TWO, FIXED, MEAN], DataModel::Skewed),
     case("sequential-proportion", [TWO, SEQUENTIAL, SHARE], COMMON),
-    case("sequential-skewed-mean", [TWO, SEQUENTIAL, MEAN], World::Skewed),
+    case("sequential-skewed-mean", [TWO, SEQUENTIAL, MEAN], DataModel::Skewed),
     case("group-sequential-proportion", [TWO, GROUPED, SHARE], COMMON),
-    case("group-sequential-skewed-mean", [TWO, GROUPED, MEAN], World::Skewed),
-    case("fixed-uneven-skewed-mean", [UNEVEN, FIXED, MEAN], World::Skewed),
+    case("group-sequential-skewed-mean", [TWO, GROUPED, MEAN], DataModel::Skewed),
+    case("fixed-uneven-skewed-mean", [UNEVEN, FIXED, MEAN], DataModel::Skewed),
     case("sequential-uneven-rare", [UNEVEN, SEQUENTIAL, SHARE], RARE),
-    case("cuped", [TWO, FIXED, CUPED], World::Habits),
-    case("ratio", [TWO, FIXED, RATIO], World::Several),
-    case("quantile", [TWO, FIXED, QUANTILE], World::Several),
-    case("fixed-clusters", [BY_CLUSTER, FIXED, MEAN], World::Clustered),
-    case("sequential-clusters", [BY_CLUSTER, SEQUENTIAL, MEAN], World::Clustered),
-    case("holm", [THREE, FIXED, BOTH], World::Skewed),
-    case("benjamini-hochberg", [THREE, FIXED_RATE, BOTH], World::Skewed),
-    case("sequential-benjamini-hochberg", [THREE, SEQUENTIAL_RATE, BOTH], World::Skewed),
+    case("cuped", [TWO, FIXED, CUPED], DataModel::Habits),
+    case("ratio", [TWO, FIXED, RATIO], DataModel::Several),
+    case("quantile", [TWO, FIXED, QUANTILE], DataModel::Several),
+    case("fixed-clusters", [BY_CLUSTER, FIXED, MEAN], DataModel::Clustered),
+    case("sequential-clusters", [BY_CLUSTER, SEQUENTIAL, MEAN], DataModel::Clustered),
+    case("holm", [THREE, FIXED, BOTH], DataModel::Skewed),
+    case("benjamini-hochberg", [THREE, FIXED_RATE, BOTH], DataModel::Skewed),
+    case("sequential-benjamini-hochberg", [THREE, SEQUENTIAL_RATE, BOTH], DataModel::Skewed),
     case("factorial", [FACTORS, FIXED, SHARE], COMMON),
-    case("guardrail", [TWO, SEQUENTIAL, GUARDRAIL], World::Harmed),
+    case("guardrail", [TWO, SEQUENTIAL, GUARDRAIL], DataModel::Harmed),
     Case { alarm: Alarm::Mixture, ..case("mixture", [TWO, SEQUENTIAL, PLANNED], COMMON) },
-    Case { alarm: Alarm::Split, promise: 0.01, ..case("split", [TWO, SEQUENTIAL, SHARE], World::Silent) },
-    case("sequential-ratio-of-few-orders", [TWO, SEQUENTIAL, RATIO], World::FewOrders),
-    case("group-sequential-ratio-of-few-orders", [TWO, GROUPED, RATIO], World::FewOrders),
-    case("fixed-rare-denominator", [TWO, FIXED, RATIO], World::RareOrders),
-    Case { units: 5 * UNITS, ..case("fixed-uneven-rare-denominator", [UNEVEN, FIXED, RATIO], World::RareOrders) },
+    Case { alarm: Alarm::Split, promise: 0.01, ..case("split", [TWO, SEQUENTIAL, SHARE], DataModel::Silent) },
+    case("sequential-ratio-of-few-orders", [TWO, SEQUENTIAL, RATIO], DataModel::FewOrders),
+    case("group-sequential-ratio-of-few-orders", [TWO, GROUPED, RATIO], DataModel::FewOrders),
+    case("fixed-rare-denominator", [TWO, FIXED, RATIO], DataModel::RareOrders),
+    Case { units: 5 * UNITS, ..case("fixed-uneven-rare-denominator", [UNEVEN, FIXED, RATIO], DataModel::RareOrders) },
     Case { units: 56, ..case("fixed-tiny-proportion", [TWO, FIXED, SHARE], COMMON) },
-    Case { units: 56, ..case("fixed-tiny-skewed-mean", [TWO, FIXED, MEAN], World::Skewed) },
+    Case { units: 56, ..case("fixed-tiny-skewed-mean", [TWO, FIXED, MEAN], DataModel::Skewed) },
     Case { units: 56, ..case("group-sequential-tiny-proportion", [TWO, GROUPED, SHARE], COMMON) },
     Case { units: 56, ..case("sequential-tiny-proportion", [TWO, SEQUENTIAL, SHARE], COMMON) },
-    case("fixed-heavy-tail", [TWO, FIXED, MEAN], World::HeavyTailed),
-    case("fixed-uneven-heavy-tail", [UNEVEN, FIXED, MEAN], World::HeavyTailed),
-    case("sequential-uneven-heavy-tail", [UNEVEN, SEQUENTIAL, MEAN], World::HeavyTailed),
-    Case { ramp: RAMP, ..case("fixed-ramp", [DECLARED, FIXED, SHARE], World::Rising) },
-    Case { ramp: RAMP, ..case("fixed-undeclared-ramp", [TWO, FIXED, SHARE], World::Rising) },
-    Case { ramp: RAMP, ..case("group-sequential-ramp", [DECLARED, GROUPED, SHARE], World::Rising) },
-    Case { ramp: RAMP, ..case("sequential-undeclared-ramp", [TWO, SEQUENTIAL, SHARE], World::Rising) },
-    Case { ramp: RAMP, ..case("fixed-ramp-weekly-ratio", [DECLARED, FIXED, RATIO], World::Weekly) },
-    case("fixed-weekly", [TWO, FIXED, MEAN], World::Weekly),
-    case("group-sequential-weekly", [TWO, GROUPED, SHARE], World::Weekly),
-    case("sequential-weekly", [TWO, SEQUENTIAL, MEAN], World::Weekly),
+    case("fixed-heavy-tail", [TWO, FIXED, MEAN], DataModel::HeavyTailed),
+    case("fixed-uneven-heavy-tail", [UNEVEN, FIXED, MEAN], DataModel::HeavyTailed),
+    case("sequential-uneven-heavy-tail", [UNEVEN, SEQUENTIAL, MEAN], DataModel::HeavyTailed),
+    Case { ramp: RAMP, ..case("fixed-ramp", [DECLARED, FIXED, SHARE], DataModel::Rising) },
+    Case { ramp: RAMP, ..case("fixed-undeclared-ramp", [TWO, FIXED, SHARE], DataModel::Rising) },
+    Case { ramp: RAMP, ..case("group-sequential-ramp", [DECLARED, GROUPED, SHARE], DataModel::Rising) },
+    Case { ramp: RAMP, ..case("sequential-undeclared-ramp", [TWO, SEQUENTIAL, SHARE], DataModel::Rising) },
+    Case { ramp: RAMP, ..case("fixed-ramp-weekly-ratio", [DECLARED, FIXED, RATIO], DataModel::Weekly) },
+    case("fixed-weekly", [TWO, FIXED, MEAN], DataModel::Weekly),
+    case("group-sequential-weekly", [TWO, GROUPED, SHARE], DataModel::Weekly),
+    case("sequential-weekly", [TWO, SEQUENTIAL, MEAN], DataModel::Weekly),
 ];
 
 /// A simulated unit.
@@ -202,15 +202,15 @@ fn log_normal(rng: &mut ChaCha8Rng, deviation: f64) -> f64 {
 impl Rows {
     /// Draws an experiment in which the other arms exceed the control by the factor `lift`.
     fn draw(design: &Design, case: &Case, lift: f64, rng: &mut ChaCha8Rng) -> Rows {
-        let world = case.world;
+        let model = case.model;
         let mut rows = Rows::default();
         let drawing = design.drawing();
-        if world == World::Clustered {
+        if model == DataModel::Clustered {
             let cluster = |_| (name(rng), log_normal(rng, 0.5));
             rows.clusters = (0..CLUSTERS).map(cluster).collect();
         }
         for unit in 0..case.units {
-            let cluster = (world == World::Clustered).then(|| {
+            let cluster = (model == DataModel::Clustered).then(|| {
                 let uniform = rng.random::<f64>();
                 (uniform * (1.0 + uniform) / 2.0 * CLUSTERS as f64) as usize
             });
@@ -225,12 +225,12 @@ impl Rows {
                 name,
                 cluster,
             });
-            rows.behave(unit, world, if arm == 0 { 1.0 } else { lift }, rng);
+            rows.behave(unit, model, if arm == 0 { 1.0 } else { lift }, rng);
         }
         rows
     }
 
-    fn behave(&mut self, unit: usize, world: World, lift: f64, rng: &mut ChaCha8Rng) {
+    fn behave(&mut self, unit: usize, model: DataModel, lift: f64, rng: &mut ChaCha8Rng) {
         let subject = &self.population[unit];
         let day = subject.time / DAY;
         let mut add = |since: i64, value: f64| {
@@ -240,37 +240,37 @@ impl Rows {
                 if since < 0 { value } else { value * lift },
             ))
         };
-        match world {
-            World::Chance(chance) if rng.random_bool(chance * lift) => add(1, 1.0),
-            World::Rising if rng.random_bool(lift * (0.1 + 0.4 * day as f64 / DAYS as f64)) => {
+        match model {
+            DataModel::Chance(chance) if rng.random_bool(chance * lift) => add(1, 1.0),
+            DataModel::Rising if rng.random_bool(lift * (0.1 + 0.4 * day as f64 / DAYS as f64)) => {
                 add(1, 1.0)
             }
-            World::Weekly if rng.random_bool(lift * if day % 7 < 5 { 0.2 } else { 0.6 }) => {
+            DataModel::Weekly if rng.random_bool(lift * if day % 7 < 5 { 0.2 } else { 0.6 }) => {
                 add(
                     1,
                     if day % 7 < 5 { 20.0 } else { 40.0 } * log_normal(rng, 0.6),
                 );
             }
-            World::RareOrders if rng.random_bool(0.04) => add(1, 30.0 * log_normal(rng, 1.0)),
-            World::HeavyTailed if rng.random_bool(0.5) => {
+            DataModel::RareOrders if rng.random_bool(0.04) => add(1, 30.0 * log_normal(rng, 1.0)),
+            DataModel::HeavyTailed if rng.random_bool(0.5) => {
                 add(1, libm::pow(1.0 - rng.random::<f64>(), -1.0 / 1.5))
             }
-            World::Harmed if rng.random_bool([0.3, 0.285][subject.arm]) => add(1, 1.0),
-            World::Skewed if rng.random_bool(0.4) => add(1, 20.0 * log_normal(rng, 1.0)),
-            World::FewOrders if rng.random_bool(0.05) => add(1, 30.0 * log_normal(rng, 0.6)),
-            World::Habits => {
+            DataModel::Harmed if rng.random_bool([0.3, 0.285][subject.arm]) => add(1, 1.0),
+            DataModel::Skewed if rng.random_bool(0.4) => add(1, 20.0 * log_normal(rng, 1.0)),
+            DataModel::FewOrders if rng.random_bool(0.05) => add(1, 30.0 * log_normal(rng, 0.6)),
+            DataModel::Habits => {
                 let level = log_normal(rng, 0.7);
                 for since in [-DAY, 1] {
                     add(since, level * (0.5 + rng.random::<f64>()));
                 }
             }
-            World::Several => {
+            DataModel::Several => {
                 let level = log_normal(rng, 0.6);
                 for since in 0..rng.random_range(1..=5_i64) {
                     add(since, level * (0.8 + 0.4 * rng.random::<f64>()));
                 }
             }
-            World::Clustered => {
+            DataModel::Clustered => {
                 let level = subject.cluster.map_or(1.0, |at| self.clusters[at].1);
                 add(1, 2.0 * level * rng.random::<f64>());
             }
@@ -306,7 +306,7 @@ impl Rows {
     }
 
     /// Returns whether the sample ratio of two equal variants is skewed enough on a day to require that day's report.
-    fn is_split_odd(&self, day: i64) -> bool {
+    fn is_split_skewed(&self, day: i64) -> bool {
         let mut counts = [0; 2];
         for subject in &self.population {
             counts[subject.arm] += u64::from(subject.time < day * DAY);
@@ -326,7 +326,7 @@ impl Case {
     /// Simulates experiments in which the other arms' probabilities and values are 25 % higher, and returns how many show
     /// an effect. Returns `None` for a case that tests no improvement.
     pub fn detections(&self, seed: u64, experiments: u32) -> Option<u32> {
-        let has_effect = !matches!(self.world, World::Harmed | World::Silent);
+        let has_effect = !matches!(self.model, DataModel::Harmed | DataModel::Silent);
         has_effect.then(|| self.simulate(seed, experiments, LIFT, None))
     }
 
@@ -368,7 +368,7 @@ impl Case {
         let on = |day| self.alarms(&rows.report(design, day));
         self.alarms(&last)
             || match self.alarm {
-                Alarm::Split => earlier.any(|day| rows.is_split_odd(day) && on(day)),
+                Alarm::Split => earlier.any(|day| rows.is_split_skewed(day) && on(day)),
                 // The mixture p-value is already the minimum over all looks.
                 Alarm::Mixture => false,
                 Alarm::Status if last.method == Method::Fixed => false,

@@ -3,7 +3,7 @@
 use crate::{
     Design, Join, Mutant, Sizing,
     contrast::{Contrast, contrasts, family},
-    design::LEAST_UNITS,
+    design::MIN_UNITS,
     plan::{Correction, Method, Metric, Role},
     report::{Comparison, MetricResult, Point, Status, VariantValue},
     segments::Segment,
@@ -112,10 +112,8 @@ impl Contrast {
     }
 
     fn has_enough(&self, look: &Look) -> bool {
-        self.estimates(look).is_some_and(|all| {
-            all.iter()
-                .all(|(_, estimate)| estimate.count >= LEAST_UNITS)
-        })
+        self.estimates(look)
+            .is_some_and(|all| all.iter().all(|(_, estimate)| estimate.count >= MIN_UNITS))
     }
 }
 
@@ -428,22 +426,22 @@ fn correct(
         .iter()
         .map(|(_, _, comparison)| comparison.absolute.map_or(1.0, |test| test.p_value))
         .collect();
-    let own: Vec<f64> = all
+    let p_values: Vec<f64> = all
         .iter()
         .map(|(_, _, comparison)| comparison.adjusted_p.unwrap_or(1.0))
         .collect();
-    let own = match correction {
-        Correction::Holm => holm(&own),
-        Correction::BenjaminiHochberg => benjamini_hochberg(&own),
-        Correction::None => own,
+    let p_values = match correction {
+        Correction::Holm => holm(&p_values),
+        Correction::BenjaminiHochberg => benjamini_hochberg(&p_values),
+        Correction::None => p_values,
     };
     let by_holm = holm(&fixed);
     let by_rate = benjamini_hochberg(&fixed);
     for (at, (metric, contrast, comparison)) in all.iter_mut().enumerate() {
         comparison.holm_p = comparison.absolute.map(|_| by_holm[at]);
         comparison.benjamini_hochberg_p = comparison.absolute.map(|_| by_rate[at]);
-        comparison.adjusted_p = comparison.adjusted_p.map(|_| own[at]);
-        if let Some(test) = comparison.absolute.filter(|_| own[at] < plan.alpha.0) {
+        comparison.adjusted_p = comparison.adjusted_p.map(|_| p_values[at]);
+        if let Some(test) = comparison.absolute.filter(|_| p_values[at] < plan.alpha.0) {
             comparison.status = moved(metric, contrast, test.effect);
         }
     }

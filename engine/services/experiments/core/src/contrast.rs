@@ -37,11 +37,11 @@ pub(crate) fn contrasts(design: &Design, role: Role) -> Vec<Contrast> {
         let sign = |levels: &[usize], (factor, level): (usize, usize)| {
             f64::from(levels[factor] == level) - f64::from(levels[factor] == 0)
         };
-        let own: usize = parts
+        let cells: usize = parts
             .iter()
             .map(|(factor, _)| design.factors[*factor].variants.len())
             .product();
-        let weight = own as f64 / design.arms.len() as f64;
+        let weight = cells as f64 / design.arms.len() as f64;
         let terms = design.arms.iter().map(|arm| {
             parts
                 .iter()

@@ -10,7 +10,7 @@ use crate::{
 use std::collections::BTreeSet;
 
 /// The minimum number of units or clusters per arm for a look to count. The tests rely on a normal approximation.
-pub(crate) const LEAST_UNITS: u64 = 20;
+pub(crate) const MIN_UNITS: u64 = 20;
 
 /// The maximum size of a plan, in bytes.
 const MAX_BYTES: usize = 64 << 10;
@@ -77,10 +77,10 @@ pub(crate) fn require(holds: bool, field: &str, reason: &str) -> Result<(), Plan
 
 fn check_id(id: &str, field: &str) -> Result<(), PlanError> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    let is_right =
+    let is_valid =
         id.len() <= 100 && id.starts_with(char::is_alphanumeric) && id.bytes().all(is_plain);
     require(
-        is_right,
+        is_valid,
         field,
         "must start with a letter or digit, and consist of at most 100 letters, digits, `-`, `_` and `.`",
     )
@@ -92,9 +92,9 @@ pub(crate) fn check_names<'a>(
 ) -> Result<(), PlanError> {
     let mut seen = BTreeSet::new();
     names.into_iter().try_for_each(|name| {
-        let is_odd = |letter: char| letter.is_control() || letter == '\\';
-        let is_right = (1..=200).contains(&name.len()) && name.trim() == name && !name.contains(is_odd);
-        require(is_right, field, "a name must be 1 to 200 bytes long, with no surrounding whitespace, backslashes or control characters")?;
+        let is_forbidden = |letter: char| letter.is_control() || letter == '\\';
+        let is_valid = (1..=200).contains(&name.len()) && name.trim() == name && !name.contains(is_forbidden);
+        require(is_valid, field, "a name must be 1 to 200 bytes long, with no surrounding whitespace, backslashes or control characters")?;
         require(seen.insert(name.to_lowercase()), field, &format!("`{name}` appears twice"))
     })
 }

@@ -110,16 +110,16 @@ impl Extension {
     /// Splits a plan's JSON. Returns `None` if it has none of these members.
     pub fn split(json: &str) -> Result<Option<(Plan, Extension)>, PlanError> {
         let mut plan: Map<String, Value> = serde_json::from_str(json).unwrap_or_default();
-        let own: Map<String, Value> = MEMBERS
+        let extracted: Map<String, Value> = MEMBERS
             .iter()
             .filter_map(|name| plan.remove_entry(*name))
             .collect();
         let caps = take_caps(&mut plan);
-        if own.is_empty() && caps.is_empty() {
+        if extracted.is_empty() && caps.is_empty() {
             return Ok(None);
         }
         let plan = serde_path_to_error::deserialize(Value::Object(plan))?;
-        let extension = serde_path_to_error::deserialize(Value::Object(own))?;
+        let extension = serde_path_to_error::deserialize(Value::Object(extracted))?;
         Ok(Some((plan, Extension { caps, ..extension })))
     }
 
@@ -210,13 +210,13 @@ impl Extension {
         let mut start = 0;
         let mut traffic = design.plan.traffic;
         for phase in &self.ramp {
-            let own = phase.start(&design.plan, 0)?;
+            let phase_start = phase.start(&design.plan, 0)?;
             check(
                 phase.at.is_some() == self.ramp[0].at.is_some(),
                 "use `after` in all phases, or `at` in all",
             )?;
             check(
-                own > start,
+                phase_start > start,
                 "each phase must begin later than the one before; the plan's own `traffic` and `variants` are the first",
             )?;
             check(
@@ -224,10 +224,10 @@ impl Extension {
                 "a phase needs `traffic` or `weights`",
             )?;
             check(
-                phase.traffic.is_none_or(|own| own > traffic),
+                phase.traffic.is_none_or(|raised| raised > traffic),
                 "`traffic` must grow, beginning with the plan's own `traffic`",
             )?;
-            (start, traffic) = (own, phase.traffic.unwrap_or(traffic));
+            (start, traffic) = (phase_start, phase.traffic.unwrap_or(traffic));
             if let Some(weights) = &phase.weights {
                 check(
                     !design.has_flags(),

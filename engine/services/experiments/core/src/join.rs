@@ -106,7 +106,7 @@ impl Tally {
 }
 
 /// A function that returns the arm that the rules assign to an ID.
-type Drawing = Box<dyn Fn(&str) -> usize + Send + Sync>;
+type AssignArm = Box<dyn Fn(&str) -> usize + Send + Sync>;
 
 /// The first step of an analysis, which collects the exposures.
 pub struct Exposed {
@@ -118,7 +118,7 @@ pub struct Exposed {
     /// The index of each cluster, keyed by hash, and the arm of each cluster.
     clusters: BTreeMap<u128, u32>,
     cluster_arms: Vec<u16>,
-    drawing: Option<Drawing>,
+    assign_arm: Option<AssignArm>,
     aliases: Aliases,
     profiles: Profiles,
     tally: Tally,
@@ -133,7 +133,9 @@ impl Exposed {
             compact_at: 1 << 20,
             clusters: BTreeMap::new(),
             cluster_arms: Vec::new(),
-            drawing: design.has_flags().then(|| Box::new(design.drawing()) as _),
+            assign_arm: design
+                .has_flags()
+                .then(|| Box::new(design.arm_assigner()) as _),
             aliases: Aliases::default(),
             profiles: Profiles::default(),
             tally: Tally::default().without_events(&design),
@@ -184,7 +186,7 @@ impl Exposed {
         }
         let named = row.cluster.filter(|_| design.plan.cluster.is_some());
         let drawn = self
-            .drawing
+            .assign_arm
             .as_ref()
             .map(|draw| draw(named.unwrap_or(row.unit)));
         tally.misassigned += u64::from(drawn.is_some_and(|drawn| drawn != usize::from(arm)));
@@ -495,10 +497,10 @@ impl Join {
                 .filter(|value| value.abs() <= MAX_VALUE)
                 .map_or(f64::NAN, |value| value + 0.0),
         };
-        let own = key(row.unit);
-        let user = self.users.get(&own);
+        let unit_key = key(row.unit);
+        let user = self.users.get(&unit_key);
         self.has_joined_ids |= user.is_some();
-        self.waiting.push((*user.unwrap_or(&own), buffered));
+        self.waiting.push((*user.unwrap_or(&unit_key), buffered));
         if self.waiting.len() == BATCH {
             self.resolve_waiting();
         }

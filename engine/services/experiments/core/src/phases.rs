@@ -135,7 +135,7 @@ impl Phases {
     }
 
     /// Returns the time and the arm of each random assignment: of a unit, or of a cluster.
-    fn rng<'a>(&'a self, units: &'a [Unit]) -> impl Iterator<Item = (i64, u16)> + 'a {
+    fn assignments<'a>(&'a self, units: &'a [Unit]) -> impl Iterator<Item = (i64, u16)> + 'a {
         let units = if self.clusters.is_empty() { units } else { &[] };
         units
             .iter()
@@ -145,7 +145,7 @@ impl Phases {
 
     fn find_changes(&mut self, units: &[Unit], arms: usize) {
         let (first, last) = self
-            .rng(units)
+            .assignments(units)
             .fold((i64::MAX, i64::MIN), |(first, last), (time, _)| {
                 (first.min(time), last.max(time))
             });
@@ -157,7 +157,7 @@ impl Phases {
         // A bin ends where a phase does. Both numbers grow with time, so their sum identifies the pair.
         let bin = |time: i64| ((time - base) / width) as usize + self.index(time);
         let mut counts = vec![vec![0; arms]; bin(last) + 1];
-        self.rng(units)
+        self.assignments(units)
             .for_each(|(time, arm)| counts[bin(time)][usize::from(arm)] += 1);
 
         let inner = self
@@ -227,7 +227,7 @@ impl Phases {
     /// Returns the share that each arm should have, given when the assignments were made.
     pub fn planned_shares(&self, units: &[Unit]) -> Vec<f64> {
         let mut counts = vec![0.0; self.shares.len()];
-        for (time, _) in self.rng(units).filter(|_| self.shares.len() > 1) {
+        for (time, _) in self.assignments(units).filter(|_| self.shares.len() > 1) {
             counts[self.shares.partition_point(|(start, _)| *start <= time) - 1] += 1.0;
         }
         let total: f64 = counts.iter().sum();
@@ -319,7 +319,7 @@ impl Join {
         }
         if !phases.changes.is_empty() {
             let mut counts = vec![[0_u64; 2]; phases.changes.len() + 1];
-            for (time, arm) in phases.rng(&self.units) {
+            for (time, arm) in phases.assignments(&self.units) {
                 counts[phases.changes.partition_point(|change| *change <= time)]
                     [usize::from(arm > 0)] += 1;
             }

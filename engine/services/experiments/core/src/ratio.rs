@@ -2,7 +2,7 @@
 //!
 //! A ratio is a mean weighted by its denominators. Units without one add no information, however many there are.
 
-use crate::design::LEAST_UNITS;
+use crate::design::MIN_UNITS;
 use holdfast_statistics::Comoments;
 
 /// The minimum effective sample size. Below it, one unit can account for half of the denominator, which masks its own
@@ -50,7 +50,7 @@ impl Sums {
     /// Returns whether the number of pairs overstates the evidence so much that no test is valid.
     pub fn is_sparse(&self) -> bool {
         let count = self.moments.count();
-        self.contributors < count.min(LEAST_UNITS)
-            || (count >= LEAST_UNITS && self.effective_size() < MIN_EFFECTIVE_SIZE)
+        self.contributors < count.min(MIN_UNITS)
+            || (count >= MIN_UNITS && self.effective_size() < MIN_EFFECTIVE_SIZE)
     }
 }

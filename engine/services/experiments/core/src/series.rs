@@ -348,7 +348,9 @@ impl Reading<'_> {
         let mut strata = Strata::new(phases.count(), arms);
         let mut pooled = Comoments::default();
         let looks = (0..=self.open).map(|step| {
-            while let Some(((_, phase), cohort)) = cohorts.next_if(|((own, _), _)| *own == step) {
+            while let Some(((_, phase), cohort)) =
+                cohorts.next_if(|((first_step, _), _)| *first_step == step)
+            {
                 for (arm, new) in cohort.iter().enumerate() {
                     strata.at(phase, arm).merge(new);
                     pooled.merge(&new.moments);
@@ -383,7 +385,9 @@ impl Reading<'_> {
         let mut counts = vec![0; arms];
         let mut totals: Vec<Option<(u16, f64, f64)>> = vec![None; self.join.clusters];
         let looks = self.steps(totals.len()).map(|step| {
-            while let Some((_, index)) = order.next_if(|(own, _)| *own as usize <= step) {
+            while let Some((_, index)) =
+                order.next_if(|(first_step, _)| *first_step as usize <= step)
+            {
                 let unit = &units[index as usize];
                 let (y, x) = self.pair(index as usize);
                 let total = totals[unit.cluster as usize].get_or_insert((unit.arm, 0.0, 0.0));
@@ -450,13 +454,13 @@ impl Reading<'_> {
         let cell = |arm: usize, step: usize| {
             let known = values[arm]
                 .iter()
-                .filter(|(_, _, own)| *own as usize <= step);
+                .filter(|(_, _, first_step)| *first_step as usize <= step);
             let sorted: Vec<f64> = known.clone().map(|(value, _, _)| *value).collect();
             let value = quantile(&sorted, share);
             let mut pairs = vec![(0_u32, 0_u32); groups[arm] as usize];
-            for (own, group, _) in known {
+            for (unit_value, group, _) in known {
                 let pair = &mut pairs[*group as usize];
-                *pair = (pair.0 + u32::from(Some(*own) <= value), pair.1 + 1);
+                *pair = (pair.0 + u32::from(Some(*unit_value) <= value), pair.1 + 1);
             }
             let mut below = Sums::default();
             pairs

@@ -76,10 +76,12 @@ fn standardised(
         Some(deviation) if deviation > 0.0 => deviation,
         None if metric.kind.is_binary() && baseline > 0.0 && baseline.max(changed) < 1.0 => {
             // Unequally allocated variants are tested with the larger of Welch's variance and the pooled variance.
-            let one = baseline * (1.0 - baseline);
-            let two = changed * (1.0 - changed);
+            let baseline_variance = baseline * (1.0 - baseline);
+            let changed_variance = changed * (1.0 - changed);
             let larger_share = control.max(other) / (control + other);
-            (larger_share * one.max(two) + (1.0 - larger_share) * one.min(two)).sqrt()
+            (larger_share * baseline_variance.max(changed_variance)
+                + (1.0 - larger_share) * baseline_variance.min(changed_variance))
+            .sqrt()
         }
         None if metric.kind.is_binary() => {
             return Err(
@@ -140,8 +142,8 @@ impl Sizing {
         let mut needs = Vec::new();
         let mut max_units = None;
         for metric in &plan.metrics {
-            let fault = |reason| format!("metric `{}`: {reason}", metric.name);
-            let Some(effect) = standardised(metric, (control, other)).map_err(fault)? else {
+            let failure = |reason| format!("metric `{}`: {reason}", metric.name);
+            let Some(effect) = standardised(metric, (control, other)).map_err(failure)? else {
                 continue;
             };
             let tests = if plan.correction == Correction::None {
@@ -152,17 +154,17 @@ impl Sizing {
             let alpha = plan.alpha.0 / tests as f64;
             let ratio = other / control;
             let fixed = sample_size(effect, alpha, plan.power.0, ratio);
-            let own = match metric.method(plan) {
+            let required = match metric.method(plan) {
                 Method::Fixed => fixed,
                 Method::GroupSequential => {
                     fixed.map(|units| units * inflation(alpha, plan.power.0))
                 }
                 Method::Sequential => sequential_sample_size(effect, alpha, plan.power.0, ratio),
             };
-            let (own, fixed) = own
+            let (required, fixed) = required
                 .zip(fixed)
-                .ok_or_else(|| fault("the effect is too small to detect"))?;
-            let units = (own / control).ceil();
+                .ok_or_else(|| failure("the effect is too small to detect"))?;
+            let units = (required / control).ceil();
             if metric.role == Role::Primary {
                 max_units = max_units.max(Some(units as u64));
             }

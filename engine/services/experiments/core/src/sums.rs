@@ -60,7 +60,7 @@ fn read(design: &Design, kind: Kind, text: &str) -> Result<Vec<Aggregate>, Metri
     let header = rows.next().ok_or(MetricError::Empty)?;
     let position = |name: &'static str| {
         let mut names = header.cells.iter().map(|cell| cell.unescaped());
-        let found = names.position(|own| own.trim().eq_ignore_ascii_case(name));
+        let found = names.position(|header| header.trim().eq_ignore_ascii_case(name));
         found.ok_or(MetricError::MissingColumn { name })
     };
 

@@ -2,7 +2,7 @@
 
 use crate::{
     Join, Report, Span,
-    design::LEAST_UNITS,
+    design::MIN_UNITS,
     format::{count, number, percent, signed},
     plan::{Direction, Kind, Method, Metric, Role, Term},
     report::{Comparison, MetricResult, Status},
@@ -144,7 +144,7 @@ fn missing_result(
     let is_few = result
         .variants
         .iter()
-        .any(|variant| variant.units < LEAST_UNITS);
+        .any(|variant| variant.units < MIN_UNITS);
     let is_all_zero = result
         .variants
         .iter()
@@ -166,14 +166,14 @@ fn missing_result(
             "No result: the variants were never assigned at the same time.".to_owned()
         }
         () if is_few || comparison.absolute.is_some() => {
-                format!("No result: each variant needs at least {LEAST_UNITS} {noun}.")
+                format!("No result: each variant needs at least {MIN_UNITS} {noun}.")
             }
             () if is_all_zero => {
                 "No result: the metric is 0 in every variant. Check that its events are being sent and that their \
                  names match the plan.".to_owned()
             }
             () if matches!(metric.kind, Kind::Ratio | Kind::Quantile) || plan.cluster.is_some() => format!(
-                "No result: each variant needs at least {LEAST_UNITS} {noun} that contribute to the metric, with \
+                "No result: each variant needs at least {MIN_UNITS} {noun} that contribute to the metric, with \
                  varying values and no single one dominating."
             ),
             () => "No result: too few values, or too little variance, to run a test.".to_owned(),

@@ -272,8 +272,10 @@ impl Join {
         let mut reasons = Vec::new();
         for (factor, chosen) in levels.iter_mut().enumerate() {
             let is_fit = |at: &usize| {
-                let is_own = contrasts[*at].level.is_some_and(|(own, _)| own == factor);
-                is_own
+                let is_main_effect = contrasts[*at]
+                    .level
+                    .is_some_and(|(varied, _)| varied == factor);
+                is_main_effect
                     && primary
                         .iter()
                         .all(|metric| metric.comparisons[*at].status != Status::Worse)

@@ -23,7 +23,7 @@ fn rank(column: &str, name: &str) -> Option<u8> {
     [Some(column), inner]
         .into_iter()
         .zip(0..)
-        .find_map(|(own, rank)| own?.eq_ignore_ascii_case(name).then_some(rank))
+        .find_map(|(attribute, rank)| attribute?.eq_ignore_ascii_case(name).then_some(rank))
 }
 
 impl<'a> Attributes<'a> {

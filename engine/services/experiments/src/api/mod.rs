@@ -46,7 +46,7 @@ const READS: Scope = Scope::new("experiments:read");
 const WRITES: Scope = Scope::new("experiments:write");
 /// A separate scope, so that programs that send events need no permission to stop an experiment.
 const SENDS: Scope = Scope::new("events:write");
-const OF_READS: &[&[P]] = &[
+const READ_PROBLEMS: &[&[P]] = &[
     &[
         P::NotFound,
         P::InvalidCursor,
@@ -55,7 +55,7 @@ const OF_READS: &[&[P]] = &[
     ],
     READ,
 ];
-const OF_CHANGES: &[&[P]] = &[
+const WRITE_PROBLEMS: &[&[P]] = &[
     &[P::NotFound, P::WrongStatus, P::QuotaReached],
     READ,
     COMMAND,

@@ -1,6 +1,6 @@
 //! The experiment lifecycle: saving a plan, starting and stopping.
 
-use super::{OF_CHANGES, OF_READS, READS, WRITES, experiments_handle};
+use super::{READ_PROBLEMS, READS, WRITE_PROBLEMS, WRITES, experiments_handle};
 use crate::{
     Experiment, Experiments, FlagChange, FlagRule, Refresh, State,
     apply::{Command, Order},
@@ -424,7 +424,7 @@ pub(super) const fn changing<T: Typed>(
     summary: &'static str,
 ) -> Operation {
     let reply = Reply::json::<T::Reply>("The experiment.");
-    Operation::change::<T>(method, id, WRITES, summary, reply).with_errors(OF_CHANGES)
+    Operation::change::<T>(method, id, WRITES, summary, reply).with_errors(WRITE_PROBLEMS)
 }
 
 operations! {
@@ -471,7 +471,7 @@ operations! {
             "Show an experiment and its plan",
             "The experiment.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_PROBLEMS)
         .verb("show", &[]),
         show: show_get;
 
@@ -483,7 +483,7 @@ operations! {
             "List experiments",
             "A page of experiments, ordered by ID.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_PROBLEMS)
         .verb("list", &[]),
         header: "ID\tSTATE\tSTARTED\tSTOPPED\tSHIPPED",
         show: show_list;

@@ -1,6 +1,6 @@
 //! Operations that return a unit's variant and an experiment's results.
 
-use super::{Named, OF_READS, READS, experiments_handle};
+use super::{Named, READ_PROBLEMS, READS, experiments_handle};
 use crate::lookup;
 use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind as P, Query, ReplyBody, RequestContext,
@@ -60,14 +60,14 @@ operations! {
             "Show a unit's variant without recording an exposure",
             "The variant.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_PROBLEMS)
         .verb("assign", &[("unit", "")]),
         show: show_assign;
 
     /// Analyses an experiment.
     GetReport: Named => Report, at "/v1/experiments/{id}/report", by get_report,
         Operation::read::<Self>("experimentsReport", READS, "Analyse an experiment", "The report.")
-            .with_errors(OF_READS);
+            .with_errors(READ_PROBLEMS);
 }
 
 async fn assign(ctx: RequestContext<'_>, request: AssignRequest) -> HandlerResult<Assigned> {

@@ -73,7 +73,7 @@ operations! {
     /// Returns an experiment with its phases.
     GetRollout: Named => Rollout, at Get::PATH, by get,
         Operation::read::<Self>("experimentsGet", super::READS, "Show an experiment with its phases and its plan", "The experiment.")
-            .with_errors(super::OF_READS).verb("show", &[]),
+            .with_errors(super::READ_PROBLEMS).verb("show", &[]),
         show: |reply| format!("{}{:#}\n", summary(reply), reply.definition);
 
     /// Raises the traffic.

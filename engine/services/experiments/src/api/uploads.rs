@@ -1,6 +1,6 @@
 //! The operations whose request or response is a file.
 
-use super::{OF_CHANGES, OF_READS, READS, SENDS, experiments_handle, results};
+use super::{READ_PROBLEMS, READS, SENDS, WRITE_PROBLEMS, experiments_handle, results};
 use crate::{
     ExperimentsHandle,
     intake::{self, Batches, FileOptions},
@@ -82,7 +82,7 @@ const EXPOSURES: Operation = Operation {
         about: "CSV, xlsx, JSON lines or a JSON array. Text formats may be compressed with gzip or zip.",
     }),
     reply: Reply::json::<Taken>("The rows were stored."),
-    refusals: OF_CHANGES,
+    refusals: WRITE_PROBLEMS,
     run: |call| Box::pin(exposures(call)),
 };
 
@@ -106,7 +106,7 @@ const PAGE: Operation = Operation {
     types: None,
     request: None,
     reply: Reply::text("text/html", "The report."),
-    refusals: OF_READS,
+    refusals: READ_PROBLEMS,
     run: |call| Box::pin(results::page(call)),
 };
 

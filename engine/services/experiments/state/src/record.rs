@@ -220,9 +220,9 @@ impl Allocation {
             .holdout
             .as_ref()
             .zip(theirs.holdout.as_ref())
-            .filter(|(own, theirs)| own.0 == theirs.0);
+            .filter(|(ours, theirs)| ours.0 == theirs.0);
         match same_holdout {
-            Some((own, (name, share))) if own.1 != *share => Some(format!(
+            Some((ours, (name, share))) if ours.1 != *share => Some(format!(
                 "the holdout `{name}` has a share of {share} in the running experiment `{id}`"
             )),
             _ if (same_holdout.is_some() || self.shares_layer(theirs))

@@ -113,7 +113,7 @@ impl Get {
     }
 
     fn check(&self, file: &Path) -> Result<(), Failure> {
-        let fault = match is_taken(file) {
+        let message = match is_taken(file) {
             true if real_path(file).is_none() => {
                 "is not a regular file: choose another path with -o"
             }
@@ -122,7 +122,7 @@ impl Get {
             }
             _ => return Ok(()),
         };
-        Err(Failure::Incomplete(format!("{} {fault}", file.display())))
+        Err(Failure::Incomplete(format!("{} {message}", file.display())))
     }
 
     fn draft(&self, file: &Path) -> Result<Draft, Failure> {

@@ -52,8 +52,8 @@ impl Search {
             eprint!("\r\x1b[K");
         }
         if search.results.is_empty() && search.is_unserved {
-            let fault = "no ultrapeer ran the search; `engine gnutella peers` shows how long each has been idle";
-            return Err(Failure::Incomplete(fault.to_owned()));
+            let message = "no ultrapeer ran the search; `engine gnutella peers` shows how long each has been idle";
+            return Err(Failure::Incomplete(message.to_owned()));
         }
         if search.results.is_empty() {
             let hint = "a file name must contain every search term as a whole word, and the node's own files are not searched; \

@@ -58,8 +58,9 @@ async fn send(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
             .ok_or_else(|| Problem::new(P::WrongStatus, "the download is not complete"))?,
     );
     let host = node.shared().host.clone();
-    let own = path.clone();
-    let Ok(Entry::File { bytes, .. }) = host.blocking(move |disk| disk.describe(&own)).await else {
+    let owned_path = path.clone();
+    let Ok(Entry::File { bytes, .. }) = host.blocking(move |disk| disk.describe(&owned_path)).await
+    else {
         return Err(Problem::new(
             P::NotFound,
             "the file is no longer on the node: download it again",

@@ -45,8 +45,8 @@ const TYPED: &[Path] = typed_paths!("gnutella":
 
 const READS: Scope = Scope::new("gnutella:read");
 const WRITES: Scope = Scope::new("gnutella:write");
-const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor]];
-const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::QuotaReached, P::Internal]];
+const READ_PROBLEMS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor]];
+const WRITE_PROBLEMS: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::QuotaReached, P::Internal]];
 /// Maximum time that a request waits for a scan, search or download.
 const WAIT: Duration = Duration::from_secs(1);
 const FILES_PAGE: usize = 1_000;
@@ -86,7 +86,7 @@ where
 }
 
 const fn get<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    Operation::read::<T>(id, READS, summary, "The current state.").with_errors(OF_READS)
+    Operation::read::<T>(id, READS, summary, "The current state.").with_errors(READ_PROBLEMS)
 }
 
 const fn post<T: Typed>(id: &'static str, scope: Scope, summary: &'static str) -> Operation {
@@ -95,13 +95,13 @@ const fn post<T: Typed>(id: &'static str, scope: Scope, summary: &'static str) -
     operation
         .with_body::<T>("The request.")
         .taking(&[])
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_PROBLEMS)
 }
 
 const fn delete<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
     let reply = Reply::nothing("The resource was removed.");
     let operation = Operation::change::<T>(Method::DELETE, id, WRITES, summary, reply);
-    operation.taking(&[]).with_errors(OF_CHANGES)
+    operation.taking(&[]).with_errors(WRITE_PROBLEMS)
 }
 
 operations! {
@@ -207,7 +207,7 @@ async fn share_path(node: &Gnutella, request: PathRequest) -> Result<ShareStatus
         status
             .path
             .as_ref()
-            .is_some_and(|own| path == std::path::Path::new(own))
+            .is_some_and(|candidate| path == std::path::Path::new(candidate))
     })
     .await
 }

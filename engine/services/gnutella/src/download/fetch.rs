@@ -7,7 +7,7 @@ use crate::{
     push,
     search::Source,
     service::{AGENT, Shared},
-    tasks::Owned,
+    tasks::AbortOnDrop,
     upload::CONTENT_URN,
 };
 use bytes::{Buf, Bytes};
@@ -36,7 +36,7 @@ fn failed(reason: impl Display) -> SourceError {
 
 struct Connection {
     sender: http1::SendRequest<Empty<Bytes>>,
-    _driver: Owned,
+    _driver: AbortOnDrop,
 }
 
 /// A response body that holds the bytes of the file from `at` to `end`.
@@ -269,6 +269,6 @@ async fn connect(shared: &Shared, source: &Source) -> Result<Connection, SourceE
         .spawn("gnutella-fetch", async move { drop(connection.await) });
     Ok(Connection {
         sender,
-        _driver: Owned(driver),
+        _driver: AbortOnDrop(driver),
     })
 }

@@ -2,7 +2,7 @@
 
 use super::{
     fetch::Fetcher,
-    plan::{Chunk, Order, Plan, SourceError, SourceId},
+    plan::{Chunk, ChunkRequest, Plan, SourceError, SourceId},
     store::{Record, read_part},
 };
 use crate::{
@@ -31,21 +31,21 @@ const MAX_CHECKS: u32 = 100;
 
 /// The result of a chunk request.
 struct Fetched {
-    order: Order,
+    chunk_request: ChunkRequest,
     fetcher: Box<Fetcher>,
     bytes: Result<Bytes, SourceError>,
     elapsed: Duration,
 }
 
 /// The reason why a job ended without completing its file.
-enum Halt {
+enum StopReason {
     Cancelled,
     Failed(String),
 }
 
-impl From<io::Error> for Halt {
-    fn from(error: io::Error) -> Halt {
-        Halt::Failed(format!("disk error: {error}"))
+impl From<io::Error> for StopReason {
+    fn from(error: io::Error) -> StopReason {
+        StopReason::Failed(format!("disk error: {error}"))
     }
 }
 
@@ -143,11 +143,11 @@ impl Job {
                     entry.state = DownloadState::Done;
                     entry.reserved = entry.bytes;
                 }
-                Err(Halt::Failed(error)) => {
+                Err(StopReason::Failed(error)) => {
                     tracing::warn!(%hash, error, "Gnutella download failed");
                     (entry.state, entry.error) = (DownloadState::Failed, Some(error));
                 }
-                Err(Halt::Cancelled) => {
+                Err(StopReason::Cancelled) => {
                     (entry.state, entry.error) = (
                         DownloadState::Failed,
                         Some("the download was cancelled".to_owned()),
@@ -157,7 +157,7 @@ impl Job {
         });
     }
 
-    async fn download(&mut self) -> Result<String, Halt> {
+    async fn download(&mut self) -> Result<String, StopReason> {
         let shared = self.shared.clone();
         let host = self.shared.host.clone();
         self.search(host.now());
@@ -176,7 +176,7 @@ impl Job {
                 let First::Other(permit) =
                     first(self.cancel.raised(), shared.downloads.turns.acquire()).await
                 else {
-                    return Err(Halt::Cancelled);
+                    return Err(StopReason::Cancelled);
                 };
                 turn = Some(permit);
                 self.progressed_at = self.progressed_at.saturating_add(host.now().since(now));
@@ -189,8 +189,8 @@ impl Job {
                     None => continue,
                 }
             }
-            while let Some(order) = self.plan.order(now) {
-                self.begin(order);
+            while let Some(chunk_request) = self.plan.chunk_request(now) {
+                self.begin(chunk_request);
             }
             if self.fetching.is_empty() {
                 self.search(now);
@@ -200,7 +200,7 @@ impl Job {
                 .progressed_at
                 .saturating_add(self.shared.section.download_patience);
             if self.fetching.is_empty() && now >= deadline {
-                return Err(Halt::Failed(self.stall_reason()));
+                return Err(StopReason::Failed(self.stall_reason()));
             }
             let idle = [self.search_at, deadline]
                 .into_iter()
@@ -209,7 +209,7 @@ impl Job {
             self.wait(wake_at.unwrap_or(now.saturating_add(SEARCH_PAUSE.1)))
                 .await?;
         }
-        Err(Halt::Failed(format!(
+        Err(StopReason::Failed(format!(
             "the file failed hash verification {MAX_CHECKS} times"
         )))
     }
@@ -226,7 +226,7 @@ impl Job {
                     self.fetching.clear();
                     self.idle.clear();
                 }
-                self.size = self.plan.aim.map(|aim| aim.size).or(self.size);
+                self.size = self.plan.target.map(|target| target.size).or(self.size);
                 self.plan.extent()
             });
     }
@@ -260,22 +260,22 @@ impl Job {
         }
     }
 
-    fn begin(&mut self, order: Order) {
-        let fetcher = self.idle.remove(&order.source);
+    fn begin(&mut self, chunk_request: ChunkRequest) {
+        let fetcher = self.idle.remove(&chunk_request.source);
         let mut fetcher = fetcher.unwrap_or_else(|| {
             Box::new(Fetcher::new(
                 self.shared.clone(),
                 self.hash,
-                self.plan.source(order.source).clone(),
+                self.plan.source(chunk_request.source).clone(),
             ))
         });
         let host = self.shared.host.clone();
-        let span = self.plan.span(order.chunk, order.size);
+        let span = self.plan.span(chunk_request.chunk, chunk_request.size);
         self.fetching.push(Box::pin(async move {
             let began = host.now();
-            let bytes = fetcher.fetch(span, order.size).await;
+            let bytes = fetcher.fetch(span, chunk_request.size).await;
             Fetched {
-                order,
+                chunk_request,
                 fetcher,
                 bytes,
                 elapsed: host.now().since(began),
@@ -284,7 +284,7 @@ impl Job {
     }
 
     /// Waits for a chunk, a new source or the deadline, and handles the event.
-    async fn wait(&mut self, until: Moment) -> Result<(), Halt> {
+    async fn wait(&mut self, until: Moment) -> Result<(), StopReason> {
         let fetching = &mut self.fetching;
         let offers = &mut self.offers;
         let next = poll_fn(|cx| {
@@ -299,7 +299,7 @@ impl Job {
         let timer = self.shared.host.clock.sleep_until(until);
         match first(self.cancel.raised(), first(next, timer)).await {
             First::One(()) | First::Other(First::One(First::Other(None))) => {
-                return Err(Halt::Cancelled);
+                return Err(StopReason::Cancelled);
             }
             First::Other(First::One(First::One(fetched))) => self.take(fetched).await?,
             First::Other(First::One(First::Other(Some(source)))) => self.plan.offer(source),
@@ -314,7 +314,7 @@ impl Job {
     async fn take(
         &mut self,
         Fetched {
-            order,
+            chunk_request,
             fetcher,
             bytes,
             elapsed,
@@ -325,25 +325,28 @@ impl Job {
         let now = shared.host.now();
         let bytes = match bytes {
             Ok(bytes) => bytes,
-            Err(fault) => {
-                tracing::debug!(%hash, source = %self.plan.source(order.source).address, ?fault, "Gnutella source failed");
-                self.plan.failed(order.source, fault, now);
+            Err(error) => {
+                tracing::debug!(%hash, source = %self.plan.source(chunk_request.source).address, fault = ?error, "Gnutella source failed");
+                self.plan.failed(chunk_request.source, error, now);
                 return Ok(());
             }
         };
         add(&shared.counters.downloaded_bytes, bytes.len() as u64);
-        self.idle.insert(order.source, fetcher);
+        self.idle.insert(chunk_request.source, fetcher);
         (self.progressed_at, self.search_pause) = (now, SEARCH_PAUSE.0);
-        if !self.plan.arrived(order, crc32c::crc32c(&bytes), elapsed) {
+        if !self
+            .plan
+            .arrived(chunk_request, crc32c::crc32c(&bytes), elapsed)
+        {
             return Ok(());
         }
         let store = shared.downloads.store.clone();
-        let (at, _) = self.plan.span(order.chunk, order.size);
+        let (at, _) = self.plan.span(chunk_request.chunk, chunk_request.size);
         let written = shared
             .host
             .blocking(move |disk| store.write(disk, hash, at, &bytes))
             .await;
-        written.inspect_err(|_| self.plan.lost(&[order.chunk]))?;
+        written.inspect_err(|_| self.plan.lost(&[chunk_request.chunk]))?;
         if now.since(self.saved_at) >= SAVE_EVERY && !self.plan.is_complete() {
             self.save().await?;
         }
@@ -351,7 +354,7 @@ impl Job {
     }
 
     /// Reads back and verifies the complete file. Returns its final name if the hash matches.
-    async fn check(&mut self) -> Result<Option<String>, Halt> {
+    async fn check(&mut self) -> Result<Option<String>, StopReason> {
         let shared = self.shared.clone();
         let hash = self.hash;
         self.fetching.clear();
@@ -362,7 +365,7 @@ impl Job {
         let mut lost = Vec::new();
         for number in 0..size.div_ceil(shared.section.piece_bytes) {
             if self.cancel.is_raised() {
-                return Err(Halt::Cancelled);
+                return Err(StopReason::Cancelled);
             }
             let path = shared.downloads.store.partial(hash);
             let span = self.plan.span(number, size);

@@ -276,7 +276,8 @@ impl Gnutella {
     /// sources.
     pub async fn download(&self, hash: Sha1, name: Option<&str>) -> Result<DownloadStatus, Error> {
         let name = name.and_then(file_name);
-        self.to_its_end(|shared| add(shared, hash, name)).await?;
+        self.run_to_completion(|shared| add(shared, hash, name))
+            .await?;
         self.download_status(hash)
     }
 
@@ -313,6 +314,6 @@ impl Gnutella {
 
     /// Stops a download, and deletes its file.
     pub async fn remove_download(&self, hash: Sha1) -> Result<(), Error> {
-        self.to_its_end(|shared| remove(shared, hash)).await
+        self.run_to_completion(|shared| remove(shared, hash)).await
     }
 }

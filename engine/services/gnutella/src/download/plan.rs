@@ -46,13 +46,13 @@ pub(super) enum SourceError {
 
 /// A request for one chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Order {
+pub(super) struct ChunkRequest {
     pub source: SourceId,
     pub chunk: u64,
     pub size: u64,
 }
 
-struct Known {
+struct TrackedSource {
     source: Source,
     size: u64,
     state: SourceState,
@@ -66,7 +66,7 @@ struct Known {
     evidence: BTreeMap<u64, u32>,
 }
 
-impl Known {
+impl TrackedSource {
     fn is_out(&self) -> bool {
         matches!(self.state, SourceState::Gone | SourceState::Lied)
     }
@@ -78,17 +78,17 @@ impl Known {
 
 /// The download's target: the file size and, if restricted to one source, that source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Aim {
+pub(super) struct Target {
     pub size: u64,
     only: Option<SourceId>,
 }
 
 pub(super) struct Plan {
     chunk_bytes: u64,
-    sources: BTreeMap<SourceId, Known>,
+    sources: BTreeMap<SourceId, TrackedSource>,
     next_id: SourceId,
     pub chunks: BTreeMap<u64, Chunk>,
-    pub aim: Option<Aim>,
+    pub target: Option<Target>,
     aimed_at: Moment,
     /// All chunks before this index are present and valid for the target.
     cursor: u64,
@@ -105,13 +105,13 @@ impl Plan {
             sources: BTreeMap::new(),
             next_id: 0,
             chunks,
-            aim: None,
+            target: None,
             aimed_at: Moment::ORIGIN,
             cursor: 0,
             bytes: 0,
             is_wary: false,
         };
-        plan.aim_at(size.map(|size| Aim { size, only: None }));
+        plan.set_target(size.map(|size| Target { size, only: None }));
         plan
     }
 
@@ -127,7 +127,7 @@ impl Plan {
 
     /// Adds a source from a query hit. A dropped source is retried, unless it sent false data.
     pub fn offer(&mut self, source: Source) {
-        let is_twin = |known: &Known| known.source.is_same_host(&source);
+        let is_twin = |known: &TrackedSource| known.source.is_same_host(&source);
         if self
             .sources
             .values()
@@ -154,7 +154,7 @@ impl Plan {
             };
             self.sources.remove(&id);
         }
-        let known = Known {
+        let known = TrackedSource {
             size: source.size,
             source,
             state: SourceState::Ready,
@@ -170,22 +170,22 @@ impl Plan {
         self.next_id += 1;
     }
 
-    fn has(&self, aim: Aim, chunk: u64) -> bool {
+    fn has(&self, target: Target, chunk: u64) -> bool {
         let serves = |chunk: &Chunk| {
-            chunk.size == aim.size && (aim.only.is_none() || chunk.source == aim.only)
+            chunk.size == target.size && (target.only.is_none() || chunk.source == target.only)
         };
         self.chunks.get(&chunk).is_some_and(serves)
     }
 
-    fn aim_at(&mut self, aim: Option<Aim>) {
-        (self.aim, self.cursor, self.bytes) = (aim, 0, 0);
+    fn set_target(&mut self, target: Option<Target>) {
+        (self.target, self.cursor, self.bytes) = (target, 0, 0);
         self.sources
             .values_mut()
             .for_each(|known| known.fetching = None);
-        if let Some(aim) = aim {
-            let stored = self.chunks.keys().filter(|chunk| self.has(aim, **chunk));
+        if let Some(target) = target {
+            let stored = self.chunks.keys().filter(|chunk| self.has(target, **chunk));
             self.bytes = stored
-                .map(|chunk| self.span(*chunk, aim.size))
+                .map(|chunk| self.span(*chunk, target.size))
                 .map(|(start, end)| end - start)
                 .sum();
         }
@@ -211,12 +211,13 @@ impl Plan {
     pub fn choose(&mut self, now: Moment) -> bool {
         let ready = || self.sources.iter().filter(|(_, known)| known.is_ready(now));
         let working = self
-            .aim
-            .map(|aim| aim.size)
+            .target
+            .map(|target| target.size)
             .filter(|size| ready().any(|(_, known)| known.size == *size));
         let is_settled = working.is_some() && now.since(self.aimed_at) < SETTLED;
-        let counts =
-            |known: &Known| !is_settled || known.failures == 0 || Some(known.size) == working;
+        let counts = |known: &TrackedSource| {
+            !is_settled || known.failures == 0 || Some(known.size) == working
+        };
         let Some(size) = ready()
             .filter(|(_, known)| counts(known))
             .map(|(_, known)| known.size)
@@ -225,24 +226,26 @@ impl Plan {
             return false;
         };
         let fit = || ready().filter(|(_, known)| known.size == size);
-        let present = fit().find(|(id, _)| self.aim.is_some_and(|aim| aim.only == Some(**id)));
+        let present =
+            fit().find(|(id, _)| self.target.is_some_and(|target| target.only == Some(**id)));
         let only = match present {
             _ if !self.is_wary => None,
-            Some((_, own))
-                if own.pace >= SLOW && fit().any(|(_, other)| other.pace * 4 < own.pace) =>
+            Some((_, current))
+                if current.pace >= SLOW
+                    && fit().any(|(_, other)| other.pace * 4 < current.pace) =>
             {
                 fit().min_by_key(|(_, known)| known.pace)
             }
             Some(present) => Some(present),
             None => fit().min_by_key(|(_, known)| (known.failures, std::cmp::Reverse(known.bytes))),
         };
-        let aim = Some(Aim {
+        let target = Some(Target {
             size,
             only: only.map(|(id, _)| *id),
         });
-        let is_new = aim != self.aim;
+        let is_new = target != self.target;
         if is_new {
-            self.aim_at(aim);
+            self.set_target(target);
             self.aimed_at = now;
         }
         is_new
@@ -254,22 +257,22 @@ impl Plan {
     }
 
     pub fn is_complete(&self) -> bool {
-        self.aim.is_some_and(|aim| self.bytes == aim.size)
+        self.target.is_some_and(|target| self.bytes == target.size)
     }
 
     /// Returns the next chunk to fetch. Near the end, idle sources also fetch chunks that are in flight from slower
     /// ones.
-    pub fn order(&mut self, now: Moment) -> Option<Order> {
-        let aim = self.aim?;
+    pub fn chunk_request(&mut self, now: Moment) -> Option<ChunkRequest> {
+        let target = self.target?;
         let busy = Vec::from_iter(self.sources.values().filter_map(|known| known.fetching));
         if busy.len() >= PARALLEL {
             return None;
         }
-        while self.has(aim, self.cursor) {
+        while self.has(target, self.cursor) {
             self.cursor += 1;
         }
-        let mut missing = (self.cursor..aim.size.div_ceil(self.chunk_bytes))
-            .filter(|chunk| !self.has(aim, *chunk));
+        let mut missing = (self.cursor..target.size.div_ceil(self.chunk_bytes))
+            .filter(|chunk| !self.has(target, *chunk));
         let oldest = missing.clone().next()?;
         let chunk = missing
             .find(|chunk| !busy.contains(chunk))
@@ -277,38 +280,45 @@ impl Plan {
         let idle = self.sources.iter_mut().filter(|(id, known)| {
             known.is_ready(now)
                 && known.fetching.is_none()
-                && known.size == aim.size
-                && aim.only.is_none_or(|only| only == **id)
+                && known.size == target.size
+                && target.only.is_none_or(|only| only == **id)
         });
         let (&source, known) = idle.min_by_key(|(_, known)| (known.failures, known.pace))?;
         known.fetching = Some(chunk);
-        Some(Order {
+        Some(ChunkRequest {
             source,
             chunk,
-            size: aim.size,
+            size: target.size,
         })
     }
 
     /// Records a received chunk. Returns true if it is needed and must be written.
-    pub fn arrived(&mut self, order: Order, checksum: u32, elapsed: Duration) -> bool {
-        let (start, end) = self.span(order.chunk, order.size);
+    pub fn arrived(
+        &mut self,
+        chunk_request: ChunkRequest,
+        checksum: u32,
+        elapsed: Duration,
+    ) -> bool {
+        let (start, end) = self.span(chunk_request.chunk, chunk_request.size);
         let known = self
             .sources
-            .get_mut(&order.source)
+            .get_mut(&chunk_request.source)
             .expect("a fetching source is kept");
         (known.fetching, known.failures, known.pace) = (None, 0, elapsed);
         (known.state, known.note) = (SourceState::Ready, None);
         known.bytes += end - start;
         if known.evidence.len() < MAX_EVIDENCE {
-            known.evidence.insert(order.chunk, checksum);
+            known.evidence.insert(chunk_request.chunk, checksum);
         }
-        let is_needed = self.aim.is_some_and(|aim| !self.has(aim, order.chunk));
+        let is_needed = self
+            .target
+            .is_some_and(|target| !self.has(target, chunk_request.chunk));
         if is_needed {
             self.chunks.insert(
-                order.chunk,
+                chunk_request.chunk,
                 Chunk {
-                    source: Some(order.source),
-                    size: order.size,
+                    source: Some(chunk_request.source),
+                    size: chunk_request.size,
                     checksum,
                 },
             );
@@ -358,19 +368,19 @@ impl Plan {
         for chunk in chunks {
             self.chunks.remove(chunk);
         }
-        self.aim_at(self.aim);
+        self.set_target(self.target);
     }
 
     /// Updates the plan after a complete file fails hash verification.
     pub fn refuted(&mut self) {
-        let aim = self.aim.expect("a complete file has an aim");
+        let target = self.target.expect("a complete file has an aim");
         let mut givers = self
             .chunks
             .values()
-            .filter(|chunk| chunk.size == aim.size)
+            .filter(|chunk| chunk.size == target.size)
             .map(|chunk| chunk.source);
         let first = givers.next().flatten();
-        let dishonest = aim
+        let dishonest = target
             .only
             .or(first.filter(|_| givers.all(|other| other == first)));
         match dishonest {
@@ -380,11 +390,11 @@ impl Plan {
                 self.sources
                     .get_mut(&dishonest)
                     .into_iter()
-                    .for_each(convict);
+                    .for_each(mark_corrupt);
             }
             None => self.is_wary = true,
         }
-        self.aim_at(None);
+        self.set_target(None);
     }
 
     /// Bans the sources whose chunks differ from those of the verified file.
@@ -397,7 +407,7 @@ impl Plan {
                     .is_none_or(|right| right.checksum != *sum)
             };
             if known.evidence.iter().any(differs) {
-                convict(known);
+                mark_corrupt(known);
             }
         }
     }
@@ -408,7 +418,9 @@ impl Plan {
             .chunks
             .last_key_value()
             .map(|(number, chunk)| self.span(*number, chunk.size).1);
-        written.max(self.aim.map(|aim| aim.size)).unwrap_or(0)
+        written
+            .max(self.target.map(|target| target.size))
+            .unwrap_or(0)
     }
 
     /// Returns the earliest time at which a source's backoff ends.
@@ -439,7 +451,7 @@ impl Plan {
     }
 
     pub fn statuses(&self) -> Vec<SourceStatus> {
-        let status = |known: &Known| SourceStatus {
+        let status = |known: &TrackedSource| SourceStatus {
             address: known.source.address.to_string(),
             state: known.state,
             bytes: known.bytes,
@@ -449,7 +461,7 @@ impl Plan {
     }
 }
 
-fn convict(known: &mut Known) {
+fn mark_corrupt(known: &mut TrackedSource) {
     known.state = SourceState::Lied;
     known.note = Some("sent data that does not match the hash".to_owned());
 }

@@ -64,15 +64,15 @@ impl Queue {
     }
 }
 
-pub(super) enum Begin {
+pub(super) enum LinkStart {
     Call(SocketAddrV4),
     Accepted(Stream),
 }
 
-pub(super) async fn run(shared: Arc<Shared>, id: LinkId, queue: Arc<Queue>, begin: Begin) {
+pub(super) async fn run(shared: Arc<Shared>, id: LinkId, queue: Arc<Queue>, begin: LinkStart) {
     let stream = match begin {
-        Begin::Accepted(stream) => Ok(stream),
-        Begin::Call(address) => connect(&shared, id, &queue, address).await,
+        LinkStart::Accepted(stream) => Ok(stream),
+        LinkStart::Call(address) => connect(&shared, id, &queue, address).await,
     };
     let reason = match stream {
         Ok(stream) => {

@@ -4,7 +4,7 @@
 mod link;
 mod peers;
 
-pub(crate) use peers::Remembered;
+pub(crate) use peers::SavedHosts;
 
 use crate::{
     EndedLink, Error, GnutellaSection, Magnet, Role, push,
@@ -18,7 +18,7 @@ use holdfast_gnutella::{
     SearchError, SearchId, Servent, Sha1, Turn, may_call,
 };
 use holdfast_host::{Host, Moment, Stream, race::first};
-use link::{Begin, Queue};
+use link::{LinkStart, Queue};
 use rand_chacha::ChaCha8Rng;
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -80,13 +80,13 @@ struct Core {
 impl Core {
     /// Adopts the most public local address of any link as this node's address.
     fn learn_address(&mut self, stream: &Stream) {
-        let own = self.servent.address();
+        let advertised = self.servent.address();
         if let SocketAddr::V4(local) = stream.local_addr()
             && self.learns_address
-            && !may_call(*local.ip(), own)
+            && !may_call(*local.ip(), advertised)
         {
             self.servent
-                .set_address(SocketAddrV4::new(*local.ip(), own.port()));
+                .set_address(SocketAddrV4::new(*local.ip(), advertised.port()));
         }
     }
 
@@ -147,7 +147,7 @@ impl Core {
         ));
     }
 
-    fn start_link(&mut self, shared: &Arc<Shared>, id: LinkId, begin: Begin) {
+    fn start_link(&mut self, shared: &Arc<Shared>, id: LinkId, begin: LinkStart) {
         let queue = Arc::new(Queue::default());
         self.links.insert(id, queue.clone());
         self.tasks += 1;
@@ -159,7 +159,7 @@ impl Core {
         let mut stalled = Vec::new();
         for action in &out.actions {
             match *action {
-                Action::Connect { link, to } => self.start_link(shared, link, Begin::Call(to)),
+                Action::Connect { link, to } => self.start_link(shared, link, LinkStart::Call(to)),
                 Action::Send { link, ref range } => {
                     if self
                         .links
@@ -263,7 +263,7 @@ impl Overlay {
         shared: Weak<Shared>,
         section: &GnutellaSection,
         listen: SocketAddrV4,
-        remembered: Remembered,
+        saved: SavedHosts,
     ) -> Overlay {
         let mut rng = host.rng("gnutella");
         let mut out = Outbox::default();
@@ -274,7 +274,7 @@ impl Overlay {
         };
         let address = section.advertise.unwrap_or(listen);
         let mut servent = Servent::new(Arc::new(config_of(section)), address, &mut turn);
-        remembered
+        saved
             .hosts
             .iter()
             .for_each(|address| servent.add_host(&mut turn, *address));
@@ -295,8 +295,8 @@ impl Overlay {
             shared,
             core: Mutex::new(core),
             changed: Notify::new(),
-            added: remembered.added.into(),
-            saved_hosts: remembered.hosts.into(),
+            added: saved.added.into(),
+            saved_hosts: saved.hosts.into(),
             tools: Mutex::new((rng, out)),
         }
     }
@@ -470,7 +470,7 @@ pub(crate) fn accept(shared: &Arc<Shared>, stream: Stream, address: SocketAddrV4
         }
         if let Some(id) = core.servent.accepted(turn, address) {
             core.learn_address(&stream);
-            core.start_link(shared, id, Begin::Accepted(stream));
+            core.start_link(shared, id, LinkStart::Accepted(stream));
             core.servent.received(turn, id, &read);
         }
     });
@@ -488,22 +488,23 @@ pub(crate) fn start(shared: &Arc<Shared>) {
         peers::follow(shared, peer);
     }
     shared.spawn("gnutella-hosts", peers::keep_hosts(shared.clone()));
-    let own = shared.clone();
+    let task_shared = shared.clone();
     shared.spawn("gnutella-timer", async move {
         loop {
-            let changed = own.overlay.changed.notified();
-            let wake_at = own.overlay.turn(|core, turn| {
+            let changed = task_shared.overlay.changed.notified();
+            let wake_at = task_shared.overlay.turn(|core, turn| {
                 core.servent.wake(turn);
                 core.servent.wake_at()
             });
             // The core's wake-up time may be arbitrarily far off, so cap the sleep to what a timer supports.
-            let latest = own
+            let latest = task_shared
                 .host
                 .now()
                 .saturating_add(std::time::Duration::from_secs(3600));
             first(
                 changed,
-                own.host
+                task_shared
+                    .host
                     .clock
                     .sleep_until(Moment::from_nanos(wake_at).min(latest)),
             )

@@ -27,14 +27,14 @@ const MAX_ADDRESSES_OF_NAME: usize = 8;
 const SAVE_EVERY: Duration = Duration::from_secs(60);
 
 /// The hosts saved by the previous run.
-pub(crate) struct Remembered {
+pub(crate) struct SavedHosts {
     pub(super) hosts: Vec<SocketAddrV4>,
     pub(super) added: BTreeSet<String>,
 }
 
-impl Remembered {
-    pub fn load(disk: &mut dyn Disk, directory: &Path) -> Remembered {
-        Remembered {
+impl SavedHosts {
+    pub fn load(disk: &mut dyn Disk, directory: &Path) -> SavedHosts {
+        SavedHosts {
             hosts: stored::load_or_default(disk, &directory.join(HOSTS)),
             added: stored::load_or_default(disk, &directory.join(PEERS)),
         }
@@ -50,26 +50,27 @@ pub(super) fn follow(shared: &Arc<Shared>, peer: String) {
     let removed = crate::tasks::Signal::default();
     core.named
         .insert(peer.clone(), (removed.clone(), Vec::new()));
-    let own = shared.clone();
+    let task_shared = shared.clone();
     shared.spawn("gnutella-peer", async move {
         let work = async {
             loop {
-                let pause = match resolve(&own, &peer).await {
+                let pause = match resolve(&task_shared, &peer).await {
                     Ok(addresses) => {
-                        own.overlay
+                        task_shared
+                            .overlay
                             .turn(|core, turn| core.point(turn, &peer, addresses));
                         RESOLVE_EVERY.0
                     }
                     Err(error) => {
-                        lock(&own.overlay.core).note_end(
-                            own.host.now().as_nanos(),
+                        lock(&task_shared.overlay.core).note_end(
+                            task_shared.host.now().as_nanos(),
                             peer.clone(),
                             error.to_string(),
                         );
                         RESOLVE_EVERY.1
                     }
                 };
-                own.host.sleep(pause).await;
+                task_shared.host.sleep(pause).await;
             }
         };
         holdfast_host::race::first(removed.raised(), work).await;
@@ -159,7 +160,7 @@ impl Gnutella {
     pub async fn add_peer(&self, peer: &str) -> Result<(), Error> {
         split_peer(peer).map_err(|error| Error::Invalid(error.to_string()))?;
         let peer = peer.to_owned();
-        self.to_its_end(|shared| async move {
+        self.run_to_completion(|shared| async move {
             let mut added = shared.overlay.added.lock().await;
             if added.contains(&peer) || shared.section.peers.contains(&peer) {
                 return Ok(());
@@ -180,7 +181,7 @@ impl Gnutella {
     /// Removes an added peer and closes the link to it. With `discover`, the two may reconnect.
     pub async fn remove_peer(&self, peer: &str) -> Result<(), Error> {
         let peer = peer.to_owned();
-        self.to_its_end(|shared| async move {
+        self.run_to_completion(|shared| async move {
             if shared.section.peers.contains(&peer) {
                 return Err(Error::NotReady(format!(
                     "{peer} is set in `gnutella.peers`: remove it there and restart the node"

@@ -90,7 +90,7 @@ pub(crate) struct Shares {
     added: tokio::sync::Mutex<BTreeSet<Share>>,
     /// Held while a catalog is built, so that an older one never replaces a newer one.
     publishing: tokio::sync::Mutex<()>,
-    signs: Arc<[String]>,
+    markers: Arc<[String]>,
 }
 
 impl Shares {
@@ -132,7 +132,7 @@ impl Shares {
             configured,
             added: added.into(),
             publishing: tokio::sync::Mutex::default(),
-            signs: settings.private_signs.clone().into(),
+            markers: settings.private_signs.clone().into(),
         })
     }
 
@@ -165,14 +165,14 @@ pub fn check_directories(
     directories: &[PathBuf],
     private_signs: &[String],
 ) -> Vec<String> {
-    let fault = |root: &PathBuf| {
+    let failure = |root: &PathBuf| {
         Some(format!(
             "gnutella.folders: {} cannot be shared: {}",
             root.display(),
             check_root(disk, root, private_signs).err()?
         ))
     };
-    directories.iter().filter_map(fault).collect()
+    directories.iter().filter_map(failure).collect()
 }
 
 /// Publishes the latest scan results for searches and uploads.
@@ -245,10 +245,10 @@ async fn edit(
 async fn check(shared: &Shared, share: &Share) -> Result<(), ShareError> {
     match share.clone() {
         Share::Path(root) => {
-            let signs = shared.shares.signs.clone();
+            let markers = shared.shares.markers.clone();
             shared
                 .host
-                .blocking(move |disk| check_root(disk, &root, &signs))
+                .blocking(move |disk| check_root(disk, &root, &markers))
                 .await
         }
         Share::Blob { name, .. } if crate::file_name(&name).as_ref() != Some(&name) => {
@@ -279,7 +279,7 @@ impl Gnutella {
         };
         let checked = check(self.shared(), &share).await;
         checked.map_err(|reason| Error::Invalid(format!("{share} cannot be shared: {reason}")))?;
-        self.to_its_end(|shared| async move {
+        self.run_to_completion(|shared| async move {
             edit(&shared, |added| {
                 added.retain(|known| !is_same(known, &share));
                 if added.len() >= MAX_SHARES {
@@ -302,7 +302,7 @@ impl Gnutella {
                 "{share} is set in `gnutella.folders`: remove it there and restart the node"
             )));
         }
-        self.to_its_end(|shared| async move {
+        self.run_to_completion(|shared| async move {
             edit(&shared, |added| {
                 let known = added.iter().find(|known| is_same(known, &share)).cloned();
                 added.remove(

@@ -34,7 +34,7 @@ struct Scanner {
     hashes: Hashes,
     is_saved: bool,
     /// The files whose hashing was interrupted.
-    begun: Vec<Hashing>,
+    interrupted: Vec<Hashing>,
 }
 
 /// A share during a scan.
@@ -68,7 +68,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         shared: shared.clone(),
         hashes,
         is_saved: true,
-        begun: Vec::new(),
+        interrupted: Vec::new(),
     };
     loop {
         let (round, all) = {
@@ -80,7 +80,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         if !scanner.scan(all, round).await {
             continue;
         }
-        scanner.begun.clear();
+        scanner.interrupted.clear();
         scanner.forget_unused();
         scanner.save().await;
         lock(&shares.state).done = round;
@@ -108,15 +108,15 @@ pub(crate) async fn run(shared: Arc<Shared>) {
 impl Scanner {
     async fn find(&self, share: &Share) -> Result<(Vec<(String, Origin)>, Skipped), ShareError> {
         let host = &self.shared.host;
-        let signs = self.shared.shares.signs.clone();
+        let markers = self.shared.shares.markers.clone();
         match share.clone() {
             Share::Blob { id, name } => {
                 let bytes = blobs(&self.shared)?.size(&id).await?;
                 Ok((vec![(name, Origin::Blob { id, bytes })], Skipped::default()))
             }
             Share::Path(root) => {
-                let mut walk = Walk::new(root.clone(), signs.clone());
-                host.blocking(move |disk| check_root(disk, &root, &signs))
+                let mut walk = Walk::new(root.clone(), markers.clone());
+                host.blocking(move |disk| check_root(disk, &root, &markers))
                     .await?;
                 while !walk.is_done() {
                     walk = host
@@ -194,11 +194,11 @@ impl Scanner {
         let mut checkpoint = shared.host.now();
         let mut offered = work.items.len();
         while let Some((name, origin)) = work.unhashed.pop() {
-            let begun = self
-                .begun
+            let interrupted = self
+                .interrupted
                 .extract_if(.., |hashing| hashing.origin == origin)
                 .next();
-            let mut hashing = begun.unwrap_or_else(|| Hashing::new(origin.clone()));
+            let mut hashing = interrupted.unwrap_or_else(|| Hashing::new(origin.clone()));
             let hashed = loop {
                 if let Some(hashed) = hashing.advance(&shared).await.transpose() {
                     break hashed;
@@ -206,7 +206,7 @@ impl Scanner {
                 let left = work.unhashed_bytes.saturating_sub(hashing.done_bytes);
                 self.update(&work.share, |scanned| scanned.unhashed_bytes = left);
                 if self.is_overtaken(round) {
-                    self.begun.push(hashing);
+                    self.interrupted.push(hashing);
                     return false;
                 }
                 if offered < work.items.len() && shared.host.now().since(checkpoint) >= CHECKPOINT {

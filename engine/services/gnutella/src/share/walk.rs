@@ -39,23 +39,23 @@ impl Skipped {
     }
 }
 
-fn is_own(disk: &mut dyn Disk, directory: &Path) -> bool {
+fn is_service_directory(disk: &mut dyn Disk, directory: &Path) -> bool {
     disk.describe(&directory.join(MARK)).is_ok()
 }
 
-fn is_private(disk: &mut dyn Disk, directory: &Path, signs: &[String]) -> bool {
-    let has_signs = !signs.is_empty()
-        && signs
+fn is_private(disk: &mut dyn Disk, directory: &Path, markers: &[String]) -> bool {
+    let has_markers = !markers.is_empty()
+        && markers
             .iter()
             .all(|name| disk.describe(&directory.join(name)).is_ok());
-    has_signs || is_own(disk, directory)
+    has_markers || is_service_directory(disk, directory)
 }
 
 /// Checks that a path may be shared.
 pub(super) fn check_root(
     disk: &mut dyn Disk,
     root: &Path,
-    signs: &[String],
+    markers: &[String],
 ) -> Result<(), ShareError> {
     if root.components().any(|part| part == Component::ParentDir) {
         return Err(ShareError::ParentComponent);
@@ -68,10 +68,10 @@ pub(super) fn check_root(
         _ => {}
     }
     for directory in root.ancestors() {
-        if root.starts_with(directory.join(FINISHED)) && is_own(disk, directory) {
+        if root.starts_with(directory.join(FINISHED)) && is_service_directory(disk, directory) {
             return Ok(());
         }
-        if is_private(disk, directory, signs) {
+        if is_private(disk, directory, markers) {
             return Err(ShareError::DataDirectory);
         }
     }
@@ -88,16 +88,16 @@ fn name_of(path: &Path) -> String {
 /// A recursive directory walk.
 pub(super) struct Walk {
     pending: Vec<PathBuf>,
-    signs: Arc<[String]>,
+    markers: Arc<[String]>,
     pub found: Vec<(String, Origin)>,
     pub skipped: Skipped,
 }
 
 impl Walk {
-    pub fn new(root: PathBuf, signs: Arc<[String]>) -> Walk {
+    pub fn new(root: PathBuf, markers: Arc<[String]>) -> Walk {
         Walk {
             pending: vec![root],
-            signs,
+            markers,
             found: Vec::new(),
             skipped: Skipped::default(),
         }
@@ -141,7 +141,7 @@ impl Walk {
                 ));
                 Ok(())
             }
-            Entry::Directory if is_private(disk, path, &self.signs) => {
+            Entry::Directory if is_private(disk, path, &self.markers) => {
                 Err(WalkError::DataDirectory)
             }
             Entry::Directory => {

@@ -27,9 +27,9 @@ fn fetch_from(
     let world = World::new();
     let file = content(LENGTH);
     let hub = world.start("hub", |_| {});
-    let own = file.clone();
+    let served = file.clone();
     let _front = world.front("front", &hub, &file, move |start, end| {
-        respond(&own, start, end)
+        respond(&served, start, end)
     });
     world.find(&hub, 1);
     world.fetch(&hub, &file)
@@ -69,11 +69,11 @@ fn one_honest_source_among_dishonest_ones_gives_the_file() {
     let _dishonest = Vec::from_iter(lies.into_iter().enumerate().map(front));
     // The honest source is busy at first, so that the dishonest sources are used.
     let requests = AtomicUsize::new(0);
-    let own = file.clone();
+    let served = file.clone();
     let _honest = world.front("honest", &hub, &file, move |start, end| {
         match requests.fetch_add(1, SeqCst) {
             0 => http_response("503 Busy", "Retry-After: 1\r\n", b""),
-            _ => part(&own, start, end),
+            _ => part(&served, start, end),
         }
     });
     world.find(&hub, 5);
@@ -187,11 +187,11 @@ fn a_download_resumes_after_a_restart_and_repairs_what_the_disk_lost() {
     let file = content(LENGTH);
     let hub = world.start("hub", |_| {});
     let limit = Arc::new(AtomicUsize::new(5 * CHUNK));
-    let own = file.clone();
+    let served = file.clone();
     let served_limit = limit.clone();
     let _front = world.front("front", &hub, &file, move |start, end| {
         if end <= served_limit.load(SeqCst) {
-            part(&own, start, end)
+            part(&served, start, end)
         } else {
             Vec::new()
         }

@@ -196,14 +196,14 @@ impl Check {
         let working = os::working_directory()?;
         let directory = Directory::find(host, &paths, &working).await?;
         if directory.is_some() && paths.len() < self.sites.len() {
-            let fault = "files and URLs cannot be checked in the same run".to_owned();
-            return Err(Failure::Other(fault));
+            let message = "files and URLs cannot be checked in the same run".to_owned();
+            return Err(Failure::Other(message));
         }
         let Some(directory) = directory else {
             if self.site.is_some() {
-                let fault =
+                let message =
                     "--site applies only to directories and files, but none were given".to_owned();
-                return Err(Failure::Other(fault));
+                return Err(Failure::Other(message));
             }
             let urls = self.sites.iter().map(|site| whole(site));
             return Ok(Start {
@@ -243,8 +243,8 @@ impl Check {
         if let Some(directory) = &start.directory {
             // The site's robots.txt rules are meant for other crawlers. Its sitemap entries are still used.
             let origin = directory.places.server.origin().ascii_serialization();
-            let own = links.sites.entry(origin).or_default();
-            own.ignore_robots = true;
+            let site = links.sites.entry(origin).or_default();
+            site.ignore_robots = true;
             links.places = Some(directory.places.clone());
         }
         links.roots = os::roots_file(self.roots.as_deref())?;

@@ -109,11 +109,11 @@ impl Talk {
         match self {
             Talk::Start(start) => {
                 if let Some(path) = start.urls.iter().find(|url| is_here(url)) {
-                    let fault = format!(
+                    let message = format!(
                         "`{path}` is a local file or directory, but a server can only check URLs: run `engine links \
                          check {path}` instead"
                     );
-                    return Err(Failure::Invalid(fault));
+                    return Err(Failure::Invalid(message));
                 }
                 let urls: Result<Vec<String>, String> =
                     start.urls.iter().map(|url| whole(url)).collect();

@@ -41,7 +41,7 @@ pub fn completed<Arguments: Parser>(
         .expect("it was matched");
     let more = text.and_then(|text| {
         let more = to_arguments(&text, known, check);
-        more.map_err(|fault| format!("{}: {fault}", file.display()))
+        more.map_err(|reason| format!("{}: {reason}", file.display()))
     });
     match more {
         Ok(more) => {
@@ -50,7 +50,7 @@ pub fn completed<Arguments: Parser>(
             arguments.splice(end..end, more);
             Arguments::parse_from(arguments)
         }
-        Err(fault) => command.error(ErrorKind::InvalidValue, fault).exit(),
+        Err(reason) => command.error(ErrorKind::InvalidValue, reason).exit(),
     }
 }
 
@@ -160,12 +160,12 @@ mod tests {
     #[test]
     fn a_key_that_is_none_is_named_with_those_that_are() {
         let line = ["engine", "links", "check", "--config=f"];
-        let fault = words("exclud = ['a']", &line)
+        let error = words("exclud = ['a']", &line)
             .expect_err("no such key")
             .to_string();
         assert!(
-            fault.contains("`exclud`") && fault.contains("exclude"),
-            "{fault}"
+            error.contains("`exclud`") && error.contains("exclude"),
+            "{error}"
         );
         assert!(words("gap = 1\ngap = 2", &line).is_err());
     }

@@ -75,7 +75,7 @@ struct Follower {
 }
 
 /// The result of reading the job.
-enum Seen {
+enum JobRead {
     Job(Box<CheckJob>),
     Deleted,
     /// The read was rejected because too many requests are queued.
@@ -87,19 +87,19 @@ enum Seen {
 impl Follower {
     async fn run(mut self, job: CheckJob) -> Result<(), Gone> {
         let mut last_sent = None;
-        let mut seen = Seen::Job(Box::new(job));
+        let mut seen = JobRead::Job(Box::new(job));
         loop {
             match seen {
-                Seen::Job(job) if job.status.has_ended() => {
+                JobRead::Job(job) if job.status.has_ended() => {
                     return self.send(&JobEvent::End(job)).await;
                 }
-                Seen::Job(job) if last_sent.as_ref() != Some(&*job) => {
+                JobRead::Job(job) if last_sent.as_ref() != Some(&*job) => {
                     last_sent = Some((*job).clone());
                     self.send(&JobEvent::Progress(job)).await?;
                 }
-                Seen::Job(_) | Seen::Nothing => {}
-                Seen::Deleted => return self.send(&JobEvent::Deleted).await,
-                Seen::Stopped => return self.close("the replica has stopped").await,
+                JobRead::Job(_) | JobRead::Nothing => {}
+                JobRead::Deleted => return self.send(&JobEvent::Deleted).await,
+                JobRead::Stopped => return self.close("the replica has stopped").await,
             }
             if !self.wait().await? {
                 let is_removed = self.tables.replica().is_outside();
@@ -129,7 +129,7 @@ impl Follower {
         self.sender.wait_for(over).await
     }
 
-    async fn read_job(&self) -> Seen {
+    async fn read_job(&self) -> JobRead {
         let id = self.id;
         let read = self
             .tables
@@ -137,12 +137,12 @@ impl Follower {
                 query::find_job(reader, id)
             });
         match read.await {
-            Ok(Some(job)) => Seen::Job(Box::new(job)),
-            Ok(None) => Seen::Deleted,
-            Err(CallError::Request(RequestError::Rejected(_))) => Seen::Nothing,
+            Ok(Some(job)) => JobRead::Job(Box::new(job)),
+            Ok(None) => JobRead::Deleted,
+            Err(CallError::Request(RequestError::Rejected(_))) => JobRead::Nothing,
             Err(error) => {
                 tracing::debug!(%error, "event stream closed");
-                Seen::Stopped
+                JobRead::Stopped
             }
         }
     }

@@ -5,14 +5,14 @@
 /// that the output is unambiguous.
 pub(super) fn terminal(text: &str, out: &mut String) {
     for c in text.chars() {
-        let is_odd = c.is_control()
+        let needs_escape = c.is_control()
             || matches!(
                 c,
                 '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}'
             );
         match c {
             '\\' => out.push_str("\\\\"),
-            c if is_odd => out.extend(c.escape_default()),
+            c if needs_escape => out.extend(c.escape_default()),
             c => out.push(c),
         }
     }

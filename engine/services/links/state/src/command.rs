@@ -109,11 +109,11 @@ impl Scope {
     /// Whether the page at `url` is crawled.
     pub fn contains(&self, url: &url::Url) -> bool {
         let host = authority(url);
-        let is_host = self.hosts.iter().any(|own| {
-            let parent = host.len().checked_sub(own.len() + 1);
-            *own == host
+        let is_host = self.hosts.iter().any(|allowed| {
+            let parent = host.len().checked_sub(allowed.len() + 1);
+            *allowed == host
                 || (self.subdomains
-                    && host.ends_with(own.as_str())
+                    && host.ends_with(allowed.as_str())
                     && parent.is_some_and(|dot| host.as_bytes()[dot] == b'.'))
         });
         let prefix = self.path_prefix.as_deref().unwrap_or("");

@@ -245,7 +245,7 @@ impl<'c, 'a> Intake<'c, 'a> {
             FoundTarget::Other(_) | FoundTarget::Invalid(_) => None,
         };
         // The verdict and reason specific to this link, as opposed to its target.
-        let mut own: Option<(Verdict, String)> = None;
+        let mut link_verdict: Option<(Verdict, String)> = None;
         let mut target = None;
         let mut fragment_of = None;
         let mut own_url = None;
@@ -254,11 +254,11 @@ impl<'c, 'a> Intake<'c, 'a> {
                 let name = serde_json::to_value(scheme).ok();
                 let name = name.and_then(|name| name.as_str().map(str::to_owned));
                 let reason = format!("scheme_{}", name.unwrap_or_default());
-                own = Some((Verdict::Unverifiable, reason));
+                link_verdict = Some((Verdict::Unverifiable, reason));
             }
-            FoundTarget::Invalid(reason) => own = Some((Verdict::Dead, reason.clone())),
+            FoundTarget::Invalid(reason) => link_verdict = Some((Verdict::Dead, reason.clone())),
             FoundTarget::Web { .. } if !found.kind.is_checkable() => {
-                own = Some((Verdict::Unverifiable, "not_asked_by_get".into()));
+                link_verdict = Some((Verdict::Unverifiable, "not_asked_by_get".into()));
             }
             FoundTarget::Web {
                 url: text,
@@ -276,7 +276,7 @@ impl<'c, 'a> Intake<'c, 'a> {
                     }
                     Err(reason) => {
                         self.skipped += 1;
-                        own = Some((Verdict::Unverifiable, reason.into()));
+                        link_verdict = Some((Verdict::Unverifiable, reason.into()));
                     }
                 }
             }
@@ -286,9 +286,9 @@ impl<'c, 'a> Intake<'c, 'a> {
             && self.job.options.fragments
             && self.lacks_name(known.id, fragment)?
         {
-            own = Some((Verdict::FragmentMissing, "no_such_fragment".into()));
+            link_verdict = Some((Verdict::FragmentMissing, "no_such_fragment".into()));
         }
-        let verdict = match &own {
+        let verdict = match &link_verdict {
             Some((verdict, _)) => Some(*verdict),
             None => target.as_ref().and_then(|known| known.verdict),
         };
@@ -323,7 +323,7 @@ impl<'c, 'a> Intake<'c, 'a> {
                 own_url,
                 fragment_of,
                 verdict.map(Verdict::name),
-                own.as_ref().map(|(_, reason)| reason),
+                link_verdict.as_ref().map(|(_, reason)| reason),
                 broken,
                 identity
             ],

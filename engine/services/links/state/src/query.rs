@@ -167,9 +167,9 @@ macro_rules! select_result {
 }
 
 fn result(id: JobId, row: &Row<'_>) -> Result<LinkResult, SqlError> {
-    let own = |url: String| userinfo::without(&url).into_owned();
+    let redact = |url: String| userinfo::without(&url).into_owned();
     let raw: String = row.get(8)?;
-    let url: Option<String> = row.get::<_, Option<String>>(9)?.map(own);
+    let url: Option<String> = row.get::<_, Option<String>>(9)?.map(redact);
     let fragment: Option<String> = row.get(10)?;
     let target = match (url, fragment) {
         (Some(url), Some(fragment)) => format!("{url}#{fragment}"),
@@ -181,20 +181,20 @@ fn result(id: JobId, row: &Row<'_>) -> Result<LinkResult, SqlError> {
     let raw = if raw.is_empty() && is_complete(kind) {
         target.clone()
     } else {
-        own(raw)
+        redact(raw)
     };
     let redirects: Option<String> = row.get(13)?;
     let redirects = redirects.filter(|text| !text.is_empty());
     let mut redirects: Vec<Redirect> = redirects.map_or_else(Vec::new, |text| json(&text));
     for hop in &mut redirects {
-        hop.url = own(std::mem::take(&mut hop.url));
+        hop.url = redact(std::mem::take(&mut hop.url));
     }
     let small =
         |column| -> Result<u32, SqlError> { Ok(row.get::<_, Option<u32>>(column)?.unwrap_or(0)) };
     Ok(LinkResult {
         id: count(row, 0)?,
         job: id,
-        source: row.get::<_, Option<String>>(1)?.map(own),
+        source: row.get::<_, Option<String>>(1)?.map(redact),
         ordinal: row.get(2)?,
         line: row.get(3)?,
         column: row.get(4)?,
@@ -203,7 +203,7 @@ fn result(id: JobId, row: &Row<'_>) -> Result<LinkResult, SqlError> {
         text: row.get(7)?,
         raw,
         target,
-        final_url: row.get::<_, Option<String>>(11)?.map(own),
+        final_url: row.get::<_, Option<String>>(11)?.map(redact),
         status: row.get(12)?,
         redirects,
         verdict: verdict.and_then(|name| Verdict::named(&name)),

@@ -68,8 +68,8 @@ impl Intake<'_, '_> {
             }
             let end = self.load_target(next)?;
             for target in waiting {
-                let own = self.load_target(target)?;
-                if self.derive_verdict(&own, &end)? {
+                let source = self.load_target(target)?;
+                if self.derive_verdict(&source, &end)? {
                     resolved.push_back(target);
                 }
             }
@@ -84,48 +84,51 @@ impl Intake<'_, '_> {
             return self.requeue_with_redirects(&self.load_target(task.target)?);
         };
         self.remember(task.target, checked)?;
-        let own = self.load_target(task.target)?;
-        if own.has_verdict {
+        let source = self.load_target(task.target)?;
+        if source.has_verdict {
             return Ok(());
         }
         let known = self.known(&url)?;
-        if known.is_none() && own.hops as usize >= MAX_REDIRECTS {
-            let far = too_many(&own.checked, own.checked.redirects.clone());
-            return self.record_verdict(own.id, &far);
+        if known.is_none() && source.hops as usize >= MAX_REDIRECTS {
+            let far = too_many(&source.checked, source.checked.redirects.clone());
+            return self.record_verdict(source.id, &far);
         }
         let next = self.target_of_redirect(task, &url)?;
         let chain_end = match next.verdict {
             Some(_) => ChainEnd::Open,
-            None => self.chain_end(&own, next.id)?,
+            None => self.chain_end(&source, next.id)?,
         };
         match chain_end {
             ChainEnd::Open => {
                 self.change.execute(
                     "UPDATE links_targets SET next = ?2 WHERE id = ?1",
-                    params![own.id, next.id],
+                    params![source.id, next.id],
                 )?;
                 if next.verdict.is_some() {
                     let end = self.load_target(next.id)?;
-                    if let Some(checked) = through(&own, &end) {
-                        return self.record_verdict(own.id, &checked);
+                    if let Some(checked) = through(&source, &end) {
+                        return self.record_verdict(source.id, &checked);
                     }
-                    return self.requeue_with_redirects(&own);
+                    return self.requeue_with_redirects(&source);
                 }
                 Ok(())
             }
             ChainEnd::Far(redirects) => {
-                let far = too_many(&own.checked, redirects);
-                self.record_verdict(own.id, &far)
+                let far = too_many(&source.checked, redirects);
+                self.record_verdict(source.id, &far)
             }
             ChainEnd::Round(redirects) => {
                 // A different spelling of the same key may get a different response.
-                let is_same = redirects.last().is_some_and(|last| last.to == own.url);
+                let is_same = redirects.last().is_some_and(|last| last.to == source.url);
                 if !is_same {
-                    return self.requeue_with_redirects(&own);
+                    return self.requeue_with_redirects(&source);
                 }
-                let detail = format!("redirect loop at {}", Url::parse(&own.url).unwrap_or(url));
-                let round = leads_nowhere(&own.checked, redirects, LOOP, detail);
-                self.record_verdict(own.id, &round)
+                let detail = format!(
+                    "redirect loop at {}",
+                    Url::parse(&source.url).unwrap_or(url)
+                );
+                let round = leads_nowhere(&source.checked, redirects, LOOP, detail);
+                self.record_verdict(source.id, &round)
             }
         }
     }
@@ -160,8 +163,8 @@ impl Intake<'_, '_> {
         if known.verdict != Some(Verdict::RedirectLoop) {
             return Ok(known);
         }
-        let own = self.load_target(known.id)?;
-        if !is_cut(&own) {
+        let source = self.load_target(known.id)?;
+        if !is_cut(&source) {
             return Ok(known);
         }
         // The chain was only too long when counted from an earlier hop, so check it again from here.
@@ -170,7 +173,7 @@ impl Intake<'_, '_> {
             [known.id],
         )?;
         self.pending += 1;
-        self.requeue_with_redirects(&own)?;
+        self.requeue_with_redirects(&source)?;
         Ok(Known {
             verdict: None,
             ..known
@@ -178,16 +181,20 @@ impl Intake<'_, '_> {
     }
 
     /// Derives a waiting target's verdict from the target that it waits for. Returns whether a verdict was stored.
-    fn derive_verdict(&mut self, own: &StoredTarget, end: &StoredTarget) -> Result<bool, SqlError> {
-        match through(own, end) {
-            Some(checked) => self.store_verdict(own.id, &checked),
-            None => self.requeue_with_redirects(own).map(|()| false),
+    fn derive_verdict(
+        &mut self,
+        source: &StoredTarget,
+        end: &StoredTarget,
+    ) -> Result<bool, SqlError> {
+        match through(source, end) {
+            Some(checked) => self.store_verdict(source.id, &checked),
+            None => self.requeue_with_redirects(source).map(|()| false),
         }
     }
 
     /// Enqueues a target again, this time following its redirects to the end.
-    fn requeue_with_redirects(&mut self, own: &StoredTarget) -> Result<(), SqlError> {
-        let page: Option<String> = match own.found_on {
+    fn requeue_with_redirects(&mut self, source: &StoredTarget) -> Result<(), SqlError> {
+        let page: Option<String> = match source.found_on {
             None => None,
             Some(page) => self.change.first(
                 "SELECT url FROM links_targets WHERE id = ?1",
@@ -198,12 +205,12 @@ impl Intake<'_, '_> {
         let options = &self.job.options;
         let task = Task {
             job: self.number,
-            target: own.id,
-            url: own.url.clone(),
+            target: source.id,
+            url: source.url.clone(),
             follow: true,
             sitemaps: page.is_none() && options.sitemaps,
             referer: page,
-            scope: own.is_crawled.then(|| self.scope().clone()),
+            scope: source.is_crawled.then(|| self.scope().clone()),
             kind: holdfast_web::LinkKind::Anchor,
             retries: options.retries,
             retry_after_ms: options.retry_after_ms,
@@ -211,9 +218,9 @@ impl Intake<'_, '_> {
         };
         self.change.execute(
             "UPDATE links_targets SET next = NULL WHERE id = ?1",
-            [own.id],
+            [source.id],
         )?;
-        match Url::parse(&own.url) {
+        match Url::parse(&source.url) {
             Ok(url) => self.enqueue(task, &url),
             Err(_) => Ok(()),
         }
@@ -241,11 +248,11 @@ impl Intake<'_, '_> {
     }
 
     /// Follows the chain of waiting targets that starts at `from`.
-    fn chain_end(&self, own: &StoredTarget, from: i64) -> Result<ChainEnd, SqlError> {
-        let mut redirects = own.checked.redirects.clone();
+    fn chain_end(&self, source: &StoredTarget, from: i64) -> Result<ChainEnd, SqlError> {
+        let mut redirects = source.checked.redirects.clone();
         let mut at = from;
         while redirects.len() <= MAX_REDIRECTS {
-            if at == own.id {
+            if at == source.id {
                 return Ok(ChainEnd::Round(redirects));
             }
             let step = self.load_target(at)?;
@@ -312,8 +319,8 @@ fn is_cut(target: &StoredTarget) -> bool {
 }
 
 /// Derives the result of `own`, which redirects to `end`. Returns `None` if it cannot be derived.
-fn through(own: &StoredTarget, end: &StoredTarget) -> Option<Checked> {
-    let first = &own.checked;
+fn through(source: &StoredTarget, end: &StoredTarget) -> Option<Checked> {
+    let first = &source.checked;
     let last = &end.checked;
     let redirects: Vec<Redirect> = first
         .redirects
@@ -322,19 +329,19 @@ fn through(own: &StoredTarget, end: &StoredTarget) -> Option<Checked> {
         .cloned()
         .collect();
     let is_long = redirects.len() > MAX_REDIRECTS;
-    if is_cut(end) && !is_long && own.hops == 0 {
+    if is_cut(end) && !is_long && source.hops == 0 {
         return None;
     }
     if last.verdict == Verdict::RedirectLoop && last.reason == LOOP {
         return Some(Checked {
             redirects: until_repeated(redirects),
-            ..joined(own, end)
+            ..joined(source, end)
         });
     }
     if is_long {
         return Some(too_many(first, redirects));
     }
-    let mut checked = joined(own, end);
+    let mut checked = joined(source, end);
     if matches!(last.verdict, Verdict::Alive | Verdict::Moved) {
         let is_permanent = |hop: &&Redirect| matches!(hop.status, 301 | 308);
         match redirects.iter().take_while(is_permanent).last() {
@@ -357,8 +364,8 @@ fn through(own: &StoredTarget, end: &StoredTarget) -> Option<Checked> {
 }
 
 /// Returns the verdict of `end`, with the attempts and timings of both targets combined.
-fn joined(own: &StoredTarget, end: &StoredTarget) -> Checked {
-    let first = &own.checked;
+fn joined(source: &StoredTarget, end: &StoredTarget) -> Checked {
+    let first = &source.checked;
     let last = &end.checked;
     Checked {
         final_url: Some(last.final_url.clone().unwrap_or_else(|| end.url.clone())),
@@ -371,12 +378,17 @@ fn joined(own: &StoredTarget, end: &StoredTarget) -> Checked {
     }
 }
 
-fn too_many(own: &Checked, redirects: Vec<Redirect>) -> Checked {
+fn too_many(source: &Checked, redirects: Vec<Redirect>) -> Checked {
     let detail = format!("more than {MAX_REDIRECTS} redirects");
-    leads_nowhere(own, redirects, TOO_MANY, detail)
+    leads_nowhere(source, redirects, TOO_MANY, detail)
 }
 
-fn leads_nowhere(own: &Checked, redirects: Vec<Redirect>, reason: &str, detail: String) -> Checked {
+fn leads_nowhere(
+    source: &Checked,
+    redirects: Vec<Redirect>,
+    reason: &str,
+    detail: String,
+) -> Checked {
     Checked {
         verdict: Verdict::RedirectLoop,
         reason: reason.to_owned(),
@@ -385,7 +397,7 @@ fn leads_nowhere(own: &Checked, redirects: Vec<Redirect>, reason: &str, detail: 
         final_url: redirects.last().map(|hop| hop.to.clone()),
         redirects,
         names: None,
-        ..own.clone()
+        ..source.clone()
     }
 }
 

@@ -146,13 +146,13 @@ impl Rules<'_> {
             let valid = (reached.iter())
                 .flat_map(|used| moves(index, *used))
                 .filter(|(_, next)| can_finish[*next]);
-            let mut own: Vec<_>;
-            (own, reached) = valid.unzip();
+            let mut choices: Vec<_>;
+            (choices, reached) = valid.unzip();
             reached.dedup();
-            own.sort_unstable();
-            own.dedup();
-            own.truncate(2);
-            options.push(own);
+            choices.sort_unstable();
+            choices.dedup();
+            choices.truncate(2);
+            options.push(choices);
         }
         can_finish[0][0].then_some(options)
     }

@@ -239,7 +239,7 @@ async fn drive(
         Vec<Tensor>,
         oneshot::Sender<Result<Vec<Tensor>, RequestError>>,
     )>(1);
-    let own = served.clone();
+    let job_model = served.clone();
     let mut progress = Progress::every(host, Duration::from_secs(2));
     let work = host.blocking(move |_| {
         let mut predict = |inputs| {
@@ -251,7 +251,7 @@ async fn drive(
                 .blocking_recv()
                 .map_err(|_| RequestError::Failed("no response from the server".to_owned()))?
         };
-        job.run_isolating(&own, &mut predict, &mut |done| {
+        job.run_isolating(&job_model, &mut predict, &mut |done| {
             progress.report(format_args!("{} rows", done.rows))
         })
     });

@@ -18,25 +18,25 @@ const STEPS_EARNED: usize = 16;
 
 /// An error in a step of a run.
 #[derive(Debug)]
-pub enum Fault {
+pub enum RunError {
     /// The shapes are incompatible, regardless of the element values.
     Shape(String),
     /// An element is out of range, or a limit is reached.
     Value(String),
 }
 
-impl Fault {
+impl RunError {
     /// Returns the error message.
     pub fn text(self) -> String {
-        let (Fault::Shape(text) | Fault::Value(text)) = self;
+        let (RunError::Shape(text) | RunError::Value(text)) = self;
         text
     }
 
     /// Prefixes the error message with a location.
-    pub fn at(self, location: &str) -> Fault {
+    pub fn at(self, location: &str) -> RunError {
         match self {
-            Fault::Shape(text) => Fault::Shape(format!("{location}: {text}")),
-            Fault::Value(text) => Fault::Value(format!("{location}: {text}")),
+            RunError::Shape(text) => RunError::Shape(format!("{location}: {text}")),
+            RunError::Value(text) => RunError::Value(format!("{location}: {text}")),
         }
     }
 }
@@ -44,15 +44,15 @@ impl Fault {
 /// Returns the element count of a shape, after checking the limits. The limits apply to the other dimensions even if
 /// one is zero.
 #[inline]
-pub fn count(shape: &[usize]) -> Result<usize, Fault> {
+pub fn count(shape: &[usize]) -> Result<usize, RunError> {
     if shape.len() > MAX_RANK {
         let reason = format!("a tensor has more than {MAX_RANK} dimensions");
-        return Err(Fault::Value(reason));
+        return Err(RunError::Value(reason));
     }
     let elements = (shape.iter()).fold(1usize, |all, size| all.saturating_mul(*size.max(&1)));
     if elements > MAX_ELEMENTS {
         let reason = format!("the shape {shape:?} has more than {MAX_ELEMENTS} elements");
-        return Err(Fault::Value(reason));
+        return Err(RunError::Value(reason));
     }
     Ok(if shape.contains(&0) { 0 } else { elements })
 }
@@ -78,10 +78,10 @@ impl Budget {
 
     /// Charges in advance for `times` operations of `steps` steps each.
     #[inline]
-    pub fn spend(&self, times: usize, steps: usize) -> Result<(), Fault> {
+    pub fn spend(&self, times: usize, steps: usize) -> Result<(), RunError> {
         let price = (times as u64).saturating_mul(steps as u64);
         let left = self.steps.get().checked_sub(price).ok_or_else(|| {
-            Fault::Value(
+            RunError::Value(
                 "the run exceeds the compute budget for a model and inputs of this size".into(),
             )
         })?;
@@ -90,19 +90,19 @@ impl Budget {
     }
 
     /// Charges for a tensor before it is allocated, and returns its element count.
-    pub fn reserve(&self, shape: &[usize]) -> Result<usize, Fault> {
+    pub fn reserve(&self, shape: &[usize]) -> Result<usize, RunError> {
         let count = count(shape)?;
         self.spend(count, 4)?;
         Ok(count)
     }
 
     /// Counts a retained tensor against the memory limit.
-    pub fn hold(&self, tensor: &Tensor) -> Result<(), Fault> {
+    pub fn hold(&self, tensor: &Tensor) -> Result<(), RunError> {
         let bytes = weight(tensor);
         self.live_bytes.set(self.live_bytes.get() + bytes);
         if self.live_bytes.get() > MAX_LIVE_BYTES {
             let reason = format!("the run needs more than {MAX_LIVE_BYTES} bytes of memory");
-            return Err(Fault::Value(reason));
+            return Err(RunError::Value(reason));
         }
         self.spend(1, bytes / 8)
     }

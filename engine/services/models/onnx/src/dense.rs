@@ -5,8 +5,8 @@
 
 use crate::{
     Mutant,
-    budget::{Budget, Fault},
-    settings::Setting,
+    budget::{Budget, RunError},
+    settings::Settings,
     values,
 };
 use fearless_simd::{Simd, dispatch, f32x16, prelude::*};
@@ -34,8 +34,8 @@ pub struct Dense {
     bias: Vec<Line>,
     is_rectified: bool,
     /// The minimum rank of the result. Broadcasting a bias can raise it above the input's rank.
-    least_rank: usize,
-    setting: Setting,
+    min_rank: usize,
+    settings: Settings,
 }
 
 impl Dense {
@@ -43,9 +43,9 @@ impl Dense {
     pub fn new(
         (inputs, outputs): (usize, usize),
         weight: &dyn Fn(usize, usize) -> f32,
-        setting: Setting,
+        settings: Settings,
         budget: &Budget,
-    ) -> Result<Dense, Fault> {
+    ) -> Result<Dense, RunError> {
         let panels = outputs.div_ceil(LANES);
         budget.reserve(&[panels, inputs, LANES])?;
         let mut weights = vec![Line([0.0; LANES]); panels * inputs];
@@ -60,8 +60,8 @@ impl Dense {
             weights,
             bias: Vec::new(),
             is_rectified: false,
-            least_rank: 0,
-            setting,
+            min_rank: 0,
+            settings,
         })
     }
 
@@ -88,7 +88,7 @@ impl Dense {
             Data::F32(row) if is_row && row.len() == self.outputs => {
                 (self.bias.is_empty() && !self.is_rectified).then(|| {
                     self.set_bias(row);
-                    self.least_rank = bias.shape().len();
+                    self.min_rank = bias.shape().len();
                 })
             }
             _ => None,
@@ -101,17 +101,17 @@ impl Dense {
     }
 
     /// Multiplies a tensor whose last dimension holds the inputs.
-    pub fn apply(&self, x: &Tensor, budget: &Budget) -> Result<Tensor, Fault> {
+    pub fn apply(&self, x: &Tensor, budget: &Budget) -> Result<Tensor, RunError> {
         let shape = x.shape();
         let inputs = self.inputs;
         if shape.last() != Some(&inputs) {
             let reason = format!("shape {shape:?} does not match weights for {inputs} columns");
-            return Err(Fault::Shape(reason));
+            return Err(RunError::Shape(reason));
         }
         let (mut shape, last) = (shape.to_vec(), shape.len() - 1);
         let rows = shape[..last].iter().product();
         shape[last] = self.outputs;
-        while shape.len() < self.least_rank {
+        while shape.len() < self.min_rank {
             shape.insert(0, 1);
         }
         let y = self.multiply(&values::singles(x.data()), rows, budget)?;
@@ -119,18 +119,18 @@ impl Dense {
     }
 
     /// Multiplies `rows` rows of inputs.
-    pub fn multiply(&self, x: &[f32], rows: usize, budget: &Budget) -> Result<Vec<f32>, Fault> {
+    pub fn multiply(&self, x: &[f32], rows: usize, budget: &Budget) -> Result<Vec<f32>, RunError> {
         budget.spend(rows, 1 + self.cost())?;
         let count = budget.reserve(&[rows, self.outputs])?;
         let panels = self.outputs.div_ceil(LANES);
-        if rows > 1 && planted!(self.setting.mutant, SumDependsOnBatch) {
+        if rows > 1 && planted!(self.settings.mutant, SumDependsOnBatch) {
             let mut y = vec![0.0; count];
             self.multiply_backwards(x, &mut y);
             return Ok(y);
         }
         // Tiles write whole lines, so rows are padded first and compacted afterwards.
         let mut lines = vec![[0.0; LANES]; budget.reserve(&[rows, panels, LANES])? / LANES];
-        dispatch!(self.setting.level, simd => self.blocks(simd, x, &mut lines, rows));
+        dispatch!(self.settings.level, simd => self.blocks(simd, x, &mut lines, rows));
         let mut y = lines.into_flattened();
         let padded = panels * LANES;
         if padded != self.outputs {
@@ -311,13 +311,13 @@ mod tests {
             for level in levels() {
                 let opset = 18;
                 let mutant = None;
-                let setting = Setting {
+                let settings = Settings {
                     opset,
                     mutant,
                     level,
                 };
                 let weight = |input: usize, output: usize| w[input * outputs + output];
-                let mut dense = Dense::new((inputs, outputs), &weight, setting, &budget).unwrap();
+                let mut dense = Dense::new((inputs, outputs), &weight, settings, &budget).unwrap();
                 dense.set_bias(&bias);
                 let y = dense.multiply(&x, rows, &budget).unwrap();
                 assert!(

@@ -42,15 +42,15 @@ pub fn describe(file: &[u8]) -> Result<Description, ModelError> {
 
 /// The known type, shape and labels of a value.
 #[derive(Clone, Default)]
-struct Known {
+struct ValueInfo {
     datatype: Option<DataType>,
     shape: Option<Vec<i64>>,
     labels: Rc<[String]>,
 }
 
-impl Known {
-    fn new(datatype: Option<DataType>, shape: &[i64]) -> Known {
-        Known {
+impl ValueInfo {
+    fn new(datatype: Option<DataType>, shape: &[i64]) -> ValueInfo {
+        ValueInfo {
             datatype,
             shape: Some(shape.to_vec()),
             labels: Rc::default(),
@@ -73,11 +73,11 @@ impl Known {
 }
 
 /// Reads the declaration of an input or output.
-fn declared(value: Message) -> Result<Known, ModelError> {
+fn declared(value: Message) -> Result<ValueInfo, ModelError> {
     let Some(tensor) = value.message(2)?.unwrap_or_default().message(1)? else {
-        return Ok(Known::default());
+        return Ok(ValueInfo::default());
     };
-    let mut known = Known::default();
+    let mut known = ValueInfo::default();
     if let Some(code @ 1..) = tensor.int(1) {
         known.datatype = Some(file::datatype(code)?);
     }
@@ -103,9 +103,9 @@ pub(crate) fn declared_type(value: Message) -> Option<DataType> {
 /// `counts` has the number of elements of each initializer.
 fn infer(
     node: &Node,
-    input: Known,
+    input: ValueInfo,
     counts: &BTreeMap<&str, i64>,
-) -> Result<Vec<Known>, ModelError> {
+) -> Result<Vec<ValueInfo>, ModelError> {
     const FLOAT: Option<DataType> = Some(DataType::F32);
     let rows = match input.shape.as_deref() {
         Some([_]) => 1,
@@ -114,7 +114,7 @@ fn infer(
     };
     let table = |datatype, columns: Option<i64>| {
         let columns = columns.filter(|n| *n > 0).unwrap_or(-1);
-        Known::new(datatype, &[rows, columns])
+        ValueInfo::new(datatype, &[rows, columns])
     };
     Ok(match (node.domain, node.operator) {
         ("", "Identity" | "Sigmoid" | "Softmax" | "Exp" | "Relu" | "Tanh" | "Neg" | "Sign") => {
@@ -122,9 +122,9 @@ fn infer(
         }
         ("", "Cast") => {
             let datatype = node.int("to").and_then(|to| file::datatype(to).ok());
-            vec![Known { datatype, ..input }]
+            vec![ValueInfo { datatype, ..input }]
         }
-        (ML, "Normalizer" | "Scaler") => vec![Known {
+        (ML, "Normalizer" | "Scaler") => vec![ValueInfo {
             datatype: FLOAT,
             ..input
         }],
@@ -132,12 +132,12 @@ fn infer(
             let classes = ml::labels(node)?;
             let labels = (0..classes.len()).map(|at| classes.show(at)).collect();
             let table = table(FLOAT, Some(classes.len() as i64));
-            vec![Known { labels, ..table }]
+            vec![ValueInfo { labels, ..table }]
         }
         (ML, "TreeEnsembleClassifier" | "LinearClassifier" | "SVMClassifier") => {
             let classes = ml::labels(node)?;
             let scores = ml::score_count(node, classes.len())?;
-            let label = Known::new(Some(classes.datatype()), &[rows]);
+            let label = ValueInfo::new(Some(classes.datatype()), &[rows]);
             vec![label, table(FLOAT, Some(scores as i64))]
         }
         (ML, "ArrayFeatureExtractor") if matches!(input.shape.as_deref(), Some([_, _])) => {
@@ -211,7 +211,7 @@ pub(crate) fn signature(graph: &Graph) -> Result<Signature, ModelError> {
             let reason = format!("the output labels exceed {MAX_LABELS} bytes");
             return Err(ModelError::Unsupported(reason));
         }
-        let output = Known {
+        let output = ValueInfo {
             datatype: found.datatype.or(stated.datatype),
             shape: sharpen(found.shape, stated.shape),
             labels: found.labels,

@@ -2,11 +2,11 @@
 
 use crate::{
     Mutant,
-    budget::{self, Budget, Fault},
+    budget::{self, Budget, RunError},
     describe,
     file::File,
     plan::{self, Plan},
-    settings::Setting,
+    settings::Settings,
     values,
 };
 use fearless_simd::Level;
@@ -37,14 +37,14 @@ impl Runtime for Exact {
         let file = File::read(bytes)?;
         plan::check_operators(&file.graph)?;
         let mut signature = describe::signature(&file.graph)?;
-        let setting = Setting {
+        let settings = Settings {
             opset: file.opset,
             mutant: self.mutant,
             level: Level::new(),
         };
         let types: Vec<_> = signature.inputs.iter().map(|spec| spec.datatype).collect();
         let budget = Budget::new(bytes.len(), LOAD_ELEMENTS);
-        let plan = Plan::new(&file.graph, &types, setting, &budget)?;
+        let plan = Plan::new(&file.graph, &types, settings, &budget)?;
         for (spec, datatype) in signature.outputs.iter_mut().zip(plan.types()) {
             spec.datatype = datatype;
         }
@@ -105,10 +105,10 @@ impl Loaded {
                     }
                 }
             }
-            (Some(Err(Fault::Shape(_))), Some(Err(Fault::Shape(_))))
+            (Some(Err(RunError::Shape(_))), Some(Err(RunError::Shape(_))))
                 if self.signature.inputs.iter().all(is_table) =>
             {
-                if let Some(Err(Fault::Shape(reason))) = run(1) {
+                if let Some(Err(RunError::Shape(reason))) = run(1) {
                     let reason =
                         format!("the model fails on inputs of the declared shapes: {reason}");
                     return Err(ModelError::Unsupported(reason));
@@ -140,7 +140,7 @@ impl Model for Loaded {
         if !planned.eq(inputs.iter().map(Tensor::datatype)) {
             return Err(Failed("the inputs do not match the signature".into()));
         }
-        let run = || -> Result<_, Fault> {
+        let run = || -> Result<_, RunError> {
             let sizes = inputs.iter().map(|input| budget::count(input.shape()));
             let budget = Budget::new(self.file_bytes, sizes.sum::<Result<usize, _>>()? + 1);
             let outputs = self.plan.run(inputs, &budget)?;
@@ -154,7 +154,7 @@ impl Model for Loaded {
                 unknown.map(|value| format!("the model does not know the category `{value}`")),
             ))
         };
-        run().map_err(|fault| Failed(fault.text()))
+        run().map_err(|error| Failed(error.text()))
     }
 
     fn cost(&self) -> Option<u64> {

@@ -2,10 +2,10 @@
 //! handles [`Call`]s.
 
 use crate::{
-    budget::{Budget, Fault},
+    budget::{Budget, RunError},
     dense::Dense,
     file::Node,
-    settings::Setting,
+    settings::Settings,
     values,
 };
 use holdfast_tensor::{DataType, ModelError, Tensor};
@@ -65,7 +65,7 @@ pub fn unsupported<T>(feature: &str) -> Result<T, ModelError> {
 /// A node, with load-time information about its inputs.
 pub struct Site<'a> {
     pub node: &'a Node<'a>,
-    pub setting: Setting,
+    pub settings: Settings,
     pub inputs: &'a [Option<Value>],
     pub constants: &'a [Tensor],
     /// The budget for load-time computation and memory.
@@ -123,7 +123,7 @@ pub enum List {
 
 impl List {
     /// Returns the list for one run.
-    pub fn get<'a>(&'a self, call: &'a Call) -> Result<Cow<'a, [i64]>, Fault> {
+    pub fn get<'a>(&'a self, call: &'a Call) -> Result<Cow<'a, [i64]>, RunError> {
         match self {
             List::Fixed(list) => call.budget.spend(list.len(), 1).map(|()| list.into()),
             List::Input(at) => call.ints(*at),
@@ -165,30 +165,32 @@ impl<'a> Call<'a> {
     }
 
     /// Returns an input.
-    pub fn input(&self, at: usize) -> Result<&'a Tensor, Fault> {
-        (self.optional(at)).ok_or_else(|| Fault::Shape(format!("input {at} is missing")))
+    pub fn input(&self, at: usize) -> Result<&'a Tensor, RunError> {
+        (self.optional(at)).ok_or_else(|| RunError::Shape(format!("input {at} is missing")))
     }
 
     /// Returns all inputs.
-    pub fn all(&self) -> Result<Vec<&'a Tensor>, Fault> {
+    pub fn all(&self) -> Result<Vec<&'a Tensor>, RunError> {
         (0..self.inputs.len()).map(|at| self.input(at)).collect()
     }
 
     /// Returns an input's elements as integers.
-    pub fn ints(&self, at: usize) -> Result<Cow<'a, [i64]>, Fault> {
+    pub fn ints(&self, at: usize) -> Result<Cow<'a, [i64]>, RunError> {
         Ok(values::ints(self.input(at)?.data()))
     }
 
     /// Returns the only element of an input as an integer.
-    pub fn int(&self, at: usize) -> Result<i64, Fault> {
+    pub fn int(&self, at: usize) -> Result<i64, RunError> {
         match *self.ints(at)? {
             [only] => Ok(only),
-            _ => Err(Fault::Shape(format!("input {at} must be a single number"))),
+            _ => Err(RunError::Shape(format!(
+                "input {at} must be a single number"
+            ))),
         }
     }
 }
 
-type Function<T> = Box<dyn Fn(&Call) -> Result<T, Fault> + Send + Sync>;
+type Function<T> = Box<dyn Fn(&Call) -> Result<T, RunError> + Send + Sync>;
 
 /// The implementation of a kernel.
 pub enum Work {
@@ -225,7 +227,7 @@ impl Kernel {
     /// Creates a kernel with one output.
     pub fn single(
         datatype: DataType,
-        run: impl Fn(&Call) -> Result<Tensor, Fault> + Send + Sync + 'static,
+        run: impl Fn(&Call) -> Result<Tensor, RunError> + Send + Sync + 'static,
     ) -> Kernel {
         Kernel::new(vec![datatype], Work::One(Box::new(run)))
     }
@@ -233,7 +235,7 @@ impl Kernel {
     /// Creates a kernel with several outputs.
     pub fn multi(
         types: Vec<DataType>,
-        run: impl Fn(&Call) -> Result<Vec<Tensor>, Fault> + Send + Sync + 'static,
+        run: impl Fn(&Call) -> Result<Vec<Tensor>, RunError> + Send + Sync + 'static,
     ) -> Kernel {
         Kernel::new(types, Work::Many(Box::new(run)))
     }

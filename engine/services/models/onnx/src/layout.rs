@@ -1,21 +1,21 @@
 //! Type-independent data movement: gathering, broadcasting, transposing and concatenating.
 
 use crate::{
-    budget::{self, Budget, Fault, MAX_ELEMENTS, TEXT_OVERHEAD},
+    budget::{self, Budget, MAX_ELEMENTS, RunError, TEXT_OVERHEAD},
     values::tensor,
 };
 use holdfast_tensor::{Data, Tensor};
 use std::borrow::Cow;
 
 /// Resolves an axis. Negative values count from the end.
-pub fn axis(axis: i64, rank: usize) -> Result<usize, Fault> {
-    let error = |_| Fault::Shape(format!("axis {axis} is out of range for rank {rank}"));
+pub fn axis(axis: i64, rank: usize) -> Result<usize, RunError> {
+    let error = |_| RunError::Shape(format!("axis {axis} is out of range for rank {rank}"));
     index(axis, rank).map_err(error)
 }
 
 /// Resolves an element index. Negative values count from the end.
 #[inline]
-pub fn index(index: i64, size: usize) -> Result<usize, Fault> {
+pub fn index(index: i64, size: usize) -> Result<usize, RunError> {
     let position = if index < 0 {
         index + size as i64
     } else {
@@ -24,11 +24,11 @@ pub fn index(index: i64, size: usize) -> Result<usize, Fault> {
     (usize::try_from(position)
         .ok()
         .filter(|position| *position < size))
-    .ok_or_else(|| Fault::Value(format!("the index {index} is out of range for size {size}")))
+    .ok_or_else(|| RunError::Value(format!("the index {index} is out of range for size {size}")))
 }
 
 /// Returns for each axis whether it is among `axes`.
-pub fn marked(axes: &[i64], rank: usize) -> Result<Vec<bool>, Fault> {
+pub fn marked(axes: &[i64], rank: usize) -> Result<Vec<bool>, RunError> {
     let mut marks = vec![false; rank];
     for index in axes {
         marks[axis(*index, rank)?] = true;
@@ -70,7 +70,7 @@ pub fn offsets(shape: &[usize], strides: &[isize], first: usize) -> Vec<u32> {
 }
 
 /// Copies the elements at the given offsets, which must be in bounds.
-pub fn pick(data: &Data, offsets: &[u32], budget: &Budget) -> Result<Data, Fault> {
+pub fn pick(data: &Data, offsets: &[u32], budget: &Budget) -> Result<Data, RunError> {
     fn copy<T: Clone>(all: &[T], offsets: &[u32]) -> Vec<T> {
         offsets.iter().map(|at| all[*at as usize].clone()).collect()
     }
@@ -88,16 +88,16 @@ pub fn pick(data: &Data, offsets: &[u32], budget: &Budget) -> Result<Data, Fault
 }
 
 /// Charges for a string tensor before it is allocated.
-pub fn pay_for_texts(bytes: usize, budget: &Budget) -> Result<(), Fault> {
+pub fn pay_for_texts(bytes: usize, budget: &Budget) -> Result<(), RunError> {
     if bytes > MAX_ELEMENTS {
         let reason = format!("the strings of a tensor exceed {MAX_ELEMENTS} bytes");
-        return Err(Fault::Value(reason));
+        return Err(RunError::Value(reason));
     }
     budget.spend(bytes, 1)
 }
 
 /// Returns the shape to which both shapes broadcast.
-pub fn broadcast(a: &[usize], b: &[usize]) -> Result<Vec<usize>, Fault> {
+pub fn broadcast(a: &[usize], b: &[usize]) -> Result<Vec<usize>, RunError> {
     let (long, short) = if a.len() < b.len() { (b, a) } else { (a, b) };
     let mut shape = long.to_vec();
     for (size, &other) in shape.iter_mut().rev().zip(short.iter().rev()) {
@@ -105,27 +105,27 @@ pub fn broadcast(a: &[usize], b: &[usize]) -> Result<Vec<usize>, Fault> {
             *size = other;
         } else if other != 1 && other != *size {
             let reason = format!("shapes {a:?} and {b:?} cannot be broadcast together");
-            return Err(Fault::Shape(reason));
+            return Err(RunError::Shape(reason));
         }
     }
     Ok(shape)
 }
 
 /// Returns the source offset in `from` for each element of the broadcast shape `to`.
-pub fn spread(from: &[usize], to: &[usize], budget: &Budget) -> Result<Vec<u32>, Fault> {
+pub fn spread(from: &[usize], to: &[usize], budget: &Budget) -> Result<Vec<u32>, RunError> {
     if broadcast(from, to)? != to {
         let reason = format!("shape {from:?} cannot be broadcast to {to:?}");
-        return Err(Fault::Shape(reason));
+        return Err(RunError::Shape(reason));
     }
     budget.reserve(to)?;
     let mut steps = vec![0; to.len() - from.len()];
-    let own = strides(from).into_iter().zip(from);
-    steps.extend(own.map(|(stride, size)| if *size == 1 { 0 } else { stride }));
+    let axes = strides(from).into_iter().zip(from);
+    steps.extend(axes.map(|(stride, size)| if *size == 1 { 0 } else { stride }));
     Ok(offsets(to, &steps, 0))
 }
 
 /// Returns a tensor's elements, broadcast to a shape.
-pub fn expand<'a>(x: &'a Tensor, to: &[usize], budget: &Budget) -> Result<Cow<'a, Data>, Fault> {
+pub fn expand<'a>(x: &'a Tensor, to: &[usize], budget: &Budget) -> Result<Cow<'a, Data>, RunError> {
     if x.shape() == to {
         return Ok(Cow::Borrowed(x.data()));
     }
@@ -137,7 +137,7 @@ pub fn transpose<'a>(
     x: &'a Tensor,
     order: &[usize],
     budget: &Budget,
-) -> Result<Cow<'a, Tensor>, Fault> {
+) -> Result<Cow<'a, Tensor>, RunError> {
     if order.is_sorted() {
         return Ok(Cow::Borrowed(x));
     }
@@ -154,7 +154,7 @@ pub fn swap_last<'a>(
     x: Cow<'a, Tensor>,
     axis: usize,
     budget: &Budget,
-) -> Result<Cow<'a, Tensor>, Fault> {
+) -> Result<Cow<'a, Tensor>, RunError> {
     let last = x.shape().len() - 1;
     if axis == last {
         return Ok(x);
@@ -165,7 +165,7 @@ pub fn swap_last<'a>(
 }
 
 /// Concatenates one or more tensors of the same type along an axis.
-pub fn concat(parts: &[&Tensor], along: i64, budget: &Budget) -> Result<Tensor, Fault> {
+pub fn concat(parts: &[&Tensor], along: i64, budget: &Budget) -> Result<Tensor, RunError> {
     let first = parts[0].shape();
     let along = axis(along, first.len())?;
     let mut shape = first.to_vec();
@@ -175,7 +175,7 @@ pub fn concat(parts: &[&Tensor], along: i64, budget: &Budget) -> Result<Tensor, 
         if other.len() != first.len() || !(0..first.len()).all(fits) {
             let reason =
                 format!("shapes {first:?} and {other:?} differ in an axis other than {along}");
-            return Err(Fault::Shape(reason));
+            return Err(RunError::Shape(reason));
         }
         shape[along] += other[along];
     }

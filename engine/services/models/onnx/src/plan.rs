@@ -1,11 +1,11 @@
 //! Compiles a graph into a list of steps, and runs them.
 
 use crate::{
-    budget::{self, Budget, Fault},
+    budget::{self, Budget, RunError},
     file::{self, Graph, ML, Node},
     kernel::{Builder, Call, Kernel, Site, Source, Store, Value, Work, malformed, unsupported},
     ml, ops,
-    settings::Setting,
+    settings::Settings,
 };
 use holdfast_tensor::{DataType, ModelError, Tensor};
 use std::collections::BTreeMap;
@@ -29,7 +29,7 @@ impl Step {
         (inputs, constants): (&[Tensor], &[Tensor]),
         computed: &mut Vec<Option<Tensor>>,
         budget: &Budget,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), RunError> {
         let store = Store {
             inputs,
             constants,
@@ -98,7 +98,7 @@ impl Plan {
     pub fn new(
         graph: &Graph,
         inputs: &[DataType],
-        setting: Setting,
+        settings: Settings,
         budget: &Budget,
     ) -> Result<Plan, ModelError> {
         if graph.has_sparse_initializers {
@@ -106,7 +106,7 @@ impl Plan {
         }
         let mut planner = Planner {
             plan: Plan::default(),
-            setting,
+            settings,
             budget,
             values: BTreeMap::new(),
             reads: BTreeMap::new(),
@@ -178,12 +178,12 @@ impl Plan {
     }
 
     /// Computes the outputs from inputs of the planned types.
-    pub fn run(&self, inputs: &[Tensor], budget: &Budget) -> Result<Vec<Tensor>, Fault> {
+    pub fn run(&self, inputs: &[Tensor], budget: &Budget) -> Result<Vec<Tensor>, RunError> {
         let mut computed = Vec::with_capacity(self.computed);
         let constants = &self.constants[..];
         for step in &self.steps {
             let done = step.run((inputs, constants), &mut computed, budget);
-            done.map_err(|fault| fault.at(&step.location))?;
+            done.map_err(|error| error.at(&step.location))?;
         }
         let mut outputs = Vec::with_capacity(self.outputs.len());
         for &(value, is_shared) in &self.outputs {
@@ -200,7 +200,7 @@ impl Plan {
                     shared.cloned()
                 }
             };
-            outputs.push(output.ok_or_else(|| Fault::Shape("an output is missing".into()))?);
+            outputs.push(output.ok_or_else(|| RunError::Shape("an output is missing".into()))?);
         }
         // Release the remaining values, which were never read.
         (computed.iter().flatten()).for_each(|tensor| budget.release(tensor));
@@ -210,7 +210,7 @@ impl Plan {
 
 struct Planner<'a> {
     plan: Plan,
-    setting: Setting,
+    settings: Settings,
     budget: &'a Budget,
     values: BTreeMap<&'a str, Value>,
     /// The number of reads of each name.
@@ -226,7 +226,7 @@ impl<'a> Planner<'a> {
     }
 
     fn keep(&mut self, constant: Tensor) -> Result<Value, ModelError> {
-        budget::count(constant.shape()).map_err(|fault| ModelError::Unsupported(fault.text()))?;
+        budget::count(constant.shape()).map_err(|error| ModelError::Unsupported(error.text()))?;
         let source = Source::Constant(self.plan.constants.len());
         let datatype = constant.datatype();
         self.plan.constants.push(constant);
@@ -238,7 +238,7 @@ impl<'a> Planner<'a> {
         let inputs: Vec<_> = node.inputs.iter().map(find).collect::<Result<_, _>>()?;
         let kernel = builder(node)?(&Site {
             node,
-            setting: self.setting,
+            settings: self.settings,
             inputs: &inputs,
             constants: &self.plan.constants,
             budget: self.budget,
@@ -313,7 +313,7 @@ impl<'a> Planner<'a> {
         if is_constant {
             let mut results = Vec::new();
             let done = step.run((&[], &self.plan.constants), &mut results, self.budget);
-            done.map_err(|fault| ModelError::Unsupported(fault.text()))?;
+            done.map_err(|error| ModelError::Unsupported(error.text()))?;
             let results = results.into_iter().flatten();
             return results.map(|result| self.keep(result)).collect();
         }

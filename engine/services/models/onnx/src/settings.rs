@@ -5,7 +5,7 @@ use fearless_simd::Level;
 
 /// Settings shared by all nodes of a model.
 #[derive(Clone, Copy)]
-pub struct Setting {
+pub struct Settings {
     pub opset: i64,
     pub mutant: Option<Mutant>,
     /// The SIMD instruction set to use.

@@ -3,7 +3,7 @@
 //! Most operators compute floats of every width in `f64` and integers in `i64`, and round once at the end. For `+`,
 //! `-`, `*`, `/` and square roots, the result is bit-identical to arithmetic in the narrower type.
 
-use crate::budget::Fault;
+use crate::budget::RunError;
 use holdfast_tensor::{
     Data, DataType, Tensor, bf16_from_f32, bf16_to_f32, f16_from_f32, f16_to_f32,
 };
@@ -11,8 +11,8 @@ use std::borrow::Cow;
 
 /// Creates a tensor.
 #[inline]
-pub fn tensor(shape: Vec<usize>, data: Data) -> Result<Tensor, Fault> {
-    Tensor::new(shape, data).map_err(|reason| Fault::Shape(reason.0))
+pub fn tensor(shape: Vec<usize>, data: Data) -> Result<Tensor, RunError> {
+    Tensor::new(shape, data).map_err(|reason| RunError::Shape(reason.0))
 }
 
 /// Returns the elements as `f64`. Strings become NaN.
@@ -100,17 +100,17 @@ pub fn from_ints(datatype: DataType, all: Vec<i64>) -> Data {
     }
 }
 
-fn parse<T: std::str::FromStr>(texts: &[Vec<u8>]) -> Result<Vec<T>, Fault> {
+fn parse<T: std::str::FromStr>(texts: &[Vec<u8>]) -> Result<Vec<T>, RunError> {
     let parse = |text: &Vec<u8>| {
         let text = String::from_utf8_lossy(text);
-        let error = |_| Fault::Value(format!("the string `{text:.40}` is not a number"));
+        let error = |_| RunError::Value(format!("the string `{text:.40}` is not a number"));
         text.trim().parse().map_err(error)
     };
     texts.iter().map(parse).collect()
 }
 
 /// Converts elements to another type.
-pub fn cast(data: &Data, to: DataType) -> Result<Data, Fault> {
+pub fn cast(data: &Data, to: DataType) -> Result<Data, RunError> {
     Ok(match data {
         _ if data.datatype() == to => data.clone(),
         Data::Bytes(texts) if to.is_float() => from_floats(to, parse(texts)?),
@@ -122,7 +122,7 @@ pub fn cast(data: &Data, to: DataType) -> Result<Data, Fault> {
 }
 
 /// Canonicalizes every NaN, because processors differ in the sign and payload that they produce.
-pub fn canonical(tensor: Tensor) -> Result<Tensor, Fault> {
+pub fn canonical(tensor: Tensor) -> Result<Tensor, RunError> {
     fn replace<T: Copy>(all: &mut [T], nan: T, is_nan: impl Fn(T) -> bool) {
         for value in all {
             *value = if is_nan(*value) { nan } else { *value };

@@ -113,8 +113,8 @@ impl<'a> Gatherer<'a> {
 
     /// Rejects a row that is malformed or empty.
     fn check_row(&self, source: &Source) -> Result<(), RowError> {
-        if let Some(fault) = source.fault() {
-            return Err(RowError::Malformed(fault.to_owned()));
+        if let Some(error) = source.fault() {
+            return Err(RowError::Malformed(error.to_owned()));
         }
         // In a single-column table, an empty line is a missing value.
         let has_several = self

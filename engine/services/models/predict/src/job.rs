@@ -81,8 +81,8 @@ impl Job {
             _ => input.to_owned(),
         };
         match ending(&plain).as_str() {
-            own if Format::of(&plain).is_some() => {
-                plain.with_extension(format!("predictions.{own}"))
+            extension if Format::of(&plain).is_some() => {
+                plain.with_extension(format!("predictions.{extension}"))
             }
             "json" => plain.with_extension("predictions.jsonl"),
             "pq" | "parq" => plain.with_extension("predictions.parquet"),

@@ -4,7 +4,7 @@ use holdfast_onnx::Description;
 use holdfast_tensor::ModelError;
 
 /// A library's report of an unsupported operator.
-pub(crate) struct Lacking<'a> {
+pub(crate) struct MissingOperator<'a> {
     /// The domain; empty if it is the default one or is not reported.
     pub(crate) domain: &'a str,
     /// The operator's name within the domain.
@@ -13,7 +13,7 @@ pub(crate) struct Lacking<'a> {
     pub(crate) node: &'a str,
 }
 
-impl Lacking<'_> {
+impl MissingOperator<'_> {
     /// Builds the error from the operator and node names in `description`, so that all runtimes report them
     /// identically.
     pub(crate) fn to_error(&self, description: &Description) -> Option<ModelError> {

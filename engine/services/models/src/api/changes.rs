@@ -1,6 +1,6 @@
 //! Operations that change a model's routing and settings.
 
-use super::{OF_CHANGES, WRITES};
+use super::{WRITE_PROBLEMS, WRITES};
 use crate::{
     Changed, Role, Server,
     apply::{Order, Placing, Retuning},
@@ -244,7 +244,7 @@ async fn carry(
 /// Describes a write operation that responds with the model.
 const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static str) -> Operation {
     let reply = Reply::json::<T::Reply>("The model.");
-    Operation::change::<T>(method, id, WRITES, summary, reply).with_errors(OF_CHANGES)
+    Operation::change::<T>(method, id, WRITES, summary, reply).with_errors(WRITE_PROBLEMS)
 }
 
 operations! {

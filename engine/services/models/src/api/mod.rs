@@ -65,8 +65,8 @@ const READS: Scope = Scope::new("models:read");
 pub(crate) const WRITES: Scope = Scope::new("models:write");
 /// A separate scope, so that inference clients need no read access to other clients' predictions.
 pub(crate) const INFERS: Scope = Scope::new("models:infer");
-const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor, P::WrongStatus], READ];
-pub(crate) const OF_CHANGES: &[&[P]] = &[
+const READ_PROBLEMS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor, P::WrongStatus], READ];
+pub(crate) const WRITE_PROBLEMS: &[&[P]] = &[
     &[P::NotFound, P::WrongStatus, P::QuotaReached],
     READ,
     COMMAND,

@@ -1,6 +1,6 @@
 //! The operations that show models.
 
-use super::{Named, OF_READS, READS};
+use super::{Named, READ_PROBLEMS, READS};
 use crate::{Model, Server, Version, VersionStats, names::no_model, server::resolve};
 use holdfast_api::{
     Consistency, HandlerFuture, Problem, RequestContext, Typed, TypedResponse,
@@ -20,7 +20,7 @@ const PAGE: usize = 200;
 
 /// Describes a read operation.
 pub(super) const fn reading<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    Operation::read::<T>(id, READS, summary, "The requested resource.").with_errors(OF_READS)
+    Operation::read::<T>(id, READS, summary, "The requested resource.").with_errors(READ_PROBLEMS)
 }
 
 /// Turns a function of the model server into a handler.
@@ -109,11 +109,14 @@ fn line(model: &Model) -> String {
 }
 
 async fn get(server: &Server, Named { name }: Named) -> Result<Shown, Problem> {
-    let own = name.clone();
+    let owned_name = name.clone();
     let read = server
         .store()
         .read(Consistency::Linearizable, move |reader| {
-            Ok((Model::find(reader, &own)?, Version::all(reader, &own)?))
+            Ok((
+                Model::find(reader, &owned_name)?,
+                Version::all(reader, &owned_name)?,
+            ))
         });
     match read.await? {
         (Some(model), versions) if !model.is_deleted() => Ok(Shown { model, versions }),

@@ -1,6 +1,6 @@
 //! The operation that uploads a new version.
 
-use super::{OF_CHANGES, WRITES, body, changes::check_percent};
+use super::{WRITE_PROBLEMS, WRITES, body, changes::check_percent};
 use crate::{Changed, Role, Server, apply::Placing, upload::Upload};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
@@ -92,7 +92,7 @@ pub(super) const PATHS: &[Path] = &[Path {
              `sample` and `columns`.",
         }),
         reply: Reply::json::<Changed>("The model and its version."),
-        refusals: OF_CHANGES,
+        refusals: WRITE_PROBLEMS,
         run: |call| Box::pin(add(call)),
     }],
 }];

@@ -246,18 +246,18 @@ fn stream(
 ) -> ReceiverStream<Result<ModelStreamInferResponse, Status>> {
     let (replies, stream) = mpsc::channel(1);
     let (turns, mut waiting) = mpsc::channel(STREAM_WINDOW);
-    let own = server.clone();
+    let task_server = server.clone();
     let mut closing = server.store().backend.listeners.closing();
     let read = async move {
         while let Some(message) = requests.message().await.transpose() {
             let (reply, turn) = oneshot::channel();
             let is_broken = message.is_err();
-            let server = own.clone();
+            let server = task_server.clone();
             if turns.send(turn).await.is_err() {
                 return;
             }
             let bytes = message.as_ref().map_or(0, Message::encoded_len) as u64;
-            let memory = Reservation::new(&own.host, "models");
+            let memory = Reservation::new(&task_server.host, "models");
             let has_memory = memory.try_set(TENSOR_FACTOR * bytes).is_ok();
             let access = access.clone();
             let request = async move {
@@ -268,7 +268,7 @@ fn stream(
                 });
             };
             if has_memory {
-                own.host.spawn("model-stream-request", request);
+                task_server.host.spawn("model-stream-request", request);
             } else {
                 // The stream's own reservation covers a message until the next one is read.
                 request.await;

@@ -197,10 +197,10 @@ impl Server {
         for model in &models {
             let served = self.cache.served(&model.name);
             for version in &model.versions {
-                let fault = served
+                let error = served
                     .as_ref()
                     .and_then(|served| served.faults.get(version).cloned());
-                let reason = model.is_unloaded.then(|| "unloaded".to_owned()).or(fault);
+                let reason = model.is_unloaded.then(|| "unloaded".to_owned()).or(error);
                 all.extend((reason.is_none() || !only_ready).then(|| {
                     ModelIndex {
                         name: model.name.clone(),

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     Server,
-    api::{INFERS, OF_CHANGES, WRITES, body},
+    api::{INFERS, WRITE_PROBLEMS, WRITES, body},
     apply::Order,
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
@@ -53,7 +53,7 @@ const fn operation(
             Some(body)
         },
         reply: Reply::text("application/json", "As defined by the protocol."),
-        refusals: OF_CHANGES,
+        refusals: WRITE_PROBLEMS,
         method,
         run,
     }

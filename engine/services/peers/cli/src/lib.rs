@@ -249,11 +249,11 @@ impl Put {
             ..DhtPutRequest::default()
         };
         if let Some(file) = &self.key_file {
-            let fault =
+            let reason =
                 |detail: String| Failure::Credential(format!("{}: {detail}", file.display()));
             let bytes = read_credential(host, file).await?;
             let key = SecretKey::from_seed_text(&bytes)
-                .ok_or_else(|| fault("invalid seed: expected 64 hexadecimal digits".into()))?;
+                .ok_or_else(|| reason("invalid seed: expected 64 hexadecimal digits".into()))?;
             let salt = self.salt.as_bytes();
             let (sequence, cas) = match self.sequence {
                 Some(sequence) => (sequence, self.cas),

@@ -58,7 +58,7 @@ pub async fn look(dht: &DhtHandle, name: &ItemName) -> Result<SignedRoster, Look
 /// Loads the list cached in the data directory. If it is corrupt or signed with another key, logs a warning and returns
 /// `None`.
 pub fn load(disk: &mut dyn Disk, file: &Path, name: &ItemName) -> Option<SignedRoster> {
-    let fault = match read_file(disk, file, MAX_FILE_BYTES) {
+    let message = match read_file(disk, file, MAX_FILE_BYTES) {
         Ok(bytes) => match SignedRoster::from_file(&bytes, name) {
             Some(signed) => return Some(signed),
             None => "the file is corrupt, or belongs to a different cluster key".to_owned(),
@@ -66,6 +66,6 @@ pub fn load(disk: &mut dyn Disk, file: &Path, name: &ItemName) -> Option<SignedR
         Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
         Err(error) => error.to_string(),
     };
-    tracing::warn!(file = %file.display(), fault, "cannot use the cached member list");
+    tracing::warn!(file = %file.display(), fault = message, "cannot use the cached member list");
     None
 }

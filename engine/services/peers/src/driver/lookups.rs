@@ -5,9 +5,9 @@ use crate::{
     Family, FoundItem, Mutant, Outcome, Via,
     error::DhtError,
     handle::Start,
-    local::{Half, Local, Side},
+    local::{AddressFamily, FamilyState, Local},
     pending::{Pending, rejected_with},
-    republish::{ANY, Keep, Republisher},
+    republish::{ANY, EntryId, Republisher},
 };
 use holdfast_kademlia::{
     Event, LookupId, MAX_PEERS, Nanos, Request, item::Found, krpc::ErrorCode, secure_id,
@@ -79,7 +79,7 @@ impl Driver {
         (node, publisher): (usize, u32),
         request: &Request,
         keep: bool,
-    ) -> Result<Option<Keep>, DhtError> {
+    ) -> Result<Option<EntryId>, DhtError> {
         if node >= self.locals.len() {
             return Err(DhtError::NoSuchNode(node));
         }
@@ -100,13 +100,13 @@ impl Driver {
         now: Nanos,
         publisher: u32,
         request: &Request,
-    ) -> Option<Keep> {
+    ) -> Option<EntryId> {
         let key = Republisher::key(publisher, request)?;
         self.republisher.insert(now, key, request, &mut self.rng)
     }
 
     /// Republishes an entry.
-    pub(super) fn renew(&mut self, now: Nanos, key: Keep, request: Request) {
+    pub(super) fn renew(&mut self, now: Nanos, key: EntryId, request: Request) {
         if planted!(self.mutant, NeverRenewed) {
             return;
         }
@@ -160,23 +160,26 @@ impl Driver {
         Ok(())
     }
 
-    fn begin_in<A: Side>(
+    fn begin_in<A: AddressFamily>(
         &mut self,
         now: Nanos,
         number: u64,
         pending: &mut Pending,
         request: &Request,
     ) -> Result<(), DhtError> {
-        let (Some(half), _) = A::half(&mut self.locals[pending.node as usize]) else {
+        let (Some(family_state), _) = A::family_state(&mut self.locals[pending.node as usize])
+        else {
             return Ok(());
         };
-        own(half, now, pending, request, &mut self.rng);
+        add_local_results(family_state, now, pending, request, &mut self.rng);
         let out = A::outbox(&mut self.outboxes);
         let named = pending.named::<A>();
         let request = request.clone();
         let rng = &mut self.rng;
-        let lookup = half.node.start_with(now, request, &named, rng, out)?;
-        half.lookups.insert(lookup, number);
+        let lookup = family_state
+            .node
+            .start_with(now, request, &named, rng, out)?;
+        family_state.lookups.insert(lookup, number);
         pending.under_way.push((A::FAMILY, lookup));
         Ok(())
     }
@@ -201,10 +204,10 @@ impl Driver {
     }
 
     pub(super) fn give_up(&mut self, now: Nanos, mut pending: Pending, error: DhtError) {
-        fn cancel<A: Side>(local: &mut Local, lookup: LookupId) {
-            if let (Some(half), _) = A::half(local) {
-                half.node.cancel(lookup);
-                half.lookups.remove(&lookup);
+        fn cancel<A: AddressFamily>(local: &mut Local, lookup: LookupId) {
+            if let (Some(family_state), _) = A::family_state(local) {
+                family_state.node.cancel(lookup);
+                family_state.lookups.remove(&lookup);
             }
         }
         let local = &mut self.locals[pending.node as usize];
@@ -227,7 +230,7 @@ impl Driver {
     }
 
     /// Delivers a lookup's event to the waiting request.
-    pub(super) fn event<A: Side>(&mut self, now: Nanos, number: u32, event: Event<A>) {
+    pub(super) fn event<A: AddressFamily>(&mut self, now: Nanos, number: u32, event: Event<A>) {
         let lookup = match &event {
             Event::Peers { lookup, .. }
             | Event::Item { lookup, .. }
@@ -235,10 +238,10 @@ impl Driver {
             Event::Finished(finished) => finished.lookup,
             Event::SeenAt(seen) => return self.seen_at::<A>(now, number, seen.ip()),
         };
-        let (Some(half), _) = A::half(&mut self.locals[number as usize]) else {
+        let (Some(family_state), _) = A::family_state(&mut self.locals[number as usize]) else {
             return;
         };
-        let Some(waiting) = half.lookups.get(&lookup).copied() else {
+        let Some(waiting) = family_state.lookups.get(&lookup).copied() else {
             return;
         };
         let Some(pending) = self.pending.get_mut(&waiting) else {
@@ -247,7 +250,7 @@ impl Driver {
         if !pending.take(A::FAMILY, event) {
             return;
         }
-        half.lookups.remove(&lookup);
+        family_state.lookups.remove(&lookup);
         if pending.under_way.is_empty()
             && let Some(pending) = self.pending.remove(&waiting)
         {
@@ -257,7 +260,7 @@ impl Driver {
 
     /// Switches to an ID that matches the learned external address (BEP 42), unless the ID or address was configured. A
     /// node in both families uses its IPv4 address.
-    fn seen_at<A: Side>(&mut self, now: Nanos, number: u32, ip: IpAddr) {
+    fn seen_at<A: AddressFamily>(&mut self, now: Nanos, number: u32, ip: IpAddr) {
         let local = &self.locals[number as usize];
         let decides = ip.is_ipv4() || local.v4.is_none();
         if !local.takes_id || !decides || secure_id::is_valid(local.id, ip) {
@@ -294,8 +297,8 @@ impl Driver {
 }
 
 /// Adds results from the node's own store, since it may be the closest node to the target.
-fn own<A: Side>(
-    half: &Half<A>,
+fn add_local_results<A: AddressFamily>(
+    family_state: &FamilyState<A>,
     now: Nanos,
     pending: &mut Pending,
     request: &Request,
@@ -307,13 +310,13 @@ fn own<A: Side>(
             no_seeds,
         } => {
             let mut peers = Vec::new();
-            let store = half.node.peers();
+            let store = family_state.node.peers();
             store.peers(now, *info_hash, *no_seeds, MAX_PEERS, rng, &mut peers);
             pending.peers(peers.into_iter().map(Into::<SocketAddr>::into));
         }
         Request::Get { target, salt, .. } => {
             // Verify it like a remote response, so that a caller without the salt cannot find it here either.
-            let item = half.node.items().get(now, *target, None);
+            let item = family_state.node.items().get(now, *target, None);
             let found = item.map(|item| Found::verify(&item, *target, salt));
             if let Some(Ok(found)) = found {
                 pending.item(match found {

@@ -5,10 +5,10 @@ mod multihoming;
 
 use crate::{
     Mutant, NodeContact, Settings, Status, Traffic, Via,
-    direct::{Direct, Parcel},
+    direct::{Datagram, Direct},
     error::DhtError,
     handle::{Command, Known},
-    local::{Half, Local, Outboxes, Side},
+    local::{AddressFamily, FamilyState, Local, Outboxes},
     pending::Pending,
     ready::Ready,
     republish::{ANY, Republisher},
@@ -41,7 +41,7 @@ const DATAGRAM_BYTES: usize = 8 << 10;
 /// Interval between checks for callers that have stopped waiting.
 const SWEEP_INTERVAL: Nanos = 1_000_000_000;
 /// Delay before retrying a socket after a read error.
-const FAULT_PAUSE: Nanos = 1_000_000_000;
+const ERROR_PAUSE: Nanos = 1_000_000_000;
 /// Delay before a node logs that no other node has responded.
 const ISOLATION_WARNING_DELAY: Nanos = 10_000_000_000;
 /// Minimum delay between wake-ups, for a node that asks to be woken immediately.
@@ -320,34 +320,34 @@ impl Driver {
     }
 
     /// Runs `act` on a node's core for one address family, then flushes its output.
-    fn with<A: Side, T>(
+    fn with<A: AddressFamily, T>(
         &mut self,
         number: u32,
         act: impl FnOnce(&mut Node<A>, Nanos, &mut ChaCha8Rng, &mut Outbox<A>) -> T,
     ) -> Option<T> {
         let now = self.now();
-        let (half, _) = A::half(&mut self.locals[number as usize]);
+        let (family_state, _) = A::family_state(&mut self.locals[number as usize]);
         let out = A::outbox(&mut self.outboxes);
-        let value = act(&mut half?.node, now, &mut self.rng, out);
+        let value = act(&mut family_state?.node, now, &mut self.rng, out);
         self.flush::<A>(now, number);
         Some(value)
     }
 
     /// Sends a node's queued datagrams and dispatches its events.
-    fn flush<A: Side>(&mut self, now: Nanos, number: u32) {
+    fn flush<A: AddressFamily>(&mut self, now: Nanos, number: u32) {
         self.touch(number);
-        let (Some(half), _) = A::half(&mut self.locals[number as usize]) else {
+        let (Some(family_state), _) = A::family_state(&mut self.locals[number as usize]) else {
             return;
         };
         let out = A::outbox(&mut self.outboxes);
         for (to, bytes) in out.datagrams() {
             if let Some(direct) = &mut self.direct
-                && direct.send(half.address.into(), to.into(), bytes)
+                && direct.send(family_state.address.into(), to.into(), bytes)
             {
                 self.traffic.direct += 1;
                 continue;
             }
-            match half.socket.try_send_to(bytes, to.into()) {
+            match family_state.socket.try_send_to(bytes, to.into()) {
                 Ok(()) => {
                     self.traffic.sent += 1;
                     self.traffic.sent_bytes += bytes.len() as u64;
@@ -377,18 +377,19 @@ impl Driver {
         }
     }
 
-    fn receive_at<A: Side>(&mut self, socket: u32) {
+    fn receive_at<A: AddressFamily>(&mut self, socket: u32) {
         let number = socket / 2;
         let now = self.now();
-        let (Some(half), sibling) = A::half(&mut self.locals[number as usize]) else {
+        let (Some(family_state), sibling) = A::family_state(&mut self.locals[number as usize])
+        else {
             return;
         };
-        let Half {
+        let FamilyState {
             node,
             socket: datagrams,
             ticket,
             ..
-        } = half;
+        } = family_state;
         let out = A::outbox(&mut self.outboxes);
         let mut cx = ticket.begin();
         for received in 0.. {
@@ -409,7 +410,7 @@ impl Driver {
                 Poll::Ready(Err(error)) => {
                     self.traffic.receive_errors += 1;
                     tracing::warn!(%error, "failed to read from DHT socket; retrying");
-                    self.faulty.insert((now + FAULT_PAUSE, socket));
+                    self.faulty.insert((now + ERROR_PAUSE, socket));
                     break;
                 }
             }
@@ -423,27 +424,29 @@ impl Driver {
             let Some(direct) = &mut self.direct else {
                 return;
             };
-            let Some(parcel) = direct.next() else {
+            let Some(datagram) = direct.next() else {
                 return;
             };
-            match parcel.from {
-                SocketAddr::V4(from) => self.deliver_to(&parcel, from),
-                SocketAddr::V6(from) => self.deliver_to(&parcel, from),
+            match datagram.from {
+                SocketAddr::V4(from) => self.deliver_to(&datagram, from),
+                SocketAddr::V6(from) => self.deliver_to(&datagram, from),
             }
         }
     }
 
-    fn deliver_to<A: Side>(&mut self, parcel: &Parcel, from: A) {
-        let number = parcel.socket / 2;
+    fn deliver_to<A: AddressFamily>(&mut self, datagram: &Datagram, from: A) {
+        let number = datagram.socket / 2;
         let now = self.now();
-        let (Some(half), sibling) = A::half(&mut self.locals[number as usize]) else {
+        let (Some(family_state), sibling) = A::family_state(&mut self.locals[number as usize])
+        else {
             return;
         };
         let Some(direct) = &self.direct else { return };
-        let datagram = direct.bytes(parcel);
+        let bytes = direct.bytes(datagram);
         let out = A::outbox(&mut self.outboxes);
-        half.node
-            .receive(now, from, datagram, sibling, &mut self.rng, out);
+        family_state
+            .node
+            .receive(now, from, bytes, sibling, &mut self.rng, out);
         self.flush::<A>(now, number);
     }
 
@@ -489,10 +492,13 @@ impl Driver {
     }
 
     fn join(&mut self, addresses: &[SocketAddr]) {
-        fn seeds<A: Side>(local: &mut Local, addresses: &[SocketAddr]) -> Vec<A> {
-            let own = A::half(local).0.map(|half| half.address);
+        fn seeds<A: AddressFamily>(local: &mut Local, addresses: &[SocketAddr]) -> Vec<A> {
+            let local_address = A::family_state(local)
+                .0
+                .map(|family_state| family_state.address);
             let all = addresses.iter().filter_map(|address| A::of(*address));
-            all.filter(|address| Some(*address) != own).collect()
+            all.filter(|address| Some(*address) != local_address)
+                .collect()
         }
         for number in 0..self.locals.len() as u32 {
             let local = &mut self.locals[number as usize];
@@ -537,11 +543,11 @@ fn contacts(local: &Local) -> Vec<NodeContact> {
     let v4 = local
         .v4
         .iter()
-        .flat_map(|half| half.node.table().contacts());
+        .flat_map(|family_state| family_state.node.table().contacts());
     let v6 = local
         .v6
         .iter()
-        .flat_map(|half| half.node.table().contacts());
+        .flat_map(|family_state| family_state.node.table().contacts());
     v4.map(NodeContact::from)
         .chain(v6.map(NodeContact::from))
         .collect()

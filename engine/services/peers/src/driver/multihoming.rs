@@ -36,7 +36,7 @@ impl Driver {
                 request: request.clone(),
                 is_republished,
                 left,
-                begun: 0,
+                started: 0,
                 named: Vec::new(),
             })
         })

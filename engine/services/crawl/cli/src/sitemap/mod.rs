@@ -349,7 +349,7 @@ impl Sitemap {
             news: self.local.job.0.news.clone(),
         };
         let filter = self.local.job.0.url_filter().map_err(Stopped::Usage)?;
-        let mut filling = Filling {
+        let mut builder = SitemapBuilder {
             site,
             gzip: self.gzip(),
             writer: None,
@@ -360,8 +360,8 @@ impl Sitemap {
         let mut read = None;
         let mut stored = None;
         let reading = host.blocking(move |_| {
-            let statuses = source.read(&mut filling)?;
-            filling.finish().map(|written| (written, statuses))
+            let statuses = source.read(&mut builder)?;
+            builder.finish().map(|written| (written, statuses))
         });
         let storing = host.blocking(move |_| {
             let all = waiting
@@ -439,7 +439,7 @@ fn check_file(path: &Path, faulty: &mut usize) -> io::Result<Vec<String>> {
 }
 
 /// A sitemap being built from files. If no site was specified, the first URL determines it.
-struct Filling {
+struct SitemapBuilder {
     site: Option<Url>,
     gzip: Gzip,
     writer: Option<Writer>,
@@ -449,7 +449,7 @@ struct Filling {
     ignored: Vec<String>,
 }
 
-impl Filling {
+impl SitemapBuilder {
     fn add(&mut self, page: Result<Listing, (Omission, String)>) -> io::Result<()> {
         let url = page.as_ref().map_or_else(|(_, url)| url, |page| &page.url);
         if !(self.filter)(url) {

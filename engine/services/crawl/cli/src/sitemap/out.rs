@@ -77,7 +77,7 @@ impl Out {
                 .map_err(in_file(&path))?;
         }
         File::parts_of(&self.earlier)
-            .filter(|name| !self.names.iter().any(|own| own == name))
+            .filter(|name| !self.names.iter().any(|written| written == name))
             .try_for_each(|name| remove_file(&self.directory.join(name)))
     }
 }

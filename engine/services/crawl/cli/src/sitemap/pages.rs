@@ -1,6 +1,6 @@
 //! Finds the pages for a sitemap in directories, web archives and lists.
 
-use super::{Filling, in_file};
+use super::{SitemapBuilder, in_file};
 use crate::{Stopped, warc};
 use holdfast_api::rfc3339;
 use holdfast_cli::os::files::{files_within, is_directory, modified, open_input, read_input};
@@ -66,7 +66,7 @@ fn facts(bytes: &[u8], content_type: Option<&str>, url: &Url) -> Facts {
 
 impl Source {
     /// Adds the pages to a sitemap. Returns the last status of each URL in the archives.
-    pub fn read(&self, filling: &mut Filling) -> Result<BTreeMap<String, u16>, Stopped> {
+    pub fn read(&self, builder: &mut SitemapBuilder) -> Result<BTreeMap<String, u16>, Stopped> {
         let mut site = Site::default();
         for path in &self.paths {
             let name = path.to_string_lossy().to_ascii_lowercase();
@@ -77,10 +77,10 @@ impl Source {
                             .to_owned(),
                     )
                 };
-                self.directory(path, filling.site.as_ref().ok_or_else(usage)?, &mut site)?;
+                self.directory(path, builder.site.as_ref().ok_or_else(usage)?, &mut site)?;
             } else if is_archive(path) {
                 warc::read(path, |record| {
-                    site.archived(&record, &mut filling.site);
+                    site.archived(&record, &mut builder.site);
                     Ok(())
                 })?;
             } else {
@@ -89,17 +89,17 @@ impl Source {
                         read_list(
                             &name,
                             &mut flate2::read::MultiGzDecoder::new(input),
-                            &mut |page| filling.add(Ok(page)),
+                            &mut |page| builder.add(Ok(page)),
                         )
                     } else {
-                        read_list(&name, &mut input, &mut |page| filling.add(Ok(page)))
+                        read_list(&name, &mut input, &mut |page| builder.add(Ok(page)))
                     }
                 });
                 read.map_err(in_file(path))?;
             }
         }
         for url in site.forbidden {
-            filling.add(Err((Omission::Forbidden, url)))?;
+            builder.add(Err((Omission::Forbidden, url)))?;
         }
         let mut survey = Survey::default();
         site.aliases
@@ -110,7 +110,7 @@ impl Source {
             .for_each(|(url, facts)| survey.see(url, facts));
         let ranked = survey.rank(self.news.clone());
         for (url, facts) in site.pages {
-            filling.add(
+            builder.add(
                 ranked
                     .listing(url.clone(), facts)
                     .map_err(|reason| (reason, url)),
@@ -167,17 +167,17 @@ impl Source {
                 None if self.clean_urls => vec![stem.to_owned(), file.clone()],
                 None => vec![file.clone(), stem.to_owned(), format!("{stem}/")],
             };
-            let own = facts
+            let preferred = facts
                 .canonical
                 .take_if(|named| names.contains(named))
                 .unwrap_or_else(|| names[0].clone());
-            names.retain(|name| *name != own);
+            names.retain(|name| *name != preferred);
             site.aliases
-                .extend(names.into_iter().map(|alias| (alias, own.clone())));
-            if Url::parse(&own).is_ok_and(|own| robots.allows(own.path())) {
-                drop(site.pages.insert(own, facts))
+                .extend(names.into_iter().map(|alias| (alias, preferred.clone())));
+            if Url::parse(&preferred).is_ok_and(|preferred| robots.allows(preferred.path())) {
+                drop(site.pages.insert(preferred, facts))
             } else {
-                site.forbidden.push(own)
+                site.forbidden.push(preferred)
             }
         }
         Ok(())

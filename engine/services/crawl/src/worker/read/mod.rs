@@ -91,7 +91,7 @@ pub(super) fn wants(head: &Head, kind: Kind, options: &crate::Options) -> bool {
 }
 
 /// Returns the result for a URL that has no response.
-pub(super) fn unasked(
+pub(super) fn without_response(
     job: &Running,
     queue: i64,
     entry: &Entry,
@@ -594,7 +594,7 @@ impl<'a> Reading<'a> {
         let is_alike = read
             .print
             .zip(before.print)
-            .is_some_and(|(own, other)| own.shape == other.shape && own.has_words_of(other));
+            .is_some_and(|(print, other)| print.shape == other.shape && print.has_words_of(other));
         self.trail = Trail {
             print: read.print,
             alike: if is_alike {
@@ -604,8 +604,8 @@ impl<'a> Reading<'a> {
             },
             redirects: 0,
         };
-        let has_own_text = read.print.is_some_and(|own| {
-            own.words >= MIN_WORDS && !before.print.is_some_and(|other| own.has_words_of(other))
+        let has_own_text = read.print.is_some_and(|print| {
+            print.words >= MIN_WORDS && !before.print.is_some_and(|other| print.has_words_of(other))
         });
         self.archive_year = date(self.wall)[..4].parse().ok().filter(|_| has_own_text);
         if !options.follow_traps {

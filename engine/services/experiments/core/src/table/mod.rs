@@ -215,7 +215,7 @@ fn weights(
         .find_map(|usual| names().find(|name| name.eq_ignore_ascii_case(usual)));
     let control = match (&options.control, usual) {
         (Some(name), _) => names()
-            .find(|own| *own == name)
+            .find(|candidate| *candidate == name)
             .ok_or_else(|| unknown(name))?,
         (None, Some(name)) => name,
         (None, None) => {
@@ -251,7 +251,7 @@ fn weights(
             .iter()
             .any(|size| (*size as f64 / even - 1.0).abs() > UNEVEN);
     let weight = |(name, size): (&String, &u64)| {
-        let planned = options.weights.iter().find(|(own, _)| own == name);
+        let planned = options.weights.iter().find(|(variant, _)| variant == name);
         match planned {
             Some((_, weight)) => Ok((name.clone(), *weight)),
             None if options.weights.is_empty() => {
@@ -281,7 +281,7 @@ fn design(
         .collect::<Result<Vec<_>, _>>()?;
     if let Some(column) = lower
         .iter()
-        .find(|column| table.metrics.iter().all(|(own, _)| own != *column))
+        .find(|column| table.metrics.iter().all(|(metric, _)| metric != *column))
     {
         return Err(TableError::NotAMetric {
             column: table.names[*column].clone(),

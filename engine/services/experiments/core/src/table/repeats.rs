@@ -55,7 +55,7 @@ impl Repeats {
 
 /// Returns whether a column could identify a unit. A column of numbers may be an outcome until the metrics are named.
 fn is_candidate(table: &Table<'_>, column: usize) -> bool {
-    let is_metric = table.metrics.iter().any(|(own, _)| *own == column);
+    let is_metric = table.metrics.iter().any(|(metric, _)| *metric == column);
     !is_metric && ![table.time, table.unit, Some(table.variant)].contains(&Some(column))
 }
 
@@ -85,7 +85,7 @@ pub(super) fn find_cluster(table: &Table<'_>) -> Result<Option<Cluster>, TableEr
     })?;
 
     let units = table.variants.values().sum::<u64>() as f64;
-    let shares = table.variants.values().map(|own| *own as f64 / units);
+    let shares = table.variants.values().map(|size| *size as f64 / units);
     let chance = shares.map(|share| share * share).sum();
     let variants = table.variants.len();
     let found = columns.iter().filter(|(column, repeats)| {

@@ -133,7 +133,7 @@ impl<'t> Table<'t> {
         let position = self
             .names
             .iter()
-            .position(|own| own.eq_ignore_ascii_case(name.trim()));
+            .position(|header| header.eq_ignore_ascii_case(name.trim()));
         position.ok_or_else(|| TableError::UnknownColumn {
             name: name.to_owned(),
             available: self.names.join(", "),
@@ -196,12 +196,12 @@ impl<'t> Table<'t> {
         let customary = Mark::customary(self.layout.separator);
         // In other files, a column such as `1,2` is more likely a list than proof of a decimal comma everywhere.
         let of_file = match customary {
-            Mark::Comma => proven([0, 1].map(|mark| evidence.iter().any(|own| own[mark]))),
+            Mark::Comma => proven([0, 1].map(|mark| evidence.iter().any(|seen| seen[mark]))),
             Mark::Point => Some(Mark::Point),
         };
         let marks: Vec<Option<Mark>> = evidence
             .iter()
-            .map(|own| proven(*own).or(of_file))
+            .map(|seen| proven(*seen).or(of_file))
             .collect();
         ambiguous.retain(|column, _| marks[*column].is_none());
         self.ambiguous = ambiguous;

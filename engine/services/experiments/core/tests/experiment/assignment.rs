@@ -25,7 +25,7 @@ fn flag_file(design: &Design, first_slot: u32) -> (FlagSet, Vec<String>) {
         keys.push(key.to_owned());
     }
     let (set, faults) = FlagSet::read(&json!({"flags": flags}).to_string()).unwrap();
-    assert!(faults.iter().all(|fault| fault.is_doubt), "{faults:?}");
+    assert!(faults.iter().all(|error| error.is_doubt), "{faults:?}");
     (set, keys)
 }
 

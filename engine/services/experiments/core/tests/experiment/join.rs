@@ -92,8 +92,8 @@ fn plain_join<'a>(
     let exposures: Vec<&Line> = data.exposures.iter().filter(counts).collect();
     let names: BTreeSet<&String> = exposures.iter().map(|line| &line.unit).collect();
     let unit = |name: &String| {
-        let own = exposures.iter().filter(|line| line.unit == *name);
-        let first = *own.min_by_key(|line| line.time)?;
+        let unit_exposures = exposures.iter().filter(|line| line.unit == *name);
+        let first = *unit_exposures.min_by_key(|line| line.time)?;
         let is_related = |line: &Line| {
             line.unit == *name || (design.plan.cluster.is_some() && line.cluster == first.cluster)
         };
@@ -134,13 +134,13 @@ fn plain_value(
             Term::Sum(name) => of(name).iter().flatten().sum(),
             Term::Count(name) => of(name).len() as f64,
         };
-        let own = of(metric.event.as_deref().unwrap_or(""));
+        let matching = of(metric.event.as_deref().unwrap_or(""));
         let cap = metric.cap.unwrap_or(f64::MAX);
-        values.extend(own.iter().flatten().copied());
+        values.extend(matching.iter().flatten().copied());
         let (y, x) = match metric.kind {
-            Kind::Proportion | Kind::Retention => (f64::from(!own.is_empty()), 1.0),
-            Kind::Count => (cap.min(own.len() as f64), 1.0),
-            Kind::Mean | Kind::Quantile => (cap.min(own.iter().flatten().sum()), 1.0),
+            Kind::Proportion | Kind::Retention => (f64::from(!matching.is_empty()), 1.0),
+            Kind::Count => (cap.min(matching.len() as f64), 1.0),
+            Kind::Mean | Kind::Quantile => (cap.min(matching.iter().flatten().sum()), 1.0),
             Kind::Ratio => (term(&metric.numerator), term(&metric.denominator)),
         };
         let key = design
@@ -191,15 +191,15 @@ fn difference(report: &Report, data: &Data, design: &Design, horizon: Horizon) -
     for (metric, result) in design.plan.metrics.iter().zip(&report.metrics) {
         let window = metric.window.unwrap_or(design.plan.window).0;
         for (found, share) in result.variants.iter().zip(&report.split.variants) {
-            let mut own: Vec<_> = units
+            let mut arm_units: Vec<_> = units
                 .iter()
                 .filter(|(first, _)| first.name == found.variant)
                 .collect();
-            let all = own.len() as u64;
-            let (so_far, _) = plain_value(metric, design, &own);
-            own.retain(|(first, _)| first.time + window <= last_look);
-            let (value, stderr) = plain_value(metric, design, &own);
-            let is_right = (share.units, found.units) == (all, own.len() as u64)
+            let all = arm_units.len() as u64;
+            let (so_far, _) = plain_value(metric, design, &arm_units);
+            arm_units.retain(|(first, _)| first.time + window <= last_look);
+            let (value, stderr) = plain_value(metric, design, &arm_units);
+            let is_right = (share.units, found.units) == (all, arm_units.len() as u64)
                 && is_same(found.value, value)
                 && is_same(found.so_far, so_far)
                 && (stderr.is_none() || is_same(found.stderr, stderr));
@@ -207,7 +207,7 @@ fn difference(report: &Report, data: &Data, design: &Design, horizon: Horizon) -
                 return Some(format!(
                     "{} {horizon:?}: {found:?} is not {} {value:?} {stderr:?} {so_far:?}",
                     metric.name,
-                    own.len()
+                    arm_units.len()
                 ));
             }
         }

@@ -279,8 +279,8 @@ impl Scanner for Csv<'_> {
                     sink.note(&format!("The last line ({}) has fewer cells than the header: the file may be truncated.", self.line));
                 }
                 Ok(()) => {}
-                Err(fault) if self.has_time(&cells) => sink.reject(fault)?,
-                Err(fault) => self.other(&rest[..extent.length], fault, sink)?,
+                Err(error) if self.has_time(&cells) => sink.reject(error)?,
+                Err(error) => self.other(&rest[..extent.length], error, sink)?,
             }
             at += extent.length;
             self.line += extent.lines;

@@ -321,7 +321,7 @@ impl Scanner for Json<'_> {
             match self.step(&mut cursor, &mut members) {
                 Ok(Step::Row) => self
                     .take(&members, sink)
-                    .or_else(|fault| sink.reject(fault))?,
+                    .or_else(|error| sink.reject(error))?,
                 Ok(Step::NoObject) => {
                     sink.reject(Fault::of_line(self.line, "the row is not a JSON object"))?
                 }

@@ -201,11 +201,11 @@ impl Times {
             return Ok(minus(seconds));
         }
         let name = zone.trim_matches(['[', ']', '(', ')']);
-        let own = self
+        let zone_offset = self
             .zone
             .as_ref()
-            .and_then(|own| offset_of_abbreviation(own, local, name));
-        if let Some(seconds) = own
+            .and_then(|zone| offset_of_abbreviation(zone, local, name));
+        if let Some(seconds) = zone_offset
             .or_else(|| zones::abbreviation(name))
             .or_else(|| zones::offset(name))
         {

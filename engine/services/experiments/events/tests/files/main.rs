@@ -58,11 +58,11 @@ fn assert_rows(text: &str, settings: &str, expected: &str) {
 
 #[track_caller]
 fn assert_rejected(text: &str, settings: &str, expected: &str) {
-    let fault = events(text, settings)
+    let error = events(text, settings)
         .map(|(rows, _)| rows.len())
         .expect_err(text)
         .to_string();
-    assert!(fault.contains(expected), "{text:.300}: {fault}");
+    assert!(error.contains(expected), "{text:.300}: {error}");
 }
 
 #[track_caller]

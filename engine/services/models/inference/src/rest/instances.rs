@@ -79,10 +79,10 @@ fn tensor(cursor: &mut Cursor<'_>) -> Result<Tensor, Malformed> {
     let mut first = *cursor;
     while first.eat(b'[') {}
     let mut read = |datatype| {
-        let mut own = *cursor;
+        let mut lookahead = *cursor;
         let mut nesting = Nesting::default();
-        let data = elements::read(&mut own, datatype, 0, &mut nesting)?;
-        *cursor = own;
+        let data = elements::read(&mut lookahead, datatype, 0, &mut nesting)?;
+        *cursor = lookahead;
         let shape = nesting.sizes().iter().map(|size| *size as usize).collect();
         Tensor::new(shape, data).map_err(|error| Malformed(error.0))
     };

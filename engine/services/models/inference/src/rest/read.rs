@@ -2,7 +2,7 @@
 
 use super::{
     cursor::Cursor,
-    tensor::{self, Unknown, locate, parameters},
+    tensor::{self, UnknownFields, locate, parameters},
 };
 use crate::{
     Malformed, Output, Reply, Request, RequestedOutput,
@@ -33,7 +33,15 @@ pub fn read_request(body: &[u8], header_length: Option<usize>) -> Result<Request
             "inputs" if inputs.is_some() => {
                 return Err(Malformed("`inputs` is specified twice".into()));
             }
-            "inputs" => inputs = Some(tensors(cursor, "input", &mut raw, Unknown::Reject, named)?),
+            "inputs" => {
+                inputs = Some(tensors(
+                    cursor,
+                    "input",
+                    &mut raw,
+                    UnknownFields::Reject,
+                    named,
+                )?)
+            }
             "outputs" => {
                 requested = list(
                     cursor,
@@ -42,7 +50,7 @@ pub fn read_request(body: &[u8], header_length: Option<usize>) -> Result<Request
                     read_requested_output,
                 )?
             }
-            "parameters" => parameters(cursor, Unknown::Reject, |name, value| {
+            "parameters" => parameters(cursor, UnknownFields::Reject, |name, value| {
                 match name {
                     "binary_data_output" => request.is_binary = value.switch(name)?,
                     _ => request.parameters.push((name.to_owned(), value)),
@@ -94,14 +102,14 @@ pub fn read_reply(body: &[u8], header_length: Option<usize>) -> Result<Reply, Ma
                     cursor,
                     "output",
                     &mut raw,
-                    Unknown::Skip,
+                    UnknownFields::Skip,
                     |output| output,
                 )?)
             }
             "error" if cursor.peek() == Some(b'"') => {
                 error = Some(cursor.text("a string for `error`")?)
             }
-            "parameters" => parameters(cursor, Unknown::Skip, |name, value| {
+            "parameters" => parameters(cursor, UnknownFields::Skip, |name, value| {
                 reply.parameters.push((name.to_owned(), value));
                 Ok(())
             })?,
@@ -127,8 +135,16 @@ pub fn read_examples(json: &[u8]) -> Result<(Vec<Named>, Vec<Named>), Malformed>
     let mut outputs = Vec::new();
     cursor.object(REQUEST, |cursor, member| {
         match member {
-            "inputs" => inputs = Some(tensors(cursor, "input", &mut raw, Unknown::Skip, named)?),
-            "outputs" => outputs = tensors(cursor, "output", &mut raw, Unknown::Skip, named)?,
+            "inputs" => {
+                inputs = Some(tensors(
+                    cursor,
+                    "input",
+                    &mut raw,
+                    UnknownFields::Skip,
+                    named,
+                )?)
+            }
+            "outputs" => outputs = tensors(cursor, "output", &mut raw, UnknownFields::Skip, named)?,
             _ => cursor.skip()?,
         }
         Ok(())
@@ -218,7 +234,7 @@ fn tensors<T>(
     cursor: &mut Cursor<'_>,
     role: &str,
     raw: &mut Option<&[u8]>,
-    unknown: Unknown,
+    unknown: UnknownFields,
     keep: impl Fn(Output) -> T,
 ) -> Result<Vec<T>, Malformed> {
     let expected = r#"an array of tensors such as [{"name": "x", "datatype": "FP32", "shape": [1, 2], "data": [0.5, 3]}]"#;
@@ -242,7 +258,7 @@ fn read_requested_output(
             "name" => cursor
                 .text("a string for `name`")
                 .map(|text| name = Some(text.into_owned())),
-            "parameters" => parameters(cursor, Unknown::Reject, |name, value| {
+            "parameters" => parameters(cursor, UnknownFields::Reject, |name, value| {
                 match name {
                     "binary_data" => is_binary = Some(value.switch(name)?),
                     CLASSIFICATION => classification = value.count(name)?,

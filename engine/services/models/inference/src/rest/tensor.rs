@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 /// The policy for fields and parameters that have no effect.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Unknown {
+pub(super) enum UnknownFields {
     /// For requests, where the client expects them to take effect.
     Reject,
     /// For replies and example files, which other programs may extend.
@@ -28,20 +28,22 @@ pub(super) enum Unknown {
 /// Reads a `parameters` object and passes each entry to `take`. Omits MLServer's `content_type` and `headers`.
 pub(super) fn parameters(
     cursor: &mut Cursor<'_>,
-    unknown: Unknown,
+    unknown: UnknownFields,
     mut take: impl FnMut(&str, Parameter) -> Result<(), Malformed>,
 ) -> Result<(), Malformed> {
     cursor.object("an object for `parameters`", |cursor, name| {
         reject_shared_memory(name)?;
         match cursor.peek() {
-            Some(b'"') if name == "content_type" && unknown == Unknown::Reject => {
+            Some(b'"') if name == "content_type" && unknown == UnknownFields::Reject => {
                 check_content_type(&cursor.text("a text")?)
             }
             _ if matches!(name, "content_type" | "headers") => cursor.skip(),
-            Some(b'[' | b'{') if unknown == Unknown::Reject => Err(cursor.expected(&format!(
-                "a string, a number or a boolean for parameter `{}`",
-                excerpt(name)
-            ))),
+            Some(b'[' | b'{') if unknown == UnknownFields::Reject => {
+                Err(cursor.expected(&format!(
+                    "a string, a number or a boolean for parameter `{}`",
+                    excerpt(name)
+                )))
+            }
             Some(b'[' | b'{') => cursor.skip(),
             Some(b'"') => take(name, Parameter::Text(cursor.text("a text")?.into_owned())),
             _ => {
@@ -90,7 +92,7 @@ pub(super) fn locate(
 /// The members of a tensor object, which may appear in any order.
 #[derive(Default)]
 struct Members<'a> {
-    unknown: Unknown,
+    unknown: UnknownFields,
     name: Option<String>,
     datatype: Option<DataType>,
     shape: Option<Vec<i64>>,
@@ -113,7 +115,7 @@ fn missing(member: &str) -> Malformed {
 pub(super) fn read(
     cursor: &mut Cursor<'_>,
     raw: &mut Option<&[u8]>,
-    unknown: Unknown,
+    unknown: UnknownFields,
 ) -> Result<Output, Malformed> {
     let mut members = Members {
         unknown,
@@ -158,14 +160,14 @@ impl<'a> Members<'a> {
                     (LABELS, Parameter::Text(text)) => {
                         self.labels = serde_json::from_str(text).unwrap_or_default()
                     }
-                    _ if self.unknown == Unknown::Reject => check_unused(name)?,
+                    _ if self.unknown == UnknownFields::Reject => check_unused(name)?,
                     _ => {}
                 }
                 Ok(())
             })?,
             // Human-readable annotations.
             "note" | "comment" | "description" => cursor.skip()?,
-            _ if self.unknown == Unknown::Reject => return Err(unsupported("field", member)),
+            _ if self.unknown == UnknownFields::Reject => return Err(unsupported("field", member)),
             _ => cursor.skip()?,
         }
         Ok(())

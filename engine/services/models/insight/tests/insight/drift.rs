@@ -270,7 +270,7 @@ fn features_are_named_by_tensor_column_label_or_position() {
             .inputs
             .iter()
             .chain(&report.outputs)
-            .map(|one| &*one.name)
+            .map(|feature| &*feature.name)
             .collect();
         assert_eq!(names.join(" "), expected);
     }

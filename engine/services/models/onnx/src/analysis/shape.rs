@@ -107,7 +107,7 @@ impl Product {
     pub fn is_multiple_of(&self, divisor: &Product) -> bool {
         let mut left = self.symbols.clone();
         let mut cancel = |symbol| {
-            let found = left.iter().position(|own| own == symbol);
+            let found = left.iter().position(|candidate| candidate == symbol);
             found.map(|at| left.swap_remove(at)).is_some()
         };
         divisor.symbols.iter().all(&mut cancel) && self.fixed.checked_rem(divisor.fixed) == Some(0)

@@ -1,7 +1,7 @@
 //! Feature preprocessing and label mapping operators.
 
 use crate::{
-    budget::{Budget, Fault},
+    budget::{Budget, RunError},
     file::Node,
     kernel::{Built, Kernel, Site, Types, malformed, unsupported},
     layout,
@@ -11,11 +11,11 @@ use holdfast_tensor::{Data, DataType, ModelError, Tensor};
 use std::collections::BTreeMap;
 
 /// Checks that an attribute has one value for all columns, or one for each.
-fn check_columns(x: &Tensor, values: usize) -> Result<(), Fault> {
+fn check_columns(x: &Tensor, values: usize) -> Result<(), RunError> {
     match x.shape().last() {
         _ if values == 1 => Ok(()),
         Some(columns) if *columns == values => Ok(()),
-        _ => Err(Fault::Shape(format!(
+        _ => Err(RunError::Shape(format!(
             "shape {:?} does not have {values} columns",
             x.shape()
         ))),
@@ -91,7 +91,7 @@ pub fn imputer(site: &Site) -> Built {
         )
     };
     let fills = node.first_list(&[name])?;
-    let fills = values::cast(&fills, datatype).or_else(|fault| malformed(fault.text()))?;
+    let fills = values::cast(&fills, datatype).or_else(|error| malformed(error.text()))?;
     Ok(Kernel::single(datatype, move |call| {
         let x = call.input(0)?;
         let width = fills.len();
@@ -189,7 +189,7 @@ pub fn one_hot(site: &Site) -> Built {
                 None if allows_unknown => note_unknown(call.budget, x.data(), at),
                 None => {
                     let reason = format!("unknown category `{:.100}`", x.data().show(at));
-                    return Err(Fault::Value(reason));
+                    return Err(RunError::Value(reason));
                 }
             }
         }
@@ -270,14 +270,14 @@ pub fn extractor(site: &Site) -> Built {
         let x = call.input(0)?;
         let indexes = ints(call.input(1)?.data());
         let (shape, width) = match x.shape() {
-            [] => return Err(Fault::Shape("a scalar has no columns".into())),
+            [] => return Err(RunError::Shape("a scalar has no columns".into())),
             [width] => (vec![1, indexes.len()], *width),
             [rows @ .., width] => ([rows, &[indexes.len()]].concat(), *width),
         };
         let mut offsets = Vec::with_capacity(call.budget.reserve(&shape)?);
         if let Some(index) = indexes.iter().find(|at| !(0..width as i64).contains(at)) {
             let reason = format!("the index {index} is out of range for size {width}");
-            return Err(Fault::Value(reason));
+            return Err(RunError::Value(reason));
         }
         for first in (0..x.data().len() as u32).step_by(width.max(1)) {
             offsets.extend(indexes.iter().map(|index| first + *index as u32));

@@ -6,7 +6,7 @@
 
 use crate::{
     Mutant,
-    budget::{Budget, Fault},
+    budget::{Budget, RunError},
     kernel::{Site, Types, malformed},
     values,
 };
@@ -245,7 +245,7 @@ impl Forest {
             return malformed("there are more base values than scores");
         }
         let paid = site.budget.reserve(&[targets]);
-        paid.map_err(|fault| ModelError::Unsupported(fault.text()))?;
+        paid.map_err(|error| ModelError::Unsupported(error.text()))?;
         draft.base.resize(targets, 0.0);
         draft.separate_missing();
         draft.votes.sort_by_key(|(leaf, _)| *leaf);
@@ -276,7 +276,7 @@ impl Forest {
             base: std::mem::take(&mut draft.base),
             aggregate,
             is_double,
-            mutant: site.setting.mutant,
+            mutant: site.settings.mutant,
         };
         forest.lay_out(&draft);
         Ok(forest)
@@ -323,7 +323,7 @@ impl Forest {
     }
 
     /// Returns the scores of each row.
-    pub fn scores(&self, x: &Tensor, budget: &Budget) -> Result<Vec<f64>, Fault> {
+    pub fn scores(&self, x: &Tensor, budget: &Budget) -> Result<Vec<f64>, RunError> {
         let (rows, columns) = super::table(x)?;
         let targets = self.base.len();
         if let Some(last) = self
@@ -332,7 +332,7 @@ impl Forest {
             .filter(|last| **last as usize >= columns)
         {
             let reason = format!("the model reads feature {last}, but a row has only {columns}");
-            return Err(Fault::Shape(reason));
+            return Err(RunError::Shape(reason));
         }
         budget.spend(rows, self.steps)?;
         let is_sum = matches!(self.aggregate, Aggregate::Sum | Aggregate::Average);
@@ -362,13 +362,13 @@ impl Forest {
         }
         let trees = self.groups.iter().map(|group| group.trees).sum::<usize>();
         for (score, base) in scores.iter_mut().zip(self.base.iter().cycle()) {
-            let own = match self.aggregate {
+            let aggregated = match self.aggregate {
                 Aggregate::Sum => *score,
                 Aggregate::Average => self.round(*score / trees.max(1) as f64),
                 _ if score.is_nan() => 0.0,
                 _ => *score,
             };
-            *score = self.round(own + base);
+            *score = self.round(aggregated + base);
         }
         Ok(scores)
     }

@@ -2,7 +2,7 @@
 
 use super::scores::{Classes, Transform, both_sides};
 use crate::{
-    budget::Fault,
+    budget::RunError,
     dense::Dense,
     kernel::{Built, Call, Kernel, Site, Types, malformed},
     values::singles,
@@ -22,13 +22,13 @@ fn weights(site: &Site, outputs: usize) -> Result<Dense, ModelError> {
     }
     let inputs = all.len() / outputs;
     let weight = |input: usize, output: usize| all[output * inputs + input];
-    let mut dense = Dense::new((inputs, outputs), &weight, site.setting, site.budget)
-        .map_err(|fault| ModelError::Unsupported(fault.text()))?;
+    let mut dense = Dense::new((inputs, outputs), &weight, site.settings, site.budget)
+        .map_err(|error| ModelError::Unsupported(error.text()))?;
     dense.set_bias(&bias);
     Ok(dense)
 }
 
-fn scores(dense: &Dense, call: &Call) -> Result<Vec<f64>, Fault> {
+fn scores(dense: &Dense, call: &Call) -> Result<Vec<f64>, RunError> {
     let x = call.input(0)?;
     let rows = super::rows(x, dense.inputs())?;
     let scores = dense.multiply(&singles(x.data()), rows, call.budget)?;

@@ -7,7 +7,7 @@ mod scores;
 mod svm;
 mod trees;
 
-use crate::{budget::Fault, file::Node, kernel::Builder};
+use crate::{budget::RunError, file::Node, kernel::Builder};
 use holdfast_tensor::{Data, ModelError, Tensor};
 
 /// Returns the builder for an operator.
@@ -55,11 +55,11 @@ pub fn score_count(node: &Node, classes: usize) -> Result<usize, ModelError> {
 }
 
 /// Returns the row and column counts of a feature matrix. A vector is one row.
-fn table(x: &Tensor) -> Result<(usize, usize), Fault> {
+fn table(x: &Tensor) -> Result<(usize, usize), RunError> {
     match *x.shape() {
         [columns] => Ok((1, columns)),
         [rows, columns] => Ok((rows, columns)),
-        _ => Err(Fault::Shape(format!(
+        _ => Err(RunError::Shape(format!(
             "shape {:?} is not a vector or a matrix",
             x.shape()
         ))),
@@ -67,10 +67,10 @@ fn table(x: &Tensor) -> Result<(usize, usize), Fault> {
 }
 
 /// Returns the row count of a matrix that must have `features` columns.
-fn rows(x: &Tensor, features: usize) -> Result<usize, Fault> {
+fn rows(x: &Tensor, features: usize) -> Result<usize, RunError> {
     match table(x)? {
         (rows, columns) if columns == features => Ok(rows),
-        (_, columns) => Err(Fault::Shape(format!(
+        (_, columns) => Err(RunError::Shape(format!(
             "expected {features} columns, found {columns}"
         ))),
     }

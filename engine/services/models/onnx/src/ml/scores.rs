@@ -2,7 +2,7 @@
 
 use crate::{
     activation::{logistic, softmax},
-    budget::{Budget, Fault},
+    budget::{Budget, RunError},
     file::Node,
     kernel::malformed,
     layout,
@@ -54,7 +54,7 @@ impl Transform {
     }
 
     /// Transforms rows of `width` scores, and rounds them to a type.
-    pub fn apply(self, mut all: Vec<f64>, width: usize, to: DataType) -> Result<Tensor, Fault> {
+    pub fn apply(self, mut all: Vec<f64>, width: usize, to: DataType) -> Result<Tensor, RunError> {
         match self {
             Transform::None => {}
             Transform::Softmax => softmax(&mut all, width, to),
@@ -98,14 +98,14 @@ impl Classes {
         winners: &[u32],
         (scores, width): (Vec<f64>, usize),
         budget: &Budget,
-    ) -> Result<Vec<Tensor>, Fault> {
+    ) -> Result<Vec<Tensor>, RunError> {
         let labels = layout::pick(&self.labels, winners, budget)?;
         let scores = self.transform.apply(scores, width, DataType::F32)?;
         Ok(vec![tensor(vec![winners.len()], labels)?, scores])
     }
 
     /// Builds the outputs from rows with one score per class.
-    pub fn best(&self, scores: Vec<f64>, budget: &Budget) -> Result<Vec<Tensor>, Fault> {
+    pub fn best(&self, scores: Vec<f64>, budget: &Budget) -> Result<Vec<Tensor>, RunError> {
         let width = self.labels.len();
         let winners: Vec<u32> = scores.chunks(width).map(winner).collect();
         self.outputs(&winners, (scores, width), budget)

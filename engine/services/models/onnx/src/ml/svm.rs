@@ -3,7 +3,7 @@
 use super::scores::{Classes, Transform, both_sides, winner};
 use crate::{
     activation::logistic,
-    budget::Fault,
+    budget::RunError,
     file::Node,
     kernel::{Built, Call, Kernel, Site, Types, malformed},
     values::floats,
@@ -85,7 +85,7 @@ impl Vectors {
         call: &Call,
         (steps, width): (usize, usize),
         visit: &mut dyn FnMut(&[f64]),
-    ) -> Result<(), Fault> {
+    ) -> Result<(), RunError> {
         let x = call.input(0)?;
         let rows = super::rows(x, self.features)?;
         call.budget.reserve(&[rows, width])?;
@@ -161,10 +161,10 @@ impl Pairwise {
     /// Returns the decision value for two classes. A positive value votes for the first.
     fn decide(&self, values: &[f64], (a, b): (usize, usize), rho: f64) -> f64 {
         let part = |class: usize, row: usize| {
-            let own = self.starts[class]..self.starts[class + 1];
+            let vectors = self.starts[class]..self.starts[class + 1];
             dot(
-                &values[own.clone()],
-                &self.weights[row * values.len()..][own],
+                &values[vectors.clone()],
+                &self.weights[row * values.len()..][vectors],
             )
         };
         part(a, b - 1) + part(b, a) + rho
@@ -204,7 +204,7 @@ impl Pairwise {
         p
     }
 
-    fn run(&self, call: &Call, width: usize) -> Result<Vec<Tensor>, Fault> {
+    fn run(&self, call: &Call, width: usize) -> Result<Vec<Tensor>, RunError> {
         let count = self.classes.labels.len();
         let mut winners = Vec::new();
         let mut scores = Vec::new();

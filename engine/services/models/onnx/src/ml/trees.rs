@@ -270,7 +270,7 @@ pub fn classifier(site: &Site) -> Built {
         other => other == Transform::Probit,
     };
     let sum = f64::from(is_probability);
-    let border = if planted!(site.setting.mutant, BinaryForestLabelledZero) {
+    let border = if planted!(site.settings.mutant, BinaryForestLabelledZero) {
         f64::INFINITY
     } else {
         sum / 2.0

@@ -2,7 +2,7 @@
 
 use super::elementwise::{greater, lesser};
 use crate::{
-    budget::Fault,
+    budget::RunError,
     kernel::{Built, Kernel, Site, Types, unsupported},
     layout::{self, around, swap_last},
     values::{floats, from_floats, from_ints, ints, orders, tensor},
@@ -113,7 +113,7 @@ pub fn arg(site: &Site) -> Built {
         let (outer, size, inner) = around(x.shape(), axis);
         let keys = orders(x.data());
         if size == 0 {
-            return Err(Fault::Value(format!("axis {axis} is empty")));
+            return Err(RunError::Value(format!("axis {axis} is empty")));
         }
         let mut found = Vec::with_capacity(outer * inner);
         for block in keys.chunks((size * inner).max(1)) {
@@ -153,8 +153,9 @@ pub fn top_k(site: &Site) -> Built {
         let axis = layout::axis(axis, x.shape().len())?;
         let size = x.shape()[axis];
         let k = fixed.map_or_else(|| call.int(1), Ok)?;
-        let k = (usize::try_from(k).ok().filter(|k| *k <= size))
-            .ok_or_else(|| Fault::Value(format!("cannot select the top {k} of {size} elements")))?;
+        let k = (usize::try_from(k).ok().filter(|k| *k <= size)).ok_or_else(|| {
+            RunError::Value(format!("cannot select the top {k} of {size} elements"))
+        })?;
         budget.spend(x.data().len(), 16)?;
         let x = swap_last(Cow::Borrowed(x), axis, budget)?;
         let mut offsets = Vec::new();

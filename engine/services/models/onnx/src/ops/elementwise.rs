@@ -2,7 +2,7 @@
 
 use crate::{
     activation::logistic,
-    budget::{Budget, Fault, TEXT_OVERHEAD},
+    budget::{Budget, RunError, TEXT_OVERHEAD},
     file,
     kernel::{Built, Kernel, Site, Types, Work, unsupported},
     layout::{self, broadcast, expand},
@@ -174,7 +174,7 @@ const MAX: Binary = Binary(greater, |a, b| Some(a.max(b)));
 
 impl Binary {
     /// Broadcasts and combines two tensors. The result has the type of the first.
-    pub fn apply(self, a: &Tensor, b: &Tensor, budget: &Budget) -> Result<Tensor, Fault> {
+    pub fn apply(self, a: &Tensor, b: &Tensor, budget: &Budget) -> Result<Tensor, RunError> {
         let shape = broadcast(a.shape(), b.shape())?;
         let datatype = a.datatype();
         budget.reserve(&shape)?;
@@ -187,7 +187,7 @@ impl Binary {
         } else {
             let mut all = ints(&a).into_owned();
             for (a, b) in all.iter_mut().zip(&*ints(&b)) {
-                let error = || Fault::Value("integer division by zero".into());
+                let error = || RunError::Value("integer division by zero".into());
                 *a = self.1(*a, *b).ok_or_else(error)?;
             }
             from_ints(datatype, all)

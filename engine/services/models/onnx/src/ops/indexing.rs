@@ -1,7 +1,7 @@
 //! Operators that gather from, slice or split a tensor.
 
 use crate::{
-    budget::{Budget, Fault},
+    budget::{Budget, RunError},
     kernel::{Built, Kernel, Site, Types, malformed},
     layout::{self, around, offsets, pick, strides},
     values::tensor,
@@ -42,7 +42,7 @@ pub fn gather_elements(site: &Site) -> Built {
         let fits = |at| at == axis || shape[at] <= x.shape()[at];
         if shape.len() != x.shape().len() || !(0..shape.len()).all(fits) {
             let reason = format!("indices of shape {shape:?} do not match {:?}", x.shape());
-            return Err(Fault::Shape(reason));
+            return Err(RunError::Shape(reason));
         }
         let mut steps = strides(x.shape());
         let stride = std::mem::take(&mut steps[axis]) as usize;
@@ -90,7 +90,7 @@ impl View {
         self.strides[axis] *= step as isize;
     }
 
-    fn copy(self, x: &Tensor, budget: &Budget) -> Result<Tensor, Fault> {
+    fn copy(self, x: &Tensor, budget: &Budget) -> Result<Tensor, RunError> {
         budget.reserve(&self.shape)?;
         let offsets = offsets(&self.shape, &self.strides, self.first);
         tensor(self.shape, pick(x.data(), &offsets, budget)?)
@@ -113,7 +113,7 @@ pub fn slice(site: &Site) -> Built {
             let step = *steps.get(at).unwrap_or(&1);
             if step == 0 || std::mem::replace(&mut is_cut[axis], true) {
                 let reason = format!("axis {axis} has a step of zero or is specified twice");
-                return Err(Fault::Shape(reason));
+                return Err(RunError::Shape(reason));
             }
             view.narrow(axis, *start, *end, step);
         }
@@ -135,7 +135,7 @@ pub fn split(site: &Site) -> Built {
         let axis = layout::axis(axis, x.shape().len())?;
         let total = x.shape()[axis] as i64;
         let even = x.shape()[axis].div_ceil(parts) as i64;
-        let error = || Fault::Value(format!("the split sizes do not add up to {total}"));
+        let error = || RunError::Value(format!("the split sizes do not add up to {total}"));
         call.budget.spend(parts, 100)?;
         let mut start = 0;
         let mut outputs = Vec::new();

@@ -2,11 +2,11 @@
 
 use super::elementwise::{ADD, MULTIPLY};
 use crate::{
-    budget::{Budget, Fault},
+    budget::{Budget, RunError},
     dense::Dense,
     kernel::{Built, Kernel, Site, Types, Work},
     layout,
-    settings::Setting,
+    settings::Settings,
     values::{floats, from_floats, from_ints, ints, tensor},
 };
 use fearless_simd::dispatch;
@@ -37,18 +37,18 @@ fn accumulate<T: Copy + Default>(
 fn multiply(
     (a, b): (&Data, &Data),
     sizes @ [rows, shared, columns]: Sizes,
-    setting: Setting,
+    settings: Settings,
     budget: &Budget,
-) -> Result<Data, Fault> {
+) -> Result<Data, RunError> {
     if let (Data::F32(a), Data::F32(b)) = (a, b) {
         let weight = |input: usize, output: usize| b[input * columns + output];
-        let dense = Dense::new((shared, columns), &weight, setting, budget)?;
+        let dense = Dense::new((shared, columns), &weight, settings, budget)?;
         return dense.multiply(a, rows, budget).map(Data::F32);
     }
     budget.spend(a.len(), columns)?;
     Ok(if a.datatype().is_float() {
         let pair = (&*floats(a), &*floats(b));
-        let y = dispatch!(setting.level, _ => accumulate(pair, sizes, f64::mul_add));
+        let y = dispatch!(settings.level, _ => accumulate(pair, sizes, f64::mul_add));
         from_floats(a.datatype(), y)
     } else {
         let mul_add = |a: i64, b, y| a.wrapping_mul(b).wrapping_add(y);
@@ -60,11 +60,16 @@ fn multiply(
 }
 
 /// Multiplies as NumPy does: vectors count as matrices, and the dimensions before the last two broadcast.
-fn product(a: &Tensor, b: &Tensor, setting: Setting, budget: &Budget) -> Result<Tensor, Fault> {
+fn product(
+    a: &Tensor,
+    b: &Tensor,
+    settings: Settings,
+    budget: &Budget,
+) -> Result<Tensor, RunError> {
     let left = a.shape();
     let right = b.shape();
     let error = || {
-        Fault::Shape(format!(
+        RunError::Shape(format!(
             "shapes {left:?} and {right:?} cannot be multiplied"
         ))
     };
@@ -86,7 +91,7 @@ fn product(a: &Tensor, b: &Tensor, setting: Setting, budget: &Budget) -> Result<
         let sizes = [rows * stack.iter().product::<usize>(), shared, columns];
         return tensor(
             shape,
-            multiply((a.data(), b.data()), sizes, setting, budget)?,
+            multiply((a.data(), b.data()), sizes, settings, budget)?,
         );
     }
     let matrix = |x: &Tensor, at: u32, size: usize| {
@@ -100,7 +105,7 @@ fn product(a: &Tensor, b: &Tensor, setting: Setting, budget: &Budget) -> Result<
         budget.spend(1, 200 + (rows + columns) * shared)?;
         let a = matrix(a, i, rows * shared);
         let b = matrix(b, j, shared * columns);
-        let part = multiply((&a, &b), [rows, shared, columns], setting, budget)?;
+        let part = multiply((&a, &b), [rows, shared, columns], settings, budget)?;
         data.extend_from(&part, 0..part.len());
     }
     tensor(shape, data)
@@ -118,10 +123,10 @@ fn packed(site: &Site) -> Result<Option<Dense>, ModelError> {
         ((rows, columns), (columns, 1))
     };
     let weight = |input: usize, output: usize| all[input * strides.0 + output * strides.1];
-    let dense = Dense::new(sizes, &weight, site.setting, site.budget);
+    let dense = Dense::new(sizes, &weight, site.settings, site.budget);
     dense
         .map(Some)
-        .map_err(|fault| ModelError::Unsupported(fault.text()))
+        .map_err(|error| ModelError::Unsupported(error.text()))
 }
 
 fn dense_kernel(dense: Dense) -> Kernel {
@@ -131,18 +136,18 @@ fn dense_kernel(dense: Dense) -> Kernel {
 
 pub fn mat_mul(site: &Site) -> Built {
     let datatype = site.alike(2, Types::Numbers)?;
-    let setting = site.setting;
+    let settings = site.settings;
     Ok(match packed(site)? {
         Some(dense) => dense_kernel(dense),
         None => Kernel::single(datatype, move |call| {
-            product(call.input(0)?, call.input(1)?, setting, call.budget)
+            product(call.input(0)?, call.input(1)?, settings, call.budget)
         }),
     })
 }
 
 pub fn gemm(site: &Site) -> Built {
     let node = site.node;
-    let setting = site.setting;
+    let settings = site.settings;
     let datatype = site.input(1, Types::Only(site.input(0, Types::Floats)?))?;
     let has_bias = site.optional(2, Types::Only(datatype))?.is_some();
     let alpha = node.float("alpha", 1.0);
@@ -161,13 +166,13 @@ pub fn gemm(site: &Site) -> Built {
         let matrix = |at: usize| match call.input(at)? {
             x if !is_transposed[at] => Ok(Cow::Borrowed(x)),
             x if x.shape().len() == 2 => layout::transpose(x, &[1, 0], budget),
-            _ => Err(Fault::Shape(format!("input {at} is not a matrix"))),
+            _ => Err(RunError::Shape(format!("input {at} is not a matrix"))),
         };
         let scale = |x: &Tensor, factor| {
             MULTIPLY.apply(x, &tensor(Vec::new(), Data::F64(vec![factor]))?, budget)
         };
         let y = scale(
-            &product(&*matrix(0)?, &*matrix(1)?, setting, budget)?,
+            &product(&*matrix(0)?, &*matrix(1)?, settings, budget)?,
             alpha,
         )?;
         match call.optional(2).filter(|_| beta != 0.0) {

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     activation::softmax,
-    budget::Fault,
+    budget::RunError,
     kernel::{Built, Kernel, Site, Types, unsupported},
     layout::{self, around, swap_last},
     values::{floats, from_floats, tensor},
@@ -36,7 +36,7 @@ pub fn along_axis(site: &Site) -> Built {
         (_, p) => return unsupported(&format!("the norm p = {p}")),
     };
     // Before operator set 13, a softmax spans its axis and all axes after it.
-    let spans_rest = site.setting.opset < 13 && node.operator != "LpNormalization";
+    let spans_rest = site.settings.opset < 13 && node.operator != "LpNormalization";
     let axis = node.int("axis").unwrap_or(if spans_rest { 1 } else { -1 });
     Ok(Kernel::single(datatype, move |call| {
         let x = call.input(0)?;
@@ -71,7 +71,7 @@ pub fn batch(site: &Site) -> Built {
         let (_, channels, inner) = around(x.shape(), layout::axis(1, x.shape().len())?);
         let read = |at| match floats(call.input(at)?.data()) {
             all if all.len() == channels => Ok(all),
-            _ => Err(Fault::Shape(format!(
+            _ => Err(RunError::Shape(format!(
                 "input {at} must have {channels} values"
             ))),
         };

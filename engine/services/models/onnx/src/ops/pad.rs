@@ -1,7 +1,7 @@
 //! The `Pad` operator.
 
 use crate::{
-    budget::{Fault, MAX_ELEMENTS},
+    budget::{MAX_ELEMENTS, RunError},
     kernel::{Built, Kernel, Site, Types, unsupported},
     layout::{self, pick},
     values::{from_floats, tensor},
@@ -48,7 +48,7 @@ pub fn pad(site: &Site) -> Built {
                 .iter()
                 .any(|pad| pad.unsigned_abs() > MAX_ELEMENTS as u64)
         {
-            return Err(Fault::Value(format!(
+            return Err(RunError::Value(format!(
                 "expected {} pads within the size limit",
                 2 * count
             )));
@@ -62,7 +62,7 @@ pub fn pad(site: &Site) -> Built {
             let retained = *size as i64 + before.min(&0) + after.min(&0);
             let padded = usize::try_from(*size as i64 + before + after).ok();
             let padded = padded.filter(|padded| is_constant || retained > 0 || *padded == 0);
-            padded.ok_or_else(|| Fault::Value("the pads remove too many elements".into()))
+            padded.ok_or_else(|| RunError::Value("the pads remove too many elements".into()))
         };
         let shape: Vec<usize> = x
             .shape()

@@ -1,7 +1,7 @@
 //! The `Scan` operator, forward along the first axis only. Converters use it for nearest-neighbour distances.
 
 use crate::{
-    budget::Fault,
+    budget::RunError,
     kernel::{Built, Call, Kernel, Site, Types, malformed, unsupported},
     plan::Plan,
     values::tensor,
@@ -24,7 +24,7 @@ pub fn scan(site: &Site) -> Built {
             return unsupported(&format!("`scan_{form}`"));
         }
     }
-    if site.setting.opset < 9 {
+    if site.settings.opset < 9 {
         return unsupported("the opset 8 form");
     }
     let inputs = (0..site.inputs.len()).map(|at| site.input(at, Types::Any));
@@ -34,7 +34,7 @@ pub fn scan(site: &Site) -> Built {
     let (Some(states), [body]) = (states, &node.subgraphs[..]) else {
         return malformed("a body and at least one scan input are required");
     };
-    let plan = Plan::new(body, &inputs, site.setting, site.budget)?;
+    let plan = Plan::new(body, &inputs, site.settings, site.budget)?;
     let types = plan.types();
     if body.inputs.len() != inputs.len() || !types.starts_with(&inputs[..states]) {
         return malformed("the body does not match the inputs");
@@ -43,14 +43,14 @@ pub fn scan(site: &Site) -> Built {
     Ok(Kernel::multi(types, move |call| run(&plan, states, call)).costing(cost))
 }
 
-fn run(body: &Plan, states: usize, call: &Call) -> Result<Vec<Tensor>, Fault> {
+fn run(body: &Plan, states: usize, call: &Call) -> Result<Vec<Tensor>, RunError> {
     let inputs = call.all()?;
     let budget = call.budget;
     let (first, scanned) = inputs.split_at(states);
     let turns = scanned[0].rows();
     if turns == 0 || scanned.iter().any(|x| x.shape().first() != Some(&turns)) {
         let reason = "the scanned inputs must have the same number of rows, and at least one";
-        return Err(Fault::Value(reason.into()));
+        return Err(RunError::Value(reason.into()));
     }
     let mut values: Vec<Tensor> = first.iter().map(|state| (*state).clone()).collect();
     // For each scan output, the shape of one iteration's result and the elements of all iterations.
@@ -73,7 +73,7 @@ fn run(body: &Plan, states: usize, call: &Call) -> Result<Vec<Tensor>, Fault> {
                     all.extend_from(result.data(), 0..result.data().len());
                 }
                 Some(_) => {
-                    return Err(Fault::Value(
+                    return Err(RunError::Value(
                         "the body's outputs differ in shape between iterations".into(),
                     ));
                 }

@@ -1,7 +1,7 @@
 //! Operators that create, reshape and concatenate tensors.
 
 use crate::{
-    budget::{self, Fault, MAX_RANK},
+    budget::{self, MAX_RANK, RunError},
     kernel::{Built, Call, Kernel, Site, Types, Work, malformed, unsupported},
     layout,
     values::tensor,
@@ -42,13 +42,13 @@ pub fn constant(site: &Site) -> Built {
 }
 
 /// Rejects a list that is too long to be a shape or a set of axes.
-fn short(list: &[i64]) -> Result<&[i64], Fault> {
-    let error = || Fault::Value(format!("a tensor has more than {MAX_RANK} dimensions"));
+fn short(list: &[i64]) -> Result<&[i64], RunError> {
+    let error = || RunError::Value(format!("a tensor has more than {MAX_RANK} dimensions"));
     (list.len() <= MAX_RANK).then_some(list).ok_or_else(error)
 }
 
-fn sizes(list: &[i64]) -> Result<Vec<usize>, Fault> {
-    let error = |_| Fault::Value(format!("{list:?} is not a valid shape"));
+fn sizes(list: &[i64]) -> Result<Vec<usize>, RunError> {
+    let error = |_| RunError::Value(format!("{list:?} is not a valid shape"));
     let size = |size: &i64| usize::try_from(*size).map_err(error);
     short(list)?.iter().map(size).collect()
 }
@@ -97,7 +97,7 @@ pub fn reshape(site: &Site) -> Built {
     Ok(Kernel::single(site.input(0, Types::Any)?, move |call| {
         let x = call.input(0)?;
         let requested = requested.get(call)?;
-        let error = || Fault::Shape(format!("cannot reshape {:?} to {requested:?}", x.shape()));
+        let error = || RunError::Shape(format!("cannot reshape {:?} to {requested:?}", x.shape()));
         let mut shape = Vec::with_capacity(short(&requested)?.len());
         let mut open = None;
         for (at, &size) in requested.iter().enumerate() {
@@ -150,7 +150,7 @@ pub fn unsqueeze(site: &Site) -> Built {
         let mut old = x.shape().iter().copied();
         let size = |is_new| if is_new { Some(1) } else { old.next() };
         let shape = marks.into_iter().map(size).collect::<Option<_>>();
-        let shape = shape.ok_or_else(|| Fault::Shape("an axis is specified twice".into()))?;
+        let shape = shape.ok_or_else(|| RunError::Shape("an axis is specified twice".into()))?;
         tensor(shape, x.data().clone())
     }))
 }
@@ -179,7 +179,7 @@ pub fn transpose(site: &Site) -> Built {
             0 => (0..rank).rev().collect(),
             named if named == rank => order.iter().map(|axis| *axis as usize).collect(),
             named => {
-                return Err(Fault::Shape(format!(
+                return Err(RunError::Shape(format!(
                     "`perm` has {named} axes, but the input has {rank}"
                 )));
             }

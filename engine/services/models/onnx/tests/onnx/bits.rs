@@ -46,7 +46,7 @@ fn hash(cases: &[Case]) -> u64 {
 
 #[test]
 fn converted_models_keep_their_bits() {
-    assert_eq!(hash(&cases::own()), 0x7bb6_f428_0ab7_e8e6);
+    assert_eq!(hash(&cases::converted()), 0x7bb6_f428_0ab7_e8e6);
 }
 
 #[test]

@@ -29,7 +29,10 @@ impl Case {
 
 /// Returns one of the converted models.
 pub fn named(name: &str) -> Case {
-    own().into_iter().find(|case| case.name == name).unwrap()
+    converted()
+        .into_iter()
+        .find(|case| case.name == name)
+        .unwrap()
 }
 
 fn number(value: &Value) -> f64 {
@@ -87,7 +90,7 @@ pub fn read(directory: &Path) -> Vec<Case> {
 }
 
 /// The converted models of `fixtures/models`.
-pub fn own() -> Vec<Case> {
+pub fn converted() -> Vec<Case> {
     read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../fixtures/models"))
 }
 

@@ -37,8 +37,8 @@ fn odd(like: &Tensor, rng: &mut ChaCha8Rng) -> Tensor {
     Tensor::new(shape, data).unwrap()
 }
 
-/// Returns how many damaged copies of each model ran to the end.
-fn torment(cases: &[Case], rounds: usize) -> usize {
+/// Returns how many corrupt copies of each model ran to the end.
+fn mutate_and_run(cases: &[Case], rounds: usize) -> usize {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     let mut ran = 0;
     for case in cases {
@@ -68,12 +68,12 @@ fn torment(cases: &[Case], rounds: usize) -> usize {
 
 #[test]
 fn corrupt_models_cause_no_panic() {
-    assert!(torment(&cases::own(), 300) > 500);
+    assert!(mutate_and_run(&cases::converted(), 300) > 500);
 }
 
 #[test]
 #[ignore = "needs the directory that `make_models.py --all` writes, named by HOLDFAST_MODELS"]
 fn further_corrupt_models_cause_no_panic() {
     let directory = std::env::var("HOLDFAST_MODELS").unwrap();
-    assert!(torment(&cases::read(directory.as_ref()), 200) > 0);
+    assert!(mutate_and_run(&cases::read(directory.as_ref()), 200) > 0);
 }

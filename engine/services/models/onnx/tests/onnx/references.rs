@@ -47,7 +47,7 @@ fn public_models_give_their_references() {
 
 #[test]
 fn converted_models_give_their_references() {
-    check_all(&cases::own());
+    check_all(&cases::converted());
 }
 
 #[test]

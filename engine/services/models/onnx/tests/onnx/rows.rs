@@ -15,7 +15,7 @@ fn number(name: &str, value: i64) -> Vec<u8> {
 
 #[test]
 fn converted_models_are_independent() {
-    for case in cases::own().into_iter().chain(cases::public()) {
+    for case in cases::converted().into_iter().chain(cases::public()) {
         assert_eq!(prove_independent_rows(&case.file), Ok(()), "{}", case.name);
     }
 }

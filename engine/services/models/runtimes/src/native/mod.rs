@@ -5,7 +5,7 @@ mod graph;
 mod rewrite;
 mod values;
 
-use crate::{guard::guarded, operator::Lacking, pool::IdlePool};
+use crate::{guard::guarded, operator::MissingOperator, pool::IdlePool};
 use graph::Facts;
 use holdfast_onnx::{Description, File, describe};
 use holdfast_tensor::{Failed, Model, ModelError, Runtime, Signature, Spec, Tensor};
@@ -112,7 +112,8 @@ fn node(model: &rten::Model, spec: &Spec) -> Result<NodeId, ModelError> {
 
 fn load_error(error: &LoadError, description: &Description) -> ModelError {
     let reason = error.to_string();
-    let operator = lacking(error, &reason).and_then(|lacking| lacking.to_error(description));
+    let operator = missing_operator(error, &reason)
+        .and_then(|missing_operator| missing_operator.to_error(description));
     operator.unwrap_or(match error.kind() {
         LoadErrorKind::ParseError
         | LoadErrorKind::ShapeInferenceFailed
@@ -123,12 +124,12 @@ fn load_error(error: &LoadError, description: &Description) -> ModelError {
 }
 
 /// Parses "domain/Name operator not supported" or "not enabled". rten reports the operator only in its message.
-fn lacking<'a>(error: &'a LoadError, reason: &'a str) -> Option<Lacking<'a>> {
+fn missing_operator<'a>(error: &'a LoadError, reason: &'a str) -> Option<MissingOperator<'a>> {
     let (before, _) = reason.rsplit_once(" operator not ")?;
     let operator = before.rsplit(' ').next()?;
     let (domain, name) = operator.rsplit_once('/').unwrap_or(("", operator));
     let node = error.node().unwrap_or_default();
-    Some(Lacking { domain, name, node })
+    Some(MissingOperator { domain, name, node })
 }
 
 struct Network {

@@ -58,7 +58,7 @@ pub(super) fn replace(node: &Node, facts: &Facts, out: &mut Writer) -> Option<()
         }
         "OneHot" if node.inputs.len() == 3 && (is_float(0) || is_float(1)) => {
             let [indices, depth] =
-                [x, node.inputs[1]].map(|one| out.apply("Cast", &[one], &[Int("to", INT64)]));
+                [x, node.inputs[1]].map(|input| out.apply("Cast", &[input], &[Int("to", INT64)]));
             out.copy(
                 node,
                 &[&indices, &depth, node.inputs[2]],

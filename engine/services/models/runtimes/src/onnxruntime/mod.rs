@@ -5,7 +5,7 @@ mod values;
 
 pub use library::switch_telemetry_off;
 
-use crate::{guard::guarded, operator::Lacking, pool::IdlePool};
+use crate::{guard::guarded, operator::MissingOperator, pool::IdlePool};
 use holdfast_onnx::{Description, describe};
 use holdfast_tensor::{Failed, Model, ModelError, Runtime, Signature, Tensor};
 use ort::{ErrorCode, environment::Environment, logging::LogLevel, session::Session};
@@ -85,7 +85,8 @@ impl Runtime for OnnxRuntime {
 
 fn load_error(error: &ort::Error, description: &Description) -> ModelError {
     let reason = error.message().trim_end().to_owned();
-    let operator = lacking(&reason).and_then(|lacking| lacking.to_error(description));
+    let operator = missing_operator(&reason)
+        .and_then(|missing_operator| missing_operator.to_error(description));
     operator.unwrap_or(match error.code() {
         ErrorCode::InvalidProtobuf | ErrorCode::InvalidGraph | ErrorCode::NoModel => {
             ModelError::Malformed(reason)
@@ -96,7 +97,7 @@ fn load_error(error: &ort::Error, description: &Description) -> ModelError {
 }
 
 /// Parses the three messages with which the library reports a missing operator.
-fn lacking(reason: &str) -> Option<Lacking<'_>> {
+fn missing_operator(reason: &str) -> Option<MissingOperator<'_>> {
     let between = |start: &str, end: &str| Some(reason.split_once(start)?.1.split_once(end)?.0);
     let (domain, name, node) = if let Some(name) = between("No Op registered for ", " ") {
         let domain = between(&format!(", {name}, \""), "\"");
@@ -111,7 +112,7 @@ fn lacking(reason: &str) -> Option<Lacking<'_>> {
     };
     let domain = domain.unwrap_or_default();
     let node = node.unwrap_or_default();
-    Some(Lacking { domain, name, node })
+    Some(MissingOperator { domain, name, node })
 }
 
 struct Sessions {
