@@ -204,7 +204,7 @@ impl Rows {
     fn draw(design: &Design, case: &Case, lift: f64, rng: &mut ChaCha8Rng) -> Rows {
         let model = case.model;
         let mut rows = Rows::default();
-        let drawing = design.drawing();
+        let drawing = design.arm_assigner();
         if model == DataModel::Clustered {
             let cluster = |_| (name(rng), log_normal(rng, 0.5));
             rows.clusters = (0..CLUSTERS).map(cluster).collect();

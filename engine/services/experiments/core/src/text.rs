@@ -1,4 +1,4 @@
-//! Formats numbers, comparison results, and the terminal report.
+//! Formats comparison results and the terminal report.
 
 use crate::{
     Join, Report, Span,
