@@ -204,7 +204,7 @@ impl Rows {
     fn draw(design: &Design, case: &Case, lift: f64, rng: &mut ChaCha8Rng) -> Rows {
         let model = case.model;
         let mut rows = Rows::default();
-        let drawing = design.arm_assigner();
+        let assign_arm = design.arm_assigner();
         if model == DataModel::Clustered {
             let cluster = |_| (name(rng), log_normal(rng, 0.5));
             rows.clusters = (0..CLUSTERS).map(cluster).collect();
@@ -217,7 +217,7 @@ impl Rows {
             let name = name(rng);
             let arm = match case.ramp {
                 Some(shares) => usize::from(rng.random_bool(shares[unit % DAYS as usize / 5])),
-                None => drawing(cluster.map_or(&name, |at| &rows.clusters[at].0)),
+                None => assign_arm(cluster.map_or(&name, |at| &rows.clusters[at].0)),
             };
             rows.population.push(SimulatedUnit {
                 arm,
