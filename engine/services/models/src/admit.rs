@@ -6,7 +6,8 @@ use crate::{
     inputs::{Layout, arrange},
     runner::{join, rows_of, run},
     runtimes::{LoadError, Runtimes, encoder},
-    trial::try_made_up,
+    trial::try_synthetic,
+    upload::{Predecessor, Upload},
 };
 use bytes::Bytes;
 use holdfast_host::Host;
@@ -86,29 +87,7 @@ enum BatchError {
     DependentRows,
 }
 
-/// An uploaded file and its options.
-#[derive(Default)]
-pub(crate) struct Upload {
-    pub file: Bytes,
-    /// The runtime to use; by default, [`Runtimes`] chooses one.
-    pub runtime: Option<String>,
-    /// Inputs and their expected outputs.
-    pub golden: Option<(Vec<Named>, Vec<Named>)>,
-    pub tolerance: Option<f64>,
-    /// Rows of the training data.
-    pub sample: Option<Vec<Named>>,
-    pub columns: Vec<String>,
-}
-
-/// The live version and its sample inputs. A new version with the same inputs inherits the columns and sample if its
-/// upload omits them.
-pub(crate) struct Heritage {
-    pub version: Version,
-    pub sample: Option<Vec<Tensor>>,
-    pub categories: Categories,
-}
-
-impl Heritage {
+impl Predecessor {
     /// Drops the sample if its codes mean other categories in a new version, and returns a note that says so.
     fn check_codes(&mut self, categories: &Categories) -> Option<String> {
         // A version without categories takes the codes that its clients have chosen.
@@ -121,37 +100,6 @@ impl Heritage {
              is not inherited",
             self.version.number
         ))
-    }
-}
-
-impl Upload {
-    fn inherit(&mut self, heritage: Heritage, inputs: &[Spec]) -> Option<String> {
-        let Heritage {
-            version, sample, ..
-        } = heritage;
-        if version.signature.inputs != inputs
-            || !(self.columns.is_empty() || self.columns == version.columns)
-        {
-            return None;
-        }
-        let mut inherited = Vec::new();
-        if self.columns.is_empty() && !version.columns.is_empty() {
-            self.columns = version.columns;
-            inherited.push("columns");
-        }
-        if let Some(sample) = sample.filter(|_| self.sample.is_none()) {
-            self.sample = Some(
-                inputs
-                    .iter()
-                    .map(|spec| spec.name.clone())
-                    .zip(sample)
-                    .collect(),
-            );
-            inherited.push("sample");
-        }
-        let number = version.number;
-        let inherited = inherited.join(" and the ");
-        (!inherited.is_empty()).then(|| format!("inherited the {inherited} of version {number}"))
     }
 }
 
@@ -174,7 +122,7 @@ impl Runtimes {
         &self,
         host: &Host,
         mut upload: Upload,
-        mut heritage: Option<Heritage>,
+        mut predecessor: Option<Predecessor>,
     ) -> Result<Admitted, AdmitError> {
         let mut notes = Vec::new();
         if let Some(converted) = holdfast_boosters::convert(&upload.file)? {
@@ -194,8 +142,11 @@ impl Runtimes {
         notes.extend(check_tokenizer(&upload.file));
         let encoder = encoder(&description)?;
         let has_sample = upload.sample.is_some();
-        notes.extend((heritage.as_mut()).and_then(|live| live.check_codes(encoder.categories())));
-        notes.extend(heritage.and_then(|heritage| upload.inherit(heritage, &signature.inputs)));
+        notes
+            .extend((predecessor.as_mut()).and_then(|live| live.check_codes(encoder.categories())));
+        notes.extend(
+            predecessor.and_then(|predecessor| upload.inherit(predecessor, &signature.inputs)),
+        );
         let layout = Layout {
             signature: &signature,
             columns: &upload.columns,
@@ -228,7 +179,7 @@ impl Runtimes {
                 .filter(|inputs| rows_of(inputs) > Some(1))
                 .or(tried);
         }
-        let tried = tried.map_or_else(|| try_made_up(&*model), Ok);
+        let tried = tried.map_or_else(|| try_synthetic(&*model), Ok);
         let batched = match tried {
             Ok(inputs) => check_rows(&*model, &upload.file, &inputs, runtime.is_exact()),
             Err(reason) => Err(BatchError::SyntheticRun { reason }),

@@ -1,7 +1,8 @@
 use crate::{
     ClocksError, Command, Event, Mutant, Outcome, SERVICE_NAME, Stored, Values,
-    command::{MAX_HOSTS, MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_SIBLINGS, MAX_TEXT_BYTES},
+    command::{MAX_HOSTS, MAX_KEY_BYTES, MAX_SIBLINGS, MAX_TEXT_BYTES, check_name, invalid},
     events, rules,
+    storage::values,
 };
 use holdfast_causality::Clock;
 use holdfast_planted::planted;
@@ -40,7 +41,7 @@ impl Service for Clocks {
                 value,
                 is_new,
             } => {
-                let number = self.own_number(**change, &key)?;
+                let number = self.per_key_number(**change, &key)?;
                 put(change, &key, &context, value, is_new, number)
             }
             Command::Delete { key, context } => {
@@ -55,21 +56,12 @@ impl Service for Clocks {
 
 impl Clocks {
     /// Returns a key's next write number if the planted bug numbers writes per key.
-    fn own_number(self, reader: Reader<'_>, key: &str) -> Result<Option<u64>, SqlError> {
+    fn per_key_number(self, reader: Reader<'_>, key: &str) -> Result<Option<u64>, SqlError> {
         if !planted!(self.mutant, NumbersBeginAnew) {
             return Ok(None);
         }
         Ok(Some(values(reader, key)?.context().get(&0) + 1))
     }
-}
-
-/// Reads the values of a key.
-pub fn values(reader: Reader<'_>, key: &str) -> Result<Values, SqlError> {
-    let sql = "SELECT siblings FROM clock_keys WHERE name = ?1";
-    let found = reader.first(sql, [key], |row| row.get::<_, Vec<u8>>(0))?;
-    Ok(found.map_or_else(Values::default, |bytes| {
-        postcard::from_bytes(&bytes).expect("written as values")
-    }))
 }
 
 /// The maximum number of keys per page.
@@ -98,7 +90,7 @@ fn put(
     context: &Clock<u64>,
     mut value: Stored,
     is_new: bool,
-    own_number: Option<u64>,
+    per_key_number: Option<u64>,
 ) -> Result<Outcome, Fault<ClocksError>> {
     check_name("key", key)
         .and(check_value(&value))
@@ -114,7 +106,7 @@ fn put(
         [value.written_at.cast_signed()],
     )?;
     let number: i64 = change.one("SELECT last FROM clock_writes", [], |row| row.get(0))?;
-    let number = own_number.unwrap_or(number.cast_unsigned());
+    let number = per_key_number.unwrap_or(number.cast_unsigned());
     values.put((0, number), context, value);
     check_limits(&values).map_err(Fault::Refused)?;
     keep(change, key, context, values)
@@ -180,24 +172,6 @@ fn record(
         }
     }
     Ok(Outcome::Recorded(new))
-}
-
-fn invalid(field: &str, reason: impl Into<String>) -> ClocksError {
-    ClocksError::Invalid {
-        field: field.to_owned(),
-        reason: reason.into(),
-    }
-}
-
-pub fn check_name(field: &str, name: &str) -> Result<(), ClocksError> {
-    if (1..=MAX_NAME_BYTES).contains(&name.len()) {
-        Ok(())
-    } else {
-        Err(invalid(
-            field,
-            format!("must be 1 to {MAX_NAME_BYTES} bytes long"),
-        ))
-    }
 }
 
 fn check_event(event: &Event) -> Result<(), ClocksError> {

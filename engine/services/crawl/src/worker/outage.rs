@@ -5,9 +5,8 @@
 //! counts only if one of them still works.
 
 use super::{
-    read,
+    exchange::{ActiveVisit, DRAIN_BYTES, location},
     recorder::Recorded,
-    visit::{UNWANTED, Visiting},
 };
 use crate::{
     SiteIndex,
@@ -50,7 +49,7 @@ impl Symptom {
         if head.status.is_success() {
             return Symptom::Body(Facts::digest_of(body));
         }
-        match head.url.join(&read::location(head)) {
+        match head.url.join(&location(head)) {
             Ok(mut target) if head.status.is_redirection() => {
                 target.set_query(None);
                 target.set_fragment(None);
@@ -71,7 +70,7 @@ impl Symptom {
 
 /// The check of one response.
 pub(super) struct OutageCheck<'a> {
-    pub visit: &'a Visiting<'a>,
+    pub visit: &'a ActiveVisit<'a>,
     pub entry: &'a Entry,
     /// The hash of the page's text at the previous visit.
     pub previous: Option<u64>,
@@ -84,7 +83,7 @@ impl OutageCheck<'_> {
     /// Returns the results of a response. During an outage, they are replaced by a failure that keeps the page's
     /// sitemap entry, its document and its latest capture. `None` means that the visit must end.
     pub async fn filter(&self, results: Vec<Recorded>) -> Option<Vec<Recorded>> {
-        let Some(Report::Visited(visited)) = results.last().and_then(|own| own.reports.last())
+        let Some(Report::Visited(visited)) = results.last().and_then(|page| page.reports.last())
         else {
             return Some(results);
         };
@@ -264,7 +263,7 @@ impl OutageCheck<'_> {
     async fn probe(&self, url: Url) -> Option<Option<Symptom>> {
         let max = match self.symptom {
             Symptom::Body(_) => self.visit.job.rules.page_bytes(),
-            _ => UNWANTED,
+            _ => DRAIN_BYTES,
         };
         let request = Request::get(url);
         let choose = |_: &_| BodyPolicy::Prefix { max };

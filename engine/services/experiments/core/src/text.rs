@@ -1,54 +1,13 @@
-//! Formats numbers, comparison results, and the terminal report.
+//! Formats comparison results and the terminal report.
 
 use crate::{
     Join, Report, Span,
-    compare::LEAST_UNITS,
+    design::MIN_UNITS,
+    format::{count, number, percent, signed},
     plan::{Direction, Kind, Method, Metric, Role, Term},
     report::{Comparison, MetricResult, Status},
 };
 use std::fmt::Write;
-
-/// Formats an integer with thousands separators.
-pub(crate) fn count(number: u64) -> String {
-    let digits = number.to_string();
-    let groups = digits
-        .as_bytes()
-        .rchunks(3)
-        .rev()
-        .map(String::from_utf8_lossy);
-    groups.collect::<Vec<_>>().join(",")
-}
-
-/// Formats a number with three significant digits, or with all its integer digits.
-pub(crate) fn number(value: f64) -> String {
-    let size = value.abs();
-    match [100.0, 10.0, 1.0, 0.1, 0.01, 0.001]
-        .iter()
-        .position(|threshold| size >= *threshold)
-    {
-        Some(0) if size < 1e15 => format!(
-            "{}{}",
-            if value < 0.0 { "-" } else { "" },
-            count(size.round() as u64)
-        ),
-        Some(decimals @ 1..) => format!("{value:.decimals$}"),
-        _ if size == 0.0 => "0".to_owned(),
-        _ => format!("{value:.2e}"),
-    }
-}
-
-pub(crate) fn signed(value: f64) -> String {
-    format!("{}{}", if value > 0.0 { "+" } else { "" }, number(value))
-}
-
-pub(crate) fn percent(share: f64) -> String {
-    let digits = number(100.0 * share);
-    if digits.contains('.') && !digits.contains('e') {
-        format!("{} %", digits.trim_end_matches('0').trim_end_matches('.'))
-    } else {
-        format!("{digits} %")
-    }
-}
 
 /// The relative effect below which a report prints 0 %.
 const NEGLIGIBLE: f64 = 1e-5;
@@ -60,12 +19,6 @@ fn relative(effect: f64) -> String {
     } else {
         effect
     })
-}
-
-/// Formats a time with one-second precision.
-pub(crate) fn moment(micros: i64) -> String {
-    let time = holdfast_events::format_time(micros - micros.rem_euclid(1_000_000));
-    format!("{} UTC", time.trim_end_matches('Z').replace('T', " "))
 }
 
 impl MetricResult {
@@ -191,7 +144,7 @@ fn missing_result(
     let is_few = result
         .variants
         .iter()
-        .any(|variant| variant.units < LEAST_UNITS);
+        .any(|variant| variant.units < MIN_UNITS);
     let is_all_zero = result
         .variants
         .iter()
@@ -213,14 +166,14 @@ fn missing_result(
             "No result: the variants were never assigned at the same time.".to_owned()
         }
         () if is_few || comparison.absolute.is_some() => {
-                format!("No result: each variant needs at least {LEAST_UNITS} {noun}.")
+                format!("No result: each variant needs at least {MIN_UNITS} {noun}.")
             }
             () if is_all_zero => {
                 "No result: the metric is 0 in every variant. Check that its events are being sent and that their \
                  names match the plan.".to_owned()
             }
             () if matches!(metric.kind, Kind::Ratio | Kind::Quantile) || plan.cluster.is_some() => format!(
-                "No result: each variant needs at least {LEAST_UNITS} {noun} that contribute to the metric, with \
+                "No result: each variant needs at least {MIN_UNITS} {noun} that contribute to the metric, with \
                  varying values and no single one dominating."
             ),
             () => "No result: too few values, or too little variance, to run a test.".to_owned(),

@@ -2,11 +2,13 @@
 
 use crate::{
     Horizon, Join, Report, Sizing,
-    compare::{contrasts, results},
+    compare::results,
+    contrast::contrasts,
     design::Fold,
+    format::{count, moment, percent},
     plan::{Direction, Method, Role},
     report::{Comparison, Decision, MetricResult, Split, Status, VariantShare, VariantValue},
-    text::{change, count, moment, percent},
+    text::change,
 };
 use holdfast_events::format_time;
 use holdfast_statistics::sample_ratio_p;
@@ -270,8 +272,10 @@ impl Join {
         let mut reasons = Vec::new();
         for (factor, chosen) in levels.iter_mut().enumerate() {
             let is_fit = |at: &usize| {
-                let is_own = contrasts[*at].level.is_some_and(|(own, _)| own == factor);
-                is_own
+                let is_main_effect = contrasts[*at]
+                    .level
+                    .is_some_and(|(varied, _)| varied == factor);
+                is_main_effect
                     && primary
                         .iter()
                         .all(|metric| metric.comparisons[*at].status != Status::Worse)

@@ -2,7 +2,7 @@
 
 use crate::{
     EndedLink, Error, Gnutella, LinkStatus, PeersStatus, Role,
-    config::{MAX_PEERS, split_peer},
+    config::{InvalidPeer, MAX_PEERS, split_peer},
     service::Shared,
     stored,
     tasks::lock,
@@ -11,6 +11,7 @@ use holdfast_gnutella::{PeerInfo, SECOND};
 use holdfast_host::Disk;
 use std::{
     collections::BTreeSet,
+    io,
     net::{SocketAddr, SocketAddrV4},
     path::Path,
     sync::Arc,
@@ -26,14 +27,14 @@ const MAX_ADDRESSES_OF_NAME: usize = 8;
 const SAVE_EVERY: Duration = Duration::from_secs(60);
 
 /// The hosts saved by the previous run.
-pub(crate) struct Remembered {
+pub(crate) struct SavedHosts {
     pub(super) hosts: Vec<SocketAddrV4>,
     pub(super) added: BTreeSet<String>,
 }
 
-impl Remembered {
-    pub fn load(disk: &mut dyn Disk, directory: &Path) -> Remembered {
-        Remembered {
+impl SavedHosts {
+    pub fn load(disk: &mut dyn Disk, directory: &Path) -> SavedHosts {
+        SavedHosts {
             hosts: stored::load_or_default(disk, &directory.join(HOSTS)),
             added: stored::load_or_default(disk, &directory.join(PEERS)),
         }
@@ -49,40 +50,54 @@ pub(super) fn follow(shared: &Arc<Shared>, peer: String) {
     let removed = crate::tasks::Signal::default();
     core.named
         .insert(peer.clone(), (removed.clone(), Vec::new()));
-    let own = shared.clone();
+    let task_shared = shared.clone();
     shared.spawn("gnutella-peer", async move {
         let work = async {
             loop {
-                let pause = match resolve(&own, &peer).await {
+                let pause = match resolve(&task_shared, &peer).await {
                     Ok(addresses) => {
-                        own.overlay
+                        task_shared
+                            .overlay
                             .turn(|core, turn| core.point(turn, &peer, addresses));
                         RESOLVE_EVERY.0
                     }
-                    Err(reason) => {
-                        lock(&own.overlay.core).note_end(
-                            own.host.now().as_nanos(),
+                    Err(error) => {
+                        lock(&task_shared.overlay.core).note_end(
+                            task_shared.host.now().as_nanos(),
                             peer.clone(),
-                            reason,
+                            error.to_string(),
                         );
                         RESOLVE_EVERY.1
                     }
                 };
-                own.host.sleep(pause).await;
+                task_shared.host.sleep(pause).await;
             }
         };
         holdfast_host::race::first(removed.raised(), work).await;
     });
 }
 
-async fn resolve(shared: &Shared, peer: &str) -> Result<Vec<SocketAddrV4>, String> {
+/// The reason why a peer's name yields no address.
+#[derive(Debug, thiserror::Error)]
+enum ResolveError {
+    #[error(transparent)]
+    Invalid(#[from] InvalidPeer),
+    #[error("DNS lookup timed out")]
+    TimedOut,
+    #[error("failed to resolve the host name: {0}")]
+    Failed(io::Error),
+    #[error("the host name has no IPv4 address")]
+    NoIpv4Address,
+}
+
+async fn resolve(shared: &Shared, peer: &str) -> Result<Vec<SocketAddrV4>, ResolveError> {
     let (name, port) = split_peer(peer)?;
     let found = shared
         .host
         .timeout(RESOLVE_TIMEOUT, shared.host.network.resolve(name, port))
         .await;
-    let found = found.map_err(|_| "DNS lookup timed out")?;
-    let found = found.map_err(|error| format!("failed to resolve the host name: {error}"))?;
+    let found = found.map_err(|_| ResolveError::TimedOut)?;
+    let found = found.map_err(ResolveError::Failed)?;
     let usable = found.into_iter().filter_map(|address| match address {
         SocketAddr::V4(address) => Some(address),
         SocketAddr::V6(_) => None,
@@ -90,7 +105,7 @@ async fn resolve(shared: &Shared, peer: &str) -> Result<Vec<SocketAddrV4>, Strin
     let usable = Vec::from_iter(usable.take(MAX_ADDRESSES_OF_NAME));
     (!usable.is_empty())
         .then_some(usable)
-        .ok_or_else(|| "the host name has no IPv4 address".to_owned())
+        .ok_or(ResolveError::NoIpv4Address)
 }
 
 /// Saves the hosts that the core has learned, if they have changed.
@@ -143,9 +158,9 @@ async fn save_added(
 impl Gnutella {
     /// Adds a persistent peer at `host:port`, which is kept across restarts.
     pub async fn add_peer(&self, peer: &str) -> Result<(), Error> {
-        split_peer(peer).map_err(Error::Invalid)?;
+        split_peer(peer).map_err(|error| Error::Invalid(error.to_string()))?;
         let peer = peer.to_owned();
-        self.to_its_end(|shared| async move {
+        self.run_to_completion(|shared| async move {
             let mut added = shared.overlay.added.lock().await;
             if added.contains(&peer) || shared.section.peers.contains(&peer) {
                 return Ok(());
@@ -166,7 +181,7 @@ impl Gnutella {
     /// Removes an added peer and closes the link to it. With `discover`, the two may reconnect.
     pub async fn remove_peer(&self, peer: &str) -> Result<(), Error> {
         let peer = peer.to_owned();
-        self.to_its_end(|shared| async move {
+        self.run_to_completion(|shared| async move {
             if shared.section.peers.contains(&peer) {
                 return Err(Error::NotReady(format!(
                     "{peer} is set in `gnutella.peers`: remove it there and restart the node"

@@ -2,7 +2,7 @@
 
 use crate::{
     At, Error, Result,
-    elements::{CellError, push, push_list},
+    elements::{CellError, ShapeError, push, push_list},
     features::{self, Feed, row_shape},
     source::{Cell, Rows, Source},
     survey::Survey,
@@ -113,8 +113,8 @@ impl<'a> Gatherer<'a> {
 
     /// Rejects a row that is malformed or empty.
     fn check_row(&self, source: &Source) -> Result<(), RowError> {
-        if let Some(fault) = source.fault() {
-            return Err(RowError::Malformed(fault.to_owned()));
+        if let Some(error) = source.fault() {
+            return Err(RowError::Malformed(error.to_owned()));
         }
         // In a single-column table, an empty line is a missing value.
         let has_several = self
@@ -160,18 +160,6 @@ impl<'a> Gatherer<'a> {
             .map(|tensor| tensor.expect("each row has the shape"))
             .collect()
     }
-}
-
-/// The reason why the values of a row do not fit an input.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum ShapeError {
-    #[error("found {count} values, but the input is {spec}")]
-    Count { count: usize, spec: Box<Spec> },
-    #[error("found shape {written:?}, but the input is {spec}")]
-    Dimensions {
-        written: Vec<usize>,
-        spec: Box<Spec>,
-    },
 }
 
 /// The reason why a row is rejected.

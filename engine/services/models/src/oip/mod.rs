@@ -11,20 +11,29 @@ pub(crate) use rest::PATHS;
 
 use crate::{
     Model, Server, Version, VersionStats,
-    admit::Upload,
     apply::{Order, Placing, Retuning},
     server::{PRIORITY, resolve},
     store::Store,
+    upload::Upload,
 };
 use bytes::Bytes;
-use holdfast_api::{Consistency, Problem};
+use holdfast_api::{Consistency, Problem, ReplyBody};
 use holdfast_inference::grpc::{
     InferStatistics, ModelIndex, ModelMetadataResponse, ModelStatistics, ServerMetadataResponse,
     StatisticDuration, TensorMetadata,
 };
 use holdfast_tables::Caller;
 use holdfast_tensor::Spec;
+use http::Response;
 use std::{sync::Arc, time::Duration};
+
+type RestResult = Result<Response<ReplyBody>, Problem>;
+
+/// The memory for the input and output tensors and the response, per byte of a request.
+const TENSOR_FACTOR: u64 = 16;
+
+/// A body of at least this size is parsed on a blocking thread.
+const LARGE_BYTES: usize = 256 << 10;
 
 const PLATFORM: &str = "onnx_onnxv1";
 /// The timeout for a probe's query to the cluster.
@@ -188,10 +197,10 @@ impl Server {
         for model in &models {
             let served = self.cache.served(&model.name);
             for version in &model.versions {
-                let fault = served
+                let error = served
                     .as_ref()
                     .and_then(|served| served.faults.get(version).cloned());
-                let reason = model.is_unloaded.then(|| "unloaded".to_owned()).or(fault);
+                let reason = model.is_unloaded.then(|| "unloaded".to_owned()).or(error);
                 all.extend((reason.is_none() || !only_ready).then(|| {
                     ModelIndex {
                         name: model.name.clone(),

@@ -5,10 +5,11 @@ mod indexing;
 use super::{
     Mode, Running,
     capture::Capture,
+    exchange::location,
     memory::{Memory, sets_cookie},
     recorder::{Indexed, Outdated, Recorded},
     references,
-    visit::Fetched,
+    render::Rendering,
 };
 use crate::{
     command::{Found, Kind, Link, Note, Print, Read, Report, Trail, Validators, Visit, Visited},
@@ -17,7 +18,7 @@ use crate::{
     rules::Rules,
     sitemap::orphans,
 };
-use holdfast_http::Head;
+use holdfast_http::{Head, Request, Response};
 use holdfast_web::{
     Limits, LinkKind, Page, Problem, charset, css, gzip, header,
     page::{self, Options},
@@ -33,6 +34,17 @@ use std::{
     time::UNIX_EPOCH,
 };
 use url::Url;
+
+/// A page's response, with everything else that its result depends on.
+pub(super) struct Fetched {
+    pub request: Request,
+    pub response: Response,
+    /// The earlier capture, if the request was conditional.
+    pub capture: Option<Capture>,
+    pub rendering: Option<Rendering>,
+    /// The hash of the page's text at the previous visit.
+    pub previous: Option<u64>,
+}
 
 /// The percentage of its PageRank that a page distributes to its links.
 const DAMPING: i64 = 85;
@@ -79,7 +91,7 @@ pub(super) fn wants(head: &Head, kind: Kind, options: &crate::Options) -> bool {
 }
 
 /// Returns the result for a URL that has no response.
-pub(super) fn unasked(
+pub(super) fn without_response(
     job: &Running,
     queue: i64,
     entry: &Entry,
@@ -104,23 +116,6 @@ pub(super) fn unasked(
 
 fn header_text(head: &Head, name: &str) -> Option<String> {
     Some(String::from_utf8_lossy(head.headers.get(name)?.as_bytes()).into_owned())
-}
-
-/// Returns `Location`, with non-ASCII bytes percent-encoded so that the server gets them back unchanged in any
-/// encoding.
-pub(super) fn location(head: &Head) -> String {
-    let bytes = head
-        .headers
-        .get("location")
-        .map_or(&[][..], |value| value.as_bytes());
-    let escaped = |byte: &u8| {
-        if byte.is_ascii() {
-            char::from(*byte).to_string()
-        } else {
-            format!("%{byte:02X}")
-        }
-    };
-    bytes.iter().map(escaped).collect()
 }
 
 /// Returns `Last-Modified` in milliseconds, unless it merely shows that the page was generated for this request.
@@ -599,7 +594,7 @@ impl<'a> Reading<'a> {
         let is_alike = read
             .print
             .zip(before.print)
-            .is_some_and(|(own, other)| own.shape == other.shape && own.has_words_of(other));
+            .is_some_and(|(print, other)| print.shape == other.shape && print.has_words_of(other));
         self.trail = Trail {
             print: read.print,
             alike: if is_alike {
@@ -609,8 +604,8 @@ impl<'a> Reading<'a> {
             },
             redirects: 0,
         };
-        let has_own_text = read.print.is_some_and(|own| {
-            own.words >= MIN_WORDS && !before.print.is_some_and(|other| own.has_words_of(other))
+        let has_own_text = read.print.is_some_and(|print| {
+            print.words >= MIN_WORDS && !before.print.is_some_and(|other| print.has_words_of(other))
         });
         self.archive_year = date(self.wall)[..4].parse().ok().filter(|_| has_own_text);
         if !options.follow_traps {

@@ -11,9 +11,10 @@ use crate::{
     Design, Exposed, Horizon, Join, Report,
     design::{Fold, Measure},
     extension::Source,
+    format::percent,
     plan::Direction,
     report::Decision,
-    text::{capping, percent},
+    text::capping,
 };
 use error::{RowError, TableError};
 use holdfast_events::{Attributes, Options};
@@ -21,6 +22,9 @@ use serde_json::{Map, Value, json};
 use std::sync::Arc;
 use survey::Table;
 use values::add_values;
+
+/// The maximum number of variants.
+const MAX_VARIANTS: usize = 32;
 
 /// The usual names of a control, in order of preference.
 const CONTROLS: [&str; 11] = [
@@ -211,7 +215,7 @@ fn weights(
         .find_map(|usual| names().find(|name| name.eq_ignore_ascii_case(usual)));
     let control = match (&options.control, usual) {
         (Some(name), _) => names()
-            .find(|own| *own == name)
+            .find(|candidate| *candidate == name)
             .ok_or_else(|| unknown(name))?,
         (None, Some(name)) => name,
         (None, None) => {
@@ -247,7 +251,7 @@ fn weights(
             .iter()
             .any(|size| (*size as f64 / even - 1.0).abs() > UNEVEN);
     let weight = |(name, size): (&String, &u64)| {
-        let planned = options.weights.iter().find(|(own, _)| own == name);
+        let planned = options.weights.iter().find(|(variant, _)| variant == name);
         match planned {
             Some((_, weight)) => Ok((name.clone(), *weight)),
             None if options.weights.is_empty() => {
@@ -277,7 +281,7 @@ fn design(
         .collect::<Result<Vec<_>, _>>()?;
     if let Some(column) = lower
         .iter()
-        .find(|column| table.metrics.iter().all(|(own, _)| own != *column))
+        .find(|column| table.metrics.iter().all(|(metric, _)| metric != *column))
     {
         return Err(TableError::NotAMetric {
             column: table.names[*column].clone(),

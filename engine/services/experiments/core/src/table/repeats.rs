@@ -4,10 +4,10 @@
 
 use super::{
     Aggregation,
-    error::TableError,
+    error::{Cluster, TableError},
     survey::{Table, is_identifier},
 };
-use std::{collections::BTreeMap, fmt};
+use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The number of values per column that are followed.
@@ -18,22 +18,6 @@ const MIN_AGREEMENT: f64 = 0.8;
 const MIN_DEVIATIONS: f64 = 4.0;
 /// The number of values per variant below which a column describes the variants, unless it is named like an identifier.
 const MIN_VALUES_PER_VARIANT: usize = 4;
-
-/// A column whose values repeat, and keep their variant.
-#[derive(Debug)]
-pub(super) struct Cluster {
-    pub column: String,
-}
-
-impl fmt::Display for Cluster {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let column = &self.column;
-        write!(
-            f,
-            "Rows with the same `{column}` have the same variant, so variants may have been assigned per `{column}`"
-        )
-    }
-}
 
 #[derive(Default)]
 struct Repeats {
@@ -71,7 +55,7 @@ impl Repeats {
 
 /// Returns whether a column could identify a unit. A column of numbers may be an outcome until the metrics are named.
 fn is_candidate(table: &Table<'_>, column: usize) -> bool {
-    let is_metric = table.metrics.iter().any(|(own, _)| *own == column);
+    let is_metric = table.metrics.iter().any(|(metric, _)| *metric == column);
     !is_metric && ![table.time, table.unit, Some(table.variant)].contains(&Some(column))
 }
 
@@ -101,7 +85,7 @@ pub(super) fn find_cluster(table: &Table<'_>) -> Result<Option<Cluster>, TableEr
     })?;
 
     let units = table.variants.values().sum::<u64>() as f64;
-    let shares = table.variants.values().map(|own| *own as f64 / units);
+    let shares = table.variants.values().map(|size| *size as f64 / units);
     let chance = shares.map(|share| share * share).sum();
     let variants = table.variants.len();
     let found = columns.iter().filter(|(column, repeats)| {

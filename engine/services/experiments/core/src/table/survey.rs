@@ -1,10 +1,10 @@
 //! Finds out what the columns of a table with one row per unit hold.
 
 use super::{
-    Aggregation, TableOptions,
+    Aggregation, MAX_VARIANTS, TableOptions,
     error::{RowError, TableError},
 };
-use crate::text::count;
+use crate::format::count;
 use holdfast_events::{Decimal, ExposureColumns, MAX_VALUE, OnError, Row, parse_time};
 use holdfast_tabular::{Form, Layout, Mark, Rows, is_missing, number};
 use std::{
@@ -12,9 +12,6 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 use xxhash_rust::xxh3::xxh3_128;
-
-/// The maximum number of variants.
-pub(super) const MAX_VARIANTS: usize = 32;
 
 /// The meaning of a cell as a metric.
 pub(super) enum Reading {
@@ -136,7 +133,7 @@ impl<'t> Table<'t> {
         let position = self
             .names
             .iter()
-            .position(|own| own.eq_ignore_ascii_case(name.trim()));
+            .position(|header| header.eq_ignore_ascii_case(name.trim()));
         position.ok_or_else(|| TableError::UnknownColumn {
             name: name.to_owned(),
             available: self.names.join(", "),
@@ -199,12 +196,12 @@ impl<'t> Table<'t> {
         let customary = Mark::customary(self.layout.separator);
         // In other files, a column such as `1,2` is more likely a list than proof of a decimal comma everywhere.
         let of_file = match customary {
-            Mark::Comma => proven([0, 1].map(|mark| evidence.iter().any(|own| own[mark]))),
+            Mark::Comma => proven([0, 1].map(|mark| evidence.iter().any(|seen| seen[mark]))),
             Mark::Point => Some(Mark::Point),
         };
         let marks: Vec<Option<Mark>> = evidence
             .iter()
-            .map(|own| proven(*own).or(of_file))
+            .map(|seen| proven(*seen).or(of_file))
             .collect();
         ambiguous.retain(|column, _| marks[*column].is_none());
         self.ambiguous = ambiguous;

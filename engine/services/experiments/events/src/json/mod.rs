@@ -5,10 +5,10 @@ mod cursor;
 use crate::{
     Fault, Kind, MAX_ROW, Options,
     cells::{quote, shorten},
-    columns::{FIELDS, Field, Layout},
+    columns::{FIELDS, Field, Layout, PROPERTIES},
     rows::{Record, Scanner, Sink},
 };
-pub use cursor::PROPERTIES;
+
 use cursor::{Cursor, Member, Nesting, Reached, Stop, Type, embedded};
 use holdfast_money::text::key;
 use holdfast_tabular::{Ending, Mark, line_breaks, trim};
@@ -321,7 +321,7 @@ impl Scanner for Json<'_> {
             match self.step(&mut cursor, &mut members) {
                 Ok(Step::Row) => self
                     .take(&members, sink)
-                    .or_else(|fault| sink.reject(fault))?,
+                    .or_else(|error| sink.reject(error))?,
                 Ok(Step::NoObject) => {
                     sink.reject(Fault::of_line(self.line, "the row is not a JSON object"))?
                 }

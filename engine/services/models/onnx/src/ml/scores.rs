@@ -1,19 +1,15 @@
 //! Turns the raw scores of a model into labels and probabilities.
 
 use crate::{
-    budget::{Budget, Fault},
+    activation::{logistic, softmax},
+    budget::{Budget, RunError},
     file::Node,
     kernel::malformed,
-    layout, ops,
+    layout,
     values::{from_floats, tensor},
 };
 use holdfast_tensor::{Data, DataType, ModelError, Tensor};
 use std::f64::consts::{PI, SQRT_2};
-
-/// The logistic function.
-pub fn logistic(x: f64) -> f64 {
-    1.0 / (1.0 + libm::exp(-x))
-}
 
 /// Computes the normal quantile function with Winitzki's approximation, as the ONNX reference implementation does.
 fn probit(p: f64) -> f64 {
@@ -29,7 +25,7 @@ fn softmax_zero(row: &mut [f64]) {
     let is_zero = |x: &f64| x.abs() <= 1e-7;
     if !row.iter().all(is_zero) {
         (row.iter_mut().filter(|x| is_zero(x))).for_each(|x| *x = f64::NEG_INFINITY);
-        ops::softmax(row, row.len(), DataType::F64);
+        softmax(row, row.len(), DataType::F64);
     }
 }
 
@@ -58,10 +54,10 @@ impl Transform {
     }
 
     /// Transforms rows of `width` scores, and rounds them to a type.
-    pub fn apply(self, mut all: Vec<f64>, width: usize, to: DataType) -> Result<Tensor, Fault> {
+    pub fn apply(self, mut all: Vec<f64>, width: usize, to: DataType) -> Result<Tensor, RunError> {
         match self {
             Transform::None => {}
-            Transform::Softmax => ops::softmax(&mut all, width, to),
+            Transform::Softmax => softmax(&mut all, width, to),
             Transform::SoftmaxZero => all.chunks_mut(width).for_each(softmax_zero),
             Transform::Logistic => all.iter_mut().for_each(|x| *x = logistic(*x)),
             Transform::Probit => all.iter_mut().for_each(|x| *x = probit(*x)),
@@ -102,14 +98,14 @@ impl Classes {
         winners: &[u32],
         (scores, width): (Vec<f64>, usize),
         budget: &Budget,
-    ) -> Result<Vec<Tensor>, Fault> {
+    ) -> Result<Vec<Tensor>, RunError> {
         let labels = layout::pick(&self.labels, winners, budget)?;
         let scores = self.transform.apply(scores, width, DataType::F32)?;
         Ok(vec![tensor(vec![winners.len()], labels)?, scores])
     }
 
     /// Builds the outputs from rows with one score per class.
-    pub fn best(&self, scores: Vec<f64>, budget: &Budget) -> Result<Vec<Tensor>, Fault> {
+    pub fn best(&self, scores: Vec<f64>, budget: &Budget) -> Result<Vec<Tensor>, RunError> {
         let width = self.labels.len();
         let winners: Vec<u32> = scores.chunks(width).map(winner).collect();
         self.outputs(&winners, (scores, width), budget)

@@ -5,29 +5,14 @@ use super::{
     elementwise::{ADD, MULTIPLY},
 };
 use crate::{
-    budget::Fault,
+    activation::softmax,
+    budget::RunError,
     kernel::{Built, Kernel, Site, Types, unsupported},
     layout::{self, around, swap_last},
     values::{floats, from_floats, tensor},
 };
 use holdfast_tensor::DataType;
 use std::borrow::Cow;
-
-/// Converts lanes of `width` scores to probabilities, with the precision that the type `to` requires.
-pub fn softmax(all: &mut [f64], width: usize, to: DataType) {
-    for lane in all.chunks_mut(width) {
-        let top = (lane.iter()).fold(f64::NEG_INFINITY, |top, x| if *x > top { *x } else { top });
-        lane.iter_mut().for_each(|x| *x -= top);
-    }
-    match to {
-        DataType::F64 => all.iter_mut().for_each(|x| *x = libm::exp(*x)),
-        _ => (all.iter_mut()).for_each(|x| *x = libm::expf(*x as f32).into()),
-    }
-    for lane in all.chunks_mut(width) {
-        let share = 1.0 / lane.iter().sum::<f64>();
-        lane.iter_mut().for_each(|x| *x *= share);
-    }
-}
 
 fn log_softmax(lane: &mut [f64]) {
     let total = log_sum_exp(lane);
@@ -51,7 +36,7 @@ pub fn along_axis(site: &Site) -> Built {
         (_, p) => return unsupported(&format!("the norm p = {p}")),
     };
     // Before operator set 13, a softmax spans its axis and all axes after it.
-    let spans_rest = site.setting.opset < 13 && node.operator != "LpNormalization";
+    let spans_rest = site.settings.opset < 13 && node.operator != "LpNormalization";
     let axis = node.int("axis").unwrap_or(if spans_rest { 1 } else { -1 });
     Ok(Kernel::single(datatype, move |call| {
         let x = call.input(0)?;
@@ -86,7 +71,7 @@ pub fn batch(site: &Site) -> Built {
         let (_, channels, inner) = around(x.shape(), layout::axis(1, x.shape().len())?);
         let read = |at| match floats(call.input(at)?.data()) {
             all if all.len() == channels => Ok(all),
-            _ => Err(Fault::Shape(format!(
+            _ => Err(RunError::Shape(format!(
                 "input {at} must have {channels} values"
             ))),
         };
