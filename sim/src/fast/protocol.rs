@@ -419,7 +419,15 @@ impl ProtocolMonitor {
                     self.last_change = 0;
                 }
                 self.isolated_for = 0;
-                self.peers.iter_mut().for_each(|peer| peer.follower = new);
+                for peer in &mut self.peers {
+                    // The rounds go on after a membership change, so a duplicate of an old reply is still no response.
+                    let round = if self.step.is_elected {
+                        0
+                    } else {
+                        peer.follower.round
+                    };
+                    peer.follower = Follower { round, ..new };
+                }
             }
             Event::Newcomer { node } | Event::Forgot { node, .. } => {
                 self.peers[node as usize].follower = new;
