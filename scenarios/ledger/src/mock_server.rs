@@ -180,7 +180,7 @@ impl Server<'_> {
             .await
     }
 
-    /// Withholds or damages a reply. The client must back off, and send the same request on a new connection.
+    /// Withholds or corrupts a reply. The client must back off, and send the same request on a new connection.
     async fn force_retry(
         &mut self,
         request: &Frame,

@@ -1,5 +1,5 @@
 //! Clients of three kinds in the simulator: over gRPC, over WebSocket, and pages of another site in a browser. Each gets
-//! in with the right key, and is told in its own protocol when it does not.
+//! in with the right key, and gets an error in its own protocol when it does not.
 
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};

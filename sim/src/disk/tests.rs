@@ -1,4 +1,4 @@
-//! What the disk promises and what it takes: each kind of damage is seen, and none where a sync has been.
+//! What the disk guarantees: each kind of corruption occurs, and none in synced data.
 
 use super::*;
 use crate::plan::PowerCutProfile;

@@ -180,7 +180,7 @@ impl Monitor {
     }
 }
 
-/// Returns whether a message is between replicas without a leader. The models ignore those, and the safety checks judge their effect.
+/// Returns whether a message is between replicas without a leader. The models ignore those, and the safety checks check their effect.
 fn is_catch_up(message: &Message) -> bool {
     match message {
         // A replica that has never had a term rejects votes with term 0.

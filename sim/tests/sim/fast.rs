@@ -12,7 +12,7 @@ use std::io;
 const MS: u64 = 1_000_000;
 const SECOND: u64 = 1_000 * MS;
 
-/// Adds up what it is told.
+/// Adds up the numbers that it receives.
 #[derive(Clone, Debug)]
 struct Sum(u64);
 

@@ -108,7 +108,7 @@ fn parse_etcd(text: &str) -> Vec<Operation<RegisterCall, RegisterReturn>> {
                     }
                     RegisterCall::Cas(..) => RegisterReturn::Cas(ok),
                     RegisterCall::Write(_) if ok => RegisterReturn::Written,
-                    // A read that failed told nothing; a write that failed was not made.
+                    // A failed read observed nothing; a failed write had no effect.
                     _ => {
                         operations[i].returned = None;
                         continue;

@@ -1,5 +1,5 @@
 //! SQLite on the simulated disk: power is cut in the middle of anything, also of the recovery from the cut before, and
-//! no committed transaction is lost and no database damaged. And the same test sees it when that is not so.
+//! no committed transaction is lost and no database corrupt. And the same test sees it when that is not so.
 
 use holdfast_host::{Disk, OpenMode, UnixTime, read_exact_at};
 use holdfast_sim::{
@@ -181,7 +181,7 @@ impl Bank {
         Ok(())
     }
 
-    /// A transfer whose end nobody was told may have been durable: it counts from now on.
+    /// A transfer with an unknown outcome may have been durable: it counts from now on.
     fn learn(&mut self, database: &mut Database) -> Result<(), Error> {
         let now = self.now();
         let last: i64 = database.read(&mut self.disk, now, |connection| {
@@ -279,7 +279,7 @@ impl Bank {
         Ok(())
     }
 
-    /// Lives, dies, in one seed of three dies again while it recovers, and is judged; twice over.
+    /// Runs, crashes, in one seed of three crashes again during recovery, and is checked; twice over.
     fn story(&mut self) -> Result<(), String> {
         for _ in 0..2 {
             self.live_and_die(2_000)?;

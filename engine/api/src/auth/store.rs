@@ -157,7 +157,7 @@ mod tests {
     use holdfast_secrets::api_key::ApiKey;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    /// A store that counts how often it is asked, and that can be told to know nothing or to fail.
+    /// A store that counts its lookups, and can be set to find nothing or to fail.
     #[derive(Default)]
     struct Counted {
         lookups: AtomicUsize,

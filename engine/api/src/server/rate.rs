@@ -193,7 +193,7 @@ mod tests {
         atomic::{AtomicU64, Ordering},
     };
 
-    /// A clock that moves when it is told to.
+    /// A clock that is advanced by hand.
     #[derive(Default)]
     struct ByHand(AtomicU64);
 

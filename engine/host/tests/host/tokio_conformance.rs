@@ -31,7 +31,7 @@ impl Machine {
         let host = |root: &tempfile::TempDir| {
             tokio_host::host(root.path().to_owned(), runtime.handle().clone())
         };
-        // Only Linux answers on all of 127.0.0.0/8 without being told.
+        // Only Linux listens on all of 127.0.0.0/8 by default.
         let other = cfg!(target_os = "linux").then(|| {
             let ip = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2));
             (host(&roots[1]), ip)

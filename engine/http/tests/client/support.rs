@@ -139,7 +139,7 @@ pub struct TestEnv {
 }
 
 impl TestEnv {
-    /// Runs `script` on every connection; it is told how many came before.
+    /// Runs `script` on every connection, with the number of earlier connections.
     pub async fn script<F>(
         &self,
         script: impl Fn(Stream, usize) -> F + Send + Sync + 'static,

@@ -76,7 +76,7 @@ fn a_file_says_all_of_it() {
     );
 }
 
-/// Folders on disks and peers of other versions have them.
+/// Existing data directories and peers of other versions have them.
 #[test]
 fn identities_never_change() {
     let text = "[cluster]\nname = \"foobar\"\npeers = { 1 = \"a:1\", 2 = \"b:1\", 3 = \"c:1\" }\n";

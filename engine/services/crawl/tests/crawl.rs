@@ -10,7 +10,7 @@ use std::{path::PathBuf, process::Command};
 
 const CLIENTS: &str = "HOLDFAST_CRAWL_CLIENTS";
 
-/// Runs the cases of one class in a script. They get the binary, these nodes, and a folder of public data.
+/// Runs the cases of one class in a script. They get the binary, these nodes, and a directory of public data.
 fn run(cases: &str, nodes: &[Engine], data: Option<PathBuf>) {
     if holdfast_fixtures::left_out() {
         return;

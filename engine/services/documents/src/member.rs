@@ -97,7 +97,7 @@ pub(crate) struct Member {
     pub dialect: Dialect,
     pub access: Access,
     durability: Durability,
-    /// Whether the client has edits that it was not allowed to make. It is then never told that all is saved.
+    /// Whether the client has edits that it was not allowed to make. It is then never notified that all is saved.
     pub has_rejected_edits: bool,
     /// The client's state vector, from its first sync step until it has sent the edits that it made offline.
     unsent: Option<StateVector>,

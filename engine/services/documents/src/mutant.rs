@@ -8,7 +8,7 @@ pub enum Mutant {
 /// A planted bug in the handling of deletes, restores and revocations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LifecycleMutant {
-    /// Each edit of a deleted generation is judged alone, so some are merged and others dropped.
+    /// Each edit of a deleted generation is checked alone, so some are merged and others dropped.
     EditsMergedSingly,
     /// Only an update's own units show that it comes from a deleted document, and not those of its client's copy.
     CopyNotChecked,

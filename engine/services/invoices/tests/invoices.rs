@@ -1,4 +1,4 @@
-//! Invoices, used through the binary and judged by the tools of others. The Python scripts beside this file have the cases.
+//! Invoices, used through the binary and checked by the tools of others. The Python scripts beside this file have the cases.
 
 use holdfast_fixtures::{Scripts, public};
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! Payouts, used through the binary and judged by the tools of others. The Python scripts beside this file have the cases.
+//! Payouts, used through the binary and checked by the tools of others. The Python scripts beside this file have the cases.
 
 use holdfast_fixtures::{Scripts, public};
 use std::path::PathBuf;

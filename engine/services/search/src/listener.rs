@@ -48,7 +48,7 @@ impl Launcher for ElasticsearchSection {
     fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
         Box::pin(async move {
             if let Some(Bound(listener)) = context.setup.resources.remove() {
-                // Without a handle, every request is told that search is disabled.
+                // Without a handle, every request gets the error that search is disabled.
                 let mut parts = Parts::default();
                 if let Some(handle) = context.part::<SearchHandle>() {
                     parts.insert(handle.clone());

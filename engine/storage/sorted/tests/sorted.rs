@@ -1,4 +1,4 @@
-//! Files against a map with the same entries, and files with damage.
+//! Files against a map with the same entries, and files with corruption.
 
 use holdfast_sorted::{Cache, KeyHash, Merged, SortedFile, Writer};
 use rand_chacha::{

@@ -1,4 +1,4 @@
-//! Damaged updates, judged by a recognizer of the Yjs format (v1). A malformed one must be rejected and change nothing.
+//! Corrupt updates, checked by a recognizer of the Yjs format (v1). A malformed one must be rejected and change nothing.
 
 use crate::{
     editor::{Checked, expect},
@@ -180,7 +180,7 @@ fn corrupt(original: &[u8], rng: &mut SeededRng) -> Vec<u8> {
     bytes
 }
 
-/// Offers damaged copies of `updates` to a document.
+/// Offers corrupt copies of `updates` to a document.
 pub(crate) fn check(document: &mut Document, updates: &[&[u8]], rng: &mut SeededRng) -> Checked {
     let state = |document: &Document| {
         (

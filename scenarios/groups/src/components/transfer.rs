@@ -204,7 +204,7 @@ impl Transfer {
         Ok(None)
     }
 
-    /// Crashes the receiver, which must resume at its last fsync, less the sector that later writes may have damaged.
+    /// Crashes the receiver, which must resume at its last fsync, less the sector that later writes may have corrupt.
     fn resume(&mut self, fixture: &mut StoreFixture, rng: &mut SeededRng) -> Checked {
         let stride = options().snapshot_chunk_bytes as u64 * CHUNKS_PER_SYNC;
         let synced = self.received / stride * stride;

@@ -20,7 +20,7 @@ pub(super) type Process = (u32, u32);
 pub(super) struct Ledger {
     pub items: BTreeMap<Id, Item>,
     announced: BTreeMap<(Id, SocketAddr), Span>,
-    /// The targets that each process was told to stop republishing.
+    /// The targets that each process was instructed to stop republishing.
     forgotten: BTreeSet<(Id, Process)>,
 }
 

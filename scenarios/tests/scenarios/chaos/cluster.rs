@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-/// The election timeout that the nodes are told. Followers wait once to twice as long, by lot, before they campaign.
+/// The election timeout of the nodes. Followers wait a random time of once to twice as long before they campaign.
 pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(500);
 
 const NODES: u64 = 3;

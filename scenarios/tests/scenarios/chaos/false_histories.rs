@@ -38,7 +38,7 @@ fn a_store_that_forgets_an_acknowledged_write_is_caught_by_its_responses_alone()
     assert_eq!(violation.property, "linearizability");
 }
 
-/// What clients ask of a store one after the other, and its log. When told to, the store goes back to what it was
+/// The sequential requests of clients to a store, and its log. On request, the store goes back to what it was
 /// before the first put at or after call `forget`, once that has been acknowledged.
 fn story(mut forget: Option<u64>) -> (Vec<Operation>, Vec<Change>) {
     let recorder = Recorder::default();

@@ -164,7 +164,7 @@ async fn run(host: &Host, engine: &Path, directory: &Path) {
     ));
 }
 
-/// Every link of the site is there as often as its page has it, and judged.
+/// Every link of the site is there as often as its page has it, and checked.
 fn check(site: &Loopback, job: &Value, results: &[Value]) {
     assert!(results.len() >= 20_000, "{} links", results.len());
     assert_eq!(number(job, "total_links"), results.len() as u64);

@@ -1,6 +1,6 @@
 //! Three real `engine` processes on this machine, clients that load them, and ten leaders killed without warning: what
-//! clients were told is held against the log by the checkers that judge simulated runs. How long writes stayed away
-//! after each kill is told on standard error, and has a bound: see [`MEDIAN`].
+//! clients observed is checked against the log by the checkers of simulated runs. The time without writes
+//! after each kill is printed on standard error, and has a bound: see [`MEDIAN`].
 // This test starts processes, looks for free ports and reads the processes' logs.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 

@@ -7,7 +7,7 @@ use std::{
     process::{Child, ChildStdin, ChildStdout, Command, Stdio},
 };
 
-/// A process that runs nodes of one kind: it is told what to do by lines of JSON, and answers each with one.
+/// A process that runs nodes of one kind. It reads commands as lines of JSON, and responds to each with one.
 pub struct Foreign {
     pub name: &'static str,
     process: Child,
@@ -23,7 +23,7 @@ impl Foreign {
         Foreign::start("libtorrent", command)
     }
 
-    /// Those of bittorrent-dht, installed in this folder.
+    /// Those of bittorrent-dht, installed in this directory.
     pub fn bittorrent_dht(home: &Path) -> Foreign {
         let mut command = Command::new("node");
         command.arg(script("bittorrent_dht_nodes.mjs")).arg(home);

@@ -92,7 +92,7 @@ impl Conditions {
         }
     }
 
-    /// The number of our nodes that each of theirs is told of.
+    /// The number of our nodes that each of theirs bootstraps from.
     fn named(self) -> usize {
         match self {
             Conditions::Acquainted => 3,

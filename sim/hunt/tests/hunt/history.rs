@@ -183,7 +183,7 @@ fn what_is_no_history_is_rejected_with_its_line() {
     }
 }
 
-/// The transactions that a store makes one after the other. The one with the number `late` is told an older state of a list.
+/// The transactions that a store runs in sequence. The one with the number `late` reads an older state of a list.
 fn orderly(late: Option<u32>) -> String {
     let mut lists: Vec<(u32, Vec<u32>)> = (0..5).map(|key| (key, Vec::new())).collect();
     let mut random = 7_u64;

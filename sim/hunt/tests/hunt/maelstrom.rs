@@ -8,7 +8,7 @@
 use holdfast_fixtures::skip;
 use std::process::Command;
 
-/// Plays a workload with the node of this folder; what was said, and whether it passed.
+/// Plays a workload with the node of this directory; what was said, and whether it passed.
 fn play(flags: &[&str], mode: &str) -> Option<(String, bool)> {
     if holdfast_fixtures::left_out() {
         return None;

@@ -362,7 +362,7 @@ fn a_slow_disk_is_slow_until_the_fault_ends() {
 }
 
 /// Three machines that keep a durable log each and answer a question with its length, and two clients that ask; what
-/// a client was told is never forgotten.
+/// a client has observed is never lost.
 pub(super) async fn ledger(world: World) -> u64 {
     for node in 0..world.plan().nodes {
         world.machine(&name(node), move |host| async move {
@@ -439,7 +439,7 @@ pub(super) fn drawn(seed: u64) -> FaultPlan {
     menu.node_counts = vec![3];
     menu.horizon_ns = 10 * SECOND_NS;
     menu.liveness_ns = 10 * SECOND_NS;
-    // What a failed sync leaves behind can only be told by a log with checksums, which this one has not.
+    // Only a log with checksums can detect what a failed sync leaves behind, and this one has none.
     assert!(!menu.recipes.contains(&Recipe::SyncError));
     FaultPlan::draw(seed, &menu)
 }

@@ -212,7 +212,7 @@ fn a_node_that_leaves_says_so_before_it_turns_clients_away() {
     assert!(node.is_healthy());
 }
 
-/// Its log cannot go on where there is no folder for it.
+/// Its log cannot continue without its directory.
 #[test]
 fn a_node_whose_storage_has_failed_says_so() {
     let node = TestNode::start_with(|config| config.raft.segment_bytes = 64 << 10);

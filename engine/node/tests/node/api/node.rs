@@ -96,7 +96,7 @@ impl TestNode {
         self.node().replica()
     }
 
-    /// Its data folder.
+    /// Its data directory.
     pub fn data(&self) -> &Path {
         &self.config.node.data
     }

@@ -11,7 +11,7 @@ use std::{
 /// `answers` pieces and keeps the rest; that connection stays open, and silent.
 pub struct Proxy {
     pub address: SocketAddr,
-    /// Told once, when the node has answered something that was kept.
+    /// Signalled once, when the node has sent a response that was withheld.
     pub withheld: mpsc::Receiver<()>,
 }
 

@@ -142,7 +142,7 @@ fn whatever_is_no_tls_is_turned_away() {
     ] {
         let response = raw(node.address, bytes);
         let response = String::from_utf8_lossy(&response);
-        // Only HTTP is told why.
+        // Only HTTP clients get the reason.
         let is_http = bytes.first().is_some_and(u8::is_ascii_uppercase);
         assert_eq!(
             response.starts_with("HTTP/1.1 400") && response.contains("use an https://"),

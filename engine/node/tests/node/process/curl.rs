@@ -73,7 +73,7 @@ fn curl_is_a_client() {
         lost.ends_with("412") && lost.contains("precondition-failed"),
         "{lost}"
     );
-    // A megabyte and more: curl asks first (Expect: 100-continue), and is told.
+    // From one megabyte on, curl first sends `Expect: 100-continue`, and gets the error.
     let big = directory.path().join("big");
     std::fs::write(&big, vec![0; 3 << 20]).expect("written");
     let upload = [

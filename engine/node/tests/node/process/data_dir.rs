@@ -1,4 +1,4 @@
-//! The data folder: whose it is, and what happens when it is damaged.
+//! The data directory: its ownership, and what happens when it is corrupt.
 
 use crate::process::engine::{ANY_PORTS, Engine, failed_start, run, succeed};
 use holdfast_fixtures::skip;
@@ -38,7 +38,7 @@ fn a_directory_of_another_cluster_or_node_is_rejected() {
     assert!(contents(directory.path()) == before, "nothing was touched");
 }
 
-/// The folder and its log say who decides; the configuration says where peers are.
+/// The directory and its log determine the voters; the configuration gives their addresses.
 #[test]
 fn other_peers_do_not_change_who_decides() {
     let directory = tempfile::tempdir().expect("a folder");
@@ -96,7 +96,7 @@ fn corruption_in_the_middle_of_the_log_is_named_and_nothing_is_deleted() {
     }
 }
 
-/// A file of the replica that is damaged is named and left as it is, not begun anew: what was acknowledged may be in no other.
+/// A corrupt replica file is reported and left unchanged: it may have the only copy of acknowledged writes.
 #[test]
 fn a_corrupt_snapshot_or_hard_state_is_named_and_nothing_is_deleted() {
     for (name, word) in [("snapshot-", "snapshot"), ("hard-state", "hard state")] {
@@ -157,7 +157,7 @@ fn a_corrupt_identity_is_rejected() {
     assert!(stderr.contains("identity is corrupt"), "{stderr}");
 }
 
-/// Asserts that the check and the start both refuse a folder, and that the check says `words` and gives advice.
+/// Asserts that the check and the start both reject a directory, and that the check prints `words` and advice.
 #[track_caller]
 fn assert_rejected(data: &Path, words: &str) {
     let (code, stderr) = run(&["serve", "--check", "--data", data.to_str().expect("text")]);
@@ -257,7 +257,7 @@ fn a_recovery_by_root_leaves_the_files_to_their_owner() {
     }
 }
 
-/// Every file under a folder and what is in it.
+/// Every file under a directory and what is in it.
 fn contents(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut files = BTreeMap::new();
     for entry in fs::read_dir(directory).expect("a folder") {

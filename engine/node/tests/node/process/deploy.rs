@@ -63,7 +63,7 @@ fn the_container_s_command_and_variables_are_taken() {
     );
 }
 
-/// A machine of the cluster: a folder that stands for its root.
+/// A machine of the cluster: a directory that stands for its root.
 struct Machine {
     root: tempfile::TempDir,
     address: String,

@@ -16,7 +16,7 @@ struct Node<'a> {
     /// Where it is in the DHT.
     dht: &'a str,
     bootstrap: Option<&'a str>,
-    /// The lines of `[cluster.peers]`, if it is told.
+    /// The lines of `[cluster.peers]`, if it is configured.
     peers: &'a str,
     /// The lines of `[discovery]`.
     discovery: &'a str,
@@ -109,7 +109,7 @@ fn a_node_finds_its_cluster_by_a_key_and_is_found_where_it_moves_to() {
         "{by_key}"
     );
 
-    // The third is told nothing but the key, and whom to begin with.
+    // The third node is given only the key and one member to join.
     let reads = format!("key = {key:?}");
     let three = Node {
         peers: "",
@@ -139,7 +139,7 @@ fn a_node_finds_its_cluster_by_a_key_and_is_found_where_it_moves_to() {
     assert!(error.contains("1, 2, 3, but not this node, 4"), "{error}");
     assert!(!directory.join("data-4").exists(), "nothing was made");
 
-    // It moves. Its folder says who its members are, and where they were; it says where it is now.
+    // It moves. Its directory has the members and their old addresses, and it announces its new one.
     third.stop();
     let moved = Node {
         peer_port: ports[3],

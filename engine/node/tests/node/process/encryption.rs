@@ -10,7 +10,7 @@ use std::{fs, process::Command};
 
 const HANDSHAKES_FAILED: &str = "holdfast_peer_handshakes_failed_total";
 
-/// The addresses of four nodes, and a folder for their files.
+/// The addresses of four nodes, and a directory for their files.
 struct Site {
     directory: tempfile::TempDir,
     ports: Vec<u16>,

@@ -45,14 +45,14 @@ impl Engine {
         Engine::spawn(command)
     }
 
-    /// Starts `engine serve` without any argument but those for its log, in the folder `work`.
+    /// Starts `engine serve` without any argument but those for its log, in the directory `work`.
     pub fn start_bare(work: &Path) -> Engine {
         let mut command = Command::new(ENGINE);
         command.arg("serve").current_dir(work);
         Engine::spawn(command)
     }
 
-    /// Starts in the folder `work` with these arguments, and waits until it serves.
+    /// Starts in the directory `work` with these arguments, and waits until it serves.
     pub fn start_in(work: &Path, arguments: &[&str]) -> Engine {
         let mut command = Command::new(ENGINE);
         command.arg("serve").args(arguments).current_dir(work);
@@ -227,7 +227,7 @@ pub fn wait_for(description: &str, mut is_so: impl FnMut() -> bool) {
     }
 }
 
-/// A path in a folder, as an argument.
+/// A path in a directory, as an argument.
 pub fn within(directory: &tempfile::TempDir, name: &str) -> String {
     directory.path().join(name).display().to_string()
 }

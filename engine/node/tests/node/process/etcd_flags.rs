@@ -299,7 +299,7 @@ fn three_members_gain_a_fourth_lose_one_and_start_again() {
     put(clients[3], "four");
     running.clear();
 
-    // With these flags, empty folders would be three other clusters.
+    // With these flags, empty directories would be three other clusters.
     let mut running = [1, 2, 3].map(|at| start(at, at + 1, "--initial-cluster-token other"));
     running
         .iter_mut()

@@ -149,7 +149,7 @@ fn paths_may_lead_up() {
     let engine = Engine::start_in(&work, &arguments);
     engine.kv_out(&["put", "a", "1", "--timeout", "60s"]);
     engine.stop();
-    // The folder above the one that the link leads to.
+    // The directory above the one that the link leads to.
     assert!(directory.path().join("work/d/identity").is_file());
     let (code, stderr) = run(&["serve", "--data", "no/such/../folder"]);
     assert!(
@@ -178,7 +178,7 @@ fn a_value_that_is_too_large_is_rejected_by_its_size() {
     assert_eq!(engine.kv(&["get", "a"]).status.code(), Some(1));
 }
 
-/// The log cannot go on where its folder has gone: down is better than wrong.
+/// The log cannot continue once its directory is gone, so the node must stop.
 #[test]
 fn a_node_whose_storage_fails_ends() {
     let directory = tempfile::tempdir().expect("a folder");
@@ -270,7 +270,7 @@ fn an_orderly_stop_ends_watches_and_lets_requests_finish() {
         line.clear();
         assert_ne!(watch.read_line(&mut line).expect("a line"), 0);
     }
-    // A put whose body is still under way when the node is told to stop.
+    // A put whose body is still in flight when the node receives the signal to stop.
     let mut put = TcpStream::connect(&engine.address).expect("connects");
     put.write_all(b"PUT /v1/kv/keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 5\r\n\r\nhel")
         .expect("sent");

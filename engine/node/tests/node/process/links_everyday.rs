@@ -436,7 +436,7 @@ fn a_directory_is_checked_as_if_it_were_published() {
     assert!(!shown.contains("127.0.0.1"), "{shown}");
 }
 
-/// Creates a folder with these files.
+/// Creates a directory with these files.
 fn directory(files: &[(&str, &str)]) -> tempfile::TempDir {
     let directory = tempfile::tempdir().expect("a folder");
     for (name, content) in files {

@@ -35,7 +35,7 @@ impl Cluster {
         format!("127.0.0.1:{}", self.ports[node - 1])
     }
 
-    /// The arguments of a node that knows these members, without its data folder.
+    /// The arguments of a node that knows these members, without its data directory.
     fn arguments(&self, node: usize, members: &[usize]) -> Vec<String> {
         let mut arguments = vec!["--listen".to_owned(), "127.0.0.1:0".into()];
         arguments.extend(["--id".into(), node.to_string()]);
@@ -80,7 +80,7 @@ impl Cluster {
     }
 }
 
-/// `engine cluster ...`, told of these nodes.
+/// `engine cluster ...`, with these nodes as endpoints.
 fn cluster(nodes: &[&Engine], arguments: &[&str]) -> Output {
     let mut command = Command::new(ENGINE);
     command.arg("cluster").args(arguments);
@@ -154,7 +154,7 @@ fn one_node_goes_on_when_the_others_are_lost_for_good() {
     fixture.add_second(&survivor, &second);
 }
 
-/// It was told no peers, so it cannot ask anybody: the others, who call it, show that it is not the beginning.
+/// It has no configured peers, so only the connections of the others show that the cluster already exists.
 #[test]
 fn the_first_node_of_a_grown_cluster_does_not_begin_it_anew() {
     let fixture = Cluster::new(2);
@@ -188,7 +188,7 @@ fn initial_members_may_lose_their_disks_and_leave() {
     std::fs::remove_dir_all(fixture.data(1)).expect("removed");
     let first = fixture.start(1, &[1, 2, 3]);
     assert_eq!(first.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
-    // The new node is told only of those that stay.
+    // The new node is configured with only the members that stay.
     let fourth = fixture.start(4, &[2, 3, 4]);
     let all = [&first, &second, &third, &fourth];
     stdout_of(&cluster(&all, &["replace", "1", "4", &fixture.peer(4)]));
@@ -291,7 +291,7 @@ fn a_removed_node_says_so_and_does_not_go_on_beside_the_others() {
     );
 }
 
-/// The recovered node is told nobody's address, so it learns of the others only when they call it.
+/// The recovered node has no peer addresses, so it learns of the others only when they connect.
 #[test]
 fn a_recovery_by_mistake_does_not_harm_the_others() {
     let fixture = Cluster::new(3);
@@ -515,7 +515,7 @@ fn a_backup_that_is_restored_on_two_peers_raises_an_alarm() {
         );
     }
     let first = fixture.start(1, &[1, 2]);
-    // Told of the first, it would refuse to start, unless both start at the same moment.
+    // Configured with the first, it would fail to start, unless both start at the same moment.
     let second = fixture.start(2, &[2]);
     wait_for("an alarm", || first.alarms() == ["other-cluster"]);
     second.stop();

@@ -126,7 +126,7 @@ fn message() -> impl Strategy<Value = Message> {
     })
 }
 
-/// As version 1 of the data folder has it, and as programs of that version send and read it.
+/// As version 1 of the data directory has it, and as programs of that version send and read it.
 #[test]
 fn a_snapshot_of_a_settled_group_is_written_as_ever() {
     let mut meta = SnapshotMeta {

@@ -363,7 +363,7 @@ fn an_append_is_acknowledged_as_far_as_it_goes() {
     }
 }
 
-/// The others' folders were set back to older copies, and terms have begun again.
+/// The others' directories were set back to older copies, and terms have begun again.
 #[test]
 fn a_committed_entry_that_the_leader_does_not_have_is_reported_and_not_acknowledged() {
     for (prev_term, term, payload) in [(2, 2, "x"), (1, 2, "x"), (1, 1, "other")] {

@@ -47,7 +47,7 @@ enum Section {
     Applied,
     Sent,
     Taken,
-    /// What the storage is asked to do, told again.
+    /// The storage requests, as text.
     Storage,
 }
 
@@ -151,7 +151,7 @@ fn note_log(states: &mut States, log: &str) {
     }
 }
 
-/// Trims lines, puts the entries of a message into its line, and leaves out what storage is told to answer.
+/// Trims lines, puts the entries of a message into its line, and omits the responses attached to storage requests.
 fn join(lines: &[String]) -> Vec<String> {
     let mut joined: Vec<String> = Vec::new();
     let mut lines = lines.iter().map(|line| line.trim());

@@ -44,7 +44,7 @@ impl Command {
     }
 }
 
-/// The scripts of a folder, by name, in order; none where the data is absent, and then a test has nothing to do.
+/// The scripts of a directory, by name, in order; none where the data is absent, and then a test has nothing to do.
 pub fn directory(name: &str) -> Vec<(String, Vec<Command>)> {
     let Some(directory) = holdfast_fixtures::public(&format!("etcd-raft/{name}")) else {
         return Vec::new();

@@ -120,7 +120,7 @@ fn a_peer_that_calls_again_has_given_the_connection_before_up() {
     });
 }
 
-/// A peer of an earlier version closes a connection on which it is told what it does not know.
+/// A peer of an earlier version closes a connection on which it receives an unknown message.
 #[test]
 fn only_peers_that_support_membership_changes_are_notified_of_them() {
     let request = |from, to| {
@@ -402,7 +402,7 @@ fn gossip_reaches_all_other_members() {
     });
 }
 
-/// A leader is accepted in an unknown data folder, because the ids that are known here may be out of date.
+/// A leader is accepted in an unknown data directory, because the ids that are known here may be out of date.
 #[test]
 fn an_unknown_directory_is_believed_if_it_leads_and_not_otherwise() {
     use holdfast_raft::Body;

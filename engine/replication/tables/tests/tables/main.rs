@@ -135,7 +135,7 @@ pub(crate) fn open_with(
     Tables::open(disk, host.unix_time(), services, options, rng).expect("it opens")
 }
 
-/// Runs a test in a folder of its own.
+/// Runs a test in a directory of its own.
 pub(crate) fn run(test: impl FnOnce(Host) -> BoxFuture<'static, ()>) {
     let runtime = Builder::new_current_thread()
         .enable_all()

@@ -181,7 +181,7 @@ impl World {
         ))
     }
 
-    /// The names in the folder.
+    /// The names in the directory.
     fn names(&self) -> Vec<String> {
         let entries = std::fs::read_dir(self.directory.path()).expect("there");
         let name = |entry: std::io::Result<std::fs::DirEntry>| {
@@ -271,7 +271,7 @@ fn what_came_before_is_not_requested_again() {
     assert_eq!(fetched.resumed, 5 * CHUNK as u64);
     assert_eq!(honest.requests.load(Ordering::Relaxed), 3);
 
-    // A part that is damaged, or longer than the blob, costs a second attempt and nothing else.
+    // A part that is corrupt, or longer than the blob, costs a second attempt and nothing else.
     for corrupted in [vec![7; 3 * CHUNK], vec![7; 20 * CHUNK]] {
         let part = world.directory.path().join(format!("blob.{id}.part"));
         std::fs::write(&part, corrupted).expect("written");

@@ -56,7 +56,7 @@ pub(super) struct Connection {
     pub wire: Wire,
     pub session: Session,
     credentials: HeaderMap,
-    /// The time zone that the client was last told.
+    /// The time zone that was last reported to the client.
     reported_zone: SessionZone,
     /// The estimated memory of the statements that were parsed last.
     pub text_bytes: u64,

@@ -1,4 +1,4 @@
-//! Unchanged clients, and DuckDB as the judge of answers.
+//! Unchanged clients, with DuckDB as the oracle.
 #![allow(clippy::disallowed_methods)]
 
 use crate::{Node, rows};

@@ -1,4 +1,4 @@
-//! Damaged statements, files and messages are refused, and the node goes on.
+//! Corrupt statements, files and messages are rejected, and the node keeps running.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 use crate::{Node, rows};

@@ -27,7 +27,7 @@ impl<'a> Write<'a> {
         postcard::from_bytes(&entry.payload).ok()
     }
 
-    /// The rule of data versions up to 28, which judges each write alone. It can keep an insertion and drop the deletion
+    /// The rule of data versions up to 28, which checks each write alone. It can keep an insertion and drop the deletion
     /// that corrected it.
     fn survives_singly(&self, tombstone: &Tombstone) -> bool {
         tombstone.check(self.update).is_ok_and(|inserts| {

@@ -326,7 +326,7 @@ fn all_nodes_know_a_change_and_listeners_are_notified() {
     assert!(lines.all(|line| !line.starts_with("data:")));
 }
 
-/// A case that flagd's own evaluators in other programs may judge otherwise: they hash users in other ways.
+/// A case that flagd's own evaluators in other programs may evaluate differently: they hash users in other ways.
 fn is_hashed_otherwise(case: &Value, is_python: bool) -> bool {
     let is_rollout = case["flag"]
         .as_str()

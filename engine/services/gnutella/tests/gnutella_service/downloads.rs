@@ -20,7 +20,7 @@ fn dishonest_sources(status: &DownloadStatus) -> usize {
         .count()
 }
 
-/// Downloads the file from one source that answers as told.
+/// Downloads the file from one source with scripted responses.
 fn fetch_from(
     respond: impl Fn(&[u8], usize, usize) -> Vec<u8> + Send + Sync + 'static,
 ) -> DownloadStatus {

@@ -1,4 +1,4 @@
-//! Scans of shared folders.
+//! Scans of shared directories.
 
 use crate::support::*;
 use holdfast_gnutella_service::{Error, Gnutella, Share};

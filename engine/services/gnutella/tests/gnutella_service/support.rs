@@ -105,7 +105,7 @@ impl World {
         })
     }
 
-    /// Starts a leaf whose hits for the file lead to a server that answers as told.
+    /// Starts a leaf whose hits for the file lead to a server with scripted responses.
     pub fn front(
         &self,
         name: &str,

@@ -18,7 +18,7 @@ use std::{
 const UBL: &str = include_str!("invoice-ubl.xml");
 const CII: &str = include_str!("invoice-cii.xml");
 
-/// Returns the files in the subfolders of a folder.
+/// Returns the files in the subdirectories of a directory.
 fn files(directory: &Path) -> BTreeSet<PathBuf> {
     let list = |directory: &Path| {
         fs::read_dir(directory)

@@ -248,7 +248,7 @@ fn an_outcome_has_a_size() {
         KvOutcome::Txn { .. }
     ));
     check_too_much(&mut kv, &txn(vec![key; fit + 1]), &error);
-    // The largest value of all can be told when it is replaced.
+    // Even the largest value can be reported when it is replaced.
     apply(&mut kv, &KvCommand::Put(put("b", vec![1; MAX_VALUE_BYTES])));
     let replace = Put {
         return_previous: true,
@@ -261,7 +261,7 @@ fn an_outcome_has_a_size() {
     assert_eq!(previous.map(|pair| pair.value.len()), Some(MAX_VALUE_BYTES));
 }
 
-/// What a watch is told of one revision has a bound too.
+/// The events that a watch receives for one revision are bounded too.
 #[test]
 fn a_command_deletes_so_many_bytes_of_keys() {
     let mut kv = Kv::new();

@@ -220,7 +220,7 @@ fn a_shop_keeps_books_from_the_command_line() {
     assert_eq!(ledger(&["accounts"]), "1\t-350\t1\n2\t350\t1\n");
 }
 
-/// Nodes of which the last one has a damaged file.
+/// Nodes of which the last one has a corrupt file.
 struct CorruptCluster {
     nodes: Vec<Engine>,
     /// Their ports for clients of the ledger.
@@ -230,7 +230,7 @@ struct CorruptCluster {
     original: Vec<u8>,
 }
 
-/// Keeps more transfers than a part of the history has, and then damages the largest file of the last of some nodes.
+/// Stores more transfers than a part of the history has, and then corrupts the largest file of the last of some nodes.
 fn corrupt_cluster(test: &str, nodes: usize) -> Option<CorruptCluster> {
     let ports = free_ports(nodes);
     // Small, so that the history is on the disk for good.
@@ -337,7 +337,7 @@ fn a_single_node_continues_without_a_ledger_that_cannot_be_repaired() {
     };
     let node = &mut cluster.nodes[0];
     node.out(&["kv", "put", "a", "1"]);
-    // Each start comes upon the damage sooner or later, and the node must live on.
+    // Each start finds the corruption sooner or later, and the node must keep running.
     for start in 1..3 {
         node.restart();
         node.out(&["kv", "get", "a", "--timeout", "60s"]);
@@ -363,7 +363,7 @@ fn a_single_node_continues_without_a_ledger_that_cannot_be_repaired() {
     );
 }
 
-/// The largest segment in a folder, as soon as there is one with a part of the history.
+/// The largest segment in a directory, as soon as there is one with a part of the history.
 fn largest(directory: &Path) -> (PathBuf, Vec<u8>) {
     loop {
         let files = std::fs::read_dir(directory).expect("a folder");

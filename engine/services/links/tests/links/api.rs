@@ -483,7 +483,7 @@ fn events_report_progress_and_the_end() {
         received.windows(2).all(|two| two[0].1 != two[1].1),
         "only what is new"
     );
-    // Of what has ended there is nothing to be told but that.
+    // Only the end is reported of a reservation that has ended.
     let again = events(&node.stream(&target, &[]).1);
     assert_eq!(again.len(), 1);
     assert_eq!(again[0].0, "end");

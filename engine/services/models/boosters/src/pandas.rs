@@ -1,7 +1,7 @@
 //! Finds the features to which LightGBM's `pandas_categorical` lists belong.
 //!
 //! The file has one list for each `category` column of the training data, in order, but does not name those columns.
-//! They are usually the categorical features. But LightGBM treats an ordered category as a number, and can be told to
+//! They are usually the categorical features. But LightGBM treats an ordered category as a number, and can be set to
 //! treat integers as categorical. A feature gets a list only if every consistent assignment agrees on it.
 
 use holdfast_tensor::categories::{Feature, Values};

@@ -1,4 +1,4 @@
-//! Damage to what was synced: never silent, never wrong bytes.
+//! Corruption to what was synced: never silent, never wrong bytes.
 
 use crate::{
     IDENTITY, OwnedRecord, append, directory, disk::CrashDisk, open, open_knowing, options,
@@ -56,7 +56,7 @@ fn find(disk: &CrashDisk, record: &OwnedRecord) -> (PathBuf, usize) {
     panic!("record {} is in no segment", record.0);
 }
 
-/// What one open after damage did.
+/// What one open after corruption did.
 #[derive(Debug, PartialEq, Eq)]
 enum Outcome {
     All,

@@ -189,7 +189,7 @@ fn limits_reject_and_leave_the_log_as_it_was() {
     log.flush(&mut disk).unwrap();
     log.append(1, &[&big]).unwrap();
     log.close(&mut disk).unwrap();
-    // A record that is longer than a new limit is no damage.
+    // A record that is longer than a new limit is no corruption.
     let smaller = holdfast_log::Options {
         max_record_bytes: 100,
         ..options

@@ -206,7 +206,7 @@ impl Harness {
             if self.rng.one_in(15) {
                 self.disk.failing_sync = Some(self.rng.below(3));
             }
-            // A promise that the log itself made, so it must never be reported as damage.
+            // A promise that the log itself made, so it must never be reported as corruption.
             let sure = self.model.durable > 0 && self.alternative.is_none() && self.rng.one_in(2);
             let known = self.model.first + self.model.durable as u64 - 1;
             let known = if sure { known } else { 0 };

@@ -192,7 +192,7 @@ fn no_flipped_bit_makes_an_older_value_come_back() {
         disk.edit(path(), |bytes| bytes[sector * 512..][..512].fill(0xee));
         assert_eq!(open(&mut disk, None).unwrap().1, Some(value(3)));
     }
-    // Everything: damaged, never empty. An empty file is no fresh one either: fresh ones are renamed into place whole.
+    // Everything: corrupt, never empty. An empty file is no fresh one either: fresh ones are renamed into place whole.
     for edit in [
         |bytes: &mut Vec<u8>| bytes.fill(0),
         |bytes: &mut Vec<u8>| {

@@ -139,7 +139,7 @@ pub fn check_contacts(rng: &mut SeededRng) -> Checked {
         let (call, want) = draw_search(target, rng);
         let mut v4 = closest(&subject.node, target, want.is_none_or(|want| want.ipv4));
         let v6 = closest(&sibling, target, want.is_some_and(|want| want.ipv6));
-        // A node is not told about itself.
+        // A response does not list the requesting node.
         let id = if !v4.is_empty() && rng.chance(0.3) {
             v4.remove(0).id
         } else {

@@ -1,4 +1,4 @@
-//! Bencode (BEP 3) as a tree with a recursive parser, against which the decoder is run on damaged input and at its limits.
+//! Bencode (BEP 3) as a tree with a recursive parser, against which the decoder is run on corrupt input and at its limits.
 
 use super::{Checked, expect};
 use holdfast_kademlia::bencode::{self, DEPTH_LIMIT, Decoder, ELEMENT_LIMIT, Raw, Value};

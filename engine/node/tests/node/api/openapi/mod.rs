@@ -676,7 +676,7 @@ fn what_may_be_read_also_supports_head() {
 }
 
 fn see_blobs(node: &TestNode, checker: &mut Checker<'_>) {
-    // A blob that is JSON, to be judged as one.
+    // A JSON blob, which is validated as JSON.
     let stored = node.request("PUT", "/v1/blobs", &[], b"\"x\"");
     checker.see("blobsPut", &stored);
     checker.see("blobsList", &node.get("/v1/blobs"));

@@ -1,4 +1,4 @@
-//! What survives: storage behind crashes and damage, and the state behind snapshots.
+//! Durability: storage across crashes and corruption, and the state across snapshots.
 
 #[allow(dead_code, reason = "the log's tests use all of it")]
 #[path = "../../../../../storage/log/tests/logs/disk.rs"]

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use holdfast_raft::Entry;
 use holdfast_replica::{Applied, Envelope, Mutant, Outcome, RequestId, Session, State, Target};
 
-/// Applies a command of client `client`; what its proposer is told.
+/// Applies a command of client `client`, and returns the response to its proposer.
 fn apply(
     state: &mut State<Journal>,
     client: u128,

@@ -169,7 +169,7 @@ fn a_crash_anywhere_loses_nothing_that_was_acknowledged() {
 }
 
 /// Term, vote and commit index are synced before the entries that are written with them, and unsynced bytes may survive
-/// in any order: whatever the crash leaves, a start must not take the missing rest of a write for damage.
+/// in any order: whatever the crash leaves, a start must not take the missing rest of a write for corruption.
 #[test]
 fn a_crash_between_term_and_entries_is_no_corruption() {
     let all = entries(1, 1..=40);

@@ -297,7 +297,7 @@ impl Rows<'_> {
             Vec::from_iter(self.statement.lines.iter().enumerate().map(step))
         };
 
-        // A card's balance is usually the debt. That can be told from wrong signs only if the directions are explicit.
+        // A card's balance is usually the debt. That is distinguishable from wrong signs only if the directions are explicit.
         let sign = if reader.columns.amounts()[0].is_inverted {
             -1
         } else {

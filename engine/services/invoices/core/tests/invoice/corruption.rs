@@ -1,4 +1,4 @@
-//! Damaged files are read or refused, and never cause a panic.
+//! Corrupt files are read or rejected, and never cause a panic.
 
 use crate::{config, documents, sheets, statements};
 use holdfast_invoice::{cii, iban, read, sheet, statement, ubl, unit_code};

@@ -29,7 +29,7 @@ fn number(text: &str) -> Number {
     text.parse().expect("a number")
 }
 
-/// Returns the entries of a folder, sorted by name.
+/// Returns the entries of a directory, sorted by name.
 fn entries(directory: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(directory).expect("a folder");
     let mut paths: Vec<PathBuf> = entries

@@ -3,7 +3,7 @@
 use std::{fs, io::ErrorKind, process::Command};
 use tempfile::TempDir;
 
-/// A folder with a PDF named `in.pdf`.
+/// A directory with a PDF named `in.pdf`.
 pub struct Scratch(TempDir);
 
 impl Scratch {
@@ -13,7 +13,7 @@ impl Scratch {
         Scratch(directory)
     }
 
-    /// Runs a command in the folder and returns its output, or skips the test if the program is missing.
+    /// Runs a command in the directory and returns its output, or skips the test if the program is missing.
     pub fn run(&self, command: &str) -> Option<String> {
         if holdfast_fixtures::left_out() {
             return None;

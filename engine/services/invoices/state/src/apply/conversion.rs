@@ -27,7 +27,7 @@ const CONVERSIONS: &str = "conversions";
 const CONVERSION_ACCOUNT: &str = "equity:conversion";
 /// The prefix of the item of an assignment that gives the settled amount instead of an invoice.
 const SETTLES: &str = "settles:";
-/// The percentage by which money may differ from the value of an amount, and still settle it without being told to.
+/// The percentage by which money may differ from the value of an amount, and still settle it automatically.
 /// More than that is unlikely to be an exchange difference.
 const TOLERANCE: i128 = 5;
 

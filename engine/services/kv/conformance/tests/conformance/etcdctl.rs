@@ -21,7 +21,7 @@ struct Etcdctl {
     endpoints: String,
 }
 
-/// A command that runs until it is told to stop.
+/// A command that runs until it is signalled to stop.
 struct Running {
     child: Child,
     lines: mpsc::Receiver<String>,

@@ -1,4 +1,4 @@
-//! The whole state: its digest, and its bytes, also when they are damaged.
+//! The whole state: its digest, and its bytes, also when they are corrupt.
 
 use holdfast_ledger::{
     Account, AccountStatus, Ledger, Memory, ReadError, Transfer, TransferStatus,

@@ -90,7 +90,7 @@ pub struct Row {
 
 const NOW: UnixTime = UnixTime::from_nanos(1_800_000_000_000_000_000);
 
-/// Runs a test in a folder of its own.
+/// Runs a test in a directory of its own.
 pub fn run(test: impl FnOnce(&mut dyn Disk) + Send + 'static) {
     let runtime = Builder::new_current_thread().build().expect("a runtime");
     let directory = tempfile::tempdir().expect("a folder");

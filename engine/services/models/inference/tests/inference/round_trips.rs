@@ -1,4 +1,4 @@
-//! Random messages of all types: whole, and damaged.
+//! Random messages of all types: whole, and corrupt.
 
 use crate::tensor;
 use holdfast_inference::{Output, Parameter, Reply, Request, RequestedOutput, grpc, rest};

@@ -61,7 +61,7 @@ pub fn tensor(json: &Value, labels: &[String]) -> Tensor {
     Tensor::new(serde_json::from_value(json["shape"].clone()).unwrap(), data).unwrap()
 }
 
-/// Reads the cases of a folder, in the order of their names.
+/// Reads the cases of a directory, in the order of their names.
 pub fn read(directory: &Path) -> Vec<Case> {
     let mut cases = Vec::new();
     for entry in fs::read_dir(directory).unwrap() {

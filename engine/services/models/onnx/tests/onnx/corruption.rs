@@ -1,4 +1,4 @@
-//! Damaged files and odd tensors are refused or run, and never cause a panic.
+//! Corrupt files and odd tensors are rejected or run, and never cause a panic.
 
 use crate::cases::{self, Case};
 use holdfast_onnx::{Exact, describe, prove_independent_rows};

@@ -49,7 +49,7 @@ fn names(names: &[&str]) -> Vec<String> {
     names.iter().map(|name| (*name).to_owned()).collect()
 }
 
-/// A job in a folder of its own.
+/// A job in a directory of its own.
 struct Case {
     directory: TempDir,
     job: Job,

@@ -63,7 +63,7 @@ fn what_is_no_model_is_malformed() {
 
 #[test]
 fn a_model_cannot_take_its_weights_from_a_file() {
-    // Tests run in the package's folder.
+    // Tests run in the package's directory.
     let entry = |key, value| field(13, [field(1, key), field(2, value)].concat());
     let weights = [
         number(1, 8),

@@ -1,4 +1,4 @@
-//! Damaged and oversized input.
+//! Corrupt and oversized input.
 
 use crate::{fault, items, statements::statement, writing::order};
 use holdfast_iso20022::{Service, fields, read, write_order};

@@ -1,4 +1,4 @@
-//! The crate through its public interface: public samples, files as banks write them, the schemas, and seeded random damage.
+//! The crate through its public interface: public samples, files as banks write them, the schemas, and seeded random corruption.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,

@@ -1,4 +1,4 @@
-//! The crate through its public interface: public samples, an independent checker, files as banks send them, and seeded damage.
+//! The crate through its public interface: public samples, an independent checker, files as banks send them, and seeded corruption.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,

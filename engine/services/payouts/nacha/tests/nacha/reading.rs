@@ -1,4 +1,4 @@
-//! Files as banks send them, faults at each level, and damage.
+//! Files as banks send them, faults at each level, and corruption.
 
 use crate::{credit, order, written};
 use holdfast_nacha::{Class, Correction, Credit, Notice, NoticeKind, is_nacha, read};

@@ -15,7 +15,7 @@ const WATCHERS: usize = 12;
 /// The operations while the watchers of a round are there.
 const LIVE_OPERATIONS: usize = 30;
 
-/// Everything that one stream has told.
+/// Everything that one stream has delivered.
 struct Transcript {
     watch: Watch,
     /// The answers to the requests that create watchers, in order.
