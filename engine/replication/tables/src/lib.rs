@@ -15,6 +15,8 @@ mod change;
 mod compat;
 mod deferred;
 mod handle;
+#[doc(hidden)]
+pub mod interlock;
 mod monitor;
 mod mutant;
 mod outbox;

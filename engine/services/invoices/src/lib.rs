@@ -19,8 +19,8 @@ mod upgrader;
 mod worker;
 
 pub use apply::Invoices;
+pub use holdfast_invoices_state::recovery::pause_after_recovery;
 pub use holdfast_invoices_state::types;
-pub use interlock::pause_after_recovery;
 pub use launch::MANIFEST;
 pub use mutant::{CheckMutant, Mutant};
 pub use query::{Backlog, backlog};

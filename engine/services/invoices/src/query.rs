@@ -4,9 +4,8 @@ use crate::{
     Mutant,
     interlock::Bearing,
     store::{self, Placed, TaskRow, word},
-    stripe::{self, account::Progress},
+    stripe::{self, PROCESSING, account::Progress},
     types::{Status, Summary, TaskState},
-    worker::PROCESSING,
 };
 use holdfast_host::{BoxFuture, Host};
 use holdfast_invoice::Date;

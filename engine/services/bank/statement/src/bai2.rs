@@ -363,7 +363,7 @@ impl<'a> Reader<'a> {
             statement.opening = None;
             statement.closing = None;
         } else {
-            checked.map_err(|cause| error(header.line, cause))?;
+            checked.map_err(|cause| error(header.line, cause.to_string()))?;
         }
         self.file.statements.push(statement);
         Ok(())

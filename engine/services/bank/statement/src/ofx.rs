@@ -145,7 +145,8 @@ impl Values {
     }
 
     fn amount(&self, name: &str, currency: Currency) -> Result<i64, StatementError> {
-        minor_units(self.parse(name, number)?, currency).map_err(|cause| error(self.line, cause))
+        minor_units(self.parse(name, number)?, currency)
+            .map_err(|cause| error(self.line, cause.to_string()))
     }
 }
 

@@ -70,31 +70,54 @@ pub(crate) fn compact_date(text: &str) -> Option<Date> {
     )
 }
 
-pub(crate) fn minor_units(number: Number, currency: Currency) -> Result<i64, String> {
+/// A number that is not a valid amount in a currency.
+#[derive(Debug, thiserror::Error)]
+#[error("{number} is too large or has more decimals than {currency}")]
+pub(crate) struct AmountError {
+    number: Number,
+    currency: Currency,
+}
+
+pub(crate) fn minor_units(number: Number, currency: Currency) -> Result<i64, AmountError> {
     currency
         .exact(number)
-        .ok_or_else(|| format!("{number} is too large or has more decimals than {currency}"))
+        .ok_or(AmountError { number, currency })
+}
+
+/// The lines of a statement do not lead from its opening balance to its closing balance.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the opening balance of {} and entries of {} do not give the closing balance of {}",
+    currency.show(*opening),
+    total.map_or("too much".into(), |total| currency.show(total)),
+    currency.show(*closing)
+)]
+pub(crate) struct BalanceMismatch {
+    currency: Currency,
+    opening: i64,
+    /// The sum of the lines, or `None` if it overflows.
+    total: Option<i64>,
+    closing: i64,
 }
 
 /// Checks that the opening balance plus the lines equals the closing balance, if both are known.
-pub(crate) fn check_balances(statement: &Statement) -> Result<(), String> {
+pub(crate) fn check_balances(statement: &Statement) -> Result<(), BalanceMismatch> {
     let (Some(opening), Some(closing)) = (statement.opening, statement.closing) else {
         return Ok(());
     };
-    let moved: i128 = statement
+    let total: i128 = statement
         .lines
         .iter()
         .map(|line| i128::from(line.amount))
         .sum();
-    if moved == i128::from(closing.amount) - i128::from(opening.amount) {
+    if total == i128::from(closing.amount) - i128::from(opening.amount) {
         return Ok(());
     }
 
-    let currency = statement.currency;
-    let moved = i64::try_from(moved).map_or("too much".into(), |sum| currency.show(sum));
-    Err(format!(
-        "the opening balance of {} and entries of {moved} do not give the closing balance of {}",
-        currency.show(opening.amount),
-        currency.show(closing.amount)
-    ))
+    Err(BalanceMismatch {
+        currency: statement.currency,
+        opening: opening.amount,
+        total: i64::try_from(total).ok(),
+        closing: closing.amount,
+    })
 }

@@ -4,7 +4,7 @@
 //! its lines and totals from quantities, prices and rates. Amounts are integers in the currency's minor unit, and
 //! halves are rounded away from zero.
 //!
-//! [`ubl::write`] and [`cii::write`] serialise a document as XML, and [`read`] parses either syntax. [`sheet::read`]
+//! [`ubl::write`] and [`cii::write`] serialise a document as XML, and [`read()`] parses either syntax. [`sheet::read`]
 //! imports lines from a spreadsheet, and [`statement::read`] imports payments from a bank statement.
 
 pub mod cii;
@@ -14,6 +14,7 @@ pub mod ubl;
 
 mod compute;
 mod document;
+mod read;
 mod supplement;
 mod syntax;
 mod unit;
@@ -29,7 +30,7 @@ pub use document::{
     Party, Payment, Preceding, Tax, TaxTotal, Totals,
 };
 pub use holdfast_money::{Currency, Date, Interval, MAX_AMOUNT, Number, Period, allocate, iban};
+pub use read::read;
 pub use supplement::{Collection, NamedRate, Paper, Profile, Supplement, sales_tax_name};
-pub use syntax::read;
 pub use unit::unit_code;
 pub use xml::ReadError;

@@ -2,8 +2,7 @@
 
 use crate::{
     Adjustment, Category, Collection, Currency, Date, DirectDebit, Document, Foreign, Kind,
-    Language, Line, Number, Party, Period, Profile, ReadError, Supplement, Tax, cii, ubl,
-    xml::{self, Element},
+    Language, Line, Number, Party, Period, Profile, ReadError, Supplement, Tax, xml::Element,
 };
 
 /// The UNTDID 4461 code for an unspecified payment means.
@@ -23,27 +22,6 @@ const CREDIT_NOTES: [&str; 13] = [
 const DIRECT_DEBITS: [&str; 2] = ["49", "59"];
 /// The UNTDID 4461 codes for a card payment.
 const CARDS: [&str; 3] = ["48", "54", "55"];
-
-/// Reads a UBL or CII invoice or credit note, with its amounts as stated. Does not check business rules.
-///
-/// # Errors
-/// The XML is not an e-invoice, or a mandatory value is missing or invalid.
-pub fn read(xml: &[u8]) -> Result<Document, ReadError> {
-    xml::parse(xml, |root| {
-        let content = match root.name() {
-            // A Peppol envelope contains a header followed by the document.
-            "StandardBusinessDocument" => root.children().last().unwrap_or(root),
-            _ => root,
-        };
-        match content.name() {
-            "Invoice" | "CreditNote" => ubl::read(content),
-            "CrossIndustryInvoice" => cii::read(content),
-            _ => Err(content.error(
-                "this is not an e-invoice: expected Invoice or CreditNote (UBL), or CrossIndustryInvoice (CII)".into(),
-            )),
-        }
-    })
-}
 
 pub(crate) fn number(document: &Document) -> &str {
     document.number.as_deref().unwrap_or(DRAFT)

@@ -3,8 +3,9 @@
 use crate::{
     Finding, Syntax,
     codes::CodeList,
+    data::{RuleId, Severity},
+    messages::MESSAGES,
     names::Symbol,
-    rulebook::{RULEBOOK, Severity},
     value,
     xml::{Document, Node, NodeId, Paths},
 };
@@ -21,9 +22,6 @@ const MAX_FINDINGS: usize = 1000;
 
 /// The rule id for values that would abort the official rules or that the XML Schema rejects.
 pub(crate) const XSD: &str = "XSD";
-
-/// The official id of a rule.
-pub(crate) type RuleId = &'static str;
 
 /// A number that the invoice should state.
 #[derive(Clone, Copy)]
@@ -89,16 +87,16 @@ impl Checker {
         }
     }
 
-    /// Records a rule violation with its message from the rulebook.
+    /// Records a rule violation with its message from the tables.
     #[cold]
     pub fn fail(&self, rule: RuleId, node: Node<'_>) {
         self.fail_with(rule, node, format_args!(""));
     }
 
-    /// Records a rule violation with its message from the rulebook, followed by details.
+    /// Records a rule violation with its message from the tables, followed by details.
     #[cold]
     pub fn fail_with(&self, rule: RuleId, node: Node<'_>, details: fmt::Arguments<'_>) {
-        let (severity, message) = RULEBOOK.describe(self.syntax, rule);
+        let (severity, message) = MESSAGES.describe(self.syntax, rule);
         self.record(rule, severity, node, format_args!("{message}{details}"));
     }
 

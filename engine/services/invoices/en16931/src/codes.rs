@@ -3,7 +3,7 @@
 //! The official lists of UBL and CII differ in a few codes. The functions here accept a code only if both do, and
 //! only in its exact spelling.
 
-use crate::{Syntax, rulebook::data_lines};
+use crate::{Syntax, data::data_lines};
 use rustc_hash::FxHashMap;
 use std::sync::OnceLock;
 

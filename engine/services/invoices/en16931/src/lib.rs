@@ -6,17 +6,20 @@
 //!
 //! - `xml` indexes the parsed document by the names that rules look up, which `names` interns.
 //! - `ubl` and `cii` hold the rules of each syntax; `model` and `vat` hold the logic that both share.
-//! - `occurrence` runs the cardinality rules, which are defined as tables in `data/`.
+//! - `occurrence` runs the cardinality rules, which `rulebook` loads from the tables in `data/`.
 //! - `schema` checks the structure, and `profile` holds the rules of XRechnung, Peppol BIS and Factur-X.
-//! - `checker` collects the findings, and `rulebook` has their severities and messages.
+//! - `checker` collects the findings, and `messages` has their severities and messages.
 #![allow(
     non_upper_case_globals,
     reason = "constants for XML names are spelled as in the schemas"
 )]
 
+mod category;
 mod checker;
 mod cii;
 pub mod codes;
+mod data;
+mod messages;
 mod model;
 mod names;
 mod occurrence;

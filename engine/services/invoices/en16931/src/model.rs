@@ -1,8 +1,9 @@
 //! Business rule logic shared by both syntaxes, excluding the VAT category rules.
 
 use crate::{
-    checker::{Checker, RuleId},
+    checker::Checker,
     codes::{ALLOWANCE_REASONS, CHARGE_REASONS, EXEMPTION_REASONS, MEDIA_TYPES},
+    data::RuleId,
     names::{Symbol, attribute::mimeCode},
     value,
     xml::Node,

@@ -4,32 +4,15 @@
 //! paths of a section form a trie, so the cost of a check depends on the size of the invoice, not the number of rules.
 
 use crate::{
-    checker::{Checker, RuleId},
+    checker::Checker,
+    data::{RuleId, Severity, column, data_lines},
     names::{Symbol, Vocabulary},
-    rulebook::{Severity, column, data_lines},
     xml::Node,
 };
 use std::collections::BTreeMap;
 
 /// The maximum number of counters per section. Rules that forbid a path need no counter.
 const MAX_COUNTERS: usize = 32;
-
-/// Defines a struct with one field for each section of a table, named like the section.
-macro_rules! sections {
-    ($(#[$doc:meta])* $name:ident: $($section:ident)*) => {
-        $(#[$doc])*
-        pub(crate) struct $name {
-            $($section: $crate::occurrence::Section,)*
-        }
-
-        impl $name {
-            pub fn take(table: &mut $crate::occurrence::Table) -> Self {
-                Self { $($section: table.take(stringify!($section)),)* }
-            }
-        }
-    };
-}
-pub(crate) use sections;
 
 /// The sections of a table, by name.
 pub(crate) struct Table(BTreeMap<&'static str, Section>);

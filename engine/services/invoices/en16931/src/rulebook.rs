@@ -1,49 +1,50 @@
-//! The tables in `data/`, parsed once: rule severities and messages, and cardinality limits.
+//! The cardinality limits in `data/` and the vocabulary that they extend, parsed once.
 
 use crate::{
-    Syntax, checker::RuleId, cii, names::Vocabulary, occurrence::Table, ubl, vat::CATEGORIES,
+    Syntax,
+    data::{RuleId, Severity},
+    messages::MESSAGES,
+    names::Vocabulary,
+    occurrence::{Section, Table},
 };
-use std::{collections::BTreeMap, sync::LazyLock};
+use std::sync::LazyLock;
 
 pub(crate) static RULEBOOK: LazyLock<Rulebook> = LazyLock::new(Rulebook::load);
 
-/// The severity of a rule violation. Reports list findings in this order.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Severity {
-    Fatal,
-    Warning,
-}
-
-impl Severity {
-    /// Parses the severity letter used in the tables.
-    pub fn from_letter(letter: &str) -> Option<Self> {
-        match letter {
-            "F" => Some(Self::Fatal),
-            "W" => Some(Self::Warning),
-            _ => None,
+/// Defines a struct with one field for each section of a table, named like the section.
+macro_rules! sections {
+    ($(#[$doc:meta])* $name:ident: $($section:ident)*) => {
+        $(#[$doc])*
+        pub(crate) struct $name {
+            $(pub $section: Section,)*
         }
-    }
 
-    pub fn is_fatal(self) -> bool {
-        self == Self::Fatal
-    }
+        impl $name {
+            fn take(table: &mut Table) -> Self {
+                Self { $($section: table.take(stringify!($section)),)* }
+            }
+        }
+    };
 }
 
-/// A rule implemented in code.
-struct Entry {
-    /// The severity in each syntax that has the rule.
-    severities: [Option<Severity>; 2],
-    message: String,
+sections! {
+    /// The sections of `ubl-occurrences.txt`.
+    UblLimits: anywhere document address seller supporting_document preceding_invoice tax_representative delivery
+    payment_means allowance charge breakdown line
+}
+
+sections! {
+    /// The sections of `cii-occurrences.txt`.
+    CiiLimits: document context header note line line_document product product_property line_agreement price_discount
+    line_delivery line_settlement agreement delivery settlement payment_means allowance_or_charge totals
+    context_parameter plain_id id type_code line_category reference amount quantity tax period address
 }
 
 pub(crate) struct Rulebook {
     pub vocabulary: Vocabulary,
-    pub ubl: ubl::Limits,
-    pub cii: cii::Limits,
+    pub ubl: UblLimits,
+    pub cii: CiiLimits,
     counted: [Vec<(RuleId, Severity)>; 2],
-    coded: BTreeMap<RuleId, Entry>,
-    /// The rules that profiles add to EN 16931.
-    of_profiles: BTreeMap<RuleId, Entry>,
 }
 
 impl Rulebook {
@@ -54,75 +55,14 @@ impl Rulebook {
         Self {
             vocabulary,
             counted: [ubl.rules(), cii.rules()],
-            ubl: ubl::Limits::take(&mut ubl),
-            cii: cii::Limits::take(&mut cii),
-            coded: entries(include_str!("../data/messages.txt")),
-            of_profiles: entries(include_str!("../data/profile-messages.txt")),
+            ubl: UblLimits::take(&mut ubl),
+            cii: CiiLimits::take(&mut cii),
         }
-    }
-
-    /// Returns the severity and message of a rule implemented in code.
-    pub fn describe(&self, syntax: Syntax, rule: RuleId) -> (Severity, &str) {
-        let entry = self.coded.get(rule).or_else(|| self.of_profiles.get(rule));
-        let found =
-            entry.and_then(|entry| Some((entry.severities[syntax as usize]?, &*entry.message)));
-        debug_assert!(found.is_some(), "messages.txt lacks {rule} for {syntax}");
-        found.unwrap_or((Severity::Fatal, "The invoice breaks this rule."))
     }
 
     /// Returns all rules of a syntax.
     pub fn rules(&self, syntax: Syntax) -> impl Iterator<Item = (RuleId, Severity)> {
-        let coded = self.coded.iter();
-        let coded =
-            coded.filter_map(move |(&id, entry)| Some((id, entry.severities[syntax as usize]?)));
-        coded.chain(self.counted[syntax as usize].iter().copied())
+        let counted = self.counted[syntax as usize].iter().copied();
+        MESSAGES.rules(syntax).chain(counted)
     }
-}
-
-/// Returns the lines of a data file that are neither blank nor comments.
-pub(crate) fn data_lines(file: &'static str) -> impl Iterator<Item = &'static str> {
-    file.lines()
-        .filter(|line| !line.is_empty() && !line.starts_with('#'))
-}
-
-/// Splits the first column off a line of a data file.
-pub(crate) fn column(line: &str) -> (&str, &str) {
-    let (first, rest) = line
-        .split_once(' ')
-        .expect("a line of a table has all its columns");
-    (first, rest.trim_ascii_start())
-}
-
-fn entries(file: &'static str) -> BTreeMap<RuleId, Entry> {
-    let mut entries = BTreeMap::new();
-    for line in data_lines(file) {
-        let (id, rest) = column(line);
-        let (ubl, rest) = column(rest);
-        let (cii, message) = column(rest);
-        let severities = [ubl, cii].map(Severity::from_letter);
-        let Some(number) = id.strip_prefix("BR-*-") else {
-            entries.insert(
-                id,
-                Entry {
-                    severities,
-                    message: message.to_owned(),
-                },
-            );
-            continue;
-        };
-        let number = number
-            .parse()
-            .expect("a rule of the VAT categories has a number");
-        for category in &CATEGORIES {
-            let message = category.fill_in(message);
-            entries.insert(
-                category.rule(number),
-                Entry {
-                    severities,
-                    message,
-                },
-            );
-        }
-    }
-    entries
 }

@@ -6,8 +6,8 @@
 
 use crate::{
     checker::{Checker, DataType, XSD},
+    data::{Severity, data_lines},
     names::Namespace,
-    rulebook::{Severity, data_lines},
     value,
     xml::Node,
 };

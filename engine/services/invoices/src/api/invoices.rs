@@ -2,6 +2,7 @@
 
 use super::{Need, OF_CHANGES, OF_READS, READS, WRITES, propose, read, read_back, require, show};
 use crate::{
+    apply::{Settlement, SettlementCommand, Settlements},
     command::{Applied, Order, Outcome, not_found},
     store::{self, Placed},
     types::{CreditRequest, Draft, Invoice, PayRequest, check_mail, check_own_id},
@@ -11,7 +12,7 @@ use holdfast_api::{
     operations,
     table::{Operation, Reply},
 };
-use holdfast_tables::Reader;
+use holdfast_tables::{CallError, Reader, Service};
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -36,8 +37,21 @@ pub(super) async fn change(
     respond(context, outcome, is_replayed).await
 }
 
+pub(super) async fn settle(
+    context: &RequestContext<'_>,
+    settlement: Settlement,
+) -> HandlerResult<Invoice> {
+    let command = SettlementCommand {
+        now: context.backend.host.unix_time().as_nanos(),
+        settlement,
+    };
+    let applied = context.propose::<Settlements>(&command).await?;
+    let outcome = applied.outcome?;
+    respond(context, outcome, applied.replayed || outcome.done == 0).await
+}
+
 /// Responds with the invoice that a command created or changed.
-pub(super) async fn respond(
+async fn respond(
     context: &RequestContext<'_>,
     outcome: Outcome,
     is_replayed: bool,
@@ -174,10 +188,15 @@ fn sending(
     }
 }
 
+/// Issues a credit note. Its lines are limited once all members can apply that rule.
 async fn credit(context: RequestContext<'_>, request: CreditRequest) -> HandlerResult<Invoice> {
     request.check().map_err(Problem::bad_request)?;
     require(&context, &[(request.send, Need::Mail)])?;
-    super::payments::credit(&context, request).await
+    match context.backend.tables.require(Settlements::SINCE).await {
+        Ok(()) => settle(&context, Settlement::Credit(request)).await,
+        Err(CallError::NotUpgraded) => change(&context, Order::Credit(request)).await,
+        Err(error) => Err(context.backend.not_applied(error)),
+    }
 }
 
 operations! {

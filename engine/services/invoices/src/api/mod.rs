@@ -56,9 +56,8 @@ pub use taxes::{TaxAccount, TaxReport, TaxRow, Taxes, TaxesRequest, tax_values};
 
 use crate::{
     Invoices, Outside,
-    apply::Settlements,
+    apply::{Settlements, StripeAccount},
     command::{Applied, Command, Order, Outcome, separated},
-    stripe::account::StripeAccount,
     upgrade::Upgrade,
 };
 use holdfast_api::{

@@ -1,17 +1,16 @@
-//! Payments and refunds that may name their currency, and the other commands of data version 30.
+//! Payments and refunds that may name their currency.
 
 use super::{
     Pay, Refund,
-    invoices::{change, changing, payment, respond},
+    invoices::{change, changing, payment, settle},
 };
 use crate::{
-    apply::{CurrencyPayment, Settlement, SettlementCommand, Settlements},
+    apply::{CurrencyPayment, Settlement},
     command::Order,
-    types::{CreditRequest, Invoice, Method, Money, PayRequest},
+    types::{Invoice, Method, Money, PayRequest},
 };
 use holdfast_api::{HandlerResult, Problem, RequestContext, operations};
 use holdfast_invoice::{Currency, Date};
-use holdfast_tables::{CallError, Service};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -103,26 +102,4 @@ async fn record(
         settles,
     };
     settle(&context, in_currency(payment)).await
-}
-
-async fn settle(context: &RequestContext<'_>, settlement: Settlement) -> HandlerResult<Invoice> {
-    let command = SettlementCommand {
-        now: context.backend.host.unix_time().as_nanos(),
-        settlement,
-    };
-    let applied = context.propose::<Settlements>(&command).await?;
-    let outcome = applied.outcome?;
-    respond(context, outcome, applied.replayed || outcome.done == 0).await
-}
-
-/// Issues a credit note. Its lines are limited once all members can apply that rule.
-pub(super) async fn credit(
-    context: &RequestContext<'_>,
-    request: CreditRequest,
-) -> HandlerResult<Invoice> {
-    match context.backend.tables.require(Settlements::SINCE).await {
-        Ok(()) => settle(context, Settlement::Credit(request)).await,
-        Err(CallError::NotUpgraded) => change(context, Order::Credit(request)).await,
-        Err(error) => Err(context.backend.not_applied(error)),
-    }
 }

@@ -2,10 +2,7 @@
 
 use super::{OF_CHANGES, command, outcome, outside, stripe_account};
 use crate::{
-    Invoices,
-    command::Order,
-    stripe::{account::StripeAccount, events},
-    upgrade, upgrader,
+    Invoices, apply::StripeAccount, command::Order, stripe::events, upgrade, upgrader,
     worker::check_signature,
 };
 use holdfast_api::{

@@ -4,9 +4,10 @@ use super::{
     AtRow, InvoiceRequest, Need, OF_CHANGES, OF_READS, PAGE, Page, READS, WRITES, read, require,
 };
 use crate::{
+    apply::StripeAccount,
     store,
     stripe::{
-        account::{self, AccountCommand, Action, BalanceTransaction, Progress, StripeAccount},
+        account::{self, AccountCommand, Action, BalanceTransaction, Progress},
         due_lookup,
     },
 };

@@ -11,16 +11,20 @@ mod smtp;
 mod stripe;
 mod webhook;
 
-pub(crate) use provider::PROCESSING;
 pub(crate) use stripe::check_signature;
 pub use stripe::signature as stripe_signature;
 
 use crate::{
     CheckMutant, Invoices, InvoicesSection, Mutant,
-    command::Report,
+    apply::StripeAccount,
+    command::{CommandError, Report},
     interlock::Bearing,
     render::{Format, Printer},
     store::{self, TaskRow},
+    stripe::{
+        PROCESSING,
+        account::{AccountCommand, Action},
+    },
     types::{Entry, Mail, Status, Webhook, Work},
 };
 use booking::{Batcher, LaneLimits};
@@ -195,6 +199,18 @@ impl Drop for Worker {
     fn drop(&mut self) {
         self.tasks.iter().for_each(TaskHandle::abort);
     }
+}
+
+/// Proposes an action on the Stripe account, and returns its rejection, if any.
+async fn propose_action(
+    host: &Host,
+    tables: &TablesHandle,
+    action: Action,
+) -> Result<Option<CommandError>, CallError> {
+    let now = host.unix_time().as_nanos();
+    let command = AccountCommand { now, action };
+    let proposed = tables.propose::<StripeAccount>(None, &command).await?;
+    Ok(proposed.outcome.err())
 }
 
 /// The clients and settings used to perform tasks.

@@ -4,7 +4,7 @@
 //! therefore leaves an unused charge at worst, and repeating the second step refers to the same charge. Nothing depends
 //! on how long a provider retains idempotency keys.
 
-use super::{WorkerContext, read_back::propose};
+use super::{WorkerContext, propose_action};
 use crate::{
     CheckMutant, Mutant,
     command::Report,
@@ -18,9 +18,6 @@ use holdfast_invoice::Currency;
 use holdfast_planted::planted;
 use holdfast_replica::Consistency;
 use holdfast_tables::{CallError, Reader, SqlError};
-
-/// The start of the reason of a charge that waits for a payment in progress. That raises no alarm.
-pub(crate) const PROCESSING: &str = "Stripe is processing the payment";
 
 /// The reason a step did not succeed.
 pub(super) enum Setback {
@@ -213,7 +210,7 @@ impl Charging<'_> {
             currency: receipt.currency,
             time: receipt.time,
         };
-        match propose(&self.context.host, &self.context.tables, payment).await {
+        match propose_action(&self.context.host, &self.context.tables, payment).await {
             Ok(rejection) => Ok(rejection.is_none()),
             Err(CallError::NotUpgraded) => Ok(false),
             Err(error) => Err(Setback::Unknown(error.to_string())),

@@ -1,16 +1,18 @@
 //! Reads the events, balance transactions and payouts of the Stripe account, in [rounds](crate::stripe::account).
 
 use super::{
+    propose_action,
     scheduler::POLL_INTERVAL,
     stripe::{ApiError, Stripe},
 };
 use crate::{
+    apply::StripeAccount,
     command::CommandError,
     interlock::Bearing,
     store,
     stripe::{
         self,
-        account::{self, AccountCommand, Action, List, Page, Progress, Round, StripeAccount},
+        account::{self, Action, List, Page, Progress, Round},
         events,
     },
     types::{SELLER, Seller},
@@ -45,18 +47,6 @@ pub(super) fn spawn(host: &Host, tables: &TablesHandle, stripe: Stripe) -> TaskH
             POLL_INTERVAL / 4,
         )
         .spawn(host, tables.replica(), task)
-}
-
-/// Proposes an action, and returns its rejection, if any.
-pub(super) async fn propose(
-    host: &Host,
-    tables: &TablesHandle,
-    action: Action,
-) -> Result<Option<CommandError>, CallError> {
-    let now = host.unix_time().as_nanos();
-    let command = AccountCommand { now, action };
-    let proposed = tables.propose::<StripeAccount>(None, &command).await?;
-    Ok(proposed.outcome.err())
 }
 
 struct ReadBack {
@@ -175,7 +165,7 @@ impl Task for ReadBack {
 
 impl ReadBack {
     async fn propose(&self, action: Action) -> Result<Option<CommandError>, CallError> {
-        propose(&self.host, &self.tables, action).await
+        propose_action(&self.host, &self.tables, action).await
     }
 
     async fn step(&mut self) -> Result<Next, CallError> {

@@ -1,10 +1,10 @@
 //! The Stripe integration: charges as payment intents, and the signatures of webhook events.
 
-use super::provider::{Intent, PROCESSING, Provider, Receipt, Setback};
+use super::provider::{Intent, Provider, Receipt, Setback};
 use crate::{
     InvoicesSection,
     stripe::{
-        dates,
+        PROCESSING, dates,
         events::{self, INVOICE, to_stripe_units},
     },
     types::{Charge, Summary},

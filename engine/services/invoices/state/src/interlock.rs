@@ -1,25 +1,22 @@
 //! The safety interlock for billing. Invoice numbers, emails and charges are irreversible, so after a clock jump or a
 //! restore they stop until an operator resumes billing.
 
-use crate::{
-    Invoices, Mutant,
-    command::{Command, Order},
-    store,
-    stripe::account::{AccountCommand, Action, StripeAccount},
-    types::SELLER,
-};
-use holdfast_host::{BoxFuture, Host};
+use crate::{Mutant, store, types::SELLER};
 use holdfast_invoice::Date;
 use holdfast_planted::planted;
-use holdfast_replica::Consistency;
-use holdfast_tables::{CallError, Reader, SqlError, TablesHandle};
+use holdfast_tables::{
+    Reader, SqlError,
+    interlock::{ClockWindow, PauseCause, PauseConditions},
+};
 use serde::{Deserialize, Serialize};
 
 /// The record kind of the billing state.
 pub(crate) const BILLING_STATE: &str = "course";
 /// The maximum number of days that a clock may be ahead of, or behind, the latest date seen by a leader.
-const AHEAD: i64 = 31;
-const BEHIND: i64 = 2;
+const CLOCK_WINDOW: ClockWindow = ClockWindow {
+    behind: 2,
+    ahead: 31,
+};
 
 /// The billing state. It exists from the first invoice onwards.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -60,20 +57,25 @@ impl Bearing {
         mutant: Option<Mutant>,
     ) -> Result<Bearing, SqlError> {
         let billing_state: Option<BillingState> = store::any_record(tables, BILLING_STATE, SELLER)?;
-        let is_near = |day: &Date| (day.plus(-BEHIND)..=day.plus(AHEAD)).contains(&today);
+        let is_near = |day: &Date| CLOCK_WINDOW.contains(day.number(), today.number());
         let last = billing_state
             .map(|billing_state| billing_state.day)
             .filter(|day| !is_near(day) && !planted!(mutant, ClockBelieved));
-        let cause = match (billing_state.and_then(|billing_state| billing_state.pause), last) {
-            (Some(Pause::Restore), _) => Some(
-                "a backup was restored, or a node recovered. Look at what was issued and charged after its data end".to_owned(),
-            ),
-            (_, Some(last)) => Some(format!(
-                "this node's clock says {today}, and invoices were last worked on {last}. Correct the clock, unless it is right"
-            )),
-            (Some(Pause::Operator), None) => Some("an operator has said so".to_owned()),
-            (None, None) => None,
+        let pause = billing_state.and_then(|billing_state| billing_state.pause);
+        let conditions = PauseConditions {
+            is_restored: matches!(pause, Some(Pause::Restore)),
+            clock_jumped_from: last,
+            is_paused_by_operator: matches!(pause, Some(Pause::Operator)),
         };
+        let cause = conditions.cause().map(|cause| match cause {
+            PauseCause::Restore => {
+                "a backup was restored, or a node recovered. Look at what was issued and charged after its data end".to_owned()
+            }
+            PauseCause::ClockJump { recorded } => format!(
+                "this node's clock says {today}, and invoices were last worked on {recorded}. Correct the clock, unless it is right"
+            ),
+            PauseCause::Operator => "an operator has said so".to_owned(),
+        });
         Ok(Bearing {
             billing_state,
             today: last.unwrap_or(today),
@@ -83,32 +85,4 @@ impl Bearing {
             }),
         })
     }
-}
-
-/// Pauses billing as a restore does, if there are any invoices. The node calls this after a recovery, before it starts
-/// the worker.
-pub fn pause_after_recovery<'a>(
-    host: &'a Host,
-    tables: &'a TablesHandle,
-) -> BoxFuture<'a, Result<(), CallError>> {
-    Box::pin(async move {
-        let now = host.unix_time().as_nanos();
-        let is_used =
-            move |tables: Reader<'_>| Ok(Bearing::read(tables, now, None)?.billing_state.is_some());
-        if tables.read(Consistency::Linearizable, is_used).await? {
-            let action = Action::Recovered;
-            let command = AccountCommand { now, action };
-            match tables.propose::<StripeAccount>(None, &command).await {
-                // Members of older versions cannot read the Stripe account.
-                Ok(_) | Err(CallError::NotUpgraded) => {}
-                Err(error) => return Err(error),
-            }
-
-            let order = Order::Recovered;
-            tables
-                .propose::<Invoices>(None, &Command { now, order })
-                .await?;
-        }
-        Ok(())
-    })
 }

@@ -12,6 +12,7 @@ pub mod apply;
 pub mod command;
 pub mod interlock;
 pub mod mutant;
+pub mod recovery;
 pub mod store;
 pub mod stripe;
 pub mod types;

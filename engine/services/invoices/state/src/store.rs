@@ -1,11 +1,11 @@
 //! Typed access to table rows, shared by commands and queries.
 
-use crate::{
-    command::{Applied, invalid, not_found},
-    types::{Draft, Payment, Record, SELLER, Seller, Subscription, Summary, Task},
-};
+use crate::types::{Draft, Payment, Record, SELLER, Seller, Subscription, Summary, Task};
 use holdfast_invoice::{Document, Supplement};
-use holdfast_tables::{Reader, Row, SqlError, params};
+use holdfast_tables::{
+    Reader, Row, SqlError, params,
+    rejection::{Applied, invalid, not_found},
+};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 use std::ops::Deref;

@@ -4,12 +4,13 @@ use crate::{
     Mutant,
     frame::MAX_BODY_BYTES,
     operation::{Operation, REGISTER},
+    request::{Request, as_bytes},
     sessions::{Eviction, Last, Sessions, Verdict},
 };
 use bytes::Bytes;
 use holdfast_ledger::{Account, BalanceLimits, History, Ledger, Transfer};
 use holdfast_planted::planted;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 /// An entry in the Raft group's log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -26,34 +27,6 @@ pub enum Entry<'a> {
     CreateTransfers(#[serde(serialize_with = "as_bytes")] &'a [u8]),
     /// Sets an account's encoded limits. Ignored by nodes before data version 4.
     Limit(&'a [u8]),
-}
-
-/// A client request, validated except for its session.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
-pub struct Request<'a> {
-    /// The client id.
-    pub client: u128,
-    /// The client's version.
-    pub release: u32,
-    /// The session number, or 0 during registration.
-    pub session: u64,
-    /// The request number within the session.
-    pub number: u32,
-    /// The checksum of the request.
-    pub checksum: u128,
-    /// The context of the last reply.
-    pub parent: u128,
-    /// The operation code.
-    pub operation: u8,
-    /// The operation's argument, as the client sent it.
-    #[serde(serialize_with = "as_bytes")]
-    pub body: &'a [u8],
-}
-
-/// Copies a batch at once. The encoding is that of a sequence, which serde would write byte by byte.
-fn as_bytes<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_bytes(bytes)
 }
 
 /// The response to a request.
@@ -162,11 +135,6 @@ impl Sessions {
         };
         self.note(request, last);
     }
-}
-
-/// Decodes consecutive records.
-pub(crate) fn all<const N: usize, T>(bytes: &[u8], read: impl Fn(&[u8; N]) -> T) -> Vec<T> {
-    bytes.as_chunks().0.iter().map(read).collect()
 }
 
 /// A change that needs no session because it is idempotent: a retry reports that the records exist.

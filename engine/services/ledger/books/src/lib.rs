@@ -12,13 +12,16 @@ pub mod frame;
 mod mutant;
 #[doc(hidden)]
 pub mod operation;
+mod request;
 mod sessions;
 
 pub use archive::Whole;
 pub use books::{Books, BooksOptions};
 pub use execute::{Change, results};
 #[doc(hidden)]
-pub use execute::{Entry, Request, Response};
+pub use execute::{Entry, Response};
 pub use mutant::Mutant;
+#[doc(hidden)]
+pub use request::Request;
 #[doc(hidden)]
 pub use sessions::Eviction;

@@ -1,6 +1,6 @@
 //! The protocol's operations: their body formats and their effect on a ledger.
 
-use crate::{batches, execute::all, frame::MAX_BODY_BYTES};
+use crate::{batches, frame::MAX_BODY_BYTES};
 use holdfast_ledger::{
     Account, AccountFilter, ChangeEvent, ChangeEventsFilter, History, Ledger, MAX_RESULTS,
     QueryFilter, Transfer,
@@ -124,17 +124,19 @@ impl Operation {
         events: &[u8],
         reply: &mut Vec<u8>,
     ) {
-        let ids = || all(events, |bytes| u128::from_le_bytes(*bytes));
+        let ids = || decode_all(events, |bytes| u128::from_le_bytes(*bytes));
         let account = || AccountFilter::from_bytes(events.try_into().expect("one filter"));
         let query = || QueryFilter::from_bytes(events.try_into().expect("one filter"));
         let mut add = |bytes: &[u8]| reply.extend(bytes);
         match self {
             CreateAccounts => {
-                let results = ledger.create_accounts(time, &all(events, Account::from_bytes));
+                let results =
+                    ledger.create_accounts(time, &decode_all(events, Account::from_bytes));
                 results.iter().for_each(|result| add(&result.to_bytes()));
             }
             CreateTransfers => {
-                let results = ledger.create_transfers(time, &all(events, Transfer::from_bytes));
+                let results =
+                    ledger.create_transfers(time, &decode_all(events, Transfer::from_bytes));
                 results.iter().for_each(|result| add(&result.to_bytes()));
             }
             LookupAccounts => {
@@ -171,6 +173,11 @@ impl Operation {
         let batches = self.batches(body).unwrap_or_default();
         batches.iter().map(|batch| batch.len() / event).sum()
     }
+}
+
+/// Decodes consecutive records.
+pub(crate) fn decode_all<const N: usize, T>(bytes: &[u8], read: impl Fn(&[u8; N]) -> T) -> Vec<T> {
+    bytes.as_chunks().0.iter().map(read).collect()
 }
 
 /// Returns the maximum number of results for a batch of one filter, whose limit field is at offset `at`.

@@ -1,6 +1,6 @@
 //! Client sessions, which deduplicate retried requests.
 
-use crate::{execute::Request, operation::REGISTER};
+use crate::{operation::REGISTER, request::Request};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -64,6 +64,11 @@ impl Accounts {
 
     /// Adds an account that is newer than all others.
     pub(crate) fn add(&mut self, account: Account) {
+        debug_assert!(
+            self.position(account.id).is_none(),
+            "an account id must be new: {}",
+            account.id
+        );
         let position = u32::try_from(self.all.len()).expect("fewer accounts than 32 bits count");
         self.ids.insert(account.id, position);
         self.add_difference(Differences::default(), Differences::of(&account));
@@ -72,6 +77,11 @@ impl Accounts {
 
     /// Truncates to the first `count` accounts. The removed ones must not belong to a completed batch.
     pub(crate) fn keep(&mut self, count: usize) {
+        debug_assert!(
+            count >= self.indexed,
+            "an indexed account must not be removed: {count} of {} remain",
+            self.indexed
+        );
         while self.all.len() > count {
             let account = self.all.pop().expect("there are more than count");
             self.ids.remove(account.id, self.all.len() as u32);

@@ -178,6 +178,8 @@ impl<H: History> Ledger<H> {
                 self.commit_chain();
             }
         }
+        debug_assert!(self.chain.is_idle(), "a chain must end within its batch");
+
         // Accounts reach the history only now, because a failed chain removes its own and the history has no undo.
         for account in self.accounts.finish() {
             self.history.add_account(account.id);

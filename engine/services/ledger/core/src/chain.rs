@@ -30,6 +30,15 @@ enum Reservation {
 }
 
 impl Chain {
+    /// Returns whether no chain is open, and nothing is left to undo or to commit.
+    pub(crate) fn is_idle(&self) -> bool {
+        !self.is_open
+            && self.changed.is_empty()
+            && self.reservations.is_empty()
+            && self.events.is_empty()
+            && self.ids.is_empty()
+    }
+
     #[cold]
     fn add(&mut self, event: Event) {
         self.ids.insert(event.transfer.id, self.events.len());
@@ -40,6 +49,7 @@ impl Chain {
 impl<H: History> Ledger<H> {
     /// Starts a chain.
     pub(crate) fn open_chain(&mut self) {
+        debug_assert!(self.chain.is_idle(), "the previous chain must have ended");
         self.chain.is_open = true;
         self.chain.accounts = self.accounts.all().len();
         self.chain.newest_transfer = self.newest_transfer;

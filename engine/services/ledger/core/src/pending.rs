@@ -93,6 +93,10 @@ impl<H: History> Ledger<H> {
     /// Subtracts a reservation from the pending balances, posts `posted`, and records `reason`: a transfer, or the
     /// expired reservation itself.
     fn release(&mut self, pending: &Transfer, posted: u128, reason: Transfer, timestamp: u64) {
+        debug_assert!(
+            posted <= pending.amount,
+            "at most the reserved amount is posted: {posted} of {pending:?}"
+        );
         let positions = [pending.debit_account_id, pending.credit_account_id];
         let positions = positions.map(|id| self.accounts.position(id).expect("accounts never go"));
         let rest = |sum: u128| {

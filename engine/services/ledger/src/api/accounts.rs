@@ -2,8 +2,11 @@
 
 use super::{
     AccountName, Number, OF_CHANGES, OF_READS, READS, Signed, WRITES, account_name,
-    booking::description_problem, create, first_code, first_ledger, limits, moment, money, read,
-    status::rejected_account, tables,
+    booking::description_problem,
+    create, first_code, first_ledger, moment, money, read,
+    sign::{balance, signed_limits},
+    status::rejected_account,
+    tables,
 };
 use crate::{
     Change,
@@ -155,20 +158,6 @@ fn is_none_32(value: &u32) -> bool {
     *value == 0
 }
 
-/// Formats a balance with the account type's sign convention: debits minus credits for assets and expenses, otherwise
-/// credits minus debits.
-pub(super) fn balance(class: Option<Class>, debits: u128, credits: u128) -> String {
-    let (more, less) = if Class::counts_debits(class) {
-        (debits, credits)
-    } else {
-        (credits, debits)
-    };
-    match more.checked_sub(less) {
-        Some(rest) => rest.to_string(),
-        None => format!("-{}", less - more),
-    }
-}
-
 impl AccountReply {
     fn of((account, limits): &(Account, BalanceLimits), named: Option<Named>) -> AccountReply {
         let (name, class) = named.map_or((None, None), |named| (Some(named.name), named.class));
@@ -176,8 +165,8 @@ impl AccountReply {
             id: Number(account.id),
             name,
             class,
-            floor: limits::signed_limits(class, limits).0,
-            ceiling: limits::signed_limits(class, limits).1,
+            floor: signed_limits(class, limits).0,
+            ceiling: signed_limits(class, limits).1,
             balance: balance(class, account.debits_posted, account.credits_posted),
             debits_posted: Number(account.debits_posted),
             credits_posted: Number(account.credits_posted),

@@ -1,6 +1,6 @@
 //! Stores multi-posting transactions as linked transfers, whose ids are derived from the transaction id.
 
-use super::{accounts::balance, create, ledger, read, status::rejected_transfer, tables};
+use super::{create, ledger, read, sign::balance, status::rejected_transfer, tables};
 use crate::{
     Change, Mutant,
     journal::{DAY, Dated, Description, Journal, JournalError, Named, described, names},

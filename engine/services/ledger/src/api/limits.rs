@@ -3,12 +3,11 @@
 use super::{
     AccountName, OF_CHANGES, Signed, WRITES, account_name,
     accounts::{AccountReply, account_of, unknown},
-    propose, read, tables,
+    propose, read,
+    sign::flip_limits,
+    tables,
 };
-use crate::{
-    Change,
-    journal::{Class, names},
-};
+use crate::{Change, journal::names};
 use holdfast_api::{
     Consistency, HandlerResult, Problem, RequestContext, TypedResponse, operations,
     table::{Operation, Reply},
@@ -33,26 +32,6 @@ pub struct LimitRequest {
     /// The maximum balance. Omit for no maximum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ceiling: Option<Signed>,
-}
-
-/// Swaps and negates the floor and ceiling if the type's balance is debits minus credits. It is its own inverse.
-fn turned(class: Option<Class>, floor: Option<i128>, ceiling: Option<i128>) -> [Option<i128>; 2] {
-    if Class::counts_debits(class) {
-        [ceiling, floor].map(|limit| limit.map(|limit| -limit))
-    } else {
-        [floor, ceiling]
-    }
-}
-
-/// Returns an account's floor and ceiling in the sign convention of its type.
-pub(super) fn signed_limits(
-    class: Option<Class>,
-    limits: &BalanceLimits,
-) -> (Option<Signed>, Option<Signed>) {
-    let floor = Some(limits.floor).filter(|floor| *floor != i128::MIN);
-    let ceiling = Some(limits.ceiling).filter(|ceiling| *ceiling != i128::MAX);
-    let [floor, ceiling] = turned(class, floor, ceiling);
-    (floor.map(Signed), ceiling.map(Signed))
 }
 
 operations! {
@@ -81,8 +60,8 @@ async fn limit(context: RequestContext<'_>, request: LimitRequest) -> HandlerRes
     if !found.await? {
         return Err(unknown(&request.id));
     }
-    let is_turned = |(floor, ceiling): (Signed, Signed)| floor > ceiling;
-    if request.floor.zip(request.ceiling).is_some_and(is_turned) {
+    let is_inverted = |(floor, ceiling): (Signed, Signed)| floor > ceiling;
+    if request.floor.zip(request.ceiling).is_some_and(is_inverted) {
         return Err(Problem::bad_request("`floor` must not be above `ceiling`"));
     }
     let named = tables(&context, Consistency::Linearizable, move |reader| {
@@ -90,7 +69,7 @@ async fn limit(context: RequestContext<'_>, request: LimitRequest) -> HandlerRes
     });
     let class = named.await?.remove(&id).and_then(|named| named.class);
     let [floor, ceiling] = [request.floor, request.ceiling].map(|bound| bound.map(|bound| bound.0));
-    let [floor, ceiling] = turned(class, floor, ceiling);
+    let [floor, ceiling] = flip_limits(class, floor, ceiling);
     let known = context.backend.tables.require(SINCE).await;
     known.map_err(|error| context.backend.not_applied(error))?;
     let limits = BalanceLimits {

@@ -16,6 +16,7 @@ mod periods;
 mod rates;
 mod reports;
 mod reservations;
+mod sign;
 mod statement;
 mod status;
 mod sums;

@@ -79,16 +79,23 @@ pub enum Amount {
     Major(String),
 }
 
+/// The reason that a decimal amount cannot be converted to minor units.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum AmountError {
+    #[error("ledger {0} is not a currency, so its amounts must be integers")]
+    NoCurrency(u32),
+    #[error("`{text}` must be an amount in {} with at most {} decimals", currency.code(), decimals(*currency))]
+    Malformed { text: String, currency: Currency },
+}
+
 impl Amount {
     /// Converts the amount to minor units of a ledger, without rounding.
-    pub(super) fn minor(&self, ledger: u32) -> Result<Number, String> {
+    pub(super) fn minor(&self, ledger: u32) -> Result<Number, AmountError> {
         let text = match self {
             Amount::Minor(number) => return Ok(*number),
             Amount::Major(text) => text,
         };
-        let currency = currency(ledger).ok_or_else(|| {
-            format!("ledger {ledger} is not a currency, so its amounts must be integers")
-        })?;
+        let currency = currency(ledger).ok_or(AmountError::NoCurrency(ledger))?;
         let code = currency.code();
         let scale = decimals(currency);
         let number = text.strip_suffix(code).map_or(&**text, str::trim_end);
@@ -99,8 +106,9 @@ impl Amount {
             && fraction.len() <= scale
             && digits.bytes().all(|byte| byte.is_ascii_digit());
         let minor = digits.parse().ok().filter(|_| is_valid);
-        minor.map(Number).ok_or_else(|| {
-            format!("`{text}` must be an amount in {code} with at most {scale} decimals")
+        minor.map(Number).ok_or_else(|| AmountError::Malformed {
+            text: text.clone(),
+            currency,
         })
     }
 }

@@ -2,11 +2,11 @@
 
 use super::{
     Number, OF_READS, READS,
-    accounts::balance,
     booking::{date, shown},
     dated::accounts_on,
     day,
     money::{self, WithCurrency},
+    sign::balance,
     tables,
 };
 use crate::journal::{Class, chart, closed_until};

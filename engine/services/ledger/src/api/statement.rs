@@ -3,11 +3,12 @@
 use super::{
     AccountName, Number, OF_READS, READS,
     account_name::id,
-    accounts::{balance, unknown, upper_bound},
+    accounts::{unknown, upper_bound},
     booking::Words,
     moment,
     money::{self, WithCurrency},
     read,
+    sign::balance,
     transfers::{PAGE, TransferKind, kind},
 };
 use holdfast_api::{

@@ -113,7 +113,9 @@ impl BookAmountsRequest {
                         let ledger = ids
                             .ledger(ids.get(&account))
                             .ok_or_else(|| unknown(&account))?;
-                        amount.minor(ledger).map_err(|reason| invalid(&reason))?
+                        amount
+                            .minor(ledger)
+                            .map_err(|error| invalid(&error.to_string()))?
                     }
                 };
                 Ok((name, minor))

@@ -4,6 +4,7 @@
 //! [`File::notices`] interprets each entry. As at an ACH operator, an error rejects the file, one batch or one entry.
 
 mod codes;
+mod file;
 mod layout;
 mod lines;
 mod notice;
@@ -15,8 +16,9 @@ mod totals;
 mod write;
 
 pub use codes::{Reason, change_meaning, is_routing_number, return_reason};
+pub use file::{Batch, Entry, File};
 pub use notice::{Correction, Notice, NoticeKind};
-pub use read::{Batch, Entry, File, is_nacha, read};
+pub use read::{is_nacha, read};
 pub use record::{Fault, Record};
 pub use rejection::{Rejection, rejections};
 pub use write::{

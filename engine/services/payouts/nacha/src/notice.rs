@@ -2,8 +2,8 @@
 
 use crate::{
     codes::{is_account_number, is_routing_number, is_transaction_code},
+    file::{Entry, File},
     layout,
-    read::{Entry, File},
     record::Record,
 };
 use holdfast_money::Date;

@@ -2,8 +2,8 @@
 
 use crate::{
     codes::{is_routing_number, is_routing_point, is_transaction_code},
+    file::{Batch, Entry},
     layout,
-    read::{Batch, Entry},
     record::{Fault, Record, is_digits},
     totals::Totals,
 };

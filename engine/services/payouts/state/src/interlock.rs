@@ -9,14 +9,19 @@ use crate::{
 };
 use holdfast_host::{BoxFuture, Host};
 use holdfast_replica::Consistency;
-use holdfast_tables::{CallError, Change, Reader, SqlError, TablesHandle};
+use holdfast_tables::{
+    CallError, Change, Reader, SqlError, TablesHandle,
+    interlock::{ClockWindow, PauseCause, PauseConditions},
+};
 use serde::{Deserialize, Serialize};
 
 /// Seconds per day.
 pub const DAY: i64 = 86_400;
 /// The maximum time by which a clock may be ahead of, and behind, the last time recorded by a leader.
-const AHEAD: i64 = 10 * DAY;
-const BEHIND: i64 = 2 * DAY;
+const CLOCK_WINDOW: ClockWindow = ClockWindow {
+    behind: 2 * DAY,
+    ahead: 10 * DAY,
+};
 const KIND: &str = "course";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,7 +57,7 @@ impl ControlState {
 
     pub fn is_clock_suspect(&self, now: i64) -> bool {
         self.seen
-            .is_some_and(|seen| !(seen - BEHIND..=seen + AHEAD).contains(&now))
+            .is_some_and(|seen| !CLOCK_WINDOW.contains(seen, now))
     }
 
     /// Returns true if the leader should record the current time.
@@ -62,16 +67,20 @@ impl ControlState {
 
     /// Returns the reason why payouts are paused, with the remedy.
     pub fn pause_reason(&self, now: i64) -> Option<String> {
-        let cause = match self.seen {
-            _ if self.is_restored => {
+        let conditions = PauseConditions {
+            is_restored: self.is_restored,
+            clock_jumped_from: self.seen.filter(|_| self.is_clock_suspect(now)),
+            is_paused_by_operator: self.is_paused,
+        };
+        let cause = match conditions.cause()? {
+            PauseCause::Restore => {
                 "a backup was restored, or a node recovered. First run `engine payouts read` on the files that were \
                  sent and received after the restore point".to_owned()
             }
-            Some(seen) if self.is_clock_suspect(now) => {
-                format!("this node's clock reads {}, but payouts were last processed at {}. Correct the clock if it is wrong", time(now), time(seen))
+            PauseCause::ClockJump { recorded } => {
+                format!("this node's clock reads {}, but payouts were last processed at {}. Correct the clock if it is wrong", time(now), time(recorded))
             }
-            _ if self.is_paused => "requested by an operator".to_owned(),
-            _ => return None,
+            PauseCause::Operator => "requested by an operator".to_owned(),
         };
         Some(format!(
             "payouts are paused: {cause}. Run `engine payouts resume` to continue"

@@ -1,8 +1,8 @@
 //! Checks the rows of a table against its balances, and turns its fees into lines.
 
 use super::{
-    currency::of_sign,
     rows::Reader,
+    symbols::parse_currency,
     words::{Direction, GROSS, LABELS, Label, Role, direction, is_among},
 };
 use crate::{Balance, Line, Statement, values::check_balances};
@@ -149,7 +149,7 @@ fn fee(reader: &Reader, row: &Record, currency: Currency) -> Result<i64, SheetEr
         let Some((number, label)) = cell.filter(|(number, _)| *number != Number::ZERO) else {
             continue;
         };
-        let named = of_sign(&label).or_else(|| column.currencies.clone());
+        let named = parse_currency(&label).or_else(|| column.currencies.clone());
         let is_foreign = named.map_or(!label.is_empty(), |named| !named.allows(currency));
         let amount = currency.exact(number).filter(|_| !is_foreign);
         let cause = || {
@@ -374,5 +374,5 @@ pub(super) fn check_labelled(
             return Ok(());
         }
     }
-    checked.map_err(|cause| SheetError::of_row(row, cause))
+    checked.map_err(|cause| SheetError::of_row(row, cause.to_string()))
 }

@@ -1,7 +1,7 @@
 //! Assigns roles to the columns of a table.
 
 use super::{
-    currency::of_sign,
+    symbols::parse_currency,
     words::{
         ANY_ACCOUNT, ANY_NAME, COUNTERPARTY, DUTCH_ROLES, FIELDS, FOREIGN, LAST_DATES, MORE_ROLES,
         ROLES, Role, VALUE_DATES, is_among,
@@ -126,7 +126,10 @@ impl Columns {
             let bracketed = split_brackets(&header[column.index])
                 .1
                 .trim_end_matches([')', ']']);
-            column.currencies = column.currencies.take().or_else(|| of_sign(bracketed));
+            column.currencies = column
+                .currencies
+                .take()
+                .or_else(|| parse_currency(bracketed));
             if column.role == Role::Date && is_among(&column.name, VALUE_DATES) {
                 column.rank.0 = LAST.0 - 2;
             } else if LAST_DATES.get(&column.name).is_some() {

@@ -3,6 +3,7 @@
 use super::{
     columns::Columns,
     rows::{Amount, Reader},
+    symbols::parse_currency,
     words::Role,
 };
 use crate::StatementError;
@@ -11,21 +12,6 @@ use holdfast_money::{
     table::{Currencies, Figure, Record, Table},
 };
 
-/// Further symbols, in lower case.
-const SIGNS: [(&str, &str); 12] = [
-    ("ft", "HUF"),
-    ("lei", "RON"),
-    ("r$", "BRL"),
-    ("a$", "AUD"),
-    ("au$", "AUD"),
-    ("c$", "CAD"),
-    ("ca$", "CAD"),
-    ("nz$", "NZD"),
-    ("hk$", "HKD"),
-    ("s$", "SGD"),
-    ("₺", "TRY"),
-    ("₪", "ILS"),
-];
 /// Currency codes that are also common words.
 const WORDS: [&str; 10] = [
     "ALL", "TOP", "CUP", "PEN", "MAD", "BOB", "SOS", "GEL", "CHE", "MOP",
@@ -33,19 +19,8 @@ const WORDS: [&str; 10] = [
 /// One currency for each ambiguous symbol.
 const USUAL: [&str; 3] = ["USD", "CNY", "SEK"];
 
-/// Parses a code such as `EUR`, or a symbol such as `$`.
-pub(super) fn of_sign(sign: &str) -> Option<Currencies> {
-    let lower = sign.trim_end_matches('.').to_lowercase();
-    Currencies::of_sign(
-        SIGNS
-            .iter()
-            .find(|(own, _)| *own == lower)
-            .map_or(sign, |(_, code)| code),
-    )
-}
-
 fn of_figure(cell: &str) -> Option<Currencies> {
-    of_sign(&Figure::parse(cell)?.label)
+    parse_currency(&Figure::parse(cell)?.label)
 }
 
 /// Returns the currencies that the rows above the header name. A row such as `Currency;CHF` overrides the others.
@@ -59,7 +34,7 @@ pub(super) fn of_titles(table: &Table) -> Vec<Currencies> {
             .filter(|part| !part.is_empty());
         let label = parts.next().unwrap_or_default().to_owned();
         if Columns::of(&[label]).best(Role::Currency).is_some()
-            && let Some(stated) = parts.next().and_then(of_sign)
+            && let Some(stated) = parts.next().and_then(parse_currency)
         {
             return vec![stated];
         }
@@ -76,7 +51,7 @@ pub(super) fn of_titles(table: &Table) -> Vec<Currencies> {
                 .filter(|_| !WORDS.iter().any(|word| cell.to_uppercase().contains(word)));
             match of_amount {
                 Some(currencies) => found.push(currencies),
-                None => found.extend(codes.chain(signs).filter_map(of_sign)),
+                None => found.extend(codes.chain(signs).filter_map(parse_currency)),
             }
         }
     }
@@ -113,7 +88,7 @@ pub(super) fn of_row(
         } else {
             &mut stated
         };
-        list.push(of_sign(cell).ok_or_else(unknown)?);
+        list.push(parse_currency(cell).ok_or_else(unknown)?);
     }
 
     // The other amounts of the row, and then the titles, apply if the amount itself has no currency.

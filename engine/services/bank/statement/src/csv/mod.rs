@@ -5,6 +5,7 @@ mod columns;
 mod currency;
 mod layout;
 mod rows;
+mod symbols;
 mod words;
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use super::{
     columns::{Column, Columns},
-    currency::of_sign,
+    symbols::parse_currency,
     words::{
         BOOKED, CARDS, DAY_FIRST, Direction, LABELS, Label, REPAYMENTS, Role, direction, is_among,
     },
@@ -320,7 +320,7 @@ impl<'a> Reader<'a> {
         };
         let (number, column, label) = found.ok_or_else(|| invalid(self.amounts[0]))?;
         let in_cell = direction(&label);
-        let named = of_sign(&label);
+        let named = parse_currency(&label);
         if !label.is_empty() && in_cell.is_none() && named.is_none() {
             return Err(invalid(column));
         }

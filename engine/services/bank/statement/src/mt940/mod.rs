@@ -191,7 +191,7 @@ impl<'a> Page<'a> {
         };
         statement.opening = opening.map(balance).transpose()?;
         statement.closing = closing.map(balance).transpose()?;
-        check_balances(&statement).map_err(|cause| error(end, cause))?;
+        check_balances(&statement).map_err(|cause| error(end, cause.to_string()))?;
         self.check_count(statement.lines.len())?;
         Ok(statement)
     }
@@ -238,8 +238,8 @@ impl<'a> Page<'a> {
         {
             let entry = Entry::parse(field.value())
                 .ok_or_else(|| field.invalid("2701310131C1234,50NTRFNONREF"))?;
-            let amount =
-                minor_units(entry.amount, currency).map_err(|cause| error(field.number, cause))?;
+            let amount = minor_units(entry.amount, currency)
+                .map_err(|cause| error(field.number, cause.to_string()))?;
             let following = self.0[index + 1..]
                 .iter()
                 .take_while(|next| next.tag == "86");

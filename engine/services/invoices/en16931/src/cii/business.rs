@@ -3,8 +3,9 @@
 use super::{claims_compact_date, is_vat, names::*, registrations};
 use crate::{
     Syntax,
-    checker::{Checker, RuleId},
+    checker::Checker,
     codes::{COUNTRIES, GREEK_VAT_PREFIX},
+    data::RuleId,
     model::{self, Adjustment, AdjustmentNames, CREDIT_TRANSFERS, Level, Texts},
     names::{Symbol, attribute::*},
     value::sign,

@@ -5,27 +5,21 @@
 
 use super::{claims_compact_date, names::*};
 use crate::{
-    checker::{Checker, DataType, RuleId},
+    checker::{Checker, DataType},
+    data::RuleId,
     model::{self, Adjustment, CREDIT_TRANSFERS, INVOICED_OBJECT, TENDER},
     names::{
         Namespace, Symbol,
         attribute::{schemeID, unitCode},
     },
-    occurrence::{Section, sections},
-    rulebook::RULEBOOK,
+    occurrence::Section,
+    rulebook::{CiiLimits, RULEBOOK},
     value,
     xml::{Document, Node},
 };
 
 /// The type code of a supporting document (BG-24).
 const SUPPORTING_DOCUMENT: &str = "916";
-
-sections! {
-    /// The sections of `cii-occurrences.txt`.
-    Limits: document context header note line line_document product product_property line_agreement price_discount
-    line_delivery line_settlement agreement delivery settlement payment_means allowance_or_charge totals
-    context_parameter plain_id id type_code line_category reference amount quantity tax period address
-}
 
 pub(super) fn check(check: &Checker, document: &Document<'_>) {
     let limits = &RULEBOOK.cii;
@@ -62,7 +56,7 @@ pub(super) fn check(check: &Checker, document: &Document<'_>) {
     settlement(check, document);
 }
 
-fn section_by_position<'l>(limits: &'l Limits, node: Node<'_>) -> Option<&'l Section> {
+fn section_by_position<'l>(limits: &'l CiiLimits, node: Node<'_>) -> Option<&'l Section> {
     let is_in_line = || node.is_at([Transaction, Line]);
     Some(match node.symbol() {
         ExchangedDocumentContext if node.is_at([]) => &limits.context,
@@ -113,7 +107,7 @@ fn section_by_position<'l>(limits: &'l Limits, node: Node<'_>) -> Option<&'l Sec
 }
 
 /// Checks an element by its type, which CII indicates by the suffix of its name.
-fn by_type(check: &Checker, limits: &Limits, node: Node<'_>) {
+fn by_type(check: &Checker, limits: &CiiLimits, node: Node<'_>) {
     match node.symbol() {
         Indicator => check.typed(node, DataType::Boolean),
         DateTimeString if claims_compact_date(&node) && !value::is_compact_date(node.text()) => {

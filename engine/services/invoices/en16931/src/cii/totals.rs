@@ -2,7 +2,8 @@
 
 use super::{adjustment, names::*};
 use crate::{
-    checker::{Checker, RuleId, Stated, first_number, numbers},
+    checker::{Checker, Stated, first_number, numbers},
+    data::RuleId,
     model::Adjustment,
     names::{Symbol, attribute::currencyID},
     value::{self, cents, equals_float, exact, float, round_float, signed_float},

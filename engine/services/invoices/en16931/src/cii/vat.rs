@@ -2,10 +2,11 @@
 
 use super::{adjustment, is_vat, names::*, registrations};
 use crate::{
+    category::{CATEGORIES, Category},
     checker::{Checker, first_number, numbers},
     names::Symbol,
     value::{equals_float, float, round_float},
-    vat::{Breakdown, CATEGORIES, Category, Identifiers, SPLIT_PAYMENT, Site, Tally, Tolerance},
+    vat::{Breakdown, Identifiers, SPLIT_PAYMENT, Site, Tally, Tolerance},
     xml::{Document, Node},
 };
 use rust_decimal::Decimal;

@@ -2,8 +2,9 @@
 
 use super::invoice::{Invoice, has_text};
 use crate::{
-    checker::{RuleId, Stated},
+    checker::Stated,
     codes::{ADDRESS_SCHEMES, IDENTIFIER_SCHEMES, ITEM_CLASSIFICATIONS, MEDIA_TYPES},
+    data::RuleId,
     names::{
         attribute::{currencyID, listID, mimeCode, schemeID},
         cii, ubl,

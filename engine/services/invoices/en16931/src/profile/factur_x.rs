@@ -5,10 +5,11 @@
 
 use super::invoice::{Invoice, has_text};
 use crate::{
-    checker::{Checker, RuleId, Stated},
+    category::{CATEGORIES, Category},
+    checker::{Checker, Stated},
+    data::RuleId,
     names::attribute::{currencyID, unitCode},
     value::{self, cents},
-    vat::{CATEGORIES, Category},
     xml::Node,
 };
 use rust_decimal::Decimal;

@@ -2,7 +2,8 @@
 
 use crate::{
     Syntax,
-    checker::{Checker, RuleId},
+    checker::Checker,
+    data::RuleId,
     value,
     xml::{Document, Node},
 };

@@ -11,8 +11,8 @@ pub use participant::check_participant_id;
 
 use crate::{
     Syntax, check_standard,
-    checker::{Checker, RuleId, XSD},
-    rulebook::Severity,
+    checker::{Checker, XSD},
+    data::{RuleId, Severity},
     schema,
     xml::{Document, Node},
 };

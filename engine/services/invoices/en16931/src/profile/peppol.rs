@@ -9,14 +9,14 @@ use super::{
     participant,
 };
 use crate::{
-    checker::{RuleId, Stated},
+    checker::Stated,
     codes::{ALLOWANCE_REASONS, CHARGE_REASONS, CURRENCIES, MEDIA_TYPES, TAX_POINTS},
+    data::{RuleId, Severity},
     model::{INVOICED_OBJECT, TENDER},
     names::{
         attribute::{currencyID, format, mimeCode, schemeID, unitCode},
         cii, ubl,
     },
-    rulebook::Severity,
     value,
     xml::Node,
 };

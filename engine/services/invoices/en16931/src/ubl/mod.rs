@@ -6,8 +6,6 @@ mod structure;
 mod totals;
 mod vat;
 
-pub(crate) use structure::Limits;
-
 use crate::{
     checker::Checker,
     model::Adjustment,

@@ -5,16 +5,9 @@ use crate::{
     checker::{Checker, DataType},
     model::{Adjustment, INVOICED_OBJECT, TENDER, Texts},
     names::{Namespace, Symbol, attribute::*, ubl::*},
-    occurrence::sections,
-    rulebook::RULEBOOK,
+    rulebook::{RULEBOOK, UblLimits},
     xml::{Document, Node},
 };
-
-sections! {
-    /// The sections of `ubl-occurrences.txt`.
-    Limits: anywhere document address seller supporting_document preceding_invoice tax_representative delivery
-    payment_means allowance charge breakdown line
-}
 
 pub(super) fn check(check: &Checker, document: &Document<'_>) {
     let limits = &RULEBOOK.ubl;
@@ -39,7 +32,7 @@ pub(super) fn check(check: &Checker, document: &Document<'_>) {
     payees(check, document);
 }
 
-fn element(check: &Checker, limits: &Limits, root: Node<'_>, node: Node<'_>) {
+fn element(check: &Checker, limits: &UblLimits, root: Node<'_>, node: Node<'_>) {
     match node.symbol() {
         PostalAddress | Address => limits.address.check(check, node),
         Party if node.is_in([AccountingSupplierParty]) => limits.seller.check(check, node),

@@ -2,7 +2,8 @@
 
 use super::{adjustment, lines};
 use crate::{
-    checker::{Checker, RuleId, Stated, numbers},
+    checker::{Checker, Stated, numbers},
+    data::RuleId,
     model::Adjustment,
     names::{Symbol, attribute::currencyID, ubl::*},
     value::cents,

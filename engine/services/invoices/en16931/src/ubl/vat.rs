@@ -2,10 +2,11 @@
 
 use super::{LINES, adjustment, has_vat_category, has_vat_identifier, is_vat};
 use crate::{
+    category::{CATEGORIES, Category},
     checker::{Checker, Stated, numbers},
     names::{Symbol, ubl::*},
     value::{exact, float},
-    vat::{Breakdown, CATEGORIES, Category, Identifiers, SPLIT_PAYMENT, Site, Tally, Tolerance},
+    vat::{Breakdown, Identifiers, SPLIT_PAYMENT, Site, Tally, Tolerance},
     xml::{Document, Node},
 };
 use rust_decimal::Decimal;

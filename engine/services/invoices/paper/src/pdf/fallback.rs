@@ -1,6 +1,6 @@
 //! Shapes lines that need more than the built-in font.
 
-use super::font::Segment;
+use super::segment::Segment;
 use harfrust::{BufferFlags, Direction, ShapeOptions, ShaperData, UnicodeBuffer};
 use krilla::text::{Font, GlyphId, KrillaGlyph};
 use skrifa::{FontRef, MetadataProvider};

@@ -2,7 +2,10 @@
 //!
 //! Latin, Greek and Cyrillic need no shaping engine: composed characters and the font's kerning pairs are enough.
 
-use super::fallback::{self, Shaper, is_joiner};
+use super::{
+    fallback::{self, Shaper, is_joiner},
+    segment::Segment,
+};
 use krilla::text::{Font, GlyphId, KrillaGlyph};
 use skrifa::{
     FontRef, MetadataProvider,
@@ -93,25 +96,10 @@ struct Face {
 #[derive(Clone)]
 pub(super) struct Run(pub Vec<Segment>);
 
-/// Glyphs of one font, and their source text.
-#[derive(Clone)]
-pub(super) struct Segment {
-    pub font: Font,
-    pub text: String,
-    pub glyphs: Vec<KrillaGlyph>,
-}
-
 impl Run {
     /// Returns the width in ems.
     pub fn width(&self) -> f32 {
         self.0.iter().map(Segment::width).sum()
-    }
-}
-
-impl Segment {
-    /// Returns the width in ems.
-    pub fn width(&self) -> f32 {
-        self.glyphs.iter().map(|glyph| glyph.x_advance).sum()
     }
 }
 

@@ -12,6 +12,7 @@ mod girocode;
 mod layout;
 mod logo;
 mod paint;
+mod segment;
 mod xmp;
 
 pub(crate) use attachment::attachment;

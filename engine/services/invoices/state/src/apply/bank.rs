@@ -3,15 +3,13 @@
 use super::{
     ApplyContext, conversion,
     evidence::{Decision, index_payer},
-    payments::{only_standing, unsettled},
+    payments::{bank_payment, is_by_hand, only_standing, unsettled},
 };
 use crate::{
     Invoices,
     command::{Applied, conflict, invalid},
     store::{self, Placed},
-    types::{
-        BankLine, Customer, LineState, Method, Payment, Record, SELLER, Seller, SellerOptions,
-    },
+    types::{BankLine, Customer, LineState, Record, SELLER, Seller, SellerOptions},
     upgrade,
 };
 use holdfast_bank_state::{
@@ -234,11 +232,6 @@ impl Participant for Invoices {
     }
 }
 
-/// Returns whether a payment is a transfer of this amount that a user has recorded.
-pub(super) fn is_by_hand(payment: &Payment, amount: i64) -> bool {
-    payment.amount == amount && payment.method == Method::Bank && !payment.id.starts_with("bank:")
-}
-
 /// Deletes a line that was imported before data version 20, and converts it for the bank book.
 fn hand_over(change: &Change<'_>, old: BankLine, currency: Currency) -> Result<OldLine, SqlError> {
     change.execute("DELETE FROM invoices_bank_lines WHERE id = ?1", [&old.id])?;
@@ -272,20 +265,6 @@ fn hand_over(change: &Change<'_>, old: BankLine, currency: Currency) -> Result<O
     })
 }
 
-pub(super) fn payment(offer: &Offer<'_>, amount: i64, note: Option<String>) -> Payment {
-    let id = match offer.revision {
-        0 => format!("bank:{}", offer.id),
-        revision => format!("bank:{}:{revision}", offer.id),
-    };
-    Payment {
-        id,
-        amount,
-        date: offer.line.date,
-        method: Method::Bank,
-        note,
-    }
-}
-
 impl ApplyContext<'_, '_> {
     /// Pays invoices from a line, in order. The last one receives the remainder. Returns each one's number and share.
     pub(super) fn share(
@@ -304,7 +283,10 @@ impl ApplyContext<'_, '_> {
             };
             if amount != 0 {
                 left -= amount;
-                self.take_payment(invoice, payment(offer, amount, offer.line.name.clone()))?;
+                self.take_payment(
+                    invoice,
+                    bank_payment(offer, amount, offer.line.name.clone()),
+                )?;
                 shares.push((invoice.summary.name().to_owned(), amount));
             }
         }
@@ -338,7 +320,7 @@ impl ApplyContext<'_, '_> {
 
         let mut shares = Vec::new();
         for ((invoice, converted), (number, amount)) in invoices.iter_mut().zip(&matched.items) {
-            let payment = payment(offer, -amount, Some(note.to_owned()));
+            let payment = bank_payment(offer, -amount, Some(note.to_owned()));
             match converted {
                 Some(converted) => self.undo_conversion(invoice, payment, converted)?,
                 None => self.take_payment(invoice, payment)?,

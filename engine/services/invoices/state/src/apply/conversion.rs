@@ -5,9 +5,8 @@
 
 use super::{
     ApplyContext,
-    bank::payment,
     entries::Cause,
-    payments::{only_standing, unsettled},
+    payments::{bank_payment, only_standing, unsettled},
     settlement::CurrencyPayment,
 };
 use crate::{
@@ -362,7 +361,7 @@ impl ApplyContext<'_, '_> {
             if share == 0 {
                 return Err(conflict(format!("nothing of the line would go to {name}")));
             }
-            let payment = payment(offer, sign * part, offer.line.name.clone());
+            let payment = bank_payment(offer, sign * part, offer.line.name.clone());
             self.convert(invoice, &payment, (share, currency))?;
             shares.push((name, share));
         }

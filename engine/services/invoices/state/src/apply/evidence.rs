@@ -7,7 +7,7 @@ use super::{
     ApplyContext,
     payments::unsettled,
     references::{MAX_SUGGESTED, keys},
-    unknown_numbers::other_number,
+    unknown_numbers::{is_date, other_number},
 };
 use crate::{
     store::{self, Placed, word},
@@ -18,7 +18,7 @@ use holdfast_bank_state::{
     statement::Line,
     text::{folded_key, key, name_words},
 };
-use holdfast_invoice::{Currency, Date};
+use holdfast_invoice::Currency;
 use holdfast_tables::{Change, SqlError, params};
 use std::cmp::Reverse;
 
@@ -85,26 +85,6 @@ pub(super) fn index_payer(
         change.execute(sql, [&key, &customer.id])?;
     }
     Ok(())
-}
-
-/// Returns whether a word is a date, in any order of its parts.
-pub(super) fn is_date(word: &str) -> bool {
-    let word = word.trim_matches(|letter: char| !letter.is_alphanumeric());
-    let parts = word.split(['-', '.', '/']);
-    let parts = parts.map(|part| part.parse::<i16>().ok().filter(|_| part.len() != 3));
-    let Some(&[first, second, third]) = parts.collect::<Option<Vec<_>>>().as_deref() else {
-        return false;
-    };
-    let is_valid = |[year, month, day]: [i16; 3]| {
-        let is_year = year < 100 || (1990..2100).contains(&year);
-        is_year && month <= 12 && day <= 31 && Date::new(2000, month as i8, day as i8).is_some()
-    };
-    let orders = [
-        [first, second, third],
-        [third, second, first],
-        [third, first, second],
-    ];
-    orders.into_iter().any(is_valid)
 }
 
 impl ApplyContext<'_, '_> {
@@ -318,20 +298,5 @@ impl ApplyContext<'_, '_> {
                 &equal,
             )
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::is_date;
-
-    #[test]
-    fn dates_are_distinguished_from_invoice_numbers() {
-        for date in ["2026-01-15", "(15.01.2026),", "1/15/26"] {
-            assert!(is_date(date), "{date}");
-        }
-        for number in ["2026-0115", "2026-13-45", "RE-2026-01", "2026-01-015"] {
-            assert!(!is_date(number), "{number}");
-        }
     }
 }

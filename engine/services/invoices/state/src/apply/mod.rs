@@ -22,7 +22,7 @@ mod payments;
 mod references;
 mod settlement;
 mod stripe;
-pub(crate) mod stripe_account;
+mod stripe_account;
 mod subscriptions;
 mod supplement;
 mod tasks;
@@ -32,6 +32,7 @@ pub use conformity::{missing_field, tax_error};
 pub use customer_credit::is_credit_automatic;
 pub use entries::{Account, account, tax_postings};
 pub use settlement::{CurrencyPayment, Settlement, SettlementCommand, Settlements};
+pub use stripe_account::StripeAccount;
 
 use crate::{
     Mutant,

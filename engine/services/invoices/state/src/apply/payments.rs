@@ -8,6 +8,7 @@ use crate::{
     stripe::Facts,
     types::{Charge, EventKind, Method, PayRequest, Payment, Status, Summary, Work},
 };
+use holdfast_bank_state::participant::Offer;
 use holdfast_invoice::{Currency, MAX_AMOUNT};
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
@@ -34,6 +35,26 @@ pub(super) fn only_standing(summary: &Summary) -> Applied {
 /// Returns the amount that a payment can settle.
 pub(super) fn unsettled(summary: &Summary) -> i64 {
     summary.open + summary.written_off
+}
+
+/// Returns whether a payment is a transfer of this amount that a user has recorded.
+pub(super) fn is_by_hand(payment: &Payment, amount: i64) -> bool {
+    payment.amount == amount && payment.method == Method::Bank && !payment.id.starts_with("bank:")
+}
+
+/// Returns the payment that a bank line makes.
+pub(super) fn bank_payment(offer: &Offer<'_>, amount: i64, note: Option<String>) -> Payment {
+    let id = match offer.revision {
+        0 => format!("bank:{}", offer.id),
+        revision => format!("bank:{}:{revision}", offer.id),
+    };
+    Payment {
+        id,
+        amount,
+        date: offer.line.date,
+        method: Method::Bank,
+        note,
+    }
 }
 
 impl ApplyContext<'_, '_> {

@@ -1,6 +1,9 @@
 //! Finds the invoices that a bank line or an operator names.
 
-use super::{ApplyContext, bank::is_by_hand, payments::only_standing};
+use super::{
+    ApplyContext,
+    payments::{is_by_hand, only_standing},
+};
 use crate::{
     command::{Applied, conflict, invalid},
     store::{self, Placed},

@@ -1,9 +1,10 @@
-//! Applies the commands of [`StripeAccount`](crate::stripe::account::StripeAccount).
+//! Applies the commands of [`StripeAccount`].
 
 use super::{ApplyContext, tasks::LEDGER_LANES};
 use crate::{
     Invoices, Mutant,
-    command::{Applied, Outcome, conflict},
+    command::{Applied, CommandError, Outcome, conflict},
+    interlock::Bearing,
     store::{self, Placed, json},
     stripe::{
         self, SECOND,
@@ -16,29 +17,73 @@ use crate::{
     upgrade,
 };
 use holdfast_invoice::{Collection, Date, Kind};
-use holdfast_tables::{Change, Service, SqlError, params};
+use holdfast_tables::{Change, Migration, Schema, Service, SqlError, params};
 use std::collections::BTreeMap;
 
 /// The time for which the id of an event is kept, in seconds. Stripe lists events for 30 days.
 const EVENT_RETENTION: u64 = 40 * 86_400;
+/// The number of days by which the date in a backup may be ahead of a payment that the backup lacks.
+const RESTORE_MARGIN: i64 = 2;
 
-pub(crate) fn apply(
-    change: &mut Change<'_>,
-    AccountCommand { now, action }: AccountCommand,
-    mutant: Option<Mutant>,
-) -> Applied<Outcome> {
-    upgrade::record(change)?;
-    // The worker of `invoices` performs the resulting tasks.
-    change.delegate(Invoices::SCHEMA.name, |change| {
-        ApplyContext::new(change, now, mutant)?.apply_action(action)
-    })
+/// The table service of [`AccountCommand`]s. It also changes the tables of `invoices`.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct StripeAccount {
+    pub mutant: Option<Mutant>,
+}
+
+impl Service for StripeAccount {
+    type Command = AccountCommand;
+    type Outcome = Outcome;
+    type Refusal = CommandError;
+
+    const SCHEMA: Schema = Schema {
+        name: "invoices-stripe",
+        migrations: &[Migration {
+            number: 1,
+            name: "account",
+            sql: include_str!("../schema/001-stripe.sql"),
+        }],
+    };
+    const SINCE: u32 = 30;
+
+    fn apply(&self, change: &mut Change<'_>, command: AccountCommand) -> Applied<Outcome> {
+        let AccountCommand { now, action } = command;
+        upgrade::record(change)?;
+        // The worker of `invoices` performs the resulting tasks.
+        change.delegate(Invoices::SCHEMA.name, |change| {
+            ApplyContext::new(change, now, self.mutant)?.apply_action(action)
+        })
+    }
+
+    fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
+        record_restore(change)
+    }
+}
+
+fn record_restore(change: &Change<'_>) -> Result<(), SqlError> {
+    let mut progress = Progress::read(**change)?;
+    let billing_state = Bearing::read(**change, 0, None)?.billing_state;
+    let Some(day) = billing_state
+        .map(|billing_state| billing_state.day)
+        .or(progress.since)
+    else {
+        return Ok(());
+    };
+
+    let day = day.plus(-RESTORE_MARGIN);
+    progress.restored = Some(progress.restored.map_or(day, |earlier| earlier.min(day)));
+    // A round in the backup has not seen what followed it.
+    progress.round = None;
+    progress.revision += 1;
+    progress.requested += 1;
+    progress.save(change)
 }
 
 impl ApplyContext<'_, '_> {
     fn apply_action(&mut self, action: Action) -> Applied<Outcome> {
         match action {
             Action::Read { since } => self.request_round(since)?,
-            Action::Recovered => account::record_restore(self.change)?,
+            Action::Recovered => record_restore(self.change)?,
             Action::Payment {
                 invoice,
                 intent,

@@ -1,7 +1,7 @@
 //! Recognises invoice numbers by their form, whether or not such an invoice exists.
 
-use super::evidence::is_date;
 use holdfast_bank_state::statement::Line;
+use holdfast_invoice::Date;
 
 /// Words that introduce the number of an invoice. `RF` begins a creditor reference.
 const INVOICE: &str = "INVOICE INVOICES INVOICENO INV BILL RECHNUNG RECHNUNGEN RECHNUNGSNR RECHNUNGSNUMMER RECHN RECHNR RECH \
@@ -28,6 +28,26 @@ fn label(text: &str) -> Option<String> {
     words
         .map(str::to_uppercase)
         .find(|word| !word.is_empty() && !is_among(word, FILLERS))
+}
+
+/// Returns whether a word is a date, in any order of its parts.
+pub(super) fn is_date(word: &str) -> bool {
+    let word = word.trim_matches(|letter: char| !letter.is_alphanumeric());
+    let parts = word.split(['-', '.', '/']);
+    let parts = parts.map(|part| part.parse::<i16>().ok().filter(|_| part.len() != 3));
+    let Some(&[first, second, third]) = parts.collect::<Option<Vec<_>>>().as_deref() else {
+        return false;
+    };
+    let is_valid = |[year, month, day]: [i16; 3]| {
+        let is_year = year < 100 || (1990..2100).contains(&year);
+        is_year && month <= 12 && day <= 31 && Date::new(2000, month as i8, day as i8).is_some()
+    };
+    let orders = [
+        [first, second, third],
+        [third, second, first],
+        [third, first, second],
+    ];
+    orders.into_iter().any(is_valid)
 }
 
 fn is_year(run: &str) -> bool {
@@ -107,7 +127,17 @@ pub(super) fn other_number(line: &Line, own: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::other_numbers;
+    use super::{is_date, other_numbers};
+
+    #[test]
+    fn dates_are_distinguished_from_invoice_numbers() {
+        for date in ["2026-01-15", "(15.01.2026),", "1/15/26"] {
+            assert!(is_date(date), "{date}");
+        }
+        for number in ["2026-0115", "2026-13-45", "RE-2026-01", "2026-01-015"] {
+            assert!(!is_date(number), "{number}");
+        }
+    }
 
     #[test]
     fn the_numbers_of_other_invoices_are_recognised() {

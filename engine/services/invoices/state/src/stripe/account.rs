@@ -5,52 +5,17 @@
 
 use super::{Notice, Transaction, dates::Times};
 use crate::{
-    Mutant,
-    apply::stripe_account,
-    command::{Applied, CommandError, Outcome, as_json},
-    interlock::Bearing,
+    command::as_json,
     store::{self, Placed, body, json},
     types::Work,
 };
 use holdfast_invoice::{Collection, Currency, Date};
-use holdfast_tables::{Change, Migration, Reader, Schema, Service, SqlError};
+use holdfast_tables::{Change, Reader, SqlError};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The number of consecutive failed requests that raises the alarm. They take about an hour.
 const MAX_FAILURES: u32 = 14;
-/// The number of days by which the date in a backup may be ahead of a payment that the backup lacks.
-const RESTORE_MARGIN: i64 = 2;
-
-/// The table service of these commands. It also changes the tables of `invoices`.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct StripeAccount {
-    pub mutant: Option<Mutant>,
-}
-
-impl Service for StripeAccount {
-    type Command = AccountCommand;
-    type Outcome = Outcome;
-    type Refusal = CommandError;
-
-    const SCHEMA: Schema = Schema {
-        name: "invoices-stripe",
-        migrations: &[Migration {
-            number: 1,
-            name: "account",
-            sql: include_str!("../schema/001-stripe.sql"),
-        }],
-    };
-    const SINCE: u32 = 30;
-
-    fn apply(&self, change: &mut Change<'_>, command: AccountCommand) -> Applied<Outcome> {
-        stripe_account::apply(change, command, self.mutant)
-    }
-
-    fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
-        record_restore(change)
-    }
-}
 
 /// An action with the proposing node's time, in nanoseconds.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -248,25 +213,6 @@ impl Progress {
             "the Stripe account cannot be read: {error}. Fix the cause and run `engine invoices stripe-read`"
         ))
     }
-}
-
-pub(crate) fn record_restore(change: &Change<'_>) -> Result<(), SqlError> {
-    let mut progress = Progress::read(**change)?;
-    let billing_state = Bearing::read(**change, 0, None)?.billing_state;
-    let Some(day) = billing_state
-        .map(|billing_state| billing_state.day)
-        .or(progress.since)
-    else {
-        return Ok(());
-    };
-
-    let day = day.plus(-RESTORE_MARGIN);
-    progress.restored = Some(progress.restored.map_or(day, |earlier| earlier.min(day)));
-    // A round in the backup has not seen what followed it.
-    progress.round = None;
-    progress.revision += 1;
-    progress.requested += 1;
-    progress.save(change)
 }
 
 /// Returns a batch of the payouts and separate fees that are to be booked, with their row ids.

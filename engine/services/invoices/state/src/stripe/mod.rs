@@ -16,6 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of consecutive failed lookups that raises the alarm. They take more than two hours.
 const MAX_FAILED_LOOKUPS: u32 = 13;
+/// The start of the reason of a charge that waits for a payment in progress. That raises no alarm.
+pub const PROCESSING: &str = "Stripe is processing the payment";
 pub(crate) const SECOND: u64 = 1_000_000_000;
 const MAX_LOOKUP_BACKOFF: u64 = 3_600 * SECOND;
 

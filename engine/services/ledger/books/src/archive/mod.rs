@@ -25,6 +25,7 @@ use run::{Builder, Kind, Run, RunInfo};
 use serde::{Deserialize, Serialize};
 use std::{
     cell::RefCell,
+    error::Error,
     io::{self, Read, Write},
     path::Path,
 };
@@ -58,11 +59,11 @@ struct Note {
 
 impl Archive {
     /// Opens the last committed version of an archive. `read` decodes the state committed with it, if any.
-    pub fn open<T>(
+    pub fn open<T, E: Error>(
         disk: &mut dyn Disk,
         options: Options,
         mutant: Option<Mutant>,
-        read: impl FnOnce(Index, &mut dyn Read) -> Result<T, String>,
+        read: impl FnOnce(Index, &mut dyn Read) -> Result<T, E>,
     ) -> Result<(Archive, Option<T>), SegmentsError> {
         let segments = Segments::open(disk, options)?;
         let mut archive = Archive {
@@ -78,10 +79,10 @@ impl Archive {
     }
 
     /// Opens all segments of the current version.
-    fn load<T>(
+    fn load<T, E: Error>(
         &mut self,
         disk: &mut dyn Disk,
-        read: impl FnOnce(Index, &mut dyn Read) -> Result<T, String>,
+        read: impl FnOnce(Index, &mut dyn Read) -> Result<T, E>,
     ) -> Result<Option<T>, SegmentsError> {
         let version = self.segments.current();
         let Some((state, others)) = version.segments.split_first() else {
@@ -118,7 +119,8 @@ impl Archive {
         }
         // Merges in progress are not part of a version, so they start over.
         self.begin_merges(disk)?;
-        read.map(Some).map_err(|reason| corrupt(reason).into())
+        read.map(Some)
+            .map_err(|error| corrupt(error.to_string()).into())
     }
 
     /// Writes a part of the history, and its index.
@@ -239,12 +241,12 @@ impl Archive {
     }
 
     /// Replaces the archive with another replica's snapshot file, and returns the state in it.
-    pub fn replace<T>(
+    pub fn replace<T, E: Error>(
         &mut self,
         disk: &mut dyn Disk,
         files: &SegmentFiles,
         source: &Path,
-        read: impl FnOnce(Index, &mut dyn Read) -> Result<T, String>,
+        read: impl FnOnce(Index, &mut dyn Read) -> Result<T, E>,
     ) -> Result<Option<T>, SegmentsError> {
         // The files are received first, so that a failed transfer leaves the current archive open.
         let manifest = files.receive(disk, &mut self.segments, source)?;

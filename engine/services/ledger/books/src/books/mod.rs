@@ -4,13 +4,15 @@ use crate::Whole;
 use crate::{
     Mutant,
     archive::Archive,
-    execute::{Entry, Response, Stamp, all},
+    execute::{Entry, Response, Stamp},
+    operation::decode_all,
     sessions::Sessions,
 };
 use bytes::Bytes;
 use holdfast_host::{Disk, UnixTime};
 use holdfast_ledger::{
-    Account, AccountStatus, BalanceLimits, CreateResult, Ledger, Memory, Transfer, TransferStatus,
+    Account, AccountStatus, BalanceLimits, CreateResult, Ledger, Memory, ReadError, Transfer,
+    TransferStatus,
 };
 use holdfast_planted::planted;
 use holdfast_raft::Index;
@@ -211,7 +213,7 @@ impl Books {
                 Response::Nothing
             }
             Ok(Entry::CreateAccounts(events)) => self.create(disk, stamp, |ledger| {
-                let accounts = all(events, Account::from_bytes);
+                let accounts = decode_all(events, Account::from_bytes);
                 let time = ledger.request_time(stamp.time, accounts.len());
                 let results = ledger.create_accounts(time, &accounts);
                 (
@@ -220,7 +222,7 @@ impl Books {
                 )
             })?,
             Ok(Entry::CreateTransfers(events)) => self.create(disk, stamp, |ledger| {
-                let transfers = all(events, Transfer::from_bytes);
+                let transfers = decode_all(events, Transfer::from_bytes);
                 let time = ledger.request_time(stamp.time, transfers.len());
                 let results = ledger.create_transfers(time, &transfers);
                 (
@@ -312,24 +314,36 @@ fn bytes_of<T>(results: Vec<T>, bytes: impl Fn(T) -> [u8; 16]) -> Vec<u8> {
     results.into_iter().flat_map(bytes).collect()
 }
 
+/// An error reading the stored [`State`].
+#[derive(Debug, thiserror::Error)]
+enum StateError {
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error("the client session table is too large")]
+    SessionsTooLarge,
+    #[error(transparent)]
+    Sessions(#[from] postcard::Error),
+    #[error(transparent)]
+    Ledger(#[from] ReadError),
+}
+
 /// Reads the output of [`write`].
-fn read(applied: Index, source: &mut dyn Read) -> Result<State, String> {
-    let text = |error: &dyn std::fmt::Display| error.to_string();
+fn read(applied: Index, source: &mut dyn Read) -> Result<State, StateError> {
     let mut length = [0; 8];
-    source.read_exact(&mut length).map_err(|e| text(&e))?;
+    source.read_exact(&mut length)?;
     let length = u64::from_le_bytes(length);
     if length > MAX_SESSIONS_BYTES {
-        return Err("the client session table is too large".into());
+        return Err(StateError::SessionsTooLarge);
     }
     let mut sessions = Vec::new();
     let mut part = source.take(length);
-    part.read_to_end(&mut sessions).map_err(|e| text(&e))?;
-    let sessions = postcard::from_bytes(&sessions).map_err(|e| text(&e))?;
-    let recent = Memory::read(source).map_err(|e| text(&e))?;
+    part.read_to_end(&mut sessions)?;
+    let sessions = postcard::from_bytes(&sessions)?;
+    let recent = Memory::read(source)?;
     Ok(State {
         applied,
         sessions,
-        ledger: Ledger::read(source, recent).map_err(|e| text(&e))?,
+        ledger: Ledger::read(source, recent)?,
     })
 }
 

@@ -4,6 +4,7 @@
 
 mod columns;
 mod heuristics;
+mod mojibake;
 mod rows;
 mod words;
 

@@ -3,7 +3,7 @@
 use super::{
     Row,
     columns::{Columns, cell},
-    heuristics::is_garbled,
+    mojibake::is_garbled,
     words::{Role, Word, is_credit},
 };
 use crate::{

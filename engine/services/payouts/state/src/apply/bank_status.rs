@@ -24,6 +24,11 @@ impl ApplyContext<'_, '_> {
         if self.asserts_invariants() {
             invariants::assert_transition(attempt, status);
         }
+        debug_assert!(
+            status != Status::Settled || attempt.status == status || attempt.is(Mark::Posted),
+            "an attempt settles only once its funds are posted: {}",
+            attempt.end_to_end()
+        );
         (attempt.status, attempt.since) = (status, self.now);
     }
 
@@ -354,14 +359,14 @@ impl ApplyContext<'_, '_> {
         );
         // The reservation has ended, so this is a direct debit of the source instead of a post.
         self.book(attempt, Step::Late)?;
+        [Mark::Counts, Mark::Confirmed, Mark::Posted]
+            .into_iter()
+            .for_each(|mark| attempt.mark(mark));
         self.set_status(attempt, Status::Settled);
         [Mark::EndedHere, Mark::Contradicted]
             .into_iter()
             .for_each(|mark| attempt.unmark(mark));
         attempt.more.reason = None;
-        [Mark::Counts, Mark::Confirmed, Mark::Posted]
-            .into_iter()
-            .for_each(|mark| attempt.mark(mark));
         for mut other in store::attempts_of(self.tables(), attempt.payout_row_id())?
             .into_iter()
             .filter(|other| other.id != attempt.id)

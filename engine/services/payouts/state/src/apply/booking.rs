@@ -11,6 +11,34 @@ use holdfast_tables::{SqlError, params};
 
 pub(super) const INSERT: &str = "INSERT INTO payouts_entries (time, subject, step, debit, credit, amount, currency, attempt) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
 
+/// The ledger's reason for rejecting an entry.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LedgerRejection<'a> {
+    ExceedsCredits,
+    DebitAccountNotFound,
+    CreditAccountNotFound,
+    LedgerMismatch,
+    IdAlreadyFailed,
+    AlreadyPosted,
+    Other(&'a str),
+}
+
+impl<'a> LedgerRejection<'a> {
+    /// Decodes the protocol name of a transfer status, which is how the log stores it.
+    fn from_name(name: &'a str) -> Self {
+        match name {
+            "exceeds_credits" => Self::ExceedsCredits,
+            "debit_account_not_found" => Self::DebitAccountNotFound,
+            "credit_account_not_found" => Self::CreditAccountNotFound,
+            "accounts_must_have_the_same_ledger"
+            | "transfer_must_have_the_same_ledger_as_accounts" => Self::LedgerMismatch,
+            "id_already_failed" => Self::IdAlreadyFailed,
+            "pending_transfer_already_posted" => Self::AlreadyPosted,
+            other => Self::Other(other),
+        }
+    }
+}
+
 impl ApplyContext<'_, '_> {
     /// Writes the entry for a step of an attempt.
     pub(super) fn book(&self, attempt: &Attempt, step: Step) -> Result<(), SqlError> {
@@ -97,7 +125,7 @@ impl ApplyContext<'_, '_> {
                 [sequence],
             )?;
             for entry in store::entries(self.tables(), sequence - 1, 1)? {
-                self.record_rejection(&entry, &status)?;
+                self.record_rejection(&entry, LedgerRejection::from_name(&status))?;
             }
         }
         // After the rejections, which have failed their attempts. Those still in `Created` therefore have a
@@ -108,7 +136,11 @@ impl ApplyContext<'_, '_> {
         Ok(Done::counted((through - after) as usize))
     }
 
-    fn record_rejection(&mut self, entry: &Entry, status: &str) -> Result<(), SqlError> {
+    fn record_rejection(
+        &mut self,
+        entry: &Entry,
+        rejection: LedgerRejection<'_>,
+    ) -> Result<(), SqlError> {
         let Entry {
             debit,
             credit,
@@ -117,18 +149,19 @@ impl ApplyContext<'_, '_> {
             ..
         } = entry;
         let amount = currency.show(entry.amount);
-        let reason = match status {
-            "exceeds_credits" => format!("{debit} does not have {amount}"),
-            "debit_account_not_found" => format!("the ledger has no account {debit}"),
-            "credit_account_not_found" => format!("the ledger has no account {credit}"),
-            _ if status.contains("same_ledger") => format!(
+        let reason = match rejection {
+            LedgerRejection::ExceedsCredits => format!("{debit} does not have {amount}"),
+            LedgerRejection::DebitAccountNotFound => format!("the ledger has no account {debit}"),
+            LedgerRejection::CreditAccountNotFound => format!("the ledger has no account {credit}"),
+            LedgerRejection::LedgerMismatch => format!(
                 "{debit} and {credit} must both be in the ledger {}, for {currency}",
                 currency.number()
             ),
-            "id_already_failed" => format!(
+            LedgerRejection::IdAlreadyFailed => format!(
                 "{debit} did not have {amount}, or one of the accounts was missing or closed"
             ),
-            other => other.replace('_', " "),
+            LedgerRejection::AlreadyPosted => "pending transfer already posted".to_owned(),
+            LedgerRejection::Other(name) => name.replace('_', " "),
         };
         let attempt = entry
             .attempt
@@ -141,7 +174,7 @@ impl ApplyContext<'_, '_> {
             // The attempt was cancelled before the ledger rejected the reservation.
             (Step::Reserve, Some(attempt)) if attempt.status == Status::Cancelled => Ok(()),
             // There was nothing left to release, unless the reservation was posted, which has moved money.
-            (Step::Void, _) if status != "pending_transfer_already_posted" => Ok(()),
+            (Step::Void, _) if rejection != LedgerRejection::AlreadyPosted => Ok(()),
             (step, _) => self.find(format!(
                 "the ledger has refused the step `{}` of {subject}: {reason}. Book {amount} by hand, with {debit} as debit and {credit} as credit",
                 step.name()

@@ -181,6 +181,10 @@ impl ApplyContext<'_, '_> {
                 &(leaving.local.0, earlier + 1),
             )?;
             // Banks recognize a duplicate ACH file by its date and modifier, so each file of the day needs its own.
+            debug_assert!(
+                earlier < ACH_FILES_A_DAY,
+                "an ACH file needs an unused modifier: {earlier} files were cut today"
+            );
             file.modifier = earlier as u32;
         }
         let is_balanced = terms.options.balanced == Some(true);

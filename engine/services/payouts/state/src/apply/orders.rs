@@ -77,6 +77,14 @@ impl ApplyContext<'_, '_> {
         spec: &PayoutSpec,
         mut plan: Plan,
     ) -> Result<(), SqlError> {
+        if cfg!(debug_assertions) && id % SPAN > 1 {
+            let earlier = store::attempts_of(self.tables(), id / SPAN)?;
+            debug_assert!(
+                earlier.iter().all(|attempt| attempt.status.is_unpaid()),
+                "a new attempt follows only unpaid ones: attempt {id} of {code}"
+            );
+        }
+
         let maker = (plan.needs > 0).then(|| self.actor.clone());
         if self.was_forgotten(&code, id, spec.amount)? {
             plan.needs = plan.needs.max(1);
