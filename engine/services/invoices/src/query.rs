@@ -2,8 +2,8 @@
 
 use crate::{
     Mutant,
-    interlock::Bearing,
-    store::{self, Placed, TaskRow, word},
+    interlock::Interlock,
+    store::{self, InvoiceRow, TaskRow, word},
     stripe::{self, PROCESSING, account::Progress},
     types::{Status, Summary, TaskState},
 };
@@ -100,7 +100,7 @@ pub(crate) fn invoices(
         filter.candidates(tables, before.unwrap_or(end).clamp(0, end), DECODED)?;
     let mut page = Vec::new();
     for row_id in row_ids {
-        let Some(Placed { summary, .. }) =
+        let Some(InvoiceRow { summary, .. }) =
             store::at(tables, row_id)?.filter(|found| filter.admits(&found.summary))
         else {
             continue;
@@ -128,12 +128,12 @@ pub(crate) fn due(tables: Reader<'_>, now: u64, mutant: Option<Mutant>) -> Resul
                    OR EXISTS (SELECT 1 FROM invoices_tasks WHERE retry_at <= ?2),
                   EXISTS (SELECT 1 FROM invoices_tasks WHERE retry_at IS NOT NULL),
                   EXISTS (SELECT 1 FROM invoices_tasks WHERE state <> 'done' AND state = 'held')";
-    let Bearing {
+    let Interlock {
         billing_state,
         today,
         pause_reason,
         ..
-    } = Bearing::read(tables, now, mutant)?;
+    } = Interlock::read(tables, now, mutant)?;
     let is_new = billing_state.is_some_and(|billing_state| billing_state.day < today);
     tables.one(
         sql,
@@ -184,7 +184,7 @@ pub fn backlog<'a>(host: &Host, tables: &'a TablesHandle) -> BoxFuture<'a, Optio
 
 /// Returns the most urgent problem that needs operator action.
 fn top_warning(tables: Reader<'_>, now: u64) -> Result<Option<String>, SqlError> {
-    if let Some(pause_reason) = Bearing::read(tables, now, None)?.pause_reason {
+    if let Some(pause_reason) = Interlock::read(tables, now, None)?.pause_reason {
         return Ok(Some(pause_reason));
     }
     let sql = "SELECT id, body ->> 'fault' FROM invoices_subscriptions WHERE is_stuck LIMIT 1";

@@ -125,7 +125,7 @@ impl Printer {
     pub(crate) fn read(
         &self,
         tables: Reader<'_>,
-        invoice: &store::Placed,
+        invoice: &store::InvoiceRow,
     ) -> Result<Printable, SqlError> {
         let sql = "SELECT logo FROM invoices_documents WHERE place = ?1";
         let logo: Option<String> = tables.one(sql, [invoice.row_id], |row| row.get(0))?;
@@ -244,7 +244,7 @@ impl Printable {
 
     /// Returns the reason this document cannot be an e-invoice, if any. Drafts and void invoices cannot, because
     /// accounting software would book them.
-    fn hindrance(&self) -> Option<String> {
+    fn export_rejection(&self) -> Option<String> {
         let currency = self.document.currency;
         if self.document.number.is_none() {
             Some("a draft cannot be exported as an e-invoice: finalise it first".to_owned())
@@ -288,7 +288,7 @@ impl Printable {
 
     fn xml(&self, Export { format, profile }: Export) -> Result<String, RenderError> {
         if let Some(reason) = self
-            .hindrance()
+            .export_rejection()
             .or_else(|| missing_field(&self.document, profile))
         {
             return Err(RenderError::Ineligible(reason));

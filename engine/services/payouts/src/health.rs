@@ -33,19 +33,25 @@ pub struct Backlog {
 pub fn backlog<'a>(
     host: &Host,
     tables: &'a TablesHandle,
-    own: &WorkerFailures,
+    worker_failures: &WorkerFailures,
 ) -> BoxFuture<'a, Option<Backlog>> {
     let now = now(host);
-    let own = own.all();
+    let worker_failures = worker_failures.all();
     Box::pin(async move {
         tables
-            .read(Consistency::Stale, move |tables| read(tables, now, own))
+            .read(Consistency::Stale, move |tables| {
+                read(tables, now, worker_failures)
+            })
             .await
             .ok()
     })
 }
 
-pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Backlog, SqlError> {
+pub(crate) fn read(
+    tables: Reader<'_>,
+    now: i64,
+    worker_failures: Vec<String>,
+) -> Result<Backlog, SqlError> {
     let control = ControlState::read(tables)?;
     let count = |sql| {
         tables
@@ -76,7 +82,11 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
             .min(10_000),
         ),
     ];
-    let mut warnings: Vec<String> = control.pause_reason(now).into_iter().chain(own).collect();
+    let mut warnings: Vec<String> = control
+        .pause_reason(now)
+        .into_iter()
+        .chain(worker_failures)
+        .collect();
     let first = tables.first(
         "SELECT text FROM payouts_findings WHERE is_open = 1 ORDER BY place LIMIT 1",
         [],

@@ -2,7 +2,7 @@
 
 use crate::{
     Payouts,
-    apply::AT_ONCE,
+    apply::BATCH_SIZE,
     command::{Applied, Command, Done, Order, separated},
     fact::Fact,
     formats::{ParsedResponse, Response, statement::old_facts},
@@ -69,7 +69,11 @@ impl<'a> Proposer<'a> {
 
     /// Proposes a command with a byte payload. Returns its result, and whether it was replayed from an earlier request
     /// with the same idempotency key.
-    pub async fn carry(&self, order: Order, bytes: Vec<u8>) -> Result<(Done, bool), Problem> {
+    pub async fn propose_with_bytes(
+        &self,
+        order: Order,
+        bytes: Vec<u8>,
+    ) -> Result<(Done, bool), Problem> {
         let command = Command {
             now: now(&self.backend.host),
             actor: self
@@ -92,7 +96,7 @@ impl<'a> Proposer<'a> {
     }
 
     pub async fn propose(&self, order: Order) -> Result<Done, Problem> {
-        Ok(self.carry(order, Vec::new()).await?.0)
+        Ok(self.propose_with_bytes(order, Vec::new()).await?.0)
     }
 
     /// Returns a proposer of the bank book's commands.
@@ -202,7 +206,7 @@ impl<'a> Proposer<'a> {
 
         // Sorting facts by payout touches fewer table pages. The facts of one payout keep their order, as do those that
         // refer to none.
-        if facts.len() > AT_ONCE {
+        if facts.len() > BATCH_SIZE {
             facts.sort_by_cached_key(|fact| {
                 fact.end_to_end().map_or((true, String::new()), |end| {
                     (
@@ -218,7 +222,7 @@ impl<'a> Proposer<'a> {
         while facts.peek().is_some() {
             let mut some = Vec::new();
             let mut weight = 0;
-            while let Some(fact) = facts.next_if(|_| weight < AT_ONCE) {
+            while let Some(fact) = facts.next_if(|_| weight < BATCH_SIZE) {
                 weight += weight_of(&fact);
                 some.push(fact);
             }
@@ -259,8 +263,8 @@ fn split_by_account(mut file: File) -> Vec<File> {
 /// Estimates the number of payouts that a fact concerns.
 fn weight_of(fact: &Fact) -> usize {
     match fact {
-        Fact::File { .. } => AT_ONCE / 2,
-        Fact::Line(line) if line.ends.is_empty() && line.file.is_some() => AT_ONCE / 2,
+        Fact::File { .. } => BATCH_SIZE / 2,
+        Fact::Line(line) if line.ends.is_empty() && line.file.is_some() => BATCH_SIZE / 2,
         Fact::Line(line) => line.ends.len().max(1),
         _ => 1,
     }

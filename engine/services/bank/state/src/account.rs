@@ -124,8 +124,8 @@ impl Account {
 
     /// Returns whether the account has this number.
     pub fn has_number(&self, number: &str) -> bool {
-        let own = self.number.as_deref();
-        own.is_some_and(|own| is_same_account(own, number))
+        let known_number = self.number.as_deref();
+        known_number.is_some_and(|known_number| is_same_account(known_number, number))
     }
 
     #[doc(hidden)]
@@ -305,9 +305,11 @@ impl Directory {
             )));
         }
         match (&account_ref.number, &account.number) {
-            (Some(number), Some(own)) if !is_same_account(number, own) => Err(invalid(format!(
-                "the statement is for {number}, but account `{id}` is {own}"
-            ))),
+            (Some(number), Some(known_number)) if !is_same_account(number, known_number) => {
+                Err(invalid(format!(
+                    "the statement is for {number}, but account `{id}` is {known_number}"
+                )))
+            }
             _ => Ok(account),
         }
     }
@@ -321,7 +323,7 @@ impl Directory {
         let default = self.default_number();
         if default
             .as_deref()
-            .is_some_and(|own| is_same_account(own, number))
+            .is_some_and(|known_number| is_same_account(known_number, number))
         {
             return self.adopt_number(default, currency);
         }
@@ -329,7 +331,8 @@ impl Directory {
         // A user who has given no number that could be compared has only this account.
         let numbers = self.accounts.iter().map(|account| &account.number);
         let mut numbers = numbers.chain([&default]).flatten();
-        let has_numbers = numbers.any(|own| account_ref.may_be_iban || !is_iban(own));
+        let has_numbers =
+            numbers.any(|known_number| account_ref.may_be_iban || !is_iban(known_number));
         if has_numbers || account_ref.must_be_known {
             return Err(invalid(format!(
                 "the statement is for account {number} in {currency}, which is not one of yours. \
@@ -353,7 +356,7 @@ impl Directory {
 
     /// Creates an account that is named after its currency, and if that name is taken, also after its number.
     fn new_account(&self, number: Option<String>, currency: Currency) -> Applied<Account> {
-        self.check_room()?;
+        self.check_capacity()?;
         let mut id = currency.to_string();
         if self.accounts.iter().any(|account| account.id == id) {
             id = format!("{id}-{}", key(number.as_deref().unwrap_or_default()));
@@ -365,7 +368,7 @@ impl Directory {
         })
     }
 
-    pub fn check_room(&self) -> Applied {
+    pub fn check_capacity(&self) -> Applied {
         if self.accounts.len() >= MAX_ACCOUNTS {
             return Err(conflict(format!(
                 "at most {MAX_ACCOUNTS} bank accounts are allowed"

@@ -11,7 +11,7 @@ const UNIQUE_REFERENCE: usize = 8;
 
 /// How certain it is that two reports are the same line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Likeness {
+pub(crate) enum Similarity {
     Different,
     /// An operator must decide.
     Doubtful,
@@ -62,21 +62,21 @@ impl Features {
     }
 
     /// Compares a new report with all reports of a stored line. One in the same format decides alone.
-    pub fn compare_with(&self, known: &[Features]) -> Likeness {
+    pub fn compare_with(&self, known: &[Features]) -> Similarity {
         let format = self.report.format;
         if let Some(same) = known.iter().find(|other| other.report.format == format) {
             return self.compare(same);
         }
 
         let all = known.iter().map(|other| self.compare(other));
-        let best = |best: Likeness, next: Likeness| match best.min(next) {
-            Likeness::Different => Likeness::Different,
+        let best = |best: Similarity, next: Similarity| match best.min(next) {
+            Similarity::Different => Similarity::Different,
             _ => best.max(next),
         };
-        all.reduce(best).unwrap_or(Likeness::Different)
+        all.reduce(best).unwrap_or(Similarity::Different)
     }
 
-    fn compare(&self, other: &Features) -> Likeness {
+    fn compare(&self, other: &Features) -> Similarity {
         let own = &self.report;
         let theirs = &other.report;
         // Some formats have only capital letters.
@@ -85,7 +85,7 @@ impl Features {
         if end_to_end == Some(false)
             || agree(self.iban.as_ref(), other.iban.as_ref()) == Some(false)
         {
-            return Likeness::Different;
+            return Similarity::Different;
         }
 
         let reference = agree(own.line.reference.as_ref(), theirs.line.reference.as_ref());
@@ -98,7 +98,7 @@ impl Features {
         if own.line.date != theirs.line.date {
             self.compare_across_days(other, evidence)
         } else if self.is_in_later_or_earlier_statement(other, evidence) {
-            Likeness::Different
+            Similarity::Different
         } else if own.format == theirs.format {
             self.compare_within_format(other, evidence)
         } else {
@@ -119,40 +119,40 @@ impl Features {
         is_adjacent || !evidence.has_unique_reference
     }
 
-    fn compare_within_format(&self, other: &Features, evidence: Evidence) -> Likeness {
+    fn compare_within_format(&self, other: &Features, evidence: Evidence) -> Similarity {
         if evidence.reference == Some(false) || !is_nested(&self.name, &other.name) {
-            Likeness::Different
+            Similarity::Different
         } else if self.text == other.text && self.name_key == other.name_key {
-            Likeness::Identical
+            Similarity::Identical
         } else if is_nested(&self.text, &other.text) {
-            Likeness::Similar
+            Similarity::Similar
         } else if evidence.has_unique_reference {
             // The reference may be that of a batch.
-            Likeness::Doubtful
+            Similarity::Doubtful
         } else {
-            Likeness::Different
+            Similarity::Different
         }
     }
 
-    fn compare_across_formats(&self, other: &Features, evidence: Evidence) -> Likeness {
+    fn compare_across_formats(&self, other: &Features, evidence: Evidence) -> Similarity {
         let has_name = self.has_similar_name(other);
         let has_text = self.has_similar_text(other);
         let has_party = has_name || self.iban.is_some() && self.iban == other.iban;
         let has_id = evidence.has_unique_reference || evidence.has_end_to_end;
         if has_id {
             return match (has_party, has_text) {
-                (true, true) => Likeness::Identical,
-                (false, false) => Likeness::Doubtful,
-                _ => Likeness::Similar,
+                (true, true) => Similarity::Identical,
+                (false, false) => Similarity::Doubtful,
+                _ => Similarity::Similar,
             };
         }
         if !has_party && !self.name.iter().any(|word| other.name.contains(word)) {
             // A format may name the payment provider where another names the payer.
             let is_specific = has_text && self.numbers().next().is_some();
             return if is_specific && other.numbers().next().is_some() {
-                Likeness::Doubtful
+                Similarity::Doubtful
             } else {
-                Likeness::Different
+                Similarity::Different
             };
         }
 
@@ -167,30 +167,30 @@ impl Features {
         let has_other_reference =
             evidence.reference == Some(false) && is_camt(self) && is_camt(other);
         if !has_party || !has_text || has_other_reference {
-            Likeness::Doubtful
+            Similarity::Doubtful
         } else if self.text_key == other.text_key && self.name_key == other.name_key {
-            Likeness::Identical
+            Similarity::Identical
         } else {
-            Likeness::Similar
+            Similarity::Similar
         }
     }
 
     /// Compares lines of nearby days. One format may give the value date where another gives the booking date.
-    fn compare_across_days(&self, other: &Features, evidence: Evidence) -> Likeness {
+    fn compare_across_days(&self, other: &Features, evidence: Evidence) -> Similarity {
         let own = &self.report;
         let theirs = &other.report;
         if own.format == theirs.format || !self.has_similar_name(other) {
-            Likeness::Different
+            Similarity::Different
         } else if evidence.has_unique_reference {
-            Likeness::Similar
+            Similarity::Similar
         } else if own.balances.is_some() && theirs.balances.is_some() {
-            Likeness::Different
+            Similarity::Different
         } else if evidence.has_end_to_end {
-            Likeness::Similar
+            Similarity::Similar
         } else if !self.text.is_empty() && !other.text.is_empty() && self.has_similar_text(other) {
-            Likeness::Doubtful
+            Similarity::Doubtful
         } else {
-            Likeness::Different
+            Similarity::Different
         }
     }
 
@@ -230,7 +230,7 @@ struct Evidence {
 
 #[cfg(test)]
 mod tests {
-    use super::{Likeness::*, *};
+    use super::{Similarity::*, *};
     use crate::command::RunningBalances;
     use holdfast_money::Date;
     use holdfast_statement::{Format::*, Line};
@@ -249,7 +249,7 @@ mod tests {
         }
     }
 
-    fn compare(left: &Report, other: &Report) -> Likeness {
+    fn compare(left: &Report, other: &Report) -> Similarity {
         let left = Features::of(left);
         let other = Features::of(other);
         assert_eq!(left.compare(&other), other.compare(&left));

@@ -142,7 +142,8 @@ impl RuleSet {
         // Some formats have the counterparty only in the text.
         let name = line.name.as_deref().map_or_else(|| text.clone(), phrase);
         let has_account = |expected: &str| {
-            (line.account.as_deref()).is_some_and(|own| is_same_account(own, expected))
+            (line.account.as_deref())
+                .is_some_and(|line_account| is_same_account(line_account, expected))
         };
         let matching = self.0.iter().filter(|(rule, [in_name, in_text])| {
             rule.currency == currency

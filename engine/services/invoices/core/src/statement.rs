@@ -105,7 +105,7 @@ pub fn read(bytes: &[u8]) -> Result<Vec<Line>, StatementError> {
                 // A currency other than the default one can only come from the file.
                 let currency = key
                     .currency
-                    .or(Some(statement.currency).filter(|own| *own != default));
+                    .or(Some(statement.currency).filter(|stated| *stated != default));
                 lines.push(convert(statement, line, id, currency));
             }
         }

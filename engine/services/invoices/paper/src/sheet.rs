@@ -219,8 +219,14 @@ impl<'a> Author<'a> {
         let reason = |TaxTotal { tax, .. }: &'a TaxTotal| {
             // A document stores the default reason in the wording for VAT.
             let default = words.exemption(&words.vat, tax.category);
-            let own = tax.reason.as_deref().filter(|own| Some(*own) != default);
-            Some((tax, own.or(words.exemption(tax_words, tax.category))?))
+            let custom_reason = tax
+                .reason
+                .as_deref()
+                .filter(|custom_reason| Some(*custom_reason) != default);
+            Some((
+                tax,
+                custom_reason.or(words.exemption(tax_words, tax.category))?,
+            ))
         };
         let lines = &document.lines;
         Author {

@@ -27,7 +27,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The maximum number of statement lines per command of an old cluster, and per read.
-const LINES_AT_ONCE: usize = 100;
+const LINES_PER_BATCH: usize = 100;
 /// The service's name in the bank book.
 const NAME: &str = Invoices::SCHEMA.name;
 /// Lists have the service's old lines first. The cursors of the bank book's lines start here.
@@ -159,7 +159,7 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         outgoing: 0,
         lines: Vec::new(),
     };
-    for results in results.chunks(LINES_AT_ONCE).map(<[_]>::to_vec) {
+    for results in results.chunks(LINES_PER_BATCH).map(<[_]>::to_vec) {
         let read = move |tables: Reader<'_>| {
             let mut lines = Vec::new();
             for result in results {
@@ -198,7 +198,7 @@ async fn import_on_old_cluster(
         outgoing: 0,
         lines: Vec::new(),
     };
-    for some in all.chunks(LINES_AT_ONCE) {
+    for some in all.chunks(LINES_PER_BATCH) {
         let command = command(call.backend, Order::Statement(some.to_vec()));
         reply.new += outcome(
             call.backend

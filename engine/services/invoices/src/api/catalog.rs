@@ -98,7 +98,7 @@ const fn setting<T: Typed>(
         )
 }
 
-const fn getting<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
+const fn read_operation<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
     Operation::read::<T>(id, READS, summary, "The record.").with_errors(OF_READS)
 }
 

@@ -1,10 +1,12 @@
 //! Operations for the invoice lifecycle.
 
-use super::{Need, OF_CHANGES, OF_READS, READS, WRITES, propose, read, read_back, require, show};
+use super::{
+    Dependency, OF_CHANGES, OF_READS, READS, WRITES, propose, read, read_back, require, show,
+};
 use crate::{
     apply::{Settlement, SettlementCommand, Settlements},
     command::{Applied, Order, Outcome, not_found},
-    store::{self, Placed},
+    store::{self, InvoiceRow},
     types::{CreditRequest, Draft, Invoice, PayRequest, check_mail, check_own_id},
 };
 use holdfast_api::{
@@ -20,7 +22,10 @@ use serde::{Deserialize, Serialize};
 /// The maximum number of recipients per email.
 const MAX_ADDRESSES: usize = 20;
 
-fn load_invoice(tables: Reader<'_>, Placed { row_id, summary }: Placed) -> Applied<Invoice> {
+fn load_invoice(
+    tables: Reader<'_>,
+    InvoiceRow { row_id, summary }: InvoiceRow,
+) -> Applied<Invoice> {
     Ok(Invoice {
         summary,
         document: store::document(tables, row_id)?,
@@ -148,7 +153,7 @@ pub struct ReasonRequest {
 
 fn checked(context: &RequestContext<'_>, mut draft: Draft) -> Result<Draft, Problem> {
     draft.normalize().map_err(Problem::bad_request)?;
-    require(context, &[(draft.send, Need::Mail)]).map(|()| draft)
+    require(context, &[(draft.send, Dependency::Mail)]).map(|()| draft)
 }
 
 pub(super) fn payment(request: PayRequest) -> Result<PayRequest, Problem> {
@@ -180,7 +185,7 @@ fn sending(
             "`by_hand` sends no email, so it cannot be combined with `to`",
         )),
         ..=MAX_ADDRESSES => {
-            require(context, &[(true, Need::Mail)]).map(|()| Order::Send { invoice, to })
+            require(context, &[(true, Dependency::Mail)]).map(|()| Order::Send { invoice, to })
         }
         _ => Err(Problem::bad_request(format!(
             "`to` must have at most {MAX_ADDRESSES} addresses"
@@ -191,7 +196,7 @@ fn sending(
 /// Issues a credit note. Its lines are limited once all members can apply that rule.
 async fn credit(context: RequestContext<'_>, request: CreditRequest) -> HandlerResult<Invoice> {
     request.check().map_err(Problem::bad_request)?;
-    require(&context, &[(request.send, Need::Mail)])?;
+    require(&context, &[(request.send, Dependency::Mail)])?;
     match context.backend.tables.require(Settlements::SINCE).await {
         Ok(()) => settle(&context, Settlement::Credit(request)).await,
         Err(CallError::NotUpgraded) => change(&context, Order::Credit(request)).await,
@@ -218,7 +223,7 @@ operations! {
             .with_body::<Self>("The recipient addresses.").verb("send", &[]), show: row;
 
     Remind: InvoiceName => Invoice, at "/v1/invoices/{invoice}/remind",
-        by proposing(|context, InvoiceName { invoice }| require(context, &[(true, Need::Mail)]).map(|()| Order::Remind { invoice })),
+        by proposing(|context, InvoiceName { invoice }| require(context, &[(true, Dependency::Mail)]).map(|()| Order::Remind { invoice })),
         changing::<Self>(Method::POST, "invoicesRemind", "Email a reminder for an overdue invoice now").verb("remind", &[]), show: row;
 
     Pay: PayRequest => Invoice, at "/v1/invoices/{invoice}/payments", by proposing(|_, request| payment(request).map(Order::Pay)),
@@ -230,7 +235,7 @@ operations! {
             .with_body::<Self>("The refund.").verb("refund", &[]), show: row;
 
     Collect: InvoiceName => Invoice, at "/v1/invoices/{invoice}/collect",
-        by proposing(|context, InvoiceName { invoice }| require(context, &[(true, Need::Provider)]).map(|()| Order::Collect { invoice })),
+        by proposing(|context, InvoiceName { invoice }| require(context, &[(true, Dependency::Provider)]).map(|()| Order::Collect { invoice })),
         changing::<Self>(Method::POST, "invoicesCollect",
             "Charge the outstanding amount through the payment provider; `prove` and webhooks report the result")
             .verb("collect", &[]), show: row;

@@ -246,22 +246,22 @@ async fn read_back<T: Send + 'static>(
 }
 
 /// Rejects a request that needs a setting missing from this node's configuration.
-fn require(context: &RequestContext<'_>, needs: &[(bool, Need)]) -> Result<(), Problem> {
+fn require(context: &RequestContext<'_>, needs: &[(bool, Dependency)]) -> Result<(), Problem> {
     let section = &outside(context.parts).section;
     let mut required = needs.iter().filter(|(is_required, _)| *is_required);
     let lack = required.find_map(|(_, need)| match need {
-        Need::Mail if section.smtp.is_none() => {
+        Dependency::Mail if section.smtp.is_none() => {
             Some("no mail server is configured: set invoices.smtp in the node's configuration, or use `by_hand` to mark an \
              invoice as sent without an email")
         }
-        Need::Provider if section.stripe_key.is_none() => Some("no payment provider is configured: set invoices.stripe_key in the node's configuration"),
+        Dependency::Provider if section.stripe_key.is_none() => Some("no payment provider is configured: set invoices.stripe_key in the node's configuration"),
         _ => None,
     });
     lack.map_or(Ok(()), |lack| Err(Problem::new(P::WrongStatus, lack)))
 }
 
 /// An external service that a request depends on.
-enum Need {
+enum Dependency {
     Mail,
     Provider,
 }

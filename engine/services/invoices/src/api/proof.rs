@@ -125,7 +125,7 @@ impl Proof {
         })
     }
 
-    async fn look_into(&mut self, books: Option<&dyn Books>) -> Result<(), NotBooked> {
+    async fn load_postings(&mut self, books: Option<&dyn Books>) -> Result<(), NotBooked> {
         for proven in &mut self.entries {
             let none = || {
                 NotBooked("the ledger is disabled on this node. Set ledger.enabled = true to book the entries".to_owned())
@@ -208,7 +208,7 @@ async fn prove(context: RequestContext<'_>, request: InvoiceRequest) -> HandlerR
     .await?;
     let books = outside(context.parts).books.as_deref();
     proof.unread = proof
-        .look_into(books)
+        .load_postings(books)
         .await
         .err()
         .map(|NotBooked(reason)| reason);

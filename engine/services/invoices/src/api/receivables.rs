@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     apply::{Account, account},
-    interlock::Bearing,
+    interlock::Interlock,
     store,
     types::Summary,
 };
@@ -224,10 +224,10 @@ async fn receivables(
 ) -> HandlerResult<ReceivablesReport> {
     let backend = context.backend;
     let now = backend.host.unix_time().as_nanos();
-    let bearing = backend.read_tables(request.consistency, move |tables| {
-        Bearing::read(tables, now, None)
+    let interlock = backend.read_tables(request.consistency, move |tables| {
+        Interlock::read(tables, now, None)
     });
-    let as_of = request.as_of.unwrap_or(bearing.await?.today);
+    let as_of = request.as_of.unwrap_or(interlock.await?.today);
 
     let mut totals = ByCurrency::new();
     let mut customers = BTreeMap::<String, ByCurrency>::new();

@@ -1,7 +1,8 @@
 //! Operations on the Stripe account as a whole, and on the collection method of an invoice.
 
 use super::{
-    AtRow, InvoiceRequest, Need, OF_CHANGES, OF_READS, PAGE, Page, READS, WRITES, read, require,
+    AtRow, Dependency, InvoiceRequest, OF_CHANGES, OF_READS, PAGE, Page, READS, WRITES, read,
+    require,
 };
 use crate::{
     apply::StripeAccount,
@@ -242,7 +243,7 @@ async fn read_stripe(
     context: RequestContext<'_>,
     StripeReadRequest { since }: StripeReadRequest,
 ) -> HandlerResult<StripeStatus> {
-    require(&context, &[(true, Need::Provider)])?;
+    require(&context, &[(true, Dependency::Provider)])?;
     let backend = context.backend;
     let request = command(backend, Action::Read { since });
     context.propose::<StripeAccount>(&request).await?.outcome?;

@@ -1,7 +1,7 @@
 //! Operations that create, change, cancel and read subscriptions.
 
 use super::{
-    AtId, Need, OF_CHANGES, OF_READS, PAGE, Page, READS, ReadRequest, WRITES, propose, read,
+    AtId, Dependency, OF_CHANGES, OF_READS, PAGE, Page, READS, ReadRequest, WRITES, propose, read,
     read_back, require, show,
 };
 use crate::{
@@ -112,8 +112,8 @@ async fn subscribe(
     require(
         &context,
         &[
-            (request.send, Need::Mail),
-            (request.collect, Need::Provider),
+            (request.send, Dependency::Mail),
+            (request.collect, Dependency::Provider),
         ],
     )?;
     change(&context, request.id.clone(), Order::Subscribe(request)).await

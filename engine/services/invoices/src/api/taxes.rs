@@ -8,7 +8,7 @@ use super::{
 use crate::{
     apply::tax_postings,
     command::{Applied, CommandError, separated},
-    store::{self, FullDocument, Placed, column, word},
+    store::{self, FullDocument, InvoiceRow, column, word},
     types::{Entry, EventKind, Status},
 };
 use holdfast_api::{
@@ -117,7 +117,7 @@ struct Contribution {
 fn weight(
     tables: Reader<'_>,
     periods: &Periods<'_>,
-    Placed { row_id, summary }: &Placed,
+    InvoiceRow { row_id, summary }: &InvoiceRow,
     days: &RangeInclusive<Date>,
 ) -> Result<i64, SqlError> {
     let count = |invoice: i64, event: EventKind, detail: Option<&str>| {

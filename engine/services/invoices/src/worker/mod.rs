@@ -18,7 +18,7 @@ use crate::{
     CheckMutant, Invoices, InvoicesSection, Mutant,
     apply::StripeAccount,
     command::{CommandError, Report},
-    interlock::Bearing,
+    interlock::Interlock,
     render::{Format, Printer},
     store::{self, TaskRow},
     stripe::{
@@ -36,7 +36,7 @@ use holdfast_replica::Consistency;
 use holdfast_tables::{
     CallError, Effect, End, Performer, Pool, Reader, Service, SqlError, TablesHandle,
 };
-use provider::{Charging, Provider};
+use provider::{ChargeAttempt, Provider};
 use std::{
     collections::BTreeMap,
     sync::{Arc, atomic::AtomicU64},
@@ -187,7 +187,7 @@ impl Worker {
             _pool: Pool::start(
                 host,
                 tables,
-                Arc::new(Performing(Arc::new(context))),
+                Arc::new(TaskPerformer(Arc::new(context))),
                 booking::pool_settings(),
             ),
             tasks,
@@ -228,9 +228,9 @@ struct WorkerContext {
     check_mutant: Option<CheckMutant>,
 }
 
-struct Performing(Arc<WorkerContext>);
+struct TaskPerformer(Arc<WorkerContext>);
 
-impl Performer for Performing {
+impl Performer for TaskPerformer {
     fn service(&self) -> &'static str {
         Invoices::SCHEMA.name
     }
@@ -268,7 +268,9 @@ impl WorkerContext {
         let read = self.read(move |tables| {
             let row = store::task(tables, row)?;
             let pause_reason = match row.task.work {
-                Work::Mail(_) | Work::Charge(_) => Bearing::read(tables, now, mutant)?.pause_reason,
+                Work::Mail(_) | Work::Charge(_) => {
+                    Interlock::read(tables, now, mutant)?.pause_reason
+                }
                 Work::Entry(_) | Work::Webhook { .. } => None,
             };
             Ok((row, pause_reason))
@@ -303,7 +305,7 @@ impl WorkerContext {
                     .await?,
             ) {
                 (Some(provider), Some(invoice)) => {
-                    let charging = Charging {
+                    let charging = ChargeAttempt {
                         context: self,
                         provider: &**provider,
                         key: &task.id,

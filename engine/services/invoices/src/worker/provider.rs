@@ -8,7 +8,7 @@ use super::{WorkerContext, propose_action};
 use crate::{
     CheckMutant, Mutant,
     command::Report,
-    interlock::Bearing,
+    interlock::Interlock,
     store,
     stripe::account::{self, Action, Claim, Progress},
     types::{Charge, Customer, Summary},
@@ -20,7 +20,7 @@ use holdfast_replica::Consistency;
 use holdfast_tables::{CallError, Reader, SqlError};
 
 /// The reason a step did not succeed.
-pub(super) enum Setback {
+pub(super) enum ProviderError {
     /// The provider declined, and no money has moved.
     Declined(String),
     /// Money may have moved, or may still move.
@@ -55,23 +55,26 @@ pub(super) trait Provider: Send + Sync {
         key: &'a str,
         invoice: &'a Summary,
         charge: &'a Charge,
-    ) -> BoxFuture<'a, Result<String, Setback>>;
+    ) -> BoxFuture<'a, Result<String, ProviderError>>;
 
     /// Reads the state of a prepared charge.
     fn state<'a>(
         &'a self,
         intent: &'a str,
         charge: &'a Charge,
-    ) -> BoxFuture<'a, Result<Intent, Setback>>;
+    ) -> BoxFuture<'a, Result<Intent, ProviderError>>;
 
-    /// Reads what any payment intent has collected. Fails with [`Setback::Unknown`] while it is in progress.
-    fn receipt<'a>(&'a self, intent: &'a str) -> BoxFuture<'a, Result<Option<Receipt>, Setback>>;
+    /// Reads what any payment intent has collected. Fails with [`ProviderError::Unknown`] while it is in progress.
+    fn receipt<'a>(
+        &'a self,
+        intent: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Receipt>, ProviderError>>;
 
     /// Collects a prepared charge, unless it has already been collected.
-    fn confirm<'a>(&'a self, intent: &'a str) -> BoxFuture<'a, Result<(), Setback>>;
+    fn confirm<'a>(&'a self, intent: &'a str) -> BoxFuture<'a, Result<(), ProviderError>>;
 
-    /// Ensures that a prepared charge never moves money. Fails with [`Setback::Unknown`] if it is too late to cancel.
-    fn cancel<'a>(&'a self, intent: &'a str) -> BoxFuture<'a, Result<(), Setback>>;
+    /// Ensures that a prepared charge never moves money. Fails with [`ProviderError::Unknown`] if it is too late to cancel.
+    fn cancel<'a>(&'a self, intent: &'a str) -> BoxFuture<'a, Result<(), ProviderError>>;
 }
 
 /// The result of the check before a card is charged.
@@ -92,7 +95,7 @@ fn check(
     tables: Reader<'_>,
     invoice_row_id: i64,
     charge: &Charge,
-    bearing: Bearing,
+    interlock: Interlock,
 ) -> Result<Verdict, SqlError> {
     let invoice = store::at(tables, invoice_row_id)?.ok_or(SqlError::QueryReturnedNoRows)?;
     let customer = store::record::<Customer>(tables, &invoice.summary.customer)?;
@@ -105,7 +108,7 @@ fn check(
         Verdict::NotOwed
     } else if !has_same_details {
         Verdict::DetailsChanged
-    } else if let Some(reason) = bearing.pause_reason {
+    } else if let Some(reason) = interlock.pause_reason {
         Verdict::Paused(reason)
     } else if let Some(reason) = Progress::read(tables)?.hold() {
         Verdict::OnHold(reason)
@@ -115,7 +118,7 @@ fn check(
 }
 
 /// One attempt at a charge.
-pub(super) struct Charging<'a> {
+pub(super) struct ChargeAttempt<'a> {
     pub context: &'a WorkerContext,
     pub provider: &'a dyn Provider,
     /// The task's id.
@@ -125,17 +128,19 @@ pub(super) struct Charging<'a> {
     pub charge: &'a Charge,
 }
 
-impl Charging<'_> {
+impl ChargeAttempt<'_> {
     /// Runs the next step of the charge.
     pub async fn run(self) -> Report {
         let is_planted = planted!(self.context.mutant, SilenceIsDeclined);
-        self.step().await.unwrap_or_else(|setback| match setback {
-            Setback::Unknown(reason) if !is_planted => Report::Later(reason),
-            Setback::Unknown(reason) | Setback::Declined(reason) => Report::Failed(reason),
+        self.step().await.unwrap_or_else(|error| match error {
+            ProviderError::Unknown(reason) if !is_planted => Report::Later(reason),
+            ProviderError::Unknown(reason) | ProviderError::Declined(reason) => {
+                Report::Failed(reason)
+            }
         })
     }
 
-    async fn step(&self) -> Result<Report, Setback> {
+    async fn step(&self) -> Result<Report, ProviderError> {
         let provider = self.provider;
         let prepare = || provider.prepare(self.key, self.invoice, self.charge);
         let intent = match &self.charge.intent {
@@ -159,7 +164,7 @@ impl Charging<'_> {
                 return Ok(Report::Prepared(intent));
             }
             Intent::Cancelled => {
-                return Err(Setback::Declined(format!(
+                return Err(ProviderError::Declined(format!(
                     "the charge {intent} was cancelled. `engine invoices collect {}` makes a new one",
                     self.invoice.id
                 )));
@@ -202,7 +207,7 @@ impl Charging<'_> {
     }
 
     /// Pays the invoice with a payment intent. Returns whether the payment is recorded.
-    async fn record(&self, intent: &str, receipt: Receipt) -> Result<bool, Setback> {
+    async fn record(&self, intent: &str, receipt: Receipt) -> Result<bool, ProviderError> {
         let payment = Action::Payment {
             invoice: format!("id:{}", self.invoice.id),
             intent: intent.to_owned(),
@@ -213,12 +218,12 @@ impl Charging<'_> {
         match propose_action(&self.context.host, &self.context.tables, payment).await {
             Ok(rejection) => Ok(rejection.is_none()),
             Err(CallError::NotUpgraded) => Ok(false),
-            Err(error) => Err(Setback::Unknown(error.to_string())),
+            Err(error) => Err(ProviderError::Unknown(error.to_string())),
         }
     }
 
     /// Records the money of another payment intent that names the invoice, or fails if the charge must wait for it.
-    async fn resolve(&self, Claim { intent, invoice }: &Claim) -> Result<(), Setback> {
+    async fn resolve(&self, Claim { intent, invoice }: &Claim) -> Result<(), ProviderError> {
         let Some(receipt) = self.provider.receipt(intent).await? else {
             return Ok(());
         };
@@ -227,14 +232,14 @@ impl Charging<'_> {
         if has_id && self.record(intent, receipt).await? {
             return Ok(());
         }
-        Err(Setback::Unknown(format!(
+        Err(ProviderError::Unknown(format!(
             "Stripe payment {intent} names `{invoice}`, and may already have paid this invoice. Run `engine invoices \
              stripe-assign {intent} --invoice INVOICE` or `stripe-dismiss --payment {intent}`, and then `retry`"
         )))
     }
 
     /// Runs the check on the latest state, so that it sees every payment that was acknowledged.
-    async fn check(&self) -> Result<Verdict, Setback> {
+    async fn check(&self) -> Result<Verdict, ProviderError> {
         let context = self.context;
         if planted!(context.check_mutant, CheckMutant::Disabled) {
             return Ok(Verdict::Passed(Vec::new()));
@@ -251,11 +256,11 @@ impl Charging<'_> {
                     tables,
                     invoice_row_id,
                     &charge,
-                    Bearing::read(tables, now, mutant)?,
+                    Interlock::read(tables, now, mutant)?,
                 )
             });
         verdict
             .await
-            .map_err(|error| Setback::Unknown(error.to_string()))
+            .map_err(|error| ProviderError::Unknown(error.to_string()))
     }
 }

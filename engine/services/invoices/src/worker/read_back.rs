@@ -8,7 +8,7 @@ use super::{
 use crate::{
     apply::StripeAccount,
     command::CommandError,
-    interlock::Bearing,
+    interlock::Interlock,
     store,
     stripe::{
         self,
@@ -90,7 +90,7 @@ impl State {
         let Some((seller, since)) = seller.zip(progress.start_date(tables)?) else {
             return Ok(None);
         };
-        if Bearing::read(tables, now, None)?.is_clock_in_doubt {
+        if Interlock::read(tables, now, None)?.is_clock_suspect {
             return Ok(None);
         }
         Ok(Some(State {

@@ -38,7 +38,7 @@ impl From<io::Error> for Failure {
 }
 
 impl Failure {
-    fn mendable(self) -> Failure {
+    fn into_retryable(self) -> Failure {
         let (Failure::Rejected(reason) | Failure::Other(reason)) = self;
         Failure::Other(reason)
     }
@@ -146,11 +146,11 @@ impl Mailer {
     }
 
     async fn deliver(&self, from: &str, to: &[String], message: &str) -> Result<(), Failure> {
-        let mut session = self.open().await.map_err(Failure::mendable)?;
+        let mut session = self.open().await.map_err(Failure::into_retryable)?;
         session
             .send_command(&format!("MAIL FROM:<{from}>"), '2')
             .await
-            .map_err(Failure::mendable)?;
+            .map_err(Failure::into_retryable)?;
         for address in to {
             session
                 .send_command(&format!("RCPT TO:<{address}>"), '2')

@@ -1,6 +1,6 @@
 //! The Stripe integration: charges as payment intents, and the signatures of webhook events.
 
-use super::provider::{Intent, Provider, Receipt, Setback};
+use super::provider::{Intent, Provider, ProviderError, Receipt};
 use crate::{
     InvoicesSection,
     stripe::{
@@ -85,13 +85,15 @@ impl fmt::Display for ApiError {
     }
 }
 
-impl From<ApiError> for Setback {
-    fn from(error: ApiError) -> Setback {
+impl From<ApiError> for ProviderError {
+    fn from(error: ApiError) -> ProviderError {
         match error {
-            ApiError::Rejected(message) | ApiError::NotFound(message) => Setback::Declined(message),
+            ApiError::Rejected(message) | ApiError::NotFound(message) => {
+                ProviderError::Declined(message)
+            }
             ApiError::Transient(message)
             | ApiError::Internal(message)
-            | ApiError::Forbidden(message) => Setback::Unknown(message),
+            | ApiError::Forbidden(message) => ProviderError::Unknown(message),
         }
     }
 }
@@ -218,13 +220,13 @@ impl Stripe {
     }
 
     /// Looks up a customer's default payment method at Stripe.
-    async fn default_method(&self, customer: &str) -> Result<String, Setback> {
+    async fn default_method(&self, customer: &str) -> Result<String, ProviderError> {
         let known = self.request(&["customers", customer], None).await?;
         let method = known["invoice_settings"]["default_payment_method"]
             .as_str()
             .or(known["default_source"].as_str());
         method.map(str::to_owned).ok_or_else(|| {
-            Setback::Declined(format!(
+            ProviderError::Declined(format!(
                 "{customer} has no default payment method at Stripe"
             ))
         })
@@ -251,9 +253,9 @@ impl Stripe {
     }
 
     /// Reads a payment intent. An error response does not indicate whether money has moved.
-    async fn intent(&self, intent: &str) -> Result<Value, Setback> {
+    async fn intent(&self, intent: &str) -> Result<Value, ProviderError> {
         let read = self.request(&["payment_intents", intent], None).await;
-        read.map_err(|error| Setback::Unknown(error.to_string()))
+        read.map_err(|error| ProviderError::Unknown(error.to_string()))
     }
 }
 
@@ -263,12 +265,12 @@ impl Provider for Stripe {
         key: &'a str,
         invoice: &'a Summary,
         charge: &'a Charge,
-    ) -> BoxFuture<'a, Result<String, Setback>> {
+    ) -> BoxFuture<'a, Result<String, ProviderError>> {
         Box::pin(async move {
             let currency = charge.currency;
             let amount = to_stripe_units(charge.amount, currency);
             let amount = amount.ok_or_else(|| {
-                Setback::Declined(format!(
+                ProviderError::Declined(format!(
                     "Stripe cannot charge {}",
                     currency.show(charge.amount)
                 ))
@@ -299,7 +301,7 @@ impl Provider for Stripe {
             intent["id"]
                 .as_str()
                 .map(str::to_owned)
-                .ok_or_else(|| Setback::Unknown("Stripe names no payment intent".to_owned()))
+                .ok_or_else(|| ProviderError::Unknown("Stripe names no payment intent".to_owned()))
         })
     }
 
@@ -307,7 +309,7 @@ impl Provider for Stripe {
         &'a self,
         id: &'a str,
         charge: &'a Charge,
-    ) -> BoxFuture<'a, Result<Intent, Setback>> {
+    ) -> BoxFuture<'a, Result<Intent, ProviderError>> {
         Box::pin(async move {
             let intent = self.intent(id).await?;
             let amount = to_stripe_units(charge.amount, charge.currency);
@@ -320,9 +322,9 @@ impl Provider for Stripe {
         })
     }
 
-    fn receipt<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<Option<Receipt>, Setback>> {
+    fn receipt<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<Option<Receipt>, ProviderError>> {
         Box::pin(async move {
-            let unknown = |error: ApiError| Setback::Unknown(error.to_string());
+            let unknown = |error: ApiError| ProviderError::Unknown(error.to_string());
             let intent = self.find("payment_intents", id).await.map_err(unknown)?;
             match intent["status"].as_str() {
                 Some("succeeded") => {}
@@ -330,7 +332,7 @@ impl Provider for Stripe {
                 _ => return Ok(None),
             }
             let (amount, currency) = events::received(&intent)
-                .map_err(|field| Setback::Unknown(format!("payment intent {id}: {field}")))?;
+                .map_err(|field| ProviderError::Unknown(format!("payment intent {id}: {field}")))?;
             let time = self.payment_time(&intent).await.map_err(unknown)?;
             Ok(Some(Receipt {
                 amount,
@@ -340,18 +342,24 @@ impl Provider for Stripe {
         })
     }
 
-    fn confirm<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<(), Setback>> {
+    fn confirm<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<(), ProviderError>> {
         Box::pin(async move {
-            match self.confirm_off_session(id).await.map_err(Setback::from) {
+            match self
+                .confirm_off_session(id)
+                .await
+                .map_err(ProviderError::from)
+            {
                 Ok(confirmed) => outcome(&confirmed, None),
                 // Another attempt may have confirmed it in the meantime.
-                Err(Setback::Declined(reason)) => outcome(&self.intent(id).await?, Some(reason)),
+                Err(ProviderError::Declined(reason)) => {
+                    outcome(&self.intent(id).await?, Some(reason))
+                }
                 Err(unknown) => Err(unknown),
             }
         })
     }
 
-    fn cancel<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<(), Setback>> {
+    fn cancel<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<(), ProviderError>> {
         Box::pin(async move {
             let key = self.fresh_key(&format!("{id}-cancel"));
             let path = ["payment_intents", id, "cancel"];
@@ -359,13 +367,13 @@ impl Provider for Stripe {
             // An earlier confirmation may have arrived in the meantime. The next attempt reads the state.
             response
                 .map(drop)
-                .map_err(|error| Setback::Unknown(error.to_string()))
+                .map_err(|error| ProviderError::Unknown(error.to_string()))
         })
     }
 }
 
 /// Returns `Ok` if a payment intent has succeeded. `rejection` is Stripe's error response to its confirmation.
-fn outcome(intent: &Value, rejection: Option<String>) -> Result<(), Setback> {
+fn outcome(intent: &Value, rejection: Option<String>) -> Result<(), ProviderError> {
     let reason = intent["last_payment_error"]["message"]
         .as_str()
         .map(|reason| format!("Stripe declines it: {reason}"));
@@ -374,23 +382,23 @@ fn outcome(intent: &Value, rejection: Option<String>) -> Result<(), Setback> {
         rejection.or(reason),
     ) {
         ("succeeded", _) => Ok(()),
-        ("requires_confirmation", Some(reason)) => Err(Setback::Declined(reason)),
-        ("requires_action", None) => Err(Setback::Declined(
+        ("requires_confirmation", Some(reason)) => Err(ProviderError::Declined(reason)),
+        ("requires_action", None) => Err(ProviderError::Declined(
             "Stripe has not charged it: requires_action. The customer must authenticate the payment".to_owned(),
         )),
         (status @ ("requires_payment_method" | "requires_action" | "canceled"), reason) => {
-            Err(Setback::Declined(reason.unwrap_or_else(|| {
+            Err(ProviderError::Declined(reason.unwrap_or_else(|| {
                 format!("Stripe has not charged it: {status}")
             })))
         }
         ("processing", _) => Err(processing(intent)),
-        (status, _) => Err(Setback::Unknown(format!("Stripe is still at it: {status}"))),
+        (status, _) => Err(ProviderError::Unknown(format!("Stripe is still at it: {status}"))),
     }
 }
 
-fn processing(intent: &Value) -> Setback {
+fn processing(intent: &Value) -> ProviderError {
     let id = events::id(intent).unwrap_or_default();
-    Setback::Unknown(format!(
+    ProviderError::Unknown(format!(
         "{PROCESSING} {id}, which takes days for a direct debit"
     ))
 }

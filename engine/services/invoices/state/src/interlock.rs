@@ -36,18 +36,22 @@ pub enum Pause {
 
 /// The result of comparing a node's clock with the billing state.
 #[derive(Clone, Debug)]
-pub struct Bearing {
+pub struct Interlock {
     pub billing_state: Option<BillingState>,
     /// The date according to the node's clock, or the stored date if the clock is suspect.
     pub today: Date,
-    pub is_clock_in_doubt: bool,
+    pub is_clock_suspect: bool,
     /// The reason billing is paused, and how to resume it.
     pub pause_reason: Option<String>,
 }
 
-impl Bearing {
-    pub fn read(tables: Reader<'_>, now: u64, mutant: Option<Mutant>) -> Result<Bearing, SqlError> {
-        Bearing::of(tables, store::seller(tables)?.day(now), mutant)
+impl Interlock {
+    pub fn read(
+        tables: Reader<'_>,
+        now: u64,
+        mutant: Option<Mutant>,
+    ) -> Result<Interlock, SqlError> {
+        Interlock::of(tables, store::seller(tables)?.day(now), mutant)
     }
 
     /// Like [`read`](Self::read), given the seller's date by this node's clock.
@@ -55,7 +59,7 @@ impl Bearing {
         tables: Reader<'_>,
         today: Date,
         mutant: Option<Mutant>,
-    ) -> Result<Bearing, SqlError> {
+    ) -> Result<Interlock, SqlError> {
         let billing_state: Option<BillingState> = store::any_record(tables, BILLING_STATE, SELLER)?;
         let is_near = |day: &Date| CLOCK_WINDOW.contains(day.number(), today.number());
         let last = billing_state
@@ -76,10 +80,10 @@ impl Bearing {
             ),
             PauseCause::Operator => "an operator has said so".to_owned(),
         });
-        Ok(Bearing {
+        Ok(Interlock {
             billing_state,
             today: last.unwrap_or(today),
-            is_clock_in_doubt: last.is_some(),
+            is_clock_suspect: last.is_some(),
             pause_reason: cause.map(|cause| {
                 format!("billing is paused: {cause}. `engine invoices resume` lets it go on")
             }),

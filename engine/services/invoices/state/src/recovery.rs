@@ -4,7 +4,7 @@ use crate::{
     Invoices,
     apply::StripeAccount,
     command::{Command, Order},
-    interlock::Bearing,
+    interlock::Interlock,
     stripe::account::{AccountCommand, Action},
 };
 use holdfast_host::{BoxFuture, Host};
@@ -19,8 +19,9 @@ pub fn pause_after_recovery<'a>(
 ) -> BoxFuture<'a, Result<(), CallError>> {
     Box::pin(async move {
         let now = host.unix_time().as_nanos();
-        let is_used =
-            move |tables: Reader<'_>| Ok(Bearing::read(tables, now, None)?.billing_state.is_some());
+        let is_used = move |tables: Reader<'_>| {
+            Ok(Interlock::read(tables, now, None)?.billing_state.is_some())
+        };
         if tables.read(Consistency::Linearizable, is_used).await? {
             let action = Action::Recovered;
             let command = AccountCommand { now, action };

@@ -84,20 +84,20 @@ pub fn seller(tables: Reader<'_>) -> Result<Seller, SqlError> {
 
 /// An invoice with its row id.
 #[derive(Clone, Debug)]
-pub struct Placed {
+pub struct InvoiceRow {
     pub row_id: i64,
     pub summary: Summary,
 }
 
 /// Decodes a row of `place, summary`.
-pub fn placed(row: &Row<'_>) -> Result<Placed, SqlError> {
-    Ok(Placed {
+pub fn placed(row: &Row<'_>) -> Result<InvoiceRow, SqlError> {
+    Ok(InvoiceRow {
         row_id: row.get(0)?,
         summary: column(row, 1)?,
     })
 }
 
-pub fn at(tables: Reader<'_>, row_id: i64) -> Result<Option<Placed>, SqlError> {
+pub fn at(tables: Reader<'_>, row_id: i64) -> Result<Option<InvoiceRow>, SqlError> {
     tables.first(
         "SELECT place, summary FROM invoices WHERE place = ?1",
         [row_id],
@@ -105,7 +105,7 @@ pub fn at(tables: Reader<'_>, row_id: i64) -> Result<Option<Placed>, SqlError> {
     )
 }
 
-pub(crate) fn by_id(tables: Reader<'_>, id: &str) -> Result<Option<Placed>, SqlError> {
+pub(crate) fn by_id(tables: Reader<'_>, id: &str) -> Result<Option<InvoiceRow>, SqlError> {
     tables.first(
         "SELECT place, summary FROM invoices WHERE id = ?1",
         [id],
@@ -113,7 +113,7 @@ pub(crate) fn by_id(tables: Reader<'_>, id: &str) -> Result<Option<Placed>, SqlE
     )
 }
 
-pub(crate) fn by_number(tables: Reader<'_>, number: &str) -> Result<Option<Placed>, SqlError> {
+pub(crate) fn by_number(tables: Reader<'_>, number: &str) -> Result<Option<InvoiceRow>, SqlError> {
     tables.first(
         "SELECT place, summary FROM invoices WHERE number = ?1",
         [number],
@@ -122,7 +122,7 @@ pub(crate) fn by_number(tables: Reader<'_>, number: &str) -> Result<Option<Place
 }
 
 /// Finds an invoice by id or number. The prefix `id:` or `number:` resolves an ambiguity.
-pub fn find(tables: Reader<'_>, name: &str) -> Applied<Placed> {
+pub fn find(tables: Reader<'_>, name: &str) -> Applied<InvoiceRow> {
     let found = match name.split_once(':') {
         Some(("id", id)) => by_id(tables, id)?,
         Some(("number", number)) => by_number(tables, number)?,
@@ -190,7 +190,7 @@ pub fn payments(tables: Reader<'_>, row_id: i64) -> Result<Vec<Payment>, SqlErro
     )
 }
 
-pub fn credit_notes(tables: Reader<'_>, id: &str) -> Result<Vec<Placed>, SqlError> {
+pub fn credit_notes(tables: Reader<'_>, id: &str) -> Result<Vec<InvoiceRow>, SqlError> {
     tables.all(
         "SELECT place, summary FROM invoices WHERE corrects = ?1 ORDER BY place",
         [id],

@@ -2,7 +2,7 @@
 
 use crate::{
     Account, Query, Transfer,
-    fields::{Fields, Shortest},
+    fields::{Candidates, Fields},
     positions::Positions,
 };
 use std::hint::black_box;
@@ -76,7 +76,7 @@ impl Accounts {
     }
 
     /// Truncates to the first `count` accounts. The removed ones must not belong to a completed batch.
-    pub(crate) fn keep(&mut self, count: usize) {
+    pub(crate) fn truncate(&mut self, count: usize) {
         debug_assert!(
             count >= self.indexed,
             "an indexed account must not be removed: {count} of {} remain",
@@ -148,9 +148,9 @@ impl Accounts {
             .all
             .partition_point(|account| account.timestamp <= *query.times.end());
         let positions: Box<dyn Iterator<Item = usize>> = match self.fields.shortest(&query.keys) {
-            Shortest::Nothing => return Vec::new(),
-            Shortest::Of(list) => Box::new(list.within(from..to, query.order)),
-            Shortest::All => query.order.walk(from..to),
+            Candidates::Nothing => return Vec::new(),
+            Candidates::Of(list) => Box::new(list.within(from..to, query.order)),
+            Candidates::All => query.order.walk(from..to),
         };
         let accounts = positions.map(|position| &self.all[position]);
         let matching = accounts.filter(|account| query.matches(&account.keys()));
@@ -158,7 +158,7 @@ impl Accounts {
     }
 
     /// Returns whether an account has exactly this timestamp.
-    pub(crate) fn has_one_of(&self, timestamp: u64) -> bool {
+    pub(crate) fn has_timestamp(&self, timestamp: u64) -> bool {
         let found = self
             .all
             .binary_search_by_key(&timestamp, |account| account.timestamp);

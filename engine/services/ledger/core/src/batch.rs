@@ -5,7 +5,7 @@ use crate::{
 };
 
 /// The number of events prefetched at once.
-const AHEAD: usize = 32;
+const PREFETCH_EVENTS: usize = 32;
 
 /// A record that a batch creates.
 pub(crate) trait Create: Sized {
@@ -19,7 +19,7 @@ pub(crate) trait Create: Sized {
     fn create<H: History>(&self, ledger: &mut Ledger<H>, now: u64) -> Creation<Self::Status>;
 
     /// Prefetches the data needed by the next records.
-    fn announce<H: History>(_ledger: &Ledger<H>, _next: &[Self]) {}
+    fn prefetch<H: History>(_ledger: &Ledger<H>, _next: &[Self]) {}
 
     /// Runs after a failed event has been rolled back.
     fn fail<H: History>(&self, _ledger: &mut Ledger<H>, _status: Self::Status) {}
@@ -98,13 +98,13 @@ impl Create for Transfer {
         ledger.create_transfer(now, self)
     }
 
-    fn announce<H: History>(ledger: &Ledger<H>, next: &[Transfer]) {
+    fn prefetch<H: History>(ledger: &Ledger<H>, next: &[Transfer]) {
         ledger.accounts.touch(next);
         ledger.history.expect(next);
     }
 
     fn fail<H: History>(&self, ledger: &mut Ledger<H>, status: TransferStatus) {
-        if status.sticks() {
+        if status.burns_id() {
             ledger.history.burn(self.id);
         }
     }
@@ -133,8 +133,11 @@ impl<H: History> Ledger<H> {
         let mut results = Vec::with_capacity(records.len());
         let mut chain = None;
         for (index, record) in records.iter().enumerate() {
-            if index % AHEAD == 0 {
-                R::announce(self, &records[index..records.len().min(index + AHEAD)]);
+            if index % PREFETCH_EVENTS == 0 {
+                R::prefetch(
+                    self,
+                    &records[index..records.len().min(index + PREFETCH_EVENTS)],
+                );
             }
             // A timestamp depends only on the event's index, so it is unique even if earlier events fail.
             let now = before + 1 + index as u64;

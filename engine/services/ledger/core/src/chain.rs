@@ -84,7 +84,7 @@ impl<H: History> Ledger<H> {
                 Reservation::Closed(transfer) => self.reservations.open(transfer),
             }
         }
-        self.accounts.keep(self.chain.accounts);
+        self.accounts.truncate(self.chain.accounts);
         self.newest_transfer = self.chain.newest_transfer;
     }
 

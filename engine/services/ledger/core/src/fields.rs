@@ -96,15 +96,15 @@ impl Fields {
     }
 
     /// Returns the shortest list that contains every record matching `keys`.
-    pub(crate) fn shortest(&self, keys: &Keys) -> Shortest<'_> {
-        let mut shortest = Shortest::All;
+    pub(crate) fn shortest(&self, keys: &Keys) -> Candidates<'_> {
+        let mut shortest = Candidates::All;
         for (lists, key) in self.0.iter().zip(keys).filter(|(_, key)| **key != 0) {
             shortest = match (lists.get(*key), shortest) {
-                (None, _) | (_, Shortest::Nothing) => return Shortest::Nothing,
-                (Some(list), Shortest::Of(other)) if other.len() <= list.len() => {
-                    Shortest::Of(other)
+                (None, _) | (_, Candidates::Nothing) => return Candidates::Nothing,
+                (Some(list), Candidates::Of(other)) if other.len() <= list.len() => {
+                    Candidates::Of(other)
                 }
-                (Some(list), _) => Shortest::Of(list),
+                (Some(list), _) => Candidates::Of(list),
             };
         }
         shortest
@@ -112,7 +112,7 @@ impl Fields {
 }
 
 /// The candidate records that a query must scan.
-pub(crate) enum Shortest<'a> {
+pub(crate) enum Candidates<'a> {
     /// No record matches.
     Nothing,
     /// The records in one list.

@@ -4,7 +4,7 @@ use crate::{
     Event, Found, History, Ledger, Order, Outcome, Query, Side, Transfer,
     digest::{Digest, hash},
     events::{Events, Packed, unpack},
-    fields::{Fields, Shortest},
+    fields::{Candidates, Fields},
     list::List,
     positions::Positions,
 };
@@ -43,7 +43,7 @@ pub struct Memory {
 }
 
 /// The number of transfers indexed by account in one batch. Queries scan those not yet indexed.
-const LISTED_AT_ONCE: usize = 1 << 13;
+const INDEX_BATCH_SIZE: usize = 1 << 13;
 
 /// The number of account groups used while indexing. A group's lists are close together in memory, so appending group
 /// by group is faster than random access to all lists.
@@ -128,13 +128,13 @@ impl Memory {
     ) -> Box<dyn Iterator<Item = usize> + '_> {
         let fields = self.fields.shortest(&query.keys);
         match (fields, query.account) {
-            (Shortest::Nothing, _) => Box::new(iter::empty()),
-            (Shortest::Of(list), Some((account, _))) if list.len() < self.count(account) => {
+            (Candidates::Nothing, _) => Box::new(iter::empty()),
+            (Candidates::Of(list), Some((account, _))) if list.len() < self.count(account) => {
                 Box::new(list.within(range, query.order))
             }
             (_, Some((account, side))) => self.positions_of(account, side, range, query.order),
-            (Shortest::Of(list), None) => Box::new(list.within(range, query.order)),
-            (Shortest::All, None) => query.order.walk(range),
+            (Candidates::Of(list), None) => Box::new(list.within(range, query.order)),
+            (Candidates::All, None) => query.order.walk(range),
         }
     }
 
@@ -248,7 +248,7 @@ impl History for Memory {
         }
         self.fields.add(&transfer.keys(), position);
         self.transfers.push(event);
-        if self.transfers.len() - self.listed == LISTED_AT_ONCE {
+        if self.transfers.len() - self.listed == INDEX_BATCH_SIZE {
             self.list();
         }
     }

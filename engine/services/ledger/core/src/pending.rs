@@ -127,8 +127,8 @@ impl<H: History> Ledger<H> {
 impl Transfer {
     /// Returns a posting or voiding transfer with its unset fields filled in from `pending`.
     pub(crate) fn completed(&self, pending: &Transfer) -> Transfer {
-        fn or<T: Default + PartialEq>(own: T, other: T) -> T {
-            if own == T::default() { other } else { own }
+        fn or<T: Default + PartialEq>(value: T, other: T) -> T {
+            if value == T::default() { other } else { value }
         }
         // The value that means "the whole amount". It is not 0 for a post, where 0 posts nothing.
         let all = if self.has(Transfer::VOID_PENDING_TRANSFER) {

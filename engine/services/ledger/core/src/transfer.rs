@@ -8,7 +8,7 @@ use crate::{
 impl TransferStatus {
     /// Returns whether the error is transient. Such a failure burns the id; otherwise a duplicated request could fail
     /// first and succeed later.
-    pub(crate) fn sticks(self) -> bool {
+    pub(crate) fn burns_id(self) -> bool {
         matches!(
             self,
             TransferStatus::DebitAccountNotFound
@@ -162,7 +162,7 @@ impl<H: History> Ledger<H> {
     pub(crate) fn regresses(&self, new: &Transfer) -> bool {
         let time = new.timestamp;
         time <= self.newest_transfer
-            || self.accounts.has_one_of(time)
+            || self.accounts.has_timestamp(time)
             || self.history.has_event_at(time)
     }
 }

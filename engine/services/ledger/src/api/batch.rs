@@ -344,13 +344,13 @@ fn chunks<T>(items: Vec<T>, limit: usize, weight: impl Fn(&T) -> usize) -> Vec<V
     let mut chunks: Vec<Vec<T>> = Vec::new();
     let mut total = 0;
     for item in items {
-        let own = weight(&item);
-        total += own;
+        let item_weight = weight(&item);
+        total += item_weight;
         match chunks.last_mut() {
             Some(chunk) if total <= limit => chunk.push(item),
             _ => {
                 chunks.push(vec![item]);
-                total = own;
+                total = item_weight;
             }
         }
     }

@@ -332,9 +332,10 @@ fn ending(lines: &[Line], equity: u128, ledger: u32) -> [Vec<Side>; 2] {
         amount,
     };
     let is_earned = |line: &&Line| matches!(line.class, Some(Class::Income | Class::Expense));
-    let own = || lines.iter().filter(is_earned);
-    let debits = own().map(|line| side(line.id, line.credits.saturating_sub(line.debits)));
-    let credits = own().map(|line| side(line.id, line.debits.saturating_sub(line.credits)));
+    let earned_lines = || lines.iter().filter(is_earned);
+    let debits = earned_lines().map(|line| side(line.id, line.credits.saturating_sub(line.debits)));
+    let credits =
+        earned_lines().map(|line| side(line.id, line.debits.saturating_sub(line.credits)));
     let (mut debits, mut credits): (Vec<_>, Vec<_>) = (debits.collect(), credits.collect());
     let debit = sum(&debits);
     let credit = sum(&credits);

@@ -259,16 +259,16 @@ pub struct SectionLine {
 
 impl Section {
     fn of(lines: &[Line], class: Option<Class>) -> Section {
-        let own = || {
+        let section_lines = || {
             lines
                 .iter()
                 .filter(|line| line.class == class && line.debits != line.credits)
         };
-        let accounts = own().map(|line| SectionLine {
+        let accounts = section_lines().map(|line| SectionLine {
             account: line.name.clone(),
             amount: balance(class, line.debits, line.credits),
         });
-        let (debits, credits) = totals(own());
+        let (debits, credits) = totals(section_lines());
         Section {
             accounts: accounts.collect(),
             total: balance(class, debits, credits),

@@ -7,7 +7,7 @@ use holdfast_ledger::{Account, QueryFilter};
 /// Maximum number of accounts in a report.
 const MAX_ACCOUNTS: usize = 100_000;
 /// The number of accounts whose history is looked up per read.
-const AT_ONCE: usize = 256;
+const BATCH_SIZE: usize = 256;
 
 /// Accounts with their totals as of a given time.
 pub(super) struct Sums {
@@ -65,7 +65,7 @@ pub(super) async fn sums(
         });
     };
     // Read in chunks, because each read blocks all other use of the ledger.
-    for some in accounts.chunks_mut(AT_ONCE) {
+    for some in accounts.chunks_mut(BATCH_SIZE) {
         let present = some.to_vec();
         let past = read(context, Consistency::Stale, move |books| {
             let past = present.iter().map(|account| as_of(books, account, at));

@@ -2,7 +2,7 @@
 
 use crate::{
     file::{Batch, Entry, File},
-    layout, lines,
+    lines,
     record::{BLOCK, Fault, Record, is_digits},
     rules,
     totals::Totals,

@@ -38,18 +38,18 @@ pub fn rejections(bytes: &[u8]) -> Vec<Rejection> {
         }
         is_complete = record.kind() == b'9';
 
-        let own = code_of(&record);
+        let record_code = code_of(&record);
         let code = match record.kind() {
             b'1' => {
                 bare_header = None;
-                file_code.clone_from(&own);
-                own
+                file_code.clone_from(&record_code);
+                record_code
             }
             b'5' => {
-                batch_code = own.or(file_code.clone());
+                batch_code = record_code.or(file_code.clone());
                 batch_code.clone()
             }
-            b'6' => own.or(batch_code.clone()),
+            b'6' => record_code.or(batch_code.clone()),
             b'8' => {
                 bare_header = None;
                 None

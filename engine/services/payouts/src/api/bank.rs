@@ -194,7 +194,9 @@ async fn change_file(
     context: RequestContext<'_>,
     order: Order,
 ) -> Result<TypedResponse<File>, Problem> {
-    let (done, is_replayed) = proposer(&context).carry(order, Vec::new()).await?;
+    let (done, is_replayed) = proposer(&context)
+        .propose_with_bytes(order, Vec::new())
+        .await?;
     let file = read_back(context.backend, move |tables| {
         Ok(store::file(tables, done.place)?.view())
     })
@@ -211,7 +213,9 @@ async fn take(
         None => BTreeSet::new(),
     };
     let order = Order::Take { file, unreserved };
-    let (done, is_replayed) = proposer(&context).carry(order, Vec::new()).await?;
+    let (done, is_replayed) = proposer(&context)
+        .propose_with_bytes(order, Vec::new())
+        .await?;
 
     let file = read_back(context.backend, move |tables| {
         if done.count > 0 {
@@ -301,7 +305,7 @@ async fn assign(
             to,
             ledger_account,
         };
-        proposer.carry(order, Vec::new()).await?.1
+        proposer.propose_with_bytes(order, Vec::new()).await?.1
     };
     Ok(TypedResponse::from(()).replayed(is_replayed))
 }

@@ -58,7 +58,7 @@ pub struct SendReply {
     /// The number of payouts sent.
     pub sent: u32,
     /// The number of payouts deferred by a daily limit.
-    pub put_off: u32,
+    pub defer: u32,
     /// The files, up to 1,000.
     pub files: Vec<File>,
 }
@@ -134,7 +134,7 @@ async fn send(
                 outside(context.parts).mutant,
             )
             .await?;
-            (reply.sent, reply.put_off) = (reply.sent + done.count, reply.put_off + done.left);
+            (reply.sent, reply.defer) = (reply.sent + done.count, reply.defer + done.left);
             if (done.count, done.left, done.place) == (0, 0, 0) {
                 break;
             }
@@ -170,11 +170,11 @@ async fn check(
     _: NoMembers,
 ) -> Result<TypedResponse<CheckReply>, Problem> {
     let now = now(&context.backend.host);
-    let own = outside(context.parts).troubles.all();
+    let worker_failures = outside(context.parts).troubles.all();
     let backlog = context
         .backend
         .read_tables(Consistency::Linearizable, move |tables| {
-            health::read(tables, now, own)
+            health::read(tables, now, worker_failures)
         });
     Ok(CheckReply {
         troubles: backlog.await?.troubles,

@@ -4,7 +4,7 @@
 use super::payouts::{SpecError, checked, currencies};
 use crate::{
     Books,
-    apply::AT_ONCE,
+    apply::BATCH_SIZE,
     check::{self, Candidate},
     command::{Applied, Order, PayoutSpec, separated},
     formats, ids,
@@ -241,7 +241,7 @@ fn items(
         }
     }
     // Inserting in id order touches fewer table pages. A short list keeps its original order in the file.
-    if items.len() > AT_ONCE {
+    if items.len() > BATCH_SIZE {
         items.sort_unstable_by(|left, other| left.spec.id.cmp(&other.spec.id));
     }
     let reply = ImportReply {
@@ -378,7 +378,7 @@ pub(super) async fn import(
     let mut items = items.into_iter().peekable();
     let mut all = Checked::default();
     while items.peek().is_some() {
-        let some = items.by_ref().take(AT_ONCE).collect();
+        let some = items.by_ref().take(BATCH_SIZE).collect();
         let timetable = proposer.timetable.clone();
         let list = reply.list.clone();
         all = read(backend, Consistency::Stale, move |tables| {
@@ -418,7 +418,7 @@ pub(super) async fn import(
     let mut specs = all.new.into_iter().peekable();
     let mut ordered = 0;
     while specs.peek().is_some() && !reply.is_dry_run {
-        let some = specs.by_ref().take(AT_ONCE).collect();
+        let some = specs.by_ref().take(BATCH_SIZE).collect();
         let done = proposer
             .propose(Order::Create {
                 wishes: some,

@@ -306,7 +306,7 @@ async fn create(
         .await?;
     let may_lack_funds = spec.source.is_some();
     let (done, is_replayed) = proposer
-        .carry(
+        .propose_with_bytes(
             Order::Create {
                 wishes: vec![spec],
                 list: None,
@@ -339,7 +339,7 @@ async fn change(
     let (done, is_replayed) = proposer(&context)
         .timed(&BTreeSet::new())
         .await?
-        .carry(order, Vec::new())
+        .propose_with_bytes(order, Vec::new())
         .await?;
     let payout = read_back(context.backend, move |tables| {
         Ok(view::whole(tables, done.place)?)

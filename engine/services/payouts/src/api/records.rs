@@ -79,7 +79,7 @@ async fn put<R: Record>(
         timetable,
         ..proposer(context)
     }
-    .carry(order, Vec::new())
+    .propose_with_bytes(order, Vec::new())
     .await?;
     let record = read_back(context.backend, move |tables| found::<R>(tables, &id)).await?;
     Ok(TypedResponse::from(record).replayed(is_replayed))
@@ -244,7 +244,7 @@ async fn delete<R: Record>(
     Named { id }: Named,
 ) -> Result<TypedResponse<()>, Problem> {
     let (_, is_replayed) = proposer(&context)
-        .carry(
+        .propose_with_bytes(
             Order::Remove {
                 kind: R::KIND.to_owned(),
                 id,
@@ -279,7 +279,7 @@ const fn setting<T: Typed>(
         )
 }
 
-const fn getting<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
+const fn read_operation<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
     Operation::read::<T>(id, READS, summary, "The record.").with_errors(OF_READS)
 }
 

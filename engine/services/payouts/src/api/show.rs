@@ -133,10 +133,10 @@ pub(super) fn sent(reply: &SendReply) -> String {
         0 => "no approved payouts are due today\n".to_owned(),
         sent => format!("{sent} payouts were batched for sending\n"),
     };
-    if reply.put_off > 0 {
+    if reply.defer > 0 {
         text += &format!(
             "{} deferred to the next banking day by a daily limit\n",
-            reply.put_off
+            reply.defer
         );
     }
     if reply

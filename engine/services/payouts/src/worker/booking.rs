@@ -1,6 +1,6 @@
 //! Books entries in the ledger in order, in batches of thousands.
 
-use super::{Books, Movement, Phase, WorkerContext, WorkerError, again_if};
+use super::{Books, Movement, Phase, WorkerContext, WorkerError, rerun_if};
 use crate::{
     command::Order,
     ids::SPAN,
@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 
 const SUBJECT: &str = "booking in the ledger";
 /// The maximum number of entries in one ledger request.
-const AT_ONCE: i64 = 4_000;
+const BATCH_SIZE: i64 = 4_000;
 
 pub(super) async fn run(context: WorkerContext) {
     let mut booking = Booking {
@@ -40,7 +40,7 @@ struct Booking<'a> {
 
 impl Task for Booking<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
-        Box::pin(async { Ok(again_if(self.poll().await.map_err(WorkerError::from)?)) })
+        Box::pin(async { Ok(rerun_if(self.poll().await.map_err(WorkerError::from)?)) })
     }
 
     fn end_term(&mut self) {
@@ -139,11 +139,11 @@ struct Batch {
 impl Batch {
     fn read(tables: Reader<'_>) -> Result<Batch, SqlError> {
         let after = ControlState::read(tables)?.booked;
-        let mut entries = store::entries(tables, after, AT_ONCE)?;
+        let mut entries = store::entries(tables, after, BATCH_SIZE)?;
         // The two corrections of a date share their subject. They must be in one request, or the source could spend
         // the amount in between.
         if let [.., previous, last] = &entries[..]
-            && entries.len() as i64 == AT_ONCE
+            && entries.len() as i64 == BATCH_SIZE
             && previous.subject != last.subject
         {
             entries.pop();

@@ -1,9 +1,9 @@
 //! Batches due payouts into files, and writes the files.
 
-use super::{Books, WorkerContext, WorkerError, again_if, checks};
+use super::{Books, WorkerContext, WorkerError, checks, rerun_if};
 use crate::{
     Mutant,
-    apply::AT_ONCE,
+    apply::BATCH_SIZE,
     command::{Done, Order},
     formats::Draft,
     interlock::ControlState,
@@ -21,7 +21,7 @@ use holdfast_tables::{Reader, SqlError, params};
 
 const SUBJECT: &str = "writing files";
 /// The maximum number of files written per poll.
-const FILES_AT_ONCE: i64 = 50;
+const FILES_PER_BATCH: i64 = 50;
 
 pub(super) async fn run(context: WorkerContext) {
     let schedule = context.on_leader("payouts-dispatch");
@@ -37,7 +37,7 @@ impl Task for Dispatch<'_> {
         Box::pin(async {
             let has_cut = start_due(self.0).await.map_err(WorkerError::from)?;
             let has_written = write_files(self.0).await?;
-            Ok(again_if(has_cut || has_written))
+            Ok(rerun_if(has_cut || has_written))
         })
     }
 }
@@ -53,17 +53,17 @@ pub(crate) async fn cut(
     let now = now(&proposer.backend.host);
     let leaving = terms.leaving(now, mutant);
 
-    // One command stops with the file that reaches `AT_ONCE` payouts.
-    let limit = AT_ONCE.next_multiple_of(terms.file_size());
+    // One command stops with the file that reaches `BATCH_SIZE` payouts.
+    let limit = BATCH_SIZE.next_multiple_of(terms.file_size());
     let rail = terms.rail.id.clone();
     let waiting = read(proposer.backend, Consistency::Stale, move |tables| {
-        let which = Waiting {
+        let eligible = Waiting {
             rail: &rail,
             until,
             day: leaving.day.number(),
             now,
         };
-        Ok(store::waiting(tables, &which, (i64::MIN, 0), limit)?)
+        Ok(store::waiting(tables, &eligible, (i64::MIN, 0), limit)?)
     })
     .await?;
     let reservations = checks::reservations(books, &waiting).await?;
@@ -147,7 +147,7 @@ async fn start_due(context: &WorkerContext) -> Result<bool, Problem> {
 /// Writes the oldest unwritten files. A failure in one does not block the others.
 async fn write_files(context: &WorkerContext) -> Result<bool, WorkerError> {
     let files = read(&context.backend, Consistency::Stale, |tables| {
-        Ok(store::files_in(tables, FileState::Cut, 0, FILES_AT_ONCE)?)
+        Ok(store::files_in(tables, FileState::Cut, 0, FILES_PER_BATCH)?)
     });
     let mut has_written = false;
     let mut fault = None;
@@ -162,7 +162,7 @@ async fn write_files(context: &WorkerContext) -> Result<bool, WorkerError> {
             Ok((name, deflated)) => {
                 context
                     .proposer()
-                    .carry(Order::Written { file: row_id, name }, deflated)
+                    .propose_with_bytes(Order::Written { file: row_id, name }, deflated)
                     .await?;
                 has_written = true;
             }

@@ -7,7 +7,8 @@
 //!    takes no action.
 
 use super::{
-    BREATH, POLL_INTERVAL, WorkerContext, WorkerError, again_if, drop::DropDir, unreserved_in_file,
+    POLL_INTERVAL, WAKE_DELAY, WorkerContext, WorkerError, drop::DropDir, rerun_if,
+    unreserved_in_file,
 };
 use crate::{
     Mutant,
@@ -35,13 +36,18 @@ const HEAD_START: Duration = Duration::from_secs(10);
 const PAGE: i64 = 100;
 
 /// The accounts whose files go into one outbox.
-pub(super) struct Serves {
+pub(super) struct OutboxAccounts {
     /// The account, or `None` for all accounts except `others`.
     pub account: Option<String>,
     pub others: Vec<String>,
 }
 
-pub(super) async fn run(context: WorkerContext, instance: String, outbox: DropDir, serves: Serves) {
+pub(super) async fn run(
+    context: WorkerContext,
+    instance: String,
+    outbox: DropDir,
+    serves: OutboxAccounts,
+) {
     let subject = format!("the outbox {outbox}");
     let random = context.backend.host.rng(&subject);
     let mut handover = Handover {
@@ -56,7 +62,7 @@ pub(super) async fn run(context: WorkerContext, instance: String, outbox: DropDi
     };
     let schedule = Schedule::on_every_node("payouts-outbox", POLL_INTERVAL)
         .instance(&instance)
-        .woken_by(context.backend.tables.changed_for("payouts"), BREATH);
+        .woken_by(context.backend.tables.changed_for("payouts"), WAKE_DELAY);
     context.run(schedule, &subject, &mut handover).await;
 }
 
@@ -64,7 +70,7 @@ struct Handover<'a> {
     context: &'a WorkerContext,
     subject: &'a str,
     outbox: DropDir,
-    serves: Serves,
+    serves: OutboxAccounts,
     random: ChaCha8Rng,
     /// The time at which each waiting file was first seen or last tried.
     seen: BTreeMap<i64, Moment>,
@@ -79,7 +85,7 @@ impl Task for Handover<'_> {
         Box::pin(async {
             let result = self.context.watched(self.subject, self.poll()).await;
             self.is_ready &= result.is_ok();
-            Ok(again_if(result?))
+            Ok(rerun_if(result?))
         })
     }
 }
@@ -104,15 +110,15 @@ impl Handover<'_> {
                     .into_iter()
                     .filter(|file| !is_paused || file.recalls.is_some())
                 {
-                    let Serves { account, others } = &self.serves;
+                    let OutboxAccounts { account, others } = &self.serves;
                     let since = *self.seen.entry(file.row_id).or_insert(host.now());
                     let is_own = account
                         .as_ref()
                         .map_or(!others.contains(&file.account.id), |own| {
                             *own == file.account.id
                         });
-                    let is_turn =
-                        is_own && (self.context.leads() || host.now().since(since) >= HEAD_START);
+                    let is_turn = is_own
+                        && (self.context.is_leader() || host.now().since(since) >= HEAD_START);
                     seen.insert(file.row_id, if is_turn { host.now() } else { since });
                     has_worked |= match state {
                         _ if !is_turn => false,

@@ -1,7 +1,7 @@
 //! Delivers events to webhooks at least once, and in order per payout. Each webhook has its own cursor in the event
 //! list.
 
-use super::{Owned, POLL_INTERVAL, WorkerContext, WorkerError, again_if};
+use super::{Owned, POLL_INTERVAL, WorkerContext, WorkerError, rerun_if};
 use crate::{
     command::Order,
     ids,
@@ -44,8 +44,8 @@ pub(super) async fn reconcile(
     });
     let hooks = hooks.await?;
 
-    for (gone, _) in tasks.extract_if(.., |id, _| !hooks.iter().any(|hook| hook.id == *id)) {
-        context.failures.clear(&subject(&gone));
+    for (removed, _) in tasks.extract_if(.., |id, _| !hooks.iter().any(|hook| hook.id == *id)) {
+        context.failures.clear(&subject(&removed));
     }
     for Webhook { id, .. } in hooks {
         tasks.entry(id.clone()).or_insert_with(|| {
@@ -86,7 +86,7 @@ impl Task for Delivery<'_> {
         Box::pin(async {
             let before = self.arrived.len();
             match deliver(self.context, &self.client, self.id, &mut self.arrived).await {
-                Ok(has_posted) => Ok(again_if(has_posted)),
+                Ok(has_posted) => Ok(rerun_if(has_posted)),
                 Err(error) if self.arrived.len() == before => Err(error.into()),
                 Err(error) => Err(TaskError::from(error).retry_after(POLL_INTERVAL)),
             }

@@ -65,7 +65,7 @@ impl Task for Inbox<'_> {
             self.is_ready &= result.is_ok();
 
             // One bad file must not delay the others, so there is no backoff.
-            let is_eager = self.context.leads() && matches!(self.inbox, DropDir::Directory(..));
+            let is_eager = self.context.is_leader() && matches!(self.inbox, DropDir::Directory(..));
             let delay = if is_eager { POLL_INTERVAL } else { SELDOM };
             result.map_err(|error| TaskError::from(error).retry_after(delay))?;
             Ok(Next::After(delay))
@@ -84,7 +84,7 @@ impl Inbox<'_> {
         }
         let mut outcome = Ok(());
         for claimed in self.inbox.list(CLAIMED).await? {
-            outcome = outcome.and(self.take_in(&claimed, None).await);
+            outcome = outcome.and(self.import_claimed(&claimed, None).await);
         }
         let mut names = self.inbox.list("").await?;
         names.retain(|name| {
@@ -139,13 +139,17 @@ impl Inbox<'_> {
             .rename(name, &format!("{CLAIMED}/{claimed}"))
             .await?
         {
-            self.take_in(&claimed, Some((hash, parsed))).await
+            self.import_claimed(&claimed, Some((hash, parsed))).await
         } else {
             Ok(())
         }
     }
 
-    async fn take_in(&self, claimed: &str, known: Option<Opened>) -> Result<(), WorkerError> {
+    async fn import_claimed(
+        &self,
+        claimed: &str,
+        known: Option<Opened>,
+    ) -> Result<(), WorkerError> {
         let path = format!("{CLAIMED}/{claimed}");
         let Some((hash, parsed)) = self.open(&path, known).await? else {
             return Ok(());

@@ -35,7 +35,7 @@ use std::{
 
 /// The maximum and minimum interval between polls of the tables.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-const BREATH: Duration = Duration::from_millis(10);
+const WAKE_DELAY: Duration = Duration::from_millis(10);
 /// The time after which a poll that is still running counts as one failure.
 const HANGING: Duration = Duration::from_secs(20);
 /// The timeouts for a webhook response and for a WebDAV request.
@@ -182,9 +182,9 @@ pub struct Outside {
 }
 
 /// A task that is aborted on drop.
-struct Owned(TaskHandle);
+struct AbortOnDrop(TaskHandle);
 
-impl Drop for Owned {
+impl Drop for AbortOnDrop {
     fn drop(&mut self) {
         self.0.abort();
     }
@@ -192,7 +192,7 @@ impl Drop for Owned {
 
 /// The worker of one node. It stops when it is dropped.
 pub struct Worker {
-    _task: Owned,
+    _task: AbortOnDrop,
 }
 
 /// State shared by all worker tasks.
@@ -231,7 +231,7 @@ impl Worker {
             failures: outside.troubles.clone(),
             mutant: outside.mutant,
         };
-        let starter = Starter {
+        let supervisor = Supervisor {
             context,
             section: outside.section.clone(),
             dav,
@@ -241,23 +241,23 @@ impl Worker {
         };
         let schedule = Schedule::on_every_node("payouts", POLL_INTERVAL);
         Ok(Some(Worker {
-            _task: Owned(schedule.spawn(&backend.host, backend.tables.replica(), starter)),
+            _task: AbortOnDrop(schedule.spawn(&backend.host, backend.tables.replica(), supervisor)),
         }))
     }
 }
 
 /// Starts the other tasks once an account exists. Runs one task per webhook, so that a slow webhook does not delay the
 /// others.
-struct Starter {
+struct Supervisor {
     context: WorkerContext,
     section: PayoutsSection,
     dav: Client,
     client: Client,
-    tasks: Vec<Owned>,
-    webhooks: BTreeMap<String, Owned>,
+    tasks: Vec<AbortOnDrop>,
+    webhooks: BTreeMap<String, AbortOnDrop>,
 }
 
-impl Task for Starter {
+impl Task for Supervisor {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
             let backend = self.context.backend.clone();
@@ -277,7 +277,7 @@ impl Task for Starter {
     }
 }
 
-impl Starter {
+impl Supervisor {
     fn start_tasks(&mut self) {
         let context = &self.context;
         let host = &self.context.backend.host;
@@ -297,7 +297,7 @@ impl Starter {
             };
             let instance = account.as_deref().unwrap_or("default").to_owned();
             if let Some(outbox) = open(&drop_section.outbox) {
-                let serves = handover::Serves {
+                let serves = handover::OutboxAccounts {
                     account,
                     others: self.section.accounts.keys().cloned().collect(),
                 };
@@ -311,7 +311,7 @@ impl Starter {
                 ));
             }
         }
-        self.tasks = tasks.into_iter().map(Owned).collect();
+        self.tasks = tasks.into_iter().map(AbortOnDrop).collect();
     }
 }
 
@@ -320,19 +320,19 @@ impl WorkerContext {
         Proposer::new(&self.backend, None)
     }
 
-    fn leads(&self) -> bool {
+    fn is_leader(&self) -> bool {
         self.backend.tables.standing().borrow().leads
     }
 
     /// Returns the schedule for a leader-only task that wakes on table changes.
     fn on_leader(&self, name: &'static str) -> Schedule {
         Schedule::on_leader(name, POLL_INTERVAL)
-            .woken_by(self.backend.tables.changed_for("payouts"), BREATH)
+            .woken_by(self.backend.tables.changed_for("payouts"), WAKE_DELAY)
     }
 
     /// Drives a task. Its repeated failures raise an alarm about `subject`.
     async fn run(&self, schedule: Schedule, subject: &str, task: &mut dyn Task) {
-        let mut task = Alarmed {
+        let mut task = MonitoredTask {
             failures: &self.failures,
             subject,
             task,
@@ -355,13 +355,13 @@ impl WorkerContext {
 }
 
 /// A task whose results are recorded in [`WorkerFailures`].
-struct Alarmed<'a> {
+struct MonitoredTask<'a> {
     failures: &'a WorkerFailures,
     subject: &'a str,
     task: &'a mut dyn Task,
 }
 
-impl Task for Alarmed<'_> {
+impl Task for MonitoredTask<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
             let result = self.task.run().await;
@@ -380,6 +380,6 @@ impl Task for Alarmed<'_> {
 }
 
 /// Reruns a task immediately while it finds work.
-fn again_if(has_worked: bool) -> Next {
+fn rerun_if(has_worked: bool) -> Next {
     if has_worked { Next::Now } else { Next::Idle }
 }

@@ -5,7 +5,7 @@ use crate::{
     command::{Applied, PayoutSpec, conflict, invalid, not_found},
     ids,
     interlock::ControlState,
-    rails::{self, MAX_RECORDS, Obstacle, Rails, Slot, Terms, Timetable},
+    rails::{self, MAX_RECORDS, RailRejection, Rails, Slot, Terms, Timetable},
     store,
     types::{Notice, Payee, Recipient, Rule, Scheme, Speed},
 };
@@ -210,9 +210,9 @@ impl<'a> Planner<'a> {
         })
     }
 
-    fn slot(&self, terms: &Terms, spec: &PayoutSpec, payee: &Payee) -> Result<Slot, Obstacle> {
-        if let Some(obstacle) = terms.obstacle(payee, spec.amount, spec.currency) {
-            return Err(obstacle);
+    fn slot(&self, terms: &Terms, spec: &PayoutSpec, payee: &Payee) -> Result<Slot, RailRejection> {
+        if let Some(rejection) = terms.rejection_of(payee, spec.amount, spec.currency) {
+            return Err(rejection);
         }
         if terms.scheme.is_ach()
             && spec
@@ -220,13 +220,13 @@ impl<'a> Planner<'a> {
                 .as_ref()
                 .is_some_and(|text| text.len() > ACH_REFERENCE)
         {
-            return Err(Obstacle::ReferenceLength(ACH_REFERENCE));
+            return Err(RailRejection::ReferenceLength(ACH_REFERENCE));
         }
         let slot = self
             .timetable
             .slot(&terms.rail.id, spec.on.map_or(0, Date::number));
-        match (slot.ok_or(Obstacle::NotScheduled)?, spec.arrive_by) {
-            (slot, Some(last)) if slot.arrives > last => Err(Obstacle::TooLate(slot.arrives)),
+        match (slot.ok_or(RailRejection::NotScheduled)?, spec.arrive_by) {
+            (slot, Some(last)) if slot.arrives > last => Err(RailRejection::TooLate(slot.arrives)),
             (slot, _) => Ok(slot),
         }
     }

@@ -155,7 +155,7 @@ pub fn read(tables: Reader<'_>) -> Result<Rails, SqlError> {
 
 /// The reason why a rail cannot send a payout. The message follows the rail's id.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Obstacle {
+pub(crate) enum RailRejection {
     #[error("is disabled")]
     Disabled,
     #[error("supports only {0}")]
@@ -267,12 +267,12 @@ impl Terms {
     }
 
     /// Returns the reason why the rail cannot send a payout, if any.
-    pub(crate) fn obstacle(
+    pub(crate) fn rejection_of(
         &self,
         payee: &Payee,
         amount: i64,
         currency: Currency,
-    ) -> Option<Obstacle> {
+    ) -> Option<RailRejection> {
         let scheme = self.scheme;
         let limit = self.max_amount.min(self.daily_limit);
         let iban = payee.iban.as_deref();
@@ -281,30 +281,30 @@ impl Terms {
             _ => payee.routing.is_some() == self.account.routing.is_some(),
         };
         Some(match scheme {
-            _ if !self.is_enabled() => Obstacle::Disabled,
-            _ if currency != self.currency => Obstacle::Currency(self.currency),
-            _ if amount > limit => Obstacle::Limit { limit, currency },
+            _ if !self.is_enabled() => RailRejection::Disabled,
+            _ if currency != self.currency => RailRejection::Currency(self.currency),
+            _ if amount > limit => RailRejection::Limit { limit, currency },
             _ if scheme.is_ach() && payee.routing.is_none() => {
-                Obstacle::Needs("a `routing` and an `account_number`")
+                RailRejection::Needs("a `routing` and an `account_number`")
             }
             _ if scheme.is_sepa() && !iban.is_some_and(banking::is_in_sepa) => {
-                Obstacle::Needs("an IBAN from a SEPA country")
+                RailRejection::Needs("an IBAN from a SEPA country")
             }
             _ if scheme.is_sepa()
                 && iban.is_some_and(banking::needs_address)
                 && !(payee.has_address() && self.account.payee().has_address()) =>
             {
-                Obstacle::Needs(
+                RailRejection::Needs(
                     "the `town` and `country` of both the recipient and the paying account for payouts outside the EEA",
                 )
             }
             Scheme::Wire | Scheme::Instant if payee.bic.is_none() && payee.routing.is_none() => {
-                Obstacle::Needs("a `bic` or a `routing`")
+                RailRejection::Needs("a `bic` or a `routing`")
             }
             Scheme::Wire if !payee.has_address() => {
-                Obstacle::Needs("the recipient's `town` and `country`")
+                RailRejection::Needs("the recipient's `town` and `country`")
             }
-            Scheme::Instant if !is_at_home() => Obstacle::DomesticOnly,
+            Scheme::Instant if !is_at_home() => RailRejection::DomesticOnly,
             _ => return None,
         })
     }

@@ -94,7 +94,7 @@ impl ApplyContext<'_, '_> {
         let mut account = match (directory.by_id(id), currency) {
             (Some(account), _) => account,
             (None, Some(currency)) => {
-                directory.check_room()?;
+                directory.check_capacity()?;
                 Account::new(id.to_owned(), None, currency)
             }
             (None, None) => return Err(invalid("a new account needs a `currency`")),

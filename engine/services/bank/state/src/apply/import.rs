@@ -4,7 +4,7 @@ use super::{ApplyContext, MAX_SHIFT, Mutant};
 use crate::{
     Account, AccountRef, Balance, Imported, Row, State,
     command::Report,
-    duplicates::{Features, Likeness},
+    duplicates::{Features, Similarity},
     entries::book_line,
     line::{self, format_bit},
     participant::{Match, OldBooking, Review},
@@ -112,7 +112,11 @@ impl ApplyContext<'_, '_> {
             }
 
             let features = Vec::from_iter(reports.into_iter().map(Features::of));
-            for level in [Likeness::Identical, Likeness::Similar, Likeness::Doubtful] {
+            for level in [
+                Similarity::Identical,
+                Similarity::Similar,
+                Similarity::Doubtful,
+            ] {
                 for (index, features) in indexes.iter().zip(&features) {
                     if pairings[*index].is_some() {
                         continue;
@@ -120,7 +124,7 @@ impl ApplyContext<'_, '_> {
                     let fits = |known: &Candidate| features.compare_with(&known.reports) == level;
                     let found = candidates.iter().position(fits);
                     pairings[*index] = found.map(|found| match candidates.remove(found).row_id {
-                        row_id if level == Likeness::Doubtful => Pairing::Doubtful(row_id),
+                        row_id if level == Similarity::Doubtful => Pairing::Doubtful(row_id),
                         row_id => Pairing::Same(row_id),
                     });
                 }

@@ -201,8 +201,8 @@ fn totals(sums: Element, currency: Currency) -> Result<Totals, ReadError> {
     let optional = |name| sums.optional(name, |amount| amount.amount(currency));
     // A second TaxTotalAmount may state the VAT in the seller's accounting currency (BT-111).
     let tax = sums.all("TaxTotalAmount").find(|amount| {
-        let own = amount.attribute("currencyID");
-        own.is_none_or(|code| code == currency.code())
+        let stated_currency = amount.attribute("currencyID");
+        stated_currency.is_none_or(|code| code == currency.code())
     });
     let net = stated("TaxBasisTotalAmount")?;
     Ok(Totals {

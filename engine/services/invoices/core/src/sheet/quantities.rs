@@ -111,8 +111,9 @@ impl Reader<'_> {
         let (Some(column), Some(price)) = (&self.columns.price, row.price) else {
             return Ok(());
         };
-        let own = row.unit.as_deref().map_or(Some("C62"), unit_code);
-        let is_own = |unit: &str| unit.is_empty() || (own.is_some() && unit_code(unit) == own);
+        let row_unit = row.unit.as_deref().map_or(Some("C62"), unit_code);
+        let is_own =
+            |unit: &str| unit.is_empty() || (row_unit.is_some() && unit_code(unit) == row_unit);
         let (index, count) = match (
             &self.columns.price_base,
             cell(record, &self.columns.price_base),

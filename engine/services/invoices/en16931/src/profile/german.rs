@@ -5,7 +5,7 @@ use super::invoice::{
     has_text,
 };
 use crate::{
-    checker::RuleId,
+    data::RuleId,
     names::attribute::{filename, schemeID, unitCode},
     xml::Node,
 };

@@ -1,6 +1,6 @@
 //! The schemes of Peppol participant ids, and the formats and check digits that Peppol verifies.
 
-use crate::{Syntax, checker::RuleId, codes::ADDRESS_SCHEMES};
+use crate::{Syntax, codes::ADDRESS_SCHEMES, data::RuleId};
 
 /// The address schemes of EN 16931 that Peppol does not accept.
 const EXCLUDED_SCHEMES: [&str; 12] = [

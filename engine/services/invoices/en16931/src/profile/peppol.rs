@@ -66,7 +66,7 @@ enum Edition {
 }
 
 /// The rules that Peppol and XRechnung share.
-struct Shared<'a> {
+struct CommonRules<'a> {
     invoice: Invoice<'a>,
     edition: Edition,
     /// The tolerance of computed amounts.
@@ -78,7 +78,7 @@ pub(super) fn check(invoice: &Invoice<'_>) {
     let is_german = [SELLER, BUYER]
         .into_iter()
         .all(|party| invoice.country(party) == "DE");
-    Shared::new(invoice, Edition::Peppol).check();
+    CommonRules::new(invoice, Edition::Peppol).check();
     document_type(invoice);
     references(invoice);
 
@@ -112,7 +112,9 @@ pub(super) fn check(invoice: &Invoice<'_>) {
 /// Runs the rules that XRechnung has adopted.
 pub(super) fn check_adopted(invoice: &Invoice<'_>) {
     invoice.check.adapted(
-        |inner| Shared::new(&Invoice::new(inner, invoice.document), Edition::Xrechnung).check(),
+        |inner| {
+            CommonRules::new(&Invoice::new(inner, invoice.document), Edition::Xrechnung).check()
+        },
         |rule, severity| match rule {
             "PEPPOL-EN16931-R120" => Some((rule, Severity::Warning)),
             _ => Some((rule, severity)),
@@ -120,7 +122,7 @@ pub(super) fn check_adopted(invoice: &Invoice<'_>) {
     );
 }
 
-impl<'a> Shared<'a> {
+impl<'a> CommonRules<'a> {
     fn new(invoice: &Invoice<'a>, edition: Edition) -> Self {
         let is_coarse =
             edition == Edition::Xrechnung && invoice.text(invoice.settlement, CURRENCY) == "HUF";

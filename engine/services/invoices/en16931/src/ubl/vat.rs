@@ -22,7 +22,7 @@ enum Owner {
 }
 
 /// One `TaxCategory` or `ClassifiedTaxCategory`.
-struct Mention<'a> {
+struct CategoryElement<'a> {
     node: Node<'a>,
     owner: Owner,
     /// The code as written. A few official rules do not trim it.
@@ -31,7 +31,7 @@ struct Mention<'a> {
     is_vat: bool,
 }
 
-impl<'a> Mention<'a> {
+impl<'a> CategoryElement<'a> {
     fn read(check: &Checker, node: Node<'a>, owner: Owner) -> Self {
         let code = check.single(node.all([ID])).map_or("", Node::text);
         Self {
@@ -70,48 +70,48 @@ impl<'a> Mention<'a> {
 }
 
 pub(super) fn check(check: &Checker, document: &Document<'_>) {
-    let mentions = mentions(check, document);
+    let elements = elements(check, document);
     let identifiers = identifiers(check, document);
     for category in CATEGORIES {
-        let own: Vec<_> = mentions
+        let in_category: Vec<_> = elements
             .iter()
-            .filter(|mention| mention.category == Some(category))
+            .filter(|element| element.category == Some(category))
             .collect();
-        if !own.is_empty() {
-            use_and_breakdown(check, category, &own);
-            parties(check, category, &own, &identifiers);
+        if !in_category.is_empty() {
+            use_and_breakdown(check, category, &in_category);
+            parties(check, category, &in_category, &identifiers);
         }
     }
-    rates(check, &mentions);
+    rates(check, &elements);
     let tallies = tallies(check, document);
     for subtotal in document.below(TaxTotal, [TaxSubtotal]) {
         breakdown(check, subtotal, &tallies);
     }
     let has_breakdown = |category| {
-        mentions.iter().any(|mention| {
-            mention.is_breakdown() && mention.is_vat && mention.category == Some(category)
+        elements.iter().any(|element| {
+            element.is_breakdown() && element.is_vat && element.category == Some(category)
         })
     };
     if has_breakdown(Category::IntraCommunity) {
         intra_community(check, document.root());
     }
     if has_breakdown(Category::OutOfScope) {
-        out_of_scope(check, &mentions);
+        out_of_scope(check, &elements);
     }
-    split_payment(check, document, &mentions);
+    split_payment(check, document, &elements);
 }
 
-fn mentions<'a>(check: &Checker, document: &'a Document<'_>) -> Vec<Mention<'a>> {
+fn elements<'a>(check: &Checker, document: &'a Document<'_>) -> Vec<CategoryElement<'a>> {
     let items = document.every(ClassifiedTaxCategory);
-    let mut mentions: Vec<_> = items
-        .map(|node| Mention::read(check, node, Owner::Item))
+    let mut elements: Vec<_> = items
+        .map(|node| CategoryElement::read(check, node, Owner::Item))
         .collect();
     for parent in document.every(AllowanceCharge) {
         let owner = Owner::Adjustment(adjustment(check, parent).map(Site::from));
-        mentions.extend(
+        elements.extend(
             parent
                 .all([TaxCategory])
-                .map(|node| Mention::read(check, node, owner)),
+                .map(|node| CategoryElement::read(check, node, owner)),
         );
     }
     for node in document
@@ -123,9 +123,9 @@ fn mentions<'a>(check: &Checker, document: &'a Document<'_>) -> Vec<Mention<'a>>
         } else {
             Owner::Other
         };
-        mentions.push(Mention::read(check, node, owner));
+        elements.push(CategoryElement::read(check, node, owner));
     }
-    mentions
+    elements
 }
 
 fn identifiers(check: &Checker, document: &Document<'_>) -> Identifiers {
@@ -142,45 +142,55 @@ fn identifiers(check: &Checker, document: &Document<'_>) -> Identifiers {
 }
 
 /// Checks rule 1 of a category, given its occurrences, of which there is at least one.
-fn use_and_breakdown(check: &Checker, category: Category, own: &[&Mention<'_>]) {
-    let any = |test: fn(&Mention<'_>) -> bool| own.iter().any(|mention| test(mention));
-    let vat_breakdowns = own
+fn use_and_breakdown(check: &Checker, category: Category, in_category: &[&CategoryElement<'_>]) {
+    let any =
+        |test: fn(&CategoryElement<'_>) -> bool| in_category.iter().any(|element| test(element));
+    let vat_breakdowns = in_category
         .iter()
-        .filter(|mention| mention.is_vat && mention.is_breakdown())
+        .filter(|element| element.is_vat && element.is_breakdown())
         .count();
     let holds = match category {
         Category::Standard => {
-            any(|mention| mention.is_use()) == any(|mention| mention.is_breakdown())
+            any(|element| element.is_use()) == any(|element| element.is_breakdown())
         }
-        _ if !category.is_taxed() => vat_breakdowns == 1 || !any(|mention| mention.is_vat),
-        _ if !any(|mention| mention.is_use() && mention.is_vat) => vat_breakdowns == 0,
+        _ if !category.is_taxed() => vat_breakdowns == 1 || !any(|element| element.is_vat),
+        _ if !any(|element| element.is_use() && element.is_vat) => vat_breakdowns == 0,
         Category::CanaryIslands => {
-            any(|mention| mention.is_breakdown() && mention.is_untrimmed_match())
+            any(|element| element.is_breakdown() && element.is_untrimmed_match())
         }
         _ => {
-            any(|mention| mention.is_breakdown() && mention.is_untrimmed_match() && mention.is_vat)
+            any(|element| element.is_breakdown() && element.is_untrimmed_match() && element.is_vat)
         }
     };
-    check.require(category.rule(1), own[0].node, holds);
+    check.require(category.rule(1), in_category[0].node, holds);
 }
 
 /// Checks rules 2 to 4 of a category.
-fn parties(check: &Checker, category: Category, own: &[&Mention<'_>], identifiers: &Identifiers) {
+fn parties(
+    check: &Checker,
+    category: Category,
+    in_category: &[&CategoryElement<'_>],
+    identifiers: &Identifiers,
+) {
     for site in [Site::Line, Site::Allowance, Site::Charge] {
-        let at_site = || own.iter().filter(|mention| mention.site() == Some(site));
-        let trigger = at_site().find(|mention| match (category, site) {
+        let at_site = || {
+            in_category
+                .iter()
+                .filter(|element| element.site() == Some(site))
+        };
+        let trigger = at_site().find(|element| match (category, site) {
             (Category::Standard, Site::Line) => true,
             (Category::CanaryIslands, Site::Charge) => {
-                mention.is_vat && mention.is_untrimmed_match()
+                element.is_vat && element.is_untrimmed_match()
             }
             (Category::OutOfScope, Site::Allowance | Site::Charge) => {
-                mention.is_vat && mention.is_on_document_adjustment()
+                element.is_vat && element.is_on_document_adjustment()
             }
-            _ => mention.is_vat,
+            _ => element.is_vat,
         });
         let Some(trigger) = trigger else { continue };
         let rule = category.identifiers_rule(site);
-        if at_site().any(|mention| mention.is_vat) {
+        if at_site().any(|element| element.is_vat) {
             check.require(rule, trigger.node, category.accepts(identifiers));
         } else {
             check.fail_with(
@@ -193,15 +203,15 @@ fn parties(check: &Checker, category: Category, own: &[&Mention<'_>], identifier
 }
 
 /// Checks rules 5 to 7 of all categories.
-fn rates(check: &Checker, mentions: &[Mention<'_>]) {
-    for mention in mentions.iter().filter(|mention| mention.is_vat) {
-        if let (Some(category), Some(site)) = (mention.category, mention.site())
+fn rates(check: &Checker, elements: &[CategoryElement<'_>]) {
+    for element in elements.iter().filter(|element| element.is_vat) {
+        if let (Some(category), Some(site)) = (element.category, element.site())
             && (site != Site::Line
                 || LINES
                     .into_iter()
-                    .any(|line| mention.node.is_in([line, Item])))
+                    .any(|line| element.node.is_in([line, Item])))
         {
-            category.check_rate(check, site, mention.node, Percent);
+            category.check_rate(check, site, element.node, Percent);
         }
     }
 }
@@ -372,24 +382,24 @@ fn intra_community(check: &Checker, root: Node<'_>) {
 }
 
 /// Checks that an invoice that is not subject to VAT uses no other category.
-fn out_of_scope(check: &Checker, mentions: &[Mention<'_>]) {
-    for mention in mentions
+fn out_of_scope(check: &Checker, elements: &[CategoryElement<'_>]) {
+    for element in elements
         .iter()
         .filter(|candidate| candidate.is_vat && candidate.category != Some(Category::OutOfScope))
     {
-        let rule = match mention.site() {
-            None if mention.is_breakdown() => "BR-O-11",
+        let rule = match element.site() {
+            None if element.is_breakdown() => "BR-O-11",
             None => continue,
             Some(Site::Line) => "BR-O-12",
             Some(Site::Allowance) => "BR-O-13",
             Some(Site::Charge) => "BR-O-14",
         };
-        check.fail(rule, mention.node);
+        check.fail(rule, element.node);
     }
 }
 
-fn split_payment(check: &Checker, document: &Document<'_>, mentions: &[Mention<'_>]) {
-    if mentions.iter().all(|mention| mention.code != SPLIT_PAYMENT) {
+fn split_payment(check: &Checker, document: &Document<'_>, elements: &[CategoryElement<'_>]) {
+    if elements.iter().all(|element| element.code != SPLIT_PAYMENT) {
         return;
     }
     check.forbid(
@@ -399,20 +409,20 @@ fn split_payment(check: &Checker, document: &Document<'_>, mentions: &[Mention<'
             .filter(|country| country.text() != "IT"),
     );
     let with_code = |code| {
-        let counts = |mention: &&Mention<'_>| {
-            mention.owner == Owner::Item
-                || mention.is_breakdown()
-                || mention.is_on_document_adjustment()
+        let counts = |element: &&CategoryElement<'_>| {
+            element.owner == Owner::Item
+                || element.is_breakdown()
+                || element.is_on_document_adjustment()
         };
-        mentions
+        elements
             .iter()
             .filter(counts)
-            .find(|mention| mention.code == code)
+            .find(|element| element.code == code)
     };
     if with_code(SPLIT_PAYMENT).is_some() {
         check.forbid(
             "BR-B-02",
-            with_code(Category::Standard.code()).map(|mention| mention.node),
+            with_code(Category::Standard.code()).map(|element| element.node),
         );
     }
 }

@@ -3,7 +3,7 @@
 use super::{ApplyContext, payments::unsettled};
 use crate::{
     command::{Applied, invalid},
-    store::{self, Placed},
+    store::{self, InvoiceRow},
     types::Money,
 };
 use holdfast_tables::SqlError;
@@ -13,7 +13,7 @@ impl ApplyContext<'_, '_> {
     ///
     /// A draft takes `119` as 119.00, but payments and credit notes have always taken it as 1.19. Rejecting every
     /// number would break their callers.
-    pub(super) fn check_unambiguous(&self, invoice: &Placed, amount: Option<Money>) -> Applied {
+    pub(super) fn check_unambiguous(&self, invoice: &InvoiceRow, amount: Option<Money>) -> Applied {
         let currency = invoice.summary.currency;
         let Some(Money::Minor(number @ 1..)) = amount.filter(|_| self.is_upgraded) else {
             return Ok(());
@@ -41,7 +41,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Returns the totals, payments, line amounts and prices of an invoice, without their signs.
-    fn amounts_of(&self, invoice: &Placed) -> Result<Vec<i64>, SqlError> {
+    fn amounts_of(&self, invoice: &InvoiceRow) -> Result<Vec<i64>, SqlError> {
         let summary = &invoice.summary;
         let mut amounts = vec![
             summary.total,

@@ -3,12 +3,12 @@
 use super::{
     ApplyContext, conversion,
     evidence::{Decision, index_payer},
-    payments::{bank_payment, is_by_hand, only_standing, unsettled},
+    payments::{bank_payment, is_by_hand, require_finalized_invoice, unsettled},
 };
 use crate::{
     Invoices,
     command::{Applied, conflict, invalid},
-    store::{self, Placed},
+    store::{self, InvoiceRow},
     types::{BankLine, Customer, LineState, Record, SELLER, Seller, SellerOptions},
     upgrade,
 };
@@ -162,7 +162,7 @@ impl Participant for Invoices {
         for name in items {
             let invoice = store::find(tables, name)?;
             let summary = &invoice.summary;
-            only_standing(summary)?;
+            require_finalized_invoice(summary)?;
             if summary.currency != currency {
                 return Err(invalid(format!(
                     "{name} is not in {currency}: give the amounts of the ledger accounts in `split`"
@@ -220,7 +220,7 @@ impl Participant for Invoices {
         for (row_id, payment) in payments {
             let is_near = (payment.date.number() - line.date.number()).abs() <= DAYS_AROUND;
             if is_near
-                && is_by_hand(&payment, payment.amount)
+                && is_manual_transfer(&payment, payment.amount)
                 && let Some(invoice) = store::at(tables, row_id)?
                 && conversion::money_of(tables, &invoice.summary, &payment)?
                     == (line.amount, currency)
@@ -270,7 +270,7 @@ impl ApplyContext<'_, '_> {
     pub(super) fn share(
         &mut self,
         offer: &Offer<'_>,
-        mut invoices: Vec<Placed>,
+        mut invoices: Vec<InvoiceRow>,
     ) -> Result<Vec<(String, i64)>, SqlError> {
         let mut left = offer.line.amount;
         let mut shares = Vec::new();

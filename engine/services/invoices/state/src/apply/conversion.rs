@@ -6,12 +6,12 @@
 use super::{
     ApplyContext,
     entries::Cause,
-    payments::{bank_payment, only_standing, unsettled},
+    payments::{bank_payment, require_finalized_invoice, unsettled},
     settlement::CurrencyPayment,
 };
 use crate::{
     command::{Applied, conflict, invalid},
-    store::{self, Placed, word},
+    store::{self, InvoiceRow, word},
     types::{Entry, Money, PayRequest, Payment, Summary, Work},
 };
 use holdfast_bank_state::participant::Offer;
@@ -95,14 +95,15 @@ pub(super) fn to_undo(
         return Ok(None);
     }
     // A reversal by the bank is a line of its own, and takes the latest payment of its amount.
-    let own = format!("bank:{}:", offer.id);
+    let id_prefix = format!("bank:{}:", offer.id);
     let candidates = conversions(tables, invoice)?
         .into_iter()
         .filter(|conversion| {
             (conversion.amount, conversion.currency) == (share, currency)
                 && conversion.payment.starts_with("bank:")
         });
-    Ok(candidates.max_by_key(|conversion| format!("{}:", conversion.payment).starts_with(&own)))
+    Ok(candidates
+        .max_by_key(|conversion| format!("{}:", conversion.payment).starts_with(&id_prefix)))
 }
 
 /// Returns the amount that a payment settles by default, or a refund if `sign` is -1.
@@ -118,7 +119,7 @@ impl ApplyContext<'_, '_> {
     /// Records a payment that names its currency, or a refund if `sign` is -1.
     pub(super) fn pay_in_currency(
         &mut self,
-        invoice: &mut Placed,
+        invoice: &mut InvoiceRow,
         CurrencyPayment {
             request,
             currency,
@@ -148,7 +149,7 @@ impl ApplyContext<'_, '_> {
             return Ok(());
         }
 
-        only_standing(&summary)?;
+        require_finalized_invoice(&summary)?;
         let settled = settles.unwrap_or_else(|| default_settled(&summary, sign));
         let request = PayRequest {
             amount: (settled != 0).then(|| Money::Major(summary.currency.major(settled))),
@@ -167,7 +168,7 @@ impl ApplyContext<'_, '_> {
     /// Returns whether the invoice has this payment already, and rejects another one with the same id.
     fn is_recorded(
         &self,
-        invoice: &Placed,
+        invoice: &InvoiceRow,
         request: &PayRequest,
         money: (i64, Currency),
         settles: Option<i64>,
@@ -237,7 +238,7 @@ impl ApplyContext<'_, '_> {
     /// Records a payment whose money has moved in another currency, with its exchange difference.
     fn convert(
         &mut self,
-        invoice: &mut Placed,
+        invoice: &mut InvoiceRow,
         payment: &Payment,
         (amount, currency): (i64, Currency),
     ) -> Applied {
@@ -260,7 +261,7 @@ impl ApplyContext<'_, '_> {
     /// Records the opposite of a conversion, whatever the rates are now.
     pub(super) fn undo_conversion(
         &mut self,
-        invoice: &mut Placed,
+        invoice: &mut InvoiceRow,
         payment: Payment,
         original: &Conversion,
     ) -> Result<(), SqlError> {
@@ -280,7 +281,7 @@ impl ApplyContext<'_, '_> {
 
     fn book_conversion(
         &mut self,
-        invoice: &mut Placed,
+        invoice: &mut InvoiceRow,
         payment: &Payment,
         conversion: Conversion,
     ) -> Result<(), SqlError> {
@@ -373,8 +374,8 @@ impl ApplyContext<'_, '_> {
         &self,
         items: &[String],
         currency: Currency,
-    ) -> Applied<Option<(Vec<Placed>, Option<i64>)>> {
-        let mut invoices: Vec<Placed> = Vec::new();
+    ) -> Applied<Option<(Vec<InvoiceRow>, Option<i64>)>> {
+        let mut invoices: Vec<InvoiceRow> = Vec::new();
         let mut settles = None;
         for item in items {
             if let Some(amount) = item.strip_prefix(SETTLES) {
@@ -382,7 +383,7 @@ impl ApplyContext<'_, '_> {
                 continue;
             }
             let invoice = store::find(self.tables(), item)?;
-            only_standing(&invoice.summary)?;
+            require_finalized_invoice(&invoice.summary)?;
             if invoices.iter().all(|known| known.row_id != invoice.row_id) {
                 invoices.push(invoice);
             }
@@ -414,10 +415,10 @@ fn positive(amount: Money, currency: Currency, field: &str) -> Applied<i64> {
 }
 
 /// Splits the settled amount of a bank line. Each invoice takes what is outstanding, and the last takes the remainder.
-fn settled_parts(invoices: &[Placed], settles: Option<i64>, sign: i64) -> Applied<Vec<i64>> {
+fn settled_parts(invoices: &[InvoiceRow], settles: Option<i64>, sign: i64) -> Applied<Vec<i64>> {
     let mut left = settles;
     let mut parts = Vec::new();
-    for (index, Placed { summary, .. }) in invoices.iter().enumerate() {
+    for (index, InvoiceRow { summary, .. }) in invoices.iter().enumerate() {
         let part = match left {
             Some(left) if index + 1 == invoices.len() => left,
             Some(left) => left.min(default_settled(summary, sign)),

@@ -5,12 +5,12 @@ use super::{
     compose::{COUNT_UNIT, non_blank},
     drafts::draft_summary,
     entries::Cause,
-    payments::only_standing,
+    payments::require_finalized_invoice,
 };
 use crate::{
     Mutant,
     command::{Applied, Outcome, conflict, invalid},
-    store::{self, FullDocument, Placed, fingerprint},
+    store::{self, FullDocument, InvoiceRow, fingerprint},
     types::{CreditRequest, EventKind, Summary},
 };
 use holdfast_invoice::{
@@ -47,9 +47,9 @@ impl ApplyContext<'_, '_> {
         &mut self,
         request: &CreditRequest,
         lines: &[Line],
-    ) -> Applied<Placed> {
+    ) -> Applied<InvoiceRow> {
         let mut invoice = store::find(self.tables(), &request.invoice)?;
-        only_standing(&invoice.summary)?;
+        require_finalized_invoice(&invoice.summary)?;
         self.check_unambiguous(&invoice, request.amount)?;
         let original = store::full_document(self.tables(), invoice.row_id)?;
         let left = self.left_to_credit(&invoice, &original)?;
@@ -65,7 +65,7 @@ impl ApplyContext<'_, '_> {
             items.push(self.credit_item(&original, at, line)?);
         }
         let mut amounts = amounts(request, items, &original, &left)?;
-        take_the_rest(&mut amounts, &original, &left);
+        credit_remainder(&mut amounts, &original, &left);
         check_within(&invoice.summary, &amounts, &left)?;
         let document = self.credit_note(request, original, amounts)?;
         let number = self.check(&document, request.series.as_deref())?;
@@ -99,7 +99,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Returns an invoice's amounts by rate, minus those of its credit notes.
-    fn left_to_credit(&self, invoice: &Placed, original: &Document) -> Applied<Vec<TaxTotal>> {
+    fn left_to_credit(&self, invoice: &InvoiceRow, original: &Document) -> Applied<Vec<TaxTotal>> {
         let mut left = original.taxes.clone();
         let notes = store::credit_notes(self.tables(), &invoice.summary.id)?;
         if notes.len() >= MAX_CREDIT_NOTES {
@@ -248,7 +248,7 @@ fn amounts(
 
 /// Gives the last credit note for a rate that rate's remaining VAT, and the final credit note the invoice's rounding
 /// amount. Otherwise cents would remain outstanding, because each credit note is rounded separately.
-fn take_the_rest(amounts: &mut Computed, original: &Document, left: &[TaxTotal]) {
+fn credit_remainder(amounts: &mut Computed, original: &Document, left: &[TaxTotal]) {
     // EN 16931 tolerates a VAT difference of less than one major currency unit (BR-CO-17).
     let slack = 10_i64.pow(original.currency.exponent()) / 2;
     let is_net = amounts.lines.iter().all(|line| line.gross.is_none());

@@ -1,9 +1,9 @@
 //! Pays invoices with what their customer has overpaid on others.
 
-use super::{AT_ONCE, ApplyContext, entries::Cause, payments::only_standing};
+use super::{ApplyContext, BATCH_SIZE, entries::Cause, payments::require_finalized_invoice};
 use crate::{
     command::{Applied, conflict},
-    store::{self, Placed},
+    store::{self, InvoiceRow},
     types::{Method, Payment, SELLER},
 };
 use holdfast_invoice::Date;
@@ -23,15 +23,18 @@ impl ApplyContext<'_, '_> {
         self.write_record(AUTOMATIC_CREDIT, SELLER, &is_automatic)
     }
 
-    pub(super) fn apply_automatic_credit(&mut self, invoice: &mut Placed) -> Result<(), SqlError> {
+    pub(super) fn apply_automatic_credit(
+        &mut self,
+        invoice: &mut InvoiceRow,
+    ) -> Result<(), SqlError> {
         if is_credit_automatic(self.tables())? {
             self.transfer_credit(invoice)?;
         }
         Ok(())
     }
 
-    pub(super) fn apply_credit(&mut self, invoice: &mut Placed) -> Applied {
-        only_standing(&invoice.summary)?;
+    pub(super) fn apply_credit(&mut self, invoice: &mut InvoiceRow) -> Applied {
+        require_finalized_invoice(&invoice.summary)?;
         let open = invoice.summary.open;
         if open == 0 {
             let name = invoice.summary.name();
@@ -50,13 +53,13 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Pays as much of an invoice as possible from a batch of overpaid invoices, oldest first.
-    fn transfer_credit(&mut self, invoice: &mut Placed) -> Result<(), SqlError> {
+    fn transfer_credit(&mut self, invoice: &mut InvoiceRow) -> Result<(), SqlError> {
         let sql = "SELECT place, summary FROM invoices INDEXED BY invoices_overpaid
                    WHERE CASE WHEN open = 0 AND number IS NOT NULL THEN summary ->> 'overpaid' END > 0
                        AND customer = ?1 AND summary ->> 'currency' = ?2
                    ORDER BY place LIMIT ?3";
         let summary = &invoice.summary;
-        let values = params![summary.customer, summary.currency.code(), AT_ONCE];
+        let values = params![summary.customer, summary.currency.code(), BATCH_SIZE];
         let sources = self.tables().all(sql, values, store::placed)?;
 
         for mut source in sources {
@@ -80,7 +83,7 @@ impl ApplyContext<'_, '_> {
     /// Records one side of a transfer as a payment, or as a refund if `amount` is negative.
     fn book_transfer(
         &mut self,
-        invoice: &mut Placed,
+        invoice: &mut InvoiceRow,
         (id, note): (&str, &str),
         date: Date,
         amount: i64,

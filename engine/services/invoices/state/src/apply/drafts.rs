@@ -4,7 +4,7 @@ use super::{ApplyContext, conformity, entries::Cause, invariants};
 use crate::{
     Mutant,
     command::{Applied, Outcome, conflict, invalid},
-    store::{self, FullDocument, Placed, fingerprint, json},
+    store::{self, FullDocument, InvoiceRow, fingerprint, json},
     types::{Draft, EventKind, Series, Status, Summary},
 };
 use holdfast_invoice::{Document, Kind, sales_tax_name};
@@ -82,7 +82,7 @@ impl ApplyContext<'_, '_> {
         let id = draft.id.clone().unwrap_or_else(|| self.new_id("inv"));
         self.change.concerns(&id);
         let mut invoice = self.insert(draft_summary(id, &document), request)?;
-        self.go_on(&mut invoice, &draft, document)?;
+        self.save_or_finalize(&mut invoice, &draft, document)?;
         if invoice.summary.status == Status::Draft {
             self.record(&mut invoice, EventKind::Drafted, None, None, |_| ())?;
         }
@@ -92,14 +92,19 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    pub(super) fn replace(&mut self, invoice: &mut Placed, draft: Draft) -> Applied {
+    pub(super) fn replace(&mut self, invoice: &mut InvoiceRow, draft: Draft) -> Applied {
         Self::only_draft(invoice, "changed")?;
         let document = self.compose(&draft)?;
-        self.go_on(invoice, &draft, document)
+        self.save_or_finalize(invoice, &draft, document)
     }
 
     /// Saves a draft, or finalises and emails it if the draft requests that.
-    fn go_on(&mut self, invoice: &mut Placed, draft: &Draft, document: FullDocument) -> Applied {
+    fn save_or_finalize(
+        &mut self,
+        invoice: &mut InvoiceRow,
+        draft: &Draft,
+        document: FullDocument,
+    ) -> Applied {
         Self::describe(invoice, &document);
         if !draft.finalize && !draft.send {
             let number = self.next_number(&document, draft.series.as_deref())?;
@@ -118,7 +123,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    fn describe(invoice: &mut Placed, document: &Document) {
+    fn describe(invoice: &mut InvoiceRow, document: &Document) {
         let known = &invoice.summary;
         invoice.summary = Summary {
             version: known.version,
@@ -126,7 +131,7 @@ impl ApplyContext<'_, '_> {
         };
     }
 
-    pub(super) fn delete(&mut self, invoice: &mut Placed) -> Applied {
+    pub(super) fn delete(&mut self, invoice: &mut InvoiceRow) -> Applied {
         Self::only_draft(invoice, "deleted")?;
         for sql in [
             "DELETE FROM invoices WHERE place = ?1",
@@ -138,7 +143,7 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    fn only_draft(invoice: &Placed, verb: &str) -> Applied {
+    fn only_draft(invoice: &InvoiceRow, verb: &str) -> Applied {
         match invoice.summary.status {
             Status::Draft => Ok(()),
             _ => Err(conflict(format!(
@@ -149,7 +154,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Finalises a draft using the current records. Does nothing if the invoice is already finalised.
-    pub(super) fn finalize(&mut self, invoice: &mut Placed) -> Applied {
+    pub(super) fn finalize(&mut self, invoice: &mut InvoiceRow) -> Applied {
         let Some(draft) = store::draft(self.tables(), invoice.row_id)? else {
             if planted!(self.mutant, FinalizedAgain) {
                 let number =
@@ -161,7 +166,7 @@ impl ApplyContext<'_, '_> {
             return Ok(());
         };
         let document = self.compose(&draft)?;
-        self.go_on(
+        self.save_or_finalize(
             invoice,
             &Draft {
                 finalize: true,
@@ -257,7 +262,7 @@ impl ApplyContext<'_, '_> {
     /// Assigns a [checked](Self::check) document its number, and makes it immutable.
     pub(super) fn issue(
         &mut self,
-        invoice: &mut Placed,
+        invoice: &mut InvoiceRow,
         mut document: FullDocument,
         number: &NextNumber,
     ) -> Result<(), SqlError> {
@@ -286,7 +291,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Inserts the rows of a new invoice. The caller must then write its document and summary.
-    pub(super) fn insert(&self, summary: Summary, request: i64) -> Result<Placed, SqlError> {
+    pub(super) fn insert(&self, summary: Summary, request: i64) -> Result<InvoiceRow, SqlError> {
         let sql = "INSERT INTO invoices (id, customer, corrects, status, open, summary) VALUES (?1, ?2, ?3, 'draft', 0, '')";
         let row_id = self
             .change
@@ -295,12 +300,12 @@ impl ApplyContext<'_, '_> {
             "INSERT INTO invoices_documents (place, request, document) VALUES (?1, ?2, '')",
             [row_id, request],
         )?;
-        Ok(Placed { row_id, summary })
+        Ok(InvoiceRow { row_id, summary })
     }
 
     fn write_document(
         &self,
-        invoice: &Placed,
+        invoice: &InvoiceRow,
         draft: Option<&Draft>,
         document: &FullDocument,
     ) -> Result<(), SqlError> {

@@ -1,9 +1,9 @@
 //! Sending, due dates and reminders.
 
-use super::{AT_ONCE, ApplyContext};
+use super::{ApplyContext, BATCH_SIZE};
 use crate::{
     command::{Applied, conflict, invalid},
-    store::{self, Placed, word},
+    store::{self, InvoiceRow, word},
     types::{Customer, EventKind, Mail, Status, Summary, Work},
 };
 use holdfast_invoice::Date;
@@ -11,7 +11,7 @@ use holdfast_tables::SqlError;
 
 impl ApplyContext<'_, '_> {
     /// Emails an invoice, to its customer if no address is given. A draft is finalised first.
-    pub(super) fn send(&mut self, invoice: &mut Placed, to: Vec<String>) -> Applied {
+    pub(super) fn send(&mut self, invoice: &mut InvoiceRow, to: Vec<String>) -> Applied {
         self.finalize(invoice)?;
         if invoice.summary.status == Status::Void {
             return Err(conflict(format!("{} is void", invoice.summary.name())));
@@ -44,13 +44,13 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    pub(super) fn mail(&mut self, invoice: &Placed, mail: Mail) -> Result<(), SqlError> {
+    pub(super) fn mail(&mut self, invoice: &InvoiceRow, mail: Mail) -> Result<(), SqlError> {
         let id = self.new_id("mail");
         self.add_task(invoice.row_id, id, Work::Mail(mail))
     }
 
     /// Marks an invoice as sent by other means. A draft is finalised first.
-    pub(super) fn mark_sent(&mut self, invoice: &mut Placed) -> Applied {
+    pub(super) fn mark_sent(&mut self, invoice: &mut InvoiceRow) -> Applied {
         self.finalize(invoice)?;
         match invoice.summary.sent_on {
             Some(_) => Ok(()),
@@ -58,7 +58,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    pub(super) fn sent(&mut self, invoice: &mut Placed, to: &[String]) -> Result<(), SqlError> {
+    pub(super) fn sent(&mut self, invoice: &mut InvoiceRow, to: &[String]) -> Result<(), SqlError> {
         let today = self.today;
         let detail = (!to.is_empty()).then(|| to.join(", "));
         self.record(invoice, EventKind::Sent, detail, None, |summary| {
@@ -68,7 +68,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Emails the next reminder now.
-    pub(super) fn remind(&mut self, invoice: &mut Placed) -> Applied {
+    pub(super) fn remind(&mut self, invoice: &mut InvoiceRow) -> Applied {
         let summary = &invoice.summary;
         if summary.status != Status::Overdue {
             return Err(conflict(format!(
@@ -86,7 +86,7 @@ impl ApplyContext<'_, '_> {
         Ok(self.mail_reminder(invoice, to)?)
     }
 
-    fn mail_reminder(&mut self, invoice: &mut Placed, to: Vec<String>) -> Result<(), SqlError> {
+    fn mail_reminder(&mut self, invoice: &mut InvoiceRow, to: Vec<String>) -> Result<(), SqlError> {
         let today = self.today;
         let number = invoice.summary.reminders + 1;
         self.record(
@@ -142,7 +142,7 @@ impl ApplyContext<'_, '_> {
         let sql = "SELECT place, summary FROM invoices WHERE next_day <= ?1 ORDER BY next_day, place LIMIT ?2";
         let mut due = self
             .tables()
-            .all(sql, [self.today.number(), AT_ONCE], store::placed)?;
+            .all(sql, [self.today.number(), BATCH_SIZE], store::placed)?;
         for invoice in &mut due {
             let summary = &invoice.summary;
             match self.next_day(summary).filter(|day| *day <= self.today) {

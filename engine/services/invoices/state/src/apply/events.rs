@@ -3,7 +3,7 @@
 use super::{ApplyContext, catalog::MAX_WEBHOOKS, entries::Cause, invariants};
 use crate::{
     Mutant,
-    store::{self, Placed, json, word},
+    store::{self, InvoiceRow, json, word},
     types::{Event, EventKind, Status, Summary, Webhook, Work},
 };
 use holdfast_bank_state::text::key;
@@ -35,7 +35,7 @@ impl ApplyContext<'_, '_> {
     /// Changes an invoice. Records the event, and writes the tasks for the ledger and for webhooks.
     pub(super) fn record(
         &mut self,
-        invoice: &mut Placed,
+        invoice: &mut InvoiceRow,
         kind: EventKind,
         detail: Option<String>,
         cause: Option<Cause>,
@@ -49,7 +49,7 @@ impl ApplyContext<'_, '_> {
     fn record_since(
         &mut self,
         before: Summary,
-        invoice: &mut Placed,
+        invoice: &mut InvoiceRow,
         kind: EventKind,
         detail: Option<String>,
         cause: Option<Cause>,
@@ -129,7 +129,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Writes an invoice's summary and lookup columns.
-    pub(super) fn save(&self, Placed { row_id, summary }: &Placed) -> Result<(), SqlError> {
+    pub(super) fn save(&self, InvoiceRow { row_id, summary }: &InvoiceRow) -> Result<(), SqlError> {
         let sql = "UPDATE invoices SET number = ?2, number_key = ?3, customer = ?4, status = ?5, open = ?6, next_day = ?7, summary = ?8
                    WHERE place = ?1";
         let number = summary.number.as_deref();

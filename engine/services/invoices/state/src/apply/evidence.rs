@@ -10,7 +10,7 @@ use super::{
     unknown_numbers::{is_date, other_number},
 };
 use crate::{
-    store::{self, Placed, word},
+    store::{self, InvoiceRow, word},
     types::Customer,
 };
 use holdfast_bank_state::{
@@ -27,7 +27,7 @@ const MAX_COMPARED: usize = 50;
 
 /// The decision about a line.
 pub(super) enum Decision {
-    Pay(Vec<Placed>),
+    Pay(Vec<InvoiceRow>),
     Review(Review),
     /// Neither the reference nor the payer points to an invoice.
     Suggest(Review),
@@ -36,12 +36,15 @@ pub(super) enum Decision {
 
 /// One invoice, or all that a line names, with the number of details in which they agree with the line.
 struct Candidate {
-    invoices: Vec<Placed>,
+    invoices: Vec<InvoiceRow>,
     is_payers: bool,
     score: usize,
 }
 
-fn review<'a>(reason: impl Into<String>, likely: impl IntoIterator<Item = &'a Placed>) -> Decision {
+fn review<'a>(
+    reason: impl Into<String>,
+    likely: impl IntoIterator<Item = &'a InvoiceRow>,
+) -> Decision {
     let mut candidates = Vec::new();
     for invoice in likely {
         let name = invoice.summary.name().to_owned();
@@ -143,7 +146,7 @@ impl ApplyContext<'_, '_> {
                     payers[0]
                 )
             }
-            [best, ..] => match self.objection(&best.invoices, line.amount)? {
+            [best, ..] => match self.payment_rejection(&best.invoices, line.amount)? {
                 Some(reason) => reason,
                 None => return Ok(Decision::Pay(candidates.swap_remove(0).invoices)),
             },
@@ -169,7 +172,11 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Returns the reason why invoices cannot take a payment, if there is one.
-    fn objection(&self, invoices: &[Placed], amount: i64) -> Result<Option<String>, SqlError> {
+    fn payment_rejection(
+        &self,
+        invoices: &[InvoiceRow],
+        amount: i64,
+    ) -> Result<Option<String>, SqlError> {
         let [invoice] = invoices else {
             return Ok(None);
         };
@@ -188,7 +195,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Finds the invoices whose numbers a line mentions. A date counts only as a number that is written the same way.
-    fn referenced(&self, line: &Line) -> Result<Vec<Placed>, SqlError> {
+    fn referenced(&self, line: &Line) -> Result<Vec<InvoiceRow>, SqlError> {
         let mut words = Vec::from_iter(line.text.split_whitespace());
         words.extend(line.end_to_end.iter().map(String::as_str));
         let text = words.join(" ");
@@ -229,15 +236,15 @@ impl ApplyContext<'_, '_> {
         &self,
         line: &Line,
         currency: Currency,
-        named: Vec<Placed>,
+        named: Vec<InvoiceRow>,
         payers: &[String],
     ) -> Result<Vec<Candidate>, SqlError> {
         let payer = line.name.as_deref().map(folded_key);
-        let is_payers = |invoice: &Placed| {
+        let is_payers = |invoice: &InvoiceRow| {
             let summary = &invoice.summary;
             payers.contains(&summary.customer) || payer == Some(folded_key(&summary.customer_name))
         };
-        let referenced = |invoices: Vec<Placed>| {
+        let referenced = |invoices: Vec<InvoiceRow>| {
             let owed = invoices.iter().map(|invoice| unsettled(&invoice.summary));
             let has_amount = owed.fold(0, i64::saturating_add) == line.amount;
             let is_payers = invoices.iter().all(is_payers);

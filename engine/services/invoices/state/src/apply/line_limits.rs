@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     command::{Applied, Outcome, conflict},
-    store::{self, Placed},
+    store::{self, InvoiceRow},
     types::CreditRequest,
 };
 use holdfast_invoice::{Document, Line, Number};
@@ -74,7 +74,7 @@ fn infer_origin(original: &Document, credited: &[Credited], line: &Line) -> Orig
 /// Adds up the credit notes of an invoice by line.
 fn credited_lines(
     tables: Reader<'_>,
-    invoice: &Placed,
+    invoice: &InvoiceRow,
     original: &Document,
 ) -> Applied<Vec<Credited>> {
     let mut credited = vec![Credited::default(); original.lines.len()];

@@ -37,8 +37,8 @@ pub use stripe_account::StripeAccount;
 use crate::{
     Mutant,
     command::{Applied, Command, CommandError, Order, Outcome, Report, invalid},
-    interlock::{Bearing, Pause},
-    store::{self, Placed},
+    interlock::{Interlock, Pause},
+    store::{self, InvoiceRow},
     types::Seller,
     upgrade,
 };
@@ -46,7 +46,7 @@ use holdfast_invoice::Date;
 use holdfast_tables::{Change, Effect, Migration, Reader, Schema, Service, SqlError};
 
 /// The maximum number of invoices, subscriptions or tasks processed per scheduler command.
-const AT_ONCE: i64 = 100;
+const BATCH_SIZE: i64 = 100;
 
 /// The invoices service, built on the replicated tables.
 #[derive(Clone, Copy, Debug, Default)]
@@ -97,7 +97,7 @@ impl Service for Invoices {
     fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
         let context = ApplyContext::new(change, 0, None)?;
         context
-            .bearing
+            .interlock
             .billing_state
             .map_or(Ok(()), |_| context.pause(Pause::Restore))
     }
@@ -118,8 +118,8 @@ impl Service for Invoices {
 struct ApplyContext<'a, 'b> {
     change: &'a mut Change<'b>,
     now: u64,
-    bearing: Bearing,
-    /// The current date, from `bearing`.
+    interlock: Interlock,
+    /// The current date, from `interlock`.
     today: Date,
     seller: Seller,
     /// Whether the rules of [data version 20](crate::upgrade) apply.
@@ -130,13 +130,13 @@ struct ApplyContext<'a, 'b> {
 impl<'a, 'b> ApplyContext<'a, 'b> {
     fn new(change: &'a mut Change<'b>, now: u64, mutant: Option<Mutant>) -> Result<Self, SqlError> {
         let seller = store::seller(**change)?;
-        let bearing = Bearing::of(**change, seller.day(now), mutant)?;
+        let interlock = Interlock::of(**change, seller.day(now), mutant)?;
         Ok(ApplyContext {
-            today: bearing.today,
+            today: interlock.today,
             is_upgraded: upgrade::is_upgraded(**change)?,
             change,
             now,
-            bearing,
+            interlock,
             seller,
             mutant,
         })
@@ -148,7 +148,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
 
     /// Begins a command that derives a date from the proposer's clock.
     fn begin_dated(&mut self) -> Applied {
-        if self.bearing.is_clock_in_doubt {
+        if self.interlock.is_clock_suspect {
             self.check_not_paused()?;
         }
         self.init_billing_state()?;
@@ -175,7 +175,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
     fn with(
         &mut self,
         name: &str,
-        act: impl FnOnce(&mut Self, &mut Placed) -> Applied,
+        act: impl FnOnce(&mut Self, &mut InvoiceRow) -> Applied,
     ) -> Applied<Outcome> {
         let mut invoice = store::find(self.tables(), name)?;
         self.change.concerns(&invoice.summary.id);

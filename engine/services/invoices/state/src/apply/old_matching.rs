@@ -5,7 +5,7 @@ use super::{ApplyContext, payments::unsettled, references::MAX_SUGGESTED};
 use crate::{
     Mutant,
     command::{Applied, conflict, invalid, not_found},
-    store::{self, Placed, folded, json, word},
+    store::{self, InvoiceRow, folded, json, word},
     types::{BankLine, Customer, LineState},
 };
 use holdfast_bank_state::{participant::Offer, statement::Line, text::key};
@@ -25,7 +25,7 @@ fn name_key(name: &str) -> String {
 }
 
 /// The invoices that a line pays, or the candidates and the reason it was not matched.
-type Verdict = Result<Vec<Placed>, (Vec<Placed>, String)>;
+type Verdict = Result<Vec<InvoiceRow>, (Vec<InvoiceRow>, String)>;
 
 impl ApplyContext<'_, '_> {
     /// Imports the lines that are new. Returns the count.
@@ -66,7 +66,7 @@ impl ApplyContext<'_, '_> {
                     line.reason = Some(reason);
                 }
             }
-            self.keep_line(&line)?;
+            self.save_line(&line)?;
         }
         Ok(new)
     }
@@ -109,7 +109,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Finds the invoices whose payment an outgoing line may reverse.
-    fn returned(&self, line: &BankLine, amount: i64) -> Result<Vec<Placed>, SqlError> {
+    fn returned(&self, line: &BankLine, amount: i64) -> Result<Vec<InvoiceRow>, SqlError> {
         let mut named = if amount < 0 {
             self.named(&line.text, -amount)?
         } else {
@@ -167,7 +167,7 @@ impl ApplyContext<'_, '_> {
         &mut self,
         line: &mut BankLine,
         amount: i64,
-        invoices: Vec<Placed>,
+        invoices: Vec<InvoiceRow>,
     ) -> Result<(), SqlError> {
         let mut booking = Line::new(line.date, amount);
         booking.name.clone_from(&line.payer);
@@ -219,10 +219,10 @@ impl ApplyContext<'_, '_> {
                 )));
             }
         }
-        Ok(self.keep_line(&line)?)
+        Ok(self.save_line(&line)?)
     }
 
-    fn keep_line(&self, line: &BankLine) -> Result<(), SqlError> {
+    fn save_line(&self, line: &BankLine) -> Result<(), SqlError> {
         let sql = "UPDATE invoices_bank_lines SET state = ?2, body = ?3 WHERE id = ?1";
         self.change
             .execute(sql, params![line.id, word(&line.state), json(line)])

@@ -11,21 +11,21 @@ use holdfast_tables::SqlError;
 impl ApplyContext<'_, '_> {
     /// Returns the current billing state, or an initial one for today.
     fn billing_state(&self) -> BillingState {
-        self.bearing.billing_state.unwrap_or(BillingState {
+        self.interlock.billing_state.unwrap_or(BillingState {
             day: self.today,
             pause: None,
         })
     }
 
     pub(super) fn init_billing_state(&self) -> Result<(), SqlError> {
-        match self.bearing.billing_state {
+        match self.interlock.billing_state {
             Some(_) => Ok(()),
             None => self.write_record(BILLING_STATE, SELLER, &self.billing_state()),
         }
     }
 
     pub(super) fn check_not_paused(&self) -> Applied {
-        self.bearing
+        self.interlock
             .pause_reason
             .as_ref()
             .map_or(Ok(()), |pause_reason| Err(conflict(pause_reason)))
@@ -66,7 +66,7 @@ impl ApplyContext<'_, '_> {
                 },
             )?;
         }
-        match self.bearing.pause_reason {
+        match self.interlock.pause_reason {
             Some(_) => self.wake_due(),
             None => Ok(self.wake_due()? + self.dun_due()? + self.bill_due()?),
         }

@@ -4,7 +4,7 @@ use super::{ApplyContext, compose::non_blank, entries::Cause};
 use crate::{
     Mutant,
     command::{Applied, conflict, invalid},
-    store::{self, Placed, json, word},
+    store::{self, InvoiceRow, json, word},
     stripe::Facts,
     types::{Charge, EventKind, Method, PayRequest, Payment, Status, Summary, Work},
 };
@@ -17,7 +17,7 @@ use holdfast_tables::{SqlError, params};
 const MAX_PAYMENTS: usize = 1_000;
 
 /// Rejects a draft, a void invoice or a credit note.
-pub(super) fn only_standing(summary: &Summary) -> Applied {
+pub(super) fn require_finalized_invoice(summary: &Summary) -> Applied {
     match summary.status {
         Status::Draft => Err(conflict(format!(
             "{} is a draft: finalise it first",
@@ -38,7 +38,7 @@ pub(super) fn unsettled(summary: &Summary) -> i64 {
 }
 
 /// Returns whether a payment is a transfer of this amount that a user has recorded.
-pub(super) fn is_by_hand(payment: &Payment, amount: i64) -> bool {
+pub(super) fn is_manual_transfer(payment: &Payment, amount: i64) -> bool {
     payment.amount == amount && payment.method == Method::Bank && !payment.id.starts_with("bank:")
 }
 
@@ -58,7 +58,7 @@ pub(super) fn bank_payment(offer: &Offer<'_>, amount: i64, note: Option<String>)
 }
 
 impl ApplyContext<'_, '_> {
-    pub(super) fn pay(&mut self, invoice: &mut Placed, request: &PayRequest) -> Applied {
+    pub(super) fn pay(&mut self, invoice: &mut InvoiceRow, request: &PayRequest) -> Applied {
         if let Some(payment) = self.checked_payment(invoice, request, 1)? {
             self.take_payment(invoice, payment)?;
         }
@@ -66,7 +66,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Records a refund of an overpayment, or reverses a payment that was returned or recorded by mistake.
-    pub(super) fn refund(&mut self, invoice: &mut Placed, request: &PayRequest) -> Applied {
+    pub(super) fn refund(&mut self, invoice: &mut InvoiceRow, request: &PayRequest) -> Applied {
         if let Some(refund) = self.checked_payment(invoice, request, -1)? {
             self.check_refund_currency(&invoice.summary, &refund)?;
             self.take_payment(invoice, refund)?;
@@ -78,7 +78,7 @@ impl ApplyContext<'_, '_> {
     /// recorded.
     pub(super) fn checked_payment(
         &mut self,
-        invoice: &Placed,
+        invoice: &InvoiceRow,
         request: &PayRequest,
         sign: i64,
     ) -> Applied<Option<Payment>> {
@@ -89,7 +89,7 @@ impl ApplyContext<'_, '_> {
         let Some(payment) = self.requested_payment(invoice, request, unsettled(summary), 1)? else {
             return Ok(None);
         };
-        only_standing(summary)?;
+        require_finalized_invoice(summary)?;
         let name = summary.name();
         let owed = summary.currency.show(unsettled(summary));
         if payment.amount == 0 {
@@ -111,7 +111,7 @@ impl ApplyContext<'_, '_> {
 
     fn checked_refund(
         &mut self,
-        invoice: &Placed,
+        invoice: &InvoiceRow,
         request: &PayRequest,
     ) -> Applied<Option<Payment>> {
         let summary = &invoice.summary;
@@ -137,7 +137,7 @@ impl ApplyContext<'_, '_> {
     /// Builds the payment for a request, or the refund if `sign` is -1. Returns `None` if it is already recorded.
     fn requested_payment(
         &mut self,
-        invoice: &Placed,
+        invoice: &InvoiceRow,
         request: &PayRequest,
         default: i64,
         sign: i64,
@@ -184,7 +184,7 @@ impl ApplyContext<'_, '_> {
     /// Records a payment or a refund, unless the invoice already has one with its id.
     pub(super) fn take_payment(
         &mut self,
-        invoice: &mut Placed,
+        invoice: &mut InvoiceRow,
         payment: Payment,
     ) -> Result<(), SqlError> {
         let cause = Cause::money(&invoice.summary, &payment);
@@ -195,7 +195,7 @@ impl ApplyContext<'_, '_> {
     /// Records a payment or a refund like [`Self::take_payment`], and names its reason in the event and the entry.
     pub(super) fn take_described_payment(
         &mut self,
-        invoice: &mut Placed,
+        invoice: &mut InvoiceRow,
         payment: Payment,
         reason: &str,
     ) -> Result<(), SqlError> {
@@ -210,7 +210,7 @@ impl ApplyContext<'_, '_> {
 
     pub(super) fn book_payment(
         &mut self,
-        invoice: &mut Placed,
+        invoice: &mut InvoiceRow,
         payment: &Payment,
         cause: Cause,
         detail: String,
@@ -233,7 +233,7 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    pub(super) fn void(&mut self, invoice: &mut Placed, reason: Option<String>) -> Applied {
+    pub(super) fn void(&mut self, invoice: &mut InvoiceRow, reason: Option<String>) -> Applied {
         let summary = &invoice.summary;
         if summary.status == Status::Void {
             return Ok(());
@@ -244,7 +244,7 @@ impl ApplyContext<'_, '_> {
                 summary.name()
             )));
         }
-        only_standing(summary)?;
+        require_finalized_invoice(summary)?;
         if summary.paid != summary.refunded || summary.credited != 0 {
             return Err(conflict(format!(
                 "{} has payments or credit notes: issue a credit note for the remainder",
@@ -276,9 +276,13 @@ impl ApplyContext<'_, '_> {
         )?)
     }
 
-    pub(super) fn write_off(&mut self, invoice: &mut Placed, reason: Option<String>) -> Applied {
+    pub(super) fn write_off(
+        &mut self,
+        invoice: &mut InvoiceRow,
+        reason: Option<String>,
+    ) -> Applied {
         let summary = &invoice.summary;
-        only_standing(summary)?;
+        require_finalized_invoice(summary)?;
         match summary.status {
             Status::Uncollectible => return Ok(()),
             _ if summary.open == 0 => {
@@ -304,7 +308,7 @@ impl ApplyContext<'_, '_> {
         )?)
     }
 
-    fn running_charge(&self, invoice: &Placed) -> Result<Option<Charge>, SqlError> {
+    fn running_charge(&self, invoice: &InvoiceRow) -> Result<Option<Charge>, SqlError> {
         let mut tasks = store::tasks(self.tables(), invoice.row_id)?.into_iter();
         Ok(tasks.find_map(|row| match row.task.work {
             Work::Charge(charge) if !row.task.state.has_ended() => Some(charge),
@@ -313,11 +317,11 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Charges the outstanding amount through the provider, unless a charge is in progress. A draft is finalised first.
-    pub(super) fn collect(&mut self, invoice: &mut Placed) -> Applied {
+    pub(super) fn collect(&mut self, invoice: &mut InvoiceRow) -> Applied {
         let was_draft = invoice.summary.status == Status::Draft;
         self.finalize(invoice)?;
         let summary = &invoice.summary;
-        only_standing(summary)?;
+        require_finalized_invoice(summary)?;
         if was_draft && summary.paid > 0 && summary.open == 0 {
             // The customer's credit has paid it.
             return Ok(());
@@ -362,7 +366,7 @@ impl ApplyContext<'_, '_> {
     /// Applies a payment reported by the provider.
     pub(super) fn reported(
         &mut self,
-        invoice: &mut Placed,
+        invoice: &mut InvoiceRow,
         intent: &str,
         amount: i64,
         currency: Currency,
@@ -394,7 +398,7 @@ impl ApplyContext<'_, '_> {
     /// invoice's status.
     pub(super) fn charged(
         &mut self,
-        invoice: &mut Placed,
+        invoice: &mut InvoiceRow,
         intent: &str,
         amount: i64,
     ) -> Result<(), SqlError> {

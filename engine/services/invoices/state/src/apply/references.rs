@@ -2,11 +2,11 @@
 
 use super::{
     ApplyContext,
-    payments::{is_by_hand, only_standing},
+    payments::{is_by_hand, require_finalized_invoice},
 };
 use crate::{
     command::{Applied, conflict, invalid},
-    store::{self, Placed},
+    store::{self, InvoiceRow},
 };
 use holdfast_bank_state::text::key;
 use holdfast_invoice::{Currency, Kind, MAX_AMOUNT, Number};
@@ -16,7 +16,7 @@ use holdfast_tables::SqlError;
 const MAX_RUNS: usize = 400;
 const RUNS_OF_A_NUMBER: usize = 7;
 /// A number with fewer letters and digits may occur by chance, so it counts only if the amount also matches.
-const SURE_LENGTH: usize = 6;
+const MIN_UNAMBIGUOUS_LENGTH: usize = 6;
 /// The maximum number of invoices suggested for a line.
 pub(super) const MAX_SUGGESTED: usize = 5;
 
@@ -42,15 +42,15 @@ pub(super) fn keys(text: &str) -> Vec<String> {
 
 impl ApplyContext<'_, '_> {
     /// Finds the invoices whose numbers appear in a text.
-    pub(super) fn named(&self, text: &str, amount: i64) -> Result<Vec<Placed>, SqlError> {
-        let mut named: Vec<Placed> = Vec::new();
+    pub(super) fn named(&self, text: &str, amount: i64) -> Result<Vec<InvoiceRow>, SqlError> {
+        let mut named: Vec<InvoiceRow> = Vec::new();
         for key in keys(text) {
             for found in self.tables().all(
                 "SELECT place, summary FROM invoices WHERE number_key = ?1",
                 [&key],
                 store::placed,
             )? {
-                let is_meant = key.len() >= SURE_LENGTH
+                let is_meant = key.len() >= MIN_UNAMBIGUOUS_LENGTH
                     || [found.summary.open, found.summary.paid].contains(&amount);
                 if is_meant
                     && found.summary.kind == Kind::Invoice
@@ -65,11 +65,13 @@ impl ApplyContext<'_, '_> {
 
     pub(super) fn has_payment_by_hand(
         &self,
-        invoice: &Placed,
+        invoice: &InvoiceRow,
         amount: i64,
     ) -> Result<bool, SqlError> {
         let payments = store::payments(self.tables(), invoice.row_id)?;
-        Ok(payments.iter().any(|payment| is_by_hand(payment, amount)))
+        Ok(payments
+            .iter()
+            .any(|payment| is_manual_transfer(payment, amount)))
     }
 
     /// Finds the invoices that an operator assigns a line to, and checks that they can take its amount.
@@ -78,11 +80,11 @@ impl ApplyContext<'_, '_> {
         names: &[String],
         amount: Number,
         currency: Currency,
-    ) -> Applied<Vec<Placed>> {
-        let mut invoices: Vec<Placed> = Vec::new();
+    ) -> Applied<Vec<InvoiceRow>> {
+        let mut invoices: Vec<InvoiceRow> = Vec::new();
         for name in names {
             let invoice = store::find(self.tables(), name)?;
-            only_standing(&invoice.summary)?;
+            require_finalized_invoice(&invoice.summary)?;
             let max_amount = currency.major(invoice.summary.paid - invoice.summary.refunded);
             if amount < Number::ZERO && (names.len() > 1 || -amount > max_amount) {
                 return Err(conflict(format!(

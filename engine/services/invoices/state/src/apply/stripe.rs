@@ -3,7 +3,7 @@
 use super::ApplyContext;
 use crate::{
     command::{Applied, conflict, not_found},
-    store::{self, Placed, json},
+    store::{self, InvoiceRow, json},
     stripe::{
         self, Lookup, Notice, SECOND, Tracked, Transaction,
         account::Progress,
@@ -83,7 +83,7 @@ impl ApplyContext<'_, '_> {
         Ok(payment)
     }
 
-    fn invoice_at(&self, row_id: i64) -> Result<Placed, SqlError> {
+    fn invoice_at(&self, row_id: i64) -> Result<InvoiceRow, SqlError> {
         store::at(self.tables(), row_id)?.ok_or(SqlError::QueryReturnedNoRows)
     }
 
@@ -163,7 +163,7 @@ impl ApplyContext<'_, '_> {
             .ok_or_else(|| not_found(format!("Stripe payment `{id}` not found")))
     }
 
-    pub(super) fn assign_stripe_payment(&mut self, invoice: &mut Placed, id: &str) -> Applied {
+    pub(super) fn assign_stripe_payment(&mut self, invoice: &mut InvoiceRow, id: &str) -> Applied {
         let payment = self.known_stripe_payment(id)?;
         let facts = &payment.facts;
         match payment.paid {
@@ -207,7 +207,7 @@ impl ApplyContext<'_, '_> {
     /// Books what Stripe has reported about a payment of this invoice, unless it is booked already.
     pub(super) fn book_stripe_payment(
         &mut self,
-        invoice: &mut Placed,
+        invoice: &mut InvoiceRow,
         mut payment: Tracked,
     ) -> Result<(), SqlError> {
         for Movement { key, total, note } in movements(&payment) {
@@ -332,7 +332,7 @@ impl ApplyContext<'_, '_> {
     /// settlement currency.
     fn book_transaction(
         &self,
-        invoice: &Placed,
+        invoice: &InvoiceRow,
         payment: &Tracked,
         (id, transaction): (&str, Transaction),
         original: i64,

@@ -4,8 +4,8 @@ use super::{ApplyContext, tasks::LEDGER_LANES};
 use crate::{
     Invoices, Mutant,
     command::{Applied, CommandError, Outcome, conflict},
-    interlock::Bearing,
-    store::{self, Placed, json},
+    interlock::Interlock,
+    store::{self, InvoiceRow, json},
     stripe::{
         self, SECOND,
         account::{
@@ -62,7 +62,7 @@ impl Service for StripeAccount {
 
 fn record_restore(change: &Change<'_>) -> Result<(), SqlError> {
     let mut progress = Progress::read(**change)?;
-    let billing_state = Bearing::read(**change, 0, None)?.billing_state;
+    let billing_state = Interlock::read(**change, 0, None)?.billing_state;
     let Some(day) = billing_state
         .map(|billing_state| billing_state.day)
         .or(progress.since)
@@ -91,7 +91,7 @@ impl ApplyContext<'_, '_> {
                 currency,
                 time,
             } => {
-                if self.bearing.is_clock_in_doubt {
+                if self.interlock.is_clock_suspect {
                     self.check_not_paused()?;
                 }
                 self.init_billing_state()?;
@@ -320,7 +320,7 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    fn set_collection(&self, invoice: &Placed, method: Collection) -> Applied {
+    fn set_collection(&self, invoice: &InvoiceRow, method: Collection) -> Applied {
         let summary = &invoice.summary;
         if summary.kind == Kind::CreditNote || summary.status == Status::Void {
             return Err(conflict(format!(

@@ -1,7 +1,7 @@
 //! Subscriptions: one invoice per period, and mid-period changes.
 
 use super::{
-    AT_ONCE, ApplyContext,
+    ApplyContext, BATCH_SIZE,
     compose::COUNT_UNIT,
     credit_lines::{as_given, whole_tax},
     drafts::draft_summary,
@@ -119,7 +119,7 @@ impl ApplyContext<'_, '_> {
             fault: None,
         };
         self.catch_up(&mut subscription)?;
-        Ok(self.keep(&subscription)?)
+        Ok(self.save_subscription(&subscription)?)
     }
 
     /// Builds the document for a period, and checks all preconditions for invoicing it. Writes nothing.
@@ -165,7 +165,7 @@ impl ApplyContext<'_, '_> {
             }
         }
         subscription.fault = None;
-        Ok(self.keep(&subscription)?)
+        Ok(self.save_subscription(&subscription)?)
     }
 
     /// Cancels a subscription effective `from`, and credits the unused time. Without a date, it ends with its period.
@@ -184,7 +184,7 @@ impl ApplyContext<'_, '_> {
                 self.bill(&mut subscription)?;
             }
         }
-        Ok(self.keep(&subscription)?)
+        Ok(self.save_subscription(&subscription)?)
     }
 
     /// Returns the rest of the current period starting at `from` or today, if any days remain.
@@ -422,19 +422,19 @@ impl ApplyContext<'_, '_> {
         let sql = "SELECT body FROM invoices_subscriptions WHERE next_day <= ?1 ORDER BY next_day, rowid LIMIT ?2";
         let mut due: Vec<Subscription> =
             self.tables()
-                .all(sql, [self.today.number(), AT_ONCE], store::body)?;
+                .all(sql, [self.today.number(), BATCH_SIZE], store::body)?;
         for subscription in &mut due {
             if subscription.next_period().start <= self.today {
                 subscription.fault = separated(self.bill(subscription))?
                     .err()
                     .map(|rejection| rejection.words());
             }
-            self.keep(subscription)?;
+            self.save_subscription(subscription)?;
         }
         Ok(due.len())
     }
 
-    fn keep(&self, subscription: &Subscription) -> Result<(), SqlError> {
+    fn save_subscription(&self, subscription: &Subscription) -> Result<(), SqlError> {
         let next_day = match subscription.status {
             Status::Ended => None,
             _ if subscription.fault.is_some() => Some(self.today.plus(1)),

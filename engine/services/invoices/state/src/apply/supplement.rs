@@ -83,10 +83,10 @@ impl ApplyContext<'_, '_> {
         let found = self
             .tables()
             .first(sql, [ExchangeRate::KIND, &first, &last], store::body)?;
-        let own = found.and_then(|found: ExchangeRate| found.rate);
+        let configured = found.and_then(|found: ExchangeRate| found.rate);
         // Only data version 30 can set a home currency, so older commands replay as before.
-        if own.is_some() || rates::home_currency(self.tables())? != Some(to) {
-            return Ok(own);
+        if configured.is_some() || rates::home_currency(self.tables())? != Some(to) {
+            return Ok(configured);
         }
         Ok(rates::rate_on(self.tables(), document.currency, day)?.map(|found| found.rate))
     }

@@ -3,11 +3,11 @@
 //! The outbox retries a task for a few seconds. After that the task waits here, because the leader must maintain a
 //! lease for each outbox row.
 
-use super::{AT_ONCE, ApplyContext, invariants};
+use super::{ApplyContext, BATCH_SIZE, invariants};
 use crate::{
     Mutant,
     command::{Applied, Report, conflict},
-    store::{self, Placed, TaskRow, json, word},
+    store::{self, InvoiceRow, TaskRow, json, word},
     types::{Charge, EventKind, Task, TaskState, Work},
 };
 use holdfast_planted::planted;
@@ -97,10 +97,10 @@ impl ApplyContext<'_, '_> {
         set_state(&mut row.task, TaskState::Running);
         row.task.since = self.now;
         self.enqueue(&row.lane, row.row)?;
-        self.keep_task(&row, None)
+        self.save_task(&row, None)
     }
 
-    fn keep_task(&self, row: &TaskRow, retry_at: Option<u64>) -> Result<(), SqlError> {
+    fn save_task(&self, row: &TaskRow, retry_at: Option<u64>) -> Result<(), SqlError> {
         let sql = "UPDATE invoices_tasks SET state = ?2, retry_at = ?3, body = ?4 WHERE id = ?1";
         self.change
             .execute(
@@ -128,16 +128,16 @@ impl ApplyContext<'_, '_> {
         let failure = match (report, &mut task_row.task.work, &mut invoice) {
             (Report::NoLedger, ..) => {
                 set_state(&mut task_row.task, TaskState::Held);
-                return self.keep_task(&task_row, None);
+                return self.save_task(&task_row, None);
             }
             (Report::Later(reason), ..) => match pause(&task_row.task) {
                 Some(pause) => {
                     task_row.task.delays += 1;
-                    return self.put_off(task_row, pause, reason);
+                    return self.postpone_task(task_row, pause, reason);
                 }
                 None => Some(reason),
             },
-            (Report::Braked(reason), ..) => return self.put_off(task_row, BRAKED, reason),
+            (Report::Braked(reason), ..) => return self.postpone_task(task_row, BRAKED, reason),
             (Report::Failed(reason), ..) => Some(reason),
             (Report::Prepared(intent), Work::Charge(charge), Some(invoice))
                 if charge.amount <= invoice.summary.open =>
@@ -189,16 +189,21 @@ impl ApplyContext<'_, '_> {
         self.end(task_row, invoice, failure)
     }
 
-    fn put_off(&self, mut row: TaskRow, pause: Duration, reason: String) -> Result<(), SqlError> {
+    fn postpone_task(
+        &self,
+        mut row: TaskRow,
+        pause: Duration,
+        reason: String,
+    ) -> Result<(), SqlError> {
         set_state(&mut row.task, TaskState::Waiting);
         row.task.reason = Some(reason);
-        self.keep_task(&row, Some(self.now.saturating_add(pause.as_nanos() as u64)))
+        self.save_task(&row, Some(self.now.saturating_add(pause.as_nanos() as u64)))
     }
 
     fn end(
         &mut self,
         row: TaskRow,
-        invoice: Option<Placed>,
+        invoice: Option<InvoiceRow>,
         failure: Option<String>,
     ) -> Result<(), SqlError> {
         let (event, state) = match row.task.work {
@@ -224,12 +229,12 @@ impl ApplyContext<'_, '_> {
     ) -> Result<(), SqlError> {
         set_state(&mut row.task, state);
         row.task.reason = reason;
-        self.keep_task(&row, None)?;
+        self.save_task(&row, None)?;
         self.start_next(row.invoice_row_id, &row.lane)
     }
 
     /// Drops an invoice's waiting and failed tasks, except ledger entries and charges that may have moved money.
-    pub(super) fn drop_tasks(&mut self, invoice: &mut Placed) -> Applied {
+    pub(super) fn drop_tasks(&mut self, invoice: &mut InvoiceRow) -> Applied {
         let mut dropped = 0;
         for row in store::tasks(self.tables(), invoice.row_id)? {
             let is_needed = matches!(
@@ -259,7 +264,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Retries an invoice's waiting and failed tasks now.
-    pub(super) fn retry(&mut self, invoice: &mut Placed) -> Applied {
+    pub(super) fn retry(&mut self, invoice: &mut InvoiceRow) -> Applied {
         for mut row in store::tasks(self.tables(), invoice.row_id)? {
             match row.task.state {
                 TaskState::Waiting | TaskState::Held => {
@@ -269,7 +274,7 @@ impl ApplyContext<'_, '_> {
                 TaskState::Failed => {
                     set_state(&mut row.task, TaskState::Queued);
                     row.task.delays = 0;
-                    self.keep_task(&row, None)?;
+                    self.save_task(&row, None)?;
                     self.start_next(row.invoice_row_id, &row.lane)?;
                 }
                 _ => {}
@@ -303,7 +308,7 @@ impl ApplyContext<'_, '_> {
                    WHERE retry_at <= ?1 ORDER BY retry_at, id LIMIT ?2";
         self.start_all(self.tables().all(
             sql,
-            [self.now.cast_signed(), AT_ONCE],
+            [self.now.cast_signed(), BATCH_SIZE],
             store::task_row,
         )?)
     }
@@ -311,7 +316,7 @@ impl ApplyContext<'_, '_> {
     /// Starts a batch of held entries. Returns the count.
     pub(super) fn release_on_hold(&self) -> Result<usize, SqlError> {
         let sql = "SELECT id, place, lane, body FROM invoices_tasks WHERE state <> 'done' AND state = 'held' ORDER BY id LIMIT ?1";
-        self.start_all(self.tables().all(sql, [AT_ONCE], store::task_row)?)
+        self.start_all(self.tables().all(sql, [BATCH_SIZE], store::task_row)?)
     }
 
     fn start_all(&self, tasks: Vec<TaskRow>) -> Result<usize, SqlError> {

@@ -6,7 +6,7 @@
 use super::{Notice, Transaction, dates::Times};
 use crate::{
     command::as_json,
-    store::{self, Placed, body, json},
+    store::{self, InvoiceRow, body, json},
     types::Work,
 };
 use holdfast_invoice::{Collection, Currency, Date};
@@ -243,7 +243,7 @@ pub fn payout(tables: Reader<'_>, id: &str) -> Result<Option<Payout>, SqlError> 
 }
 
 /// Returns the payment intents that name an invoice, except those that are booked or dismissed.
-pub fn claims(tables: Reader<'_>, invoice: &Placed) -> Result<Vec<Claim>, SqlError> {
+pub fn claims(tables: Reader<'_>, invoice: &InvoiceRow) -> Result<Vec<Claim>, SqlError> {
     let sql = "SELECT intent, invoice FROM invoices_stripe_claims
                WHERE invoice IN (?1, 'id:' || ?1, ?2, 'number:' || ?2) ORDER BY intent";
     let names = [invoice.summary.id.as_str(), invoice.summary.name()];
@@ -265,7 +265,7 @@ pub fn claims(tables: Reader<'_>, invoice: &Placed) -> Result<Vec<Claim>, SqlErr
 }
 
 /// Returns how an invoice is paid. Its charges prevail over the method that a user has set.
-pub fn collection(tables: Reader<'_>, invoice: &Placed) -> Result<Collection, SqlError> {
+pub fn collection(tables: Reader<'_>, invoice: &InvoiceRow) -> Result<Collection, SqlError> {
     let tasks = store::tasks(tables, invoice.row_id)?;
     let mut charges = tasks.iter().map(|row| &row.task);
     let last_charge = charges.rfind(|task| matches!(task.work, Work::Charge(_)));

@@ -2,7 +2,7 @@
 
 use super::{
     pairs::{Pair, rank},
-    run::{Builder, READ_AT_ONCE, Run},
+    run::{BLOCKS_PER_READ, Builder, Run},
 };
 use crate::Mutant;
 use holdfast_host::Disk;
@@ -10,7 +10,7 @@ use holdfast_planted::planted;
 use holdfast_segments::{Segments, SegmentsError};
 
 /// The number of indexes per merge.
-pub(super) const JOINED: usize = 8;
+pub(super) const MERGE_FAN_IN: usize = 8;
 
 /// Returns the position of the first input of a merge to start, given the number of parts that each index covers.
 /// `is_started` tells whether a merge in progress has its first input at a position.
@@ -20,11 +20,11 @@ pub(super) const JOINED: usize = 8;
 pub(super) fn next_due(sizes: &[u32], is_started: impl Fn(usize) -> bool) -> Option<usize> {
     let mut first = 0;
     let mut smallest_started = u32::MAX;
-    while let Some(inputs) = sizes.get(first..first + JOINED) {
+    while let Some(inputs) = sizes.get(first..first + MERGE_FAN_IN) {
         let size = inputs[0];
         if is_started(first) {
             smallest_started = smallest_started.min(size);
-            first += JOINED;
+            first += MERGE_FAN_IN;
         } else if size <= smallest_started && inputs.iter().all(|other| *other == size) {
             return Some(first);
         } else {
@@ -65,7 +65,7 @@ impl Input {
         self.next = self.pairs.next();
         if self.next.is_none() {
             self.pairs = run.pairs(disk, segments, self.block)?.into_iter();
-            self.block += READ_AT_ONCE;
+            self.block += BLOCKS_PER_READ;
             self.next = self.pairs.next();
         }
         if let Some((_, position)) = &mut self.next {
@@ -105,7 +105,7 @@ impl Merge {
     }
 
     /// Copies up to `pairs` pairs. `runs` must be the merge's original inputs. Returns true once all pairs are copied.
-    pub fn go_on(
+    pub fn step(
         &mut self,
         disk: &mut dyn Disk,
         segments: &Segments,
@@ -118,17 +118,18 @@ impl Merge {
                 .next
                 .map_or(u128::MAX, |pair| rank(pair) | number as u128)
         };
-        let mut heads: [u128; JOINED] = std::array::from_fn(|at| head(at, &self.inputs[at]));
-        let smallest = |heads: &[u128; JOINED]| heads.iter().copied().fold(u128::MAX, u128::min);
+        let mut heads: [u128; MERGE_FAN_IN] = std::array::from_fn(|at| head(at, &self.inputs[at]));
+        let smallest =
+            |heads: &[u128; MERGE_FAN_IN]| heads.iter().copied().fold(u128::MAX, u128::min);
         // The current input, and the smallest head of the others. Starting at 0 makes the first step select an input.
         let mut number = 0;
         let mut others = 0;
         for _ in 0..pairs {
             // Equal keys are adjacent in an input, so it often stays the smallest.
-            let own = head(number, &self.inputs[number]);
-            if own >= others {
-                heads[number] = own;
-                number = smallest(&heads) as usize % JOINED;
+            let current = head(number, &self.inputs[number]);
+            if current >= others {
+                heads[number] = current;
+                number = smallest(&heads) as usize % MERGE_FAN_IN;
                 heads[number] = u128::MAX;
                 others = smallest(&heads);
             }
@@ -173,7 +174,7 @@ mod tests {
                 loop {
                     let sizes: Vec<_> = runs.iter().map(|run| run.0).collect();
                     if let Some(first) = next_due(&sizes, |first| runs[first].1) {
-                        let others = &runs[first..first + JOINED];
+                        let others = &runs[first..first + MERGE_FAN_IN];
                         assert!(others.iter().all(|run| !run.1), "{delay}: {runs:?}");
                         runs[first].1 = true;
                         continue;
@@ -186,8 +187,8 @@ mod tests {
                     };
                     let done = (0..runs.len()).find(|at| runs[*at].1 && is_done(*at, runs[*at].0));
                     let Some(first) = done else { break };
-                    let size = runs[first].0 * JOINED as u32;
-                    runs.splice(first..first + JOINED, [(size, false)]);
+                    let size = runs[first].0 * MERGE_FAN_IN as u32;
+                    runs.splice(first..first + MERGE_FAN_IN, [(size, false)]);
                     finished += 1;
                 }
             }

@@ -19,7 +19,7 @@ use holdfast_planted::planted;
 use holdfast_raft::Index;
 use holdfast_replica::SegmentFiles;
 use holdfast_segments::{Options, SegmentReader, Segments, SegmentsError, Writer};
-use merge::{JOINED, Merge};
+use merge::{MERGE_FAN_IN, Merge};
 use part::{LastPage, Part, PartInfo};
 use run::{Builder, Kind, Run, RunInfo};
 use serde::{Deserialize, Serialize};
@@ -33,7 +33,7 @@ use unsorted::Unsorted;
 
 /// The number of pairs that each merge copies per new record. Every record adds fewer, so a merge finishes before the
 /// next one of its size is due.
-const MERGED_FOR_EACH: usize = 16;
+const MERGE_PAIRS_PER_RECORD: usize = 16;
 /// The size of each read of the state, in bytes.
 const READ_BYTES: usize = 256 << 10;
 
@@ -178,7 +178,7 @@ impl Archive {
             let Some(first) = merge::next_due(&sizes, is_started) else {
                 return Ok(());
             };
-            let runs = &self.runs[first..first + JOINED];
+            let runs = &self.runs[first..first + MERGE_FAN_IN];
             let merge = Merge::begin(disk, &mut self.segments, runs, self.mutant)?;
             self.merges.push(merge);
         }
@@ -192,14 +192,14 @@ impl Archive {
             let is_first = |run: &Run| run.info.base == merge.base;
             let first = self.runs.iter().position(is_first);
             let first = first.expect("indexes stay until they are merged");
-            let runs = &self.runs[first..first + JOINED];
-            if !merge.go_on(disk, &self.segments, runs, records * MERGED_FOR_EACH)? {
+            let runs = &self.runs[first..first + MERGE_FAN_IN];
+            if !merge.step(disk, &self.segments, runs, records * MERGE_PAIRS_PER_RECORD)? {
                 number += 1;
                 continue;
             }
             let merge = self.merges.remove(number);
             let merged = merge.finish(disk, &mut self.segments)?;
-            let old = self.runs.splice(first..first + JOINED, [merged]);
+            let old = self.runs.splice(first..first + MERGE_FAN_IN, [merged]);
             old.for_each(|run| self.segments.forget(run.segment));
             self.begin_merges(disk)?;
         }

@@ -194,14 +194,14 @@ impl Part {
             let index = within - self.info.expiries as usize;
             let start = self.info.bytes as usize + index * ID;
             let id = segments.read_range(disk, self.segment, start as u64, ID)?;
-            let id = u128::from_le_bytes(id.try_into().map_err(|_| self.cut_short())?);
+            let id = u128::from_le_bytes(id.try_into().map_err(|_| self.truncated_error())?);
             return Ok(Record::Burnt(id));
         }
         let page = pages.start + within / PAGE;
         self.load(disk, segments, last, page)?;
         let mut events = Packed::all(&last.bytes);
         let event = events.nth(within % PAGE);
-        Ok(Record::Event(event.ok_or_else(|| self.cut_short())?))
+        Ok(Record::Event(event.ok_or_else(|| self.truncated_error())?))
     }
 
     /// Returns the number of the first event of a kind at or after `time`.
@@ -241,7 +241,7 @@ impl Part {
         Ok(())
     }
 
-    fn cut_short(&self) -> SegmentsError {
+    fn truncated_error(&self) -> SegmentsError {
         SegmentsError::Damaged {
             file: self.segment.file_name(),
             why: "a record is truncated",

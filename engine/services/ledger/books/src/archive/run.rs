@@ -16,7 +16,7 @@ const HASH_BITS: u32 = 44;
 /// The size of a pair in the block directory, in bytes.
 const FIRST: usize = 12;
 /// The number of blocks that are read at once.
-pub(super) const READ_AT_ONCE: usize = 32;
+pub(super) const BLOCKS_PER_READ: usize = 32;
 
 /// The indexed fields. The kind forms the high bits of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,7 +125,7 @@ impl Run {
             {
                 run.ids.insert(spread(pair.0));
             }
-            from += READ_AT_ONCE;
+            from += BLOCKS_PER_READ;
         }
         Ok(run)
     }
@@ -143,7 +143,7 @@ impl Run {
         segments: &Segments,
         block: usize,
     ) -> Result<Vec<Pair>, SegmentsError> {
-        let firsts = self.firsts.iter().skip(block).take(READ_AT_ONCE);
+        let firsts = self.firsts.iter().skip(block).take(BLOCKS_PER_READ);
         let length = firsts.len() * BLOCK;
         let reader = segments.read(disk, self.segment)?;
         let blocks = reader.read(disk, (block * BLOCK) as u64, length);

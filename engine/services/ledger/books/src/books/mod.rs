@@ -124,11 +124,11 @@ impl Books {
             pinned: None,
             files,
         };
-        books.take_over(state);
+        books.set_state(state);
         Ok(books)
     }
 
-    fn take_over(&mut self, state: Option<State>) {
+    fn set_state(&mut self, state: Option<State>) {
         let state = state.unwrap_or_else(|| State {
             applied: 0,
             sessions: Sessions::default(),
@@ -165,8 +165,8 @@ impl Books {
         self.ledger.as_ref().expect("nobody works with it")
     }
 
-    /// Runs `work` on the ledger, with access to its full history.
-    pub(crate) fn work<T>(
+    /// Runs `with_history` on the ledger, with access to its full history.
+    pub(crate) fn with_history<T>(
         &mut self,
         disk: &mut dyn Disk,
         work: impl FnOnce(&mut Ledger<Whole<'_>>, &mut Sessions) -> T,
@@ -205,11 +205,11 @@ impl Books {
             },
         };
         let response = match postcard::from_bytes(&command.payload) {
-            Ok(Entry::Request(request)) => self.work(disk, |ledger, sessions| {
+            Ok(Entry::Request(request)) => self.with_history(disk, |ledger, sessions| {
                 sessions.respond(ledger, stamp, &request, mutant)
             })?,
             Ok(Entry::Expire) => {
-                self.work(disk, |ledger, _| ledger.expire(stamp.time))?;
+                self.with_history(disk, |ledger, _| ledger.expire(stamp.time))?;
                 Response::Nothing
             }
             Ok(Entry::CreateAccounts(events)) => self.create(disk, stamp, |ledger| {
@@ -263,7 +263,7 @@ impl Books {
         stamp: Stamp,
         create: impl FnOnce(&mut Ledger<Whole<'_>>) -> (u64, Vec<u8>),
     ) -> Result<Response, SegmentsError> {
-        let (timestamp, body) = self.work(disk, |ledger, _| create(ledger))?;
+        let (timestamp, body) = self.with_history(disk, |ledger, _| create(ledger))?;
         Ok(Response::Reply {
             commit: stamp.index,
             timestamp,
@@ -280,7 +280,7 @@ impl Books {
         disk: &mut dyn Disk,
         read: impl FnOnce(&Ledger<Whole<'_>>) -> T,
     ) -> Result<T, DiskMachineError> {
-        let found = self.work(disk, |ledger, _| read(ledger));
+        let found = self.with_history(disk, |ledger, _| read(ledger));
         found.map_err(|error| self.files.fail(disk, &error))
     }
 
@@ -412,7 +412,7 @@ impl SegmentMachine for Books {
             Ok(state)
         })();
         let state = replaced.map_err(fatal)?;
-        self.take_over(state);
+        self.set_state(state);
         Ok(())
     }
 

@@ -51,14 +51,14 @@ impl Books {
         original: &mut Books,
         time: u64,
     ) -> Result<(usize, usize), Box<dyn Error>> {
-        let redating = original.work(disk, |ledger, _| Redating::new(ledger, time))?;
+        let redating = original.with_history(disk, |ledger, _| Redating::new(ledger, time))?;
         let mut redating = redating.ok_or("the timestamps just before the new time are in use")?;
         let mut recent = Memory::default();
         redating.account_ids().for_each(|id| recent.add_account(id));
 
         let limit = PAGE.min(self.options.part);
         loop {
-            let events = original.work(disk, |ledger, _| {
+            let events = original.with_history(disk, |ledger, _| {
                 redating.next_events(ledger.history(), limit)
             })?;
             if events.is_empty() {

@@ -1,6 +1,6 @@
 //! Applies bank statuses to attempts. Statuses only move an attempt forward, so their order does not matter.
 
-use super::{AT_ONCE, ApplyContext, invariants};
+use super::{ApplyContext, BATCH_SIZE, invariants};
 use crate::{
     Mutant,
     check::Hold,
@@ -81,7 +81,7 @@ impl ApplyContext<'_, '_> {
         if matches!(update, BankStatus::Returned(_)) {
             attempt.mark(Mark::CameBack);
         }
-        self.learn(&mut attempt, update)?;
+        self.transition(&mut attempt, update)?;
         let is_new = (attempt.status, attempt.marks) != before;
         if is_new {
             self.save(&mut attempt)?;
@@ -89,7 +89,7 @@ impl ApplyContext<'_, '_> {
         Ok(is_new)
     }
 
-    fn learn(&mut self, attempt: &mut Attempt, update: &BankStatus) -> Result<(), SqlError> {
+    fn transition(&mut self, attempt: &mut Attempt, update: &BankStatus) -> Result<(), SqlError> {
         if self.apply_planted_bug(attempt, update)? {
             return Ok(());
         }
@@ -109,12 +109,15 @@ impl ApplyContext<'_, '_> {
                         attempt.end_to_end()
                     )
                 };
-                is_open.then(text).map(|text| self.find(text)).transpose()?;
+                is_open
+                    .then(text)
+                    .map(|text| self.record_finding(text))
+                    .transpose()?;
             }
             (status, _) if status < Status::Settled => self.advance(attempt, update)?,
             (Status::Settled, BankStatus::Credited) => attempt.mark(Mark::Confirmed),
             (Status::Settled, BankStatus::Rejected(rejection)) if attempt.is(Mark::Confirmed) => {
-                self.find(format!(
+                self.record_finding(format!(
                     "the bank has confirmed {} and also rejects it ({}). Ask it which is true",
                     attempt.end_to_end(),
                     rejection.reason
@@ -143,7 +146,7 @@ impl ApplyContext<'_, '_> {
                 self.revive(attempt)?
             }
             (status, _) if attempt.is(Mark::EndedHere) => {
-                self.find(format!("the bank says that it has {}, which is {status} here. Make sure that it will not pay it", attempt.end_to_end()))?;
+                self.record_finding(format!("the bank says that it has {}, which is {status} here. Make sure that it will not pay it", attempt.end_to_end()))?;
             }
             (status, BankStatus::Rejected(rejection) | BankStatus::Returned(rejection))
                 if !attempt.is(Mark::Explained) && rejection.reason.code.is_some() =>
@@ -204,7 +207,7 @@ impl ApplyContext<'_, '_> {
             }
             text += &format!(". {} is {}", other.end_to_end(), other.status);
         }
-        self.find(text)
+        self.record_finding(text)
     }
 
     /// Applies a bank status to an unfinished attempt. After a restore, the tables may still show that attempt as
@@ -229,7 +232,7 @@ impl ApplyContext<'_, '_> {
                 self.set_status(attempt, Status::Settled);
                 // A return can overtake the settlement. It is applied as both, so the entries are the same in either
                 // order.
-                self.learn(attempt, update)?;
+                self.transition(attempt, update)?;
             }
         }
         Ok(())
@@ -244,7 +247,7 @@ impl ApplyContext<'_, '_> {
         rejection: &Rejection,
     ) -> Result<(), SqlError> {
         // A client that has already seen the failure may have paid by other means.
-        let may_go_on = !attempt.status.is_unpaid()
+        let may_reroute = !attempt.status.is_unpaid()
             && !attempt.is_in_doubt()
             && attempt.is(Mark::Counts)
             && attempt.more.recall.is_none();
@@ -255,7 +258,7 @@ impl ApplyContext<'_, '_> {
         }
         match rejection.cause {
             Cause::Account => self.block_account(attempt, &rejection.reason),
-            Cause::Rail | Cause::Timing if may_go_on => {
+            Cause::Rail | Cause::Timing if may_reroute => {
                 let ordered = store::ordered(self.tables(), attempt.payout_row_id())?;
                 self.reroute(attempt, &ordered, rejection.cause)
             }
@@ -327,18 +330,18 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Ends an attempt without a bank response, and releases its reservation.
-    pub(super) fn end_here(
+    pub(super) fn end_and_void(
         &mut self,
         attempt: &mut Attempt,
         status: Status,
         reason: Option<Reason>,
     ) -> Result<(), SqlError> {
         self.book(attempt, Step::Void)?;
-        self.give_up(attempt, status, reason)
+        self.end_locally(attempt, status, reason)
     }
 
     /// Ends an attempt that has no reservation, without a bank response.
-    pub(super) fn give_up(
+    pub(super) fn end_locally(
         &mut self,
         attempt: &mut Attempt,
         status: Status,
@@ -373,7 +376,7 @@ impl ApplyContext<'_, '_> {
         {
             other.unmark(Mark::Counts);
             if other.status < Status::Batched {
-                self.end_here(
+                self.end_and_void(
                     &mut other,
                     Status::Cancelled,
                     Some(Reason::words("the bank has paid an earlier attempt")),
@@ -389,11 +392,11 @@ impl ApplyContext<'_, '_> {
             }
             other.update(self.change)?;
         }
-        self.find(text)
+        self.record_finding(text)
     }
 
     /// Settles ACH payouts whose settlement day has passed, since ACH reports only failures.
-    pub(super) fn end_silence(&mut self) -> Applied<Done> {
+    pub(super) fn settle_unreported(&mut self) -> Applied<Done> {
         let is_planted = planted!(self.mutant, SilenceIsFailure);
         let rails = self
             .planner
@@ -418,7 +421,7 @@ impl ApplyContext<'_, '_> {
             );
             for attempt in self.tables().all(
                 sql,
-                params![rail, self.now, (AT_ONCE - count) as i64],
+                params![rail, self.now, (BATCH_SIZE - count) as i64],
                 Attempt::from_row,
             )? {
                 count += usize::from(self.apply_status(attempt, &update)?);

@@ -169,13 +169,13 @@ impl ApplyContext<'_, '_> {
             .transpose()?;
         match (entry.step, attempt.flatten()) {
             (Step::Reserve, Some(mut attempt)) if attempt.status <= Status::Approved => {
-                self.give_up(&mut attempt, Status::Failed, Some(Reason::words(format!("the ledger has refused the reservation: {reason}"))))
+                self.end_locally(&mut attempt, Status::Failed, Some(Reason::words(format!("the ledger has refused the reservation: {reason}"))))
             }
             // The attempt was cancelled before the ledger rejected the reservation.
             (Step::Reserve, Some(attempt)) if attempt.status == Status::Cancelled => Ok(()),
             // There was nothing left to release, unless the reservation was posted, which has moved money.
             (Step::Void, _) if rejection != LedgerRejection::AlreadyPosted => Ok(()),
-            (step, _) => self.find(format!(
+            (step, _) => self.record_finding(format!(
                 "the ledger has refused the step `{}` of {subject}: {reason}. Book {amount} by hand, with {debit} as debit and {credit} as credit",
                 step.name()
             )),

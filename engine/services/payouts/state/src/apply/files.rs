@@ -1,6 +1,6 @@
 //! The lifecycle of a payment file: cut, written, staged, handed over.
 
-use super::{AT_ONCE, ApplyContext, holds::Admission, invariants};
+use super::{ApplyContext, BATCH_SIZE, holds::Admission, invariants};
 use crate::{
     command::{Applied, Done, Reservations, conflict, not_found},
     fact::{BankStatus, Rejection},
@@ -17,7 +17,7 @@ use holdfast_tables::{SqlError, params};
 use std::collections::BTreeSet;
 
 /// The maximum number of files that one command creates.
-const FILES_AT_ONCE: usize = 100;
+const FILES_PER_BATCH: usize = 100;
 /// The days past its date after which a file may be too old for the bank, and the number of withdrawn files tracked for
 /// removal from outboxes.
 const STALE_DAYS: i64 = 1;
@@ -38,7 +38,7 @@ fn is_late((day, created): (Date, TimeOfDay), age: i64, date: Date) -> bool {
 
 impl ApplyContext<'_, '_> {
     /// Reads a counter that resets to 0 each day.
-    fn of_day(&self, kind: &str, id: &str, day: Date) -> Result<i64, SqlError> {
+    fn daily_counter(&self, kind: &str, id: &str, day: Date) -> Result<i64, SqlError> {
         let known: Option<(Date, i64)> = store::note(self.tables(), kind, id)?;
         Ok(known
             .filter(|(known, _)| *known >= day)
@@ -57,24 +57,24 @@ impl ApplyContext<'_, '_> {
         self.check_not_paused()?;
         let terms = self.enabled_terms(rail)?;
         let mut done = Done::default();
-        let sent_before = self.of_day(kind::SENT, rail, leaving.day)?;
+        let sent_before = self.daily_counter(kind::SENT, rail, leaving.day)?;
         let mut sent = sent_before;
         let mut after = (i64::MIN, 0);
-        let which = Waiting {
+        let eligible = Waiting {
             rail,
             until,
             day: leaving.day.number(),
             now: self.now,
         };
         let mut has_unverified = false;
-        for _ in 0..FILES_AT_ONCE {
-            let waiting = store::waiting(self.tables(), &which, after, terms.file_size())?;
-            if waiting.is_empty() || has_unverified || done.count as usize >= AT_ONCE {
+        for _ in 0..FILES_PER_BATCH {
+            let waiting = store::waiting(self.tables(), &eligible, after, terms.file_size())?;
+            if waiting.is_empty() || has_unverified || done.count as usize >= BATCH_SIZE {
                 break;
             }
             let is_ach = terms.scheme.is_ach();
             let is_full = is_ach
-                && self.of_day(kind::ACH_FILES, &terms.account.id, leaving.local.0)?
+                && self.daily_counter(kind::ACH_FILES, &terms.account.id, leaving.local.0)?
                     >= ACH_FILES_A_DAY;
             // One offset entry must be able to hold the total.
             let max_total = if terms.options.balanced == Some(true) {
@@ -94,7 +94,7 @@ impl ApplyContext<'_, '_> {
                     || sent.saturating_add(amount) > terms.daily_limit
                     || attempt.earliest > leaving.day.number()
                 {
-                    done.left += u32::from(self.put_off(id, leaving)?);
+                    done.left += u32::from(self.defer(id, leaving)?);
                     continue;
                 }
                 // After the limits, so that only attempts that would leave now are checked, and stopped ones use up no
@@ -110,7 +110,9 @@ impl ApplyContext<'_, '_> {
             }
             done.count += chosen.len() as u32;
             match terms.scheme {
-                Scheme::Test => chosen.into_iter().try_for_each(|id| self.pretend(id))?,
+                Scheme::Test => chosen
+                    .into_iter()
+                    .try_for_each(|id| self.simulate_bank(id))?,
                 _ if chosen.is_empty() => {}
                 _ => self.fill(&terms, leaving, &chosen, total)?,
             }
@@ -130,7 +132,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Defers an attempt to the next banking day. Returns false if it was not due earlier.
-    fn put_off(&self, id: i64, leaving: Leaving) -> Result<bool, SqlError> {
+    fn defer(&self, id: i64, leaving: Leaving) -> Result<bool, SqlError> {
         let (departs, arrives) = leaving.next_day;
         let sql = "UPDATE payouts_attempts SET due = ?2, arrives = ?3 WHERE id = ?1 AND due < ?2";
         Ok(self.change.execute(sql, [id, departs, arrives.number()])? > 0)
@@ -173,7 +175,8 @@ impl ApplyContext<'_, '_> {
         let mut file = self.new_file(terms, leaving, attempts.len(), total);
         let is_ach = terms.scheme.is_ach();
         if is_ach {
-            let earlier = self.of_day(kind::ACH_FILES, &terms.account.id, leaving.local.0)?;
+            let earlier =
+                self.daily_counter(kind::ACH_FILES, &terms.account.id, leaving.local.0)?;
             store::write_note(
                 self.change,
                 kind::ACH_FILES,
@@ -212,7 +215,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Simulates the bank for an attempt on the test rail.
-    fn pretend(&mut self, id: i64) -> Result<(), SqlError> {
+    fn simulate_bank(&mut self, id: i64) -> Result<(), SqlError> {
         let reference = store::ordered(self.tables(), id / ids::SPAN)?
             .spec
             .reference
@@ -296,7 +299,7 @@ impl ApplyContext<'_, '_> {
         if self.control.is_upgraded {
             self.warn_if_late(&file)?;
         } else if file.recalls.is_none() && self.now / DAY > file.date().number() + STALE_DAYS {
-            self.find(format!(
+            self.record_finding(format!(
                 "the file {} leaves late: it asks for {}. Make sure that the bank takes it",
                 file.id,
                 file.date()
@@ -312,7 +315,7 @@ impl ApplyContext<'_, '_> {
             return Ok(());
         }
 
-        self.find(format!(
+        self.record_finding(format!(
             "the file {id} leaves late, at {}: it asks for {}. Make sure that the bank takes it. Otherwise, run `engine \
              payouts resolve-file {id} withdrawn` and `retry` its payouts",
             time(self.now),
@@ -324,7 +327,7 @@ impl ApplyContext<'_, '_> {
     pub(super) fn handed_over(&mut self, row_id: i64, token: &str) -> Applied<Done> {
         let mut file = store::file(self.tables(), row_id)?;
         if file.state == FileState::Withdrawn && file.token.as_deref() == Some(token) {
-            self.find(format!("the file {} was withdrawn while it went into the outbox. Take it out, or have the bank stop it", file.id))?;
+            self.record_finding(format!("the file {} was withdrawn while it went into the outbox. Take it out, or have the bank stop it", file.id))?;
         }
         // Accept any token: a copy from an earlier round also counts as delivered.
         if file.state < FileState::HandedOver {
@@ -447,7 +450,7 @@ impl ApplyContext<'_, '_> {
         let Some(name) = file.name.clone().filter(|_| file.token.is_some()) else {
             return Ok(());
         };
-        self.find(format!("the withdrawn file {name} is taken out of the outbox if it is still there. Before a retry, make sure that the bank will not pay it"))?;
+        self.record_finding(format!("the withdrawn file {name} is taken out of the outbox if it is still there. Before a retry, make sure that the bank will not pay it"))?;
         let mut all: Vec<(String, String)> =
             store::note(self.tables(), kind::WITHDRAWN, "")?.unwrap_or_default();
         all.insert(0, (file.id.clone(), name));
@@ -470,9 +473,9 @@ impl ApplyContext<'_, '_> {
                 // If the bank pays after all, the statement dates only that payment.
                 self.freeze_dates(&attempt)?;
                 attempt.unmark(Mark::Posted);
-                self.give_up(&mut attempt, Status::Failed, Some(reason.clone()))?;
+                self.end_locally(&mut attempt, Status::Failed, Some(reason.clone()))?;
             } else {
-                self.end_here(&mut attempt, Status::Failed, Some(reason.clone()))?;
+                self.end_and_void(&mut attempt, Status::Failed, Some(reason.clone()))?;
             }
         }
         Ok(())

@@ -101,8 +101,8 @@ impl ApplyContext<'_, '_> {
         if is_closed {
             // A reservation cannot be reopened. A retry creates a new one.
             let name = attempt.end_to_end();
-            self.give_up(&mut attempt, Status::Failed, Some(Reason::words(CLOSED)))?;
-            self.find(format!(
+            self.end_locally(&mut attempt, Status::Failed, Some(Reason::words(CLOSED)))?;
+            self.record_finding(format!(
                 "{name} was not sent: {CLOSED}. If it is still owed, `engine payouts retry {name}` reserves it again"
             ))?;
             return Ok(Admission::Stopped);

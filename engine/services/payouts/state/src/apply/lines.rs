@@ -56,7 +56,7 @@ impl ApplyContext<'_, '_> {
         let found = found.and_then(|account| Some((account.id.clone(), account.currency?)));
         match &found {
             Some((id, _)) => self.note_use(Account::KIND, id)?,
-            None => self.find(format!("a statement is for the account {name}, which is none of ours. Add it with `set-account`, and read the file again"))?,
+            None => self.record_finding(format!("a statement is for the account {name}, which is none of ours. Add it with `set-account`, and read the file again"))?,
         }
         Ok(found)
     }

@@ -29,7 +29,7 @@ use bytes::Bytes;
 use holdfast_tables::{Change, Migration, Reader, Schema, Service, SqlError, params};
 
 /// The maximum number of payouts that one command processes, plus those of one file.
-pub const AT_ONCE: usize = 2_000;
+pub const BATCH_SIZE: usize = 2_000;
 /// The maximum seconds by which a planning node's clock may be ahead of the leader's.
 const MAX_LEAD: i64 = 3_600;
 /// The maximum number of findings that one command records.
@@ -171,10 +171,10 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
     fn check_clock(&self) -> Applied {
         let logged = (self.change.time().as_nanos() / 1_000_000_000).cast_signed();
         if self.clock > logged + MAX_LEAD {
-            let own = time(self.clock);
+            let clock_time = time(self.clock);
             let leaders = time(logged);
             return Err(conflict(format!(
-                "clock skew: this node's clock reads {own}, but the leader's reads {leaders}. Correct the clock that is wrong"
+                "clock skew: this node's clock reads {clock_time}, but the leader's reads {leaders}. Correct the clock that is wrong"
             )));
         }
         if self.control.is_clock_suspect(self.clock) {
@@ -185,7 +185,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
     }
 
     /// Records a finding for an operator. Identical texts are recorded once.
-    fn find(&mut self, text: String) -> Result<(), SqlError> {
+    fn record_finding(&mut self, text: String) -> Result<(), SqlError> {
         if self.findings < MAX_FINDINGS {
             self.insert_finding(&ids::hashed(&[&text]), &text)?;
         }
@@ -330,7 +330,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
         // No ACH payout settles by time while paused: the clock may be wrong, or restored tables may lack its return.
         match self.control.pause_reason(self.clock) {
             Some(_) => Ok(Done::default()),
-            None => self.end_silence(),
+            None => self.settle_unreported(),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Client commands on payouts.
 
-use super::{AT_ONCE, ApplyContext};
+use super::{ApplyContext, BATCH_SIZE};
 use crate::{
     Mutant,
     command::{
@@ -161,7 +161,9 @@ impl ApplyContext<'_, '_> {
         let sql = "SELECT place FROM payouts_orders WHERE list = ?1 AND place > ?2 ORDER BY place LIMIT ?3";
         let row_ids: Vec<i64> =
             self.tables()
-                .all(sql, params![list, after, AT_ONCE as i64], |row| row.get(0))?;
+                .all(sql, params![list, after, BATCH_SIZE as i64], |row| {
+                    row.get(0)
+                })?;
         if row_ids.is_empty() && after == 0 {
             return Err(not_found(format!("list `{list}` not found")));
         }
@@ -180,7 +182,7 @@ impl ApplyContext<'_, '_> {
         }
         // If nothing changed, the error is more useful than a count of 0.
         match rejection {
-            Some(reason) if done.count == 0 && after == 0 && (done.left as usize) < AT_ONCE => {
+            Some(reason) if done.count == 0 && after == 0 && (done.left as usize) < BATCH_SIZE => {
                 Err(conflict(reason.words()))
             }
             _ => Ok(done),
@@ -284,7 +286,7 @@ impl ApplyContext<'_, '_> {
             }
             _ => {}
         }
-        self.end_here(&mut attempt, Status::Cancelled, None)?;
+        self.end_and_void(&mut attempt, Status::Cancelled, None)?;
         Ok(true)
     }
 
@@ -378,7 +380,7 @@ impl ApplyContext<'_, '_> {
                     }),
                 )?),
             (Outcome::Failed, _) if is_at_bank => Ok(self
-                .end_here(&mut attempt, Status::Failed, Some(reason))
+                .end_and_void(&mut attempt, Status::Failed, Some(reason))
                 .map(|()| true)?),
             (Outcome::Failed, Status::Settled) => Err(conflict(format!(
                 "{name} is settled: if the funds came back, resolve it as `returned`"

@@ -50,7 +50,7 @@ impl ApplyContext<'_, '_> {
     /// finding.
     fn find_in(&mut self, source: Source<'_>, text: String) -> Result<(), SqlError> {
         if !self.control.is_upgraded {
-            return self.find(text);
+            return self.record_finding(text);
         }
         // A rejection is exempt from the limit, because its payout would otherwise seem to be on its way.
         if self.findings < MAX_FINDINGS || text.ends_with(UNIDENTIFIED_REMEDY) {
@@ -143,7 +143,7 @@ impl ApplyContext<'_, '_> {
         amount: i64,
         currency: Currency,
     ) -> Result<Effect, SqlError> {
-        self.find(format!(
+        self.record_finding(format!(
             "only {} of the {} of {} comes back, so it counts as paid. When a statement shows the credit, \
              `engine payouts assign LINE --ledger-account {}` books it to the source",
             currency.show(amount),
@@ -289,7 +289,7 @@ impl ApplyContext<'_, '_> {
             }
             (Some(file), _) => return Ok((self.update_file_attempts(&file, update)? > 0).into()),
         };
-        self.find(text).map(|()| Effect::Unmatched)
+        self.record_finding(text).map(|()| Effect::Unmatched)
     }
 
     /// Stores a notification of change, to be applied to later files for this account.
@@ -303,7 +303,7 @@ impl ApplyContext<'_, '_> {
             .payee(&store::ordered(self.tables(), attempt.payout_row_id())?)
             .key();
         if let Some(other) = other {
-            self.find(format!(
+            self.record_finding(format!(
                 "the bank of {} wants a change that is not made by itself: {other}",
                 attempt.end_to_end()
             ))?;

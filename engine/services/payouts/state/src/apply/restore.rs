@@ -41,7 +41,7 @@ impl ApplyContext<'_, '_> {
                    WHERE due IS NOT NULL AND status <= 2 AND needs = 0 AND earliest <= ?1";
         match self.change.execute(sql, [self.now / DAY + DAYS_AHEAD, self.now])? {
             0 => Ok(()),
-            on_hold => self.find(format!(
+            on_hold => self.record_finding(format!(
                 "{on_hold} payouts may have left after the restored backup was taken. Since {} they await an approval: approve those that the \
                  bank does not have",
                 time(self.now)
@@ -88,7 +88,7 @@ impl ApplyContext<'_, '_> {
         .flatten()
         {
             if store::note::<bool>(self.tables(), kind::FORGOTTEN, &name)?.is_some() {
-                self.find(format!("the bank has had {end} before the restore, so it awaits an approval. `resolve` it as settled, or cancel it"))?;
+                self.record_finding(format!("the bank has had {end} before the restore, so it awaits an approval. `resolve` it as settled, or cancel it"))?;
                 return Ok(true);
             }
         }

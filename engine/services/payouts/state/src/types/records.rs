@@ -337,7 +337,9 @@ impl Rule {
             .above
             .as_ref()
             .and_then(|above| above.minor(currency).ok());
-        self.currency.is_none_or(|own| own == currency) && above.is_none_or(|above| amount > above)
+        self.currency
+            .is_none_or(|rule_currency| rule_currency == currency)
+            && above.is_none_or(|above| amount > above)
     }
 }
 
