@@ -173,7 +173,7 @@ operations! {
         setting::<Self>("invoicesSetCustomer", "set-customer", "Create or update a customer");
 
     GetCustomerRecord: ReadRequest => CustomerRecord, at "/v1/invoices/customers/{id}", by get,
-        getting::<Self>("invoicesCustomer", "Show a customer").verb("customer", &[]);
+        read_operation::<Self>("invoicesCustomer", "Show a customer").verb("customer", &[]);
 
     DeleteCustomer: Named => (), at "/v1/invoices/customers/{id}", by delete::<Customer>,
         deleting::<Self>("invoicesDeleteCustomer", "Delete a customer; its invoices are kept").verb("delete-customer", &[]), show: deleted;
@@ -187,7 +187,7 @@ operations! {
         setting::<Self>("invoicesSetProduct", "set-product", "Create or update a product and its prices");
 
     GetProduct: ReadRequest => Product, at "/v1/invoices/products/{id}", by get,
-        getting::<Self>("invoicesProduct", "Show a product").verb("product", &[]);
+        read_operation::<Self>("invoicesProduct", "Show a product").verb("product", &[]);
 
     DeleteProduct: Named => (), at "/v1/invoices/products/{id}", by delete::<Product>,
         deleting::<Self>("invoicesDeleteProduct", "Delete a product").verb("delete-product", &[]), show: deleted;

@@ -249,7 +249,7 @@ async fn read_back<T: Send + 'static>(
 fn require(context: &RequestContext<'_>, needs: &[(bool, Dependency)]) -> Result<(), Problem> {
     let section = &outside(context.parts).section;
     let mut required = needs.iter().filter(|(is_required, _)| *is_required);
-    let lack = required.find_map(|(_, need)| match need {
+    let missing = required.find_map(|(_, dependency)| match dependency {
         Dependency::Mail if section.smtp.is_none() => {
             Some("no mail server is configured: set invoices.smtp in the node's configuration, or use `by_hand` to mark an \
              invoice as sent without an email")
@@ -257,7 +257,7 @@ fn require(context: &RequestContext<'_>, needs: &[(bool, Dependency)]) -> Result
         Dependency::Provider if section.stripe_key.is_none() => Some("no payment provider is configured: set invoices.stripe_key in the node's configuration"),
         _ => None,
     });
-    lack.map_or(Ok(()), |lack| Err(Problem::new(P::WrongStatus, lack)))
+    missing.map_or(Ok(()), |reason| Err(Problem::new(P::WrongStatus, reason)))
 }
 
 /// An external service that a request depends on.

@@ -305,7 +305,7 @@ impl WorkerContext {
                     .await?,
             ) {
                 (Some(provider), Some(invoice)) => {
-                    let charging = ChargeAttempt {
+                    let attempt = ChargeAttempt {
                         context: self,
                         provider: &**provider,
                         key: &task.id,
@@ -313,7 +313,7 @@ impl WorkerContext {
                         invoice: &invoice.summary,
                         charge,
                     };
-                    charging.run().await
+                    attempt.run().await
                 }
                 _ => {
                     Report::Later("this node's configuration has no invoices.stripe_key".to_owned())

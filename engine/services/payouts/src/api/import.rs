@@ -425,13 +425,15 @@ pub(super) async fn import(
                 list: Some((reply.list.clone(), specs.len())),
             })
             .await;
-        ordered += done.map_err(|problem| cut_short(problem, ordered))?.count;
+        ordered += done
+            .map_err(|problem| partial_import_problem(problem, ordered))?
+            .count;
     }
     Ok(reply)
 }
 
 /// Rewrites an error to report that part of the list was already imported.
-fn cut_short(problem: Problem, ordered: u32) -> Problem {
+fn partial_import_problem(problem: Problem, ordered: u32) -> Problem {
     match ordered {
         0 => problem,
         _ => Problem::new(

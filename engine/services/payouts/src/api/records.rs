@@ -314,7 +314,7 @@ operations! {
         setting::<Self>("payoutsSetRail", TREASURY, "set-rail", "Create or update a rail: a payment scheme on a bank account, with the bank's terms");
 
     GetRailRecord: Named => RailRecord, at "/v1/payouts/rails/{id}", by get,
-        getting::<Self>("payoutsRail", "Show a rail").verb("rail", &[]);
+        read_operation::<Self>("payoutsRail", "Show a rail").verb("rail", &[]);
 
     DeleteRail: Named => (), at "/v1/payouts/rails/{id}", by delete::<Rail>,
         deleting::<Self>("payoutsDeleteRail", TREASURY, "Delete a rail that was never used").verb("delete-rail", &[]), show: deleted;
@@ -337,7 +337,7 @@ operations! {
         setting::<Self>("payoutsSetRecipient", WRITES, "set-recipient", "Create or update a recipient");
 
     GetRecipient: Named => Recipient, at "/v1/payouts/recipients/{id}", by get,
-        getting::<Self>("payoutsRecipient", "Show a recipient").verb("recipient", &[]);
+        read_operation::<Self>("payoutsRecipient", "Show a recipient").verb("recipient", &[]);
 
     DeleteRecipient: Named => (), at "/v1/payouts/recipients/{id}", by delete::<Recipient>,
         deleting::<Self>("payoutsDeleteRecipient", WRITES, "Delete a recipient; its payouts are kept").verb("delete-recipient", &[]),

@@ -1,7 +1,7 @@
 //! Delivers events to webhooks at least once, and in order per payout. Each webhook has its own cursor in the event
 //! list.
 
-use super::{Owned, POLL_INTERVAL, WorkerContext, WorkerError, rerun_if};
+use super::{AbortOnDrop, POLL_INTERVAL, WorkerContext, WorkerError, rerun_if};
 use crate::{
     command::Order,
     ids,
@@ -37,7 +37,7 @@ fn subject(id: &str) -> String {
 pub(super) async fn reconcile(
     context: &WorkerContext,
     client: &Client,
-    tasks: &mut BTreeMap<String, Owned>,
+    tasks: &mut BTreeMap<String, AbortOnDrop>,
 ) -> Result<(), Problem> {
     let hooks = read(&context.backend, Consistency::Stale, |tables| {
         Ok(store::records::<Webhook>(tables, "", MAX_RECORDS)?)
@@ -50,7 +50,7 @@ pub(super) async fn reconcile(
     for Webhook { id, .. } in hooks {
         tasks.entry(id.clone()).or_insert_with(|| {
             let task = serve(context.clone(), client.clone(), id);
-            Owned(context.backend.host.spawn("payouts-webhook", task))
+            AbortOnDrop(context.backend.host.spawn("payouts-webhook", task))
         });
     }
     Ok(())

@@ -3,13 +3,13 @@
 use super::{
     ApplyContext, conversion,
     evidence::{Decision, index_payer},
-    payments::{bank_payment, is_by_hand, require_finalized_invoice, unsettled},
+    payments::{bank_payment, is_manual_transfer, require_finalized_invoice, unsettled},
 };
 use crate::{
     Invoices,
     command::{Applied, conflict, invalid},
     store::{self, InvoiceRow},
-    types::{BankLine, Customer, LineState, Record, SELLER, Seller, SellerOptions},
+    types::{BankLine, Customer, LineState, Payment, Record, SELLER, Seller, SellerOptions},
     upgrade,
 };
 use holdfast_bank_state::{

@@ -2,7 +2,7 @@
 
 use super::{
     ApplyContext,
-    payments::{is_by_hand, require_finalized_invoice},
+    payments::{is_manual_transfer, require_finalized_invoice},
 };
 use crate::{
     command::{Applied, conflict, invalid},
