@@ -11,16 +11,20 @@ mod smtp;
 mod stripe;
 mod webhook;
 
-pub(crate) use provider::PROCESSING;
 pub(crate) use stripe::check_signature;
 pub use stripe::signature as stripe_signature;
 
 use crate::{
     CheckMutant, Invoices, InvoicesSection, Mutant,
-    command::Report,
-    interlock::Bearing,
+    apply::StripeAccount,
+    command::{CommandError, Report},
+    interlock::Interlock,
     render::{Format, Printer},
     store::{self, TaskRow},
+    stripe::{
+        PROCESSING,
+        account::{AccountCommand, Action},
+    },
     types::{Entry, Mail, Status, Webhook, Work},
 };
 use booking::{Batcher, LaneLimits};
@@ -32,7 +36,7 @@ use holdfast_replica::Consistency;
 use holdfast_tables::{
     CallError, Effect, End, Performer, Pool, Reader, Service, SqlError, TablesHandle,
 };
-use provider::{Charging, Provider};
+use provider::{ChargeAttempt, Provider};
 use std::{
     collections::BTreeMap,
     sync::{Arc, atomic::AtomicU64},
@@ -183,7 +187,7 @@ impl Worker {
             _pool: Pool::start(
                 host,
                 tables,
-                Arc::new(Performing(Arc::new(context))),
+                Arc::new(TaskPerformer(Arc::new(context))),
                 booking::pool_settings(),
             ),
             tasks,
@@ -195,6 +199,18 @@ impl Drop for Worker {
     fn drop(&mut self) {
         self.tasks.iter().for_each(TaskHandle::abort);
     }
+}
+
+/// Proposes an action on the Stripe account, and returns its rejection, if any.
+async fn propose_action(
+    host: &Host,
+    tables: &TablesHandle,
+    action: Action,
+) -> Result<Option<CommandError>, CallError> {
+    let now = host.unix_time().as_nanos();
+    let command = AccountCommand { now, action };
+    let proposed = tables.propose::<StripeAccount>(None, &command).await?;
+    Ok(proposed.outcome.err())
 }
 
 /// The clients and settings used to perform tasks.
@@ -212,9 +228,9 @@ struct WorkerContext {
     check_mutant: Option<CheckMutant>,
 }
 
-struct Performing(Arc<WorkerContext>);
+struct TaskPerformer(Arc<WorkerContext>);
 
-impl Performer for Performing {
+impl Performer for TaskPerformer {
     fn service(&self) -> &'static str {
         Invoices::SCHEMA.name
     }
@@ -252,7 +268,9 @@ impl WorkerContext {
         let read = self.read(move |tables| {
             let row = store::task(tables, row)?;
             let pause_reason = match row.task.work {
-                Work::Mail(_) | Work::Charge(_) => Bearing::read(tables, now, mutant)?.pause_reason,
+                Work::Mail(_) | Work::Charge(_) => {
+                    Interlock::read(tables, now, mutant)?.pause_reason
+                }
                 Work::Entry(_) | Work::Webhook { .. } => None,
             };
             Ok((row, pause_reason))
@@ -287,7 +305,7 @@ impl WorkerContext {
                     .await?,
             ) {
                 (Some(provider), Some(invoice)) => {
-                    let charging = Charging {
+                    let attempt = ChargeAttempt {
                         context: self,
                         provider: &**provider,
                         key: &task.id,
@@ -295,7 +313,7 @@ impl WorkerContext {
                         invoice: &invoice.summary,
                         charge,
                     };
-                    charging.run().await
+                    attempt.run().await
                 }
                 _ => {
                     Report::Later("this node's configuration has no invoices.stripe_key".to_owned())

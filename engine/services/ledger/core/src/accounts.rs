@@ -2,7 +2,7 @@
 
 use crate::{
     Account, Query, Transfer,
-    fields::{Fields, Shortest},
+    fields::{Candidates, Fields},
     positions::Positions,
 };
 use std::hint::black_box;
@@ -64,6 +64,11 @@ impl Accounts {
 
     /// Adds an account that is newer than all others.
     pub(crate) fn add(&mut self, account: Account) {
+        debug_assert!(
+            self.position(account.id).is_none(),
+            "an account id must be new: {}",
+            account.id
+        );
         let position = u32::try_from(self.all.len()).expect("fewer accounts than 32 bits count");
         self.ids.insert(account.id, position);
         self.add_difference(Differences::default(), Differences::of(&account));
@@ -71,7 +76,12 @@ impl Accounts {
     }
 
     /// Truncates to the first `count` accounts. The removed ones must not belong to a completed batch.
-    pub(crate) fn keep(&mut self, count: usize) {
+    pub(crate) fn truncate(&mut self, count: usize) {
+        debug_assert!(
+            count >= self.indexed,
+            "an indexed account must not be removed: {count} of {} remain",
+            self.indexed
+        );
         while self.all.len() > count {
             let account = self.all.pop().expect("there are more than count");
             self.ids.remove(account.id, self.all.len() as u32);
@@ -138,9 +148,9 @@ impl Accounts {
             .all
             .partition_point(|account| account.timestamp <= *query.times.end());
         let positions: Box<dyn Iterator<Item = usize>> = match self.fields.shortest(&query.keys) {
-            Shortest::Nothing => return Vec::new(),
-            Shortest::Of(list) => Box::new(list.within(from..to, query.order)),
-            Shortest::All => query.order.walk(from..to),
+            Candidates::Nothing => return Vec::new(),
+            Candidates::Of(list) => Box::new(list.within(from..to, query.order)),
+            Candidates::All => query.order.walk(from..to),
         };
         let accounts = positions.map(|position| &self.all[position]);
         let matching = accounts.filter(|account| query.matches(&account.keys()));
@@ -148,7 +158,7 @@ impl Accounts {
     }
 
     /// Returns whether an account has exactly this timestamp.
-    pub(crate) fn has_one_of(&self, timestamp: u64) -> bool {
+    pub(crate) fn has_timestamp(&self, timestamp: u64) -> bool {
         let found = self
             .all
             .binary_search_by_key(&timestamp, |account| account.timestamp);

@@ -93,6 +93,10 @@ impl<H: History> Ledger<H> {
     /// Subtracts a reservation from the pending balances, posts `posted`, and records `reason`: a transfer, or the
     /// expired reservation itself.
     fn release(&mut self, pending: &Transfer, posted: u128, reason: Transfer, timestamp: u64) {
+        debug_assert!(
+            posted <= pending.amount,
+            "at most the reserved amount is posted: {posted} of {pending:?}"
+        );
         let positions = [pending.debit_account_id, pending.credit_account_id];
         let positions = positions.map(|id| self.accounts.position(id).expect("accounts never go"));
         let rest = |sum: u128| {
@@ -123,8 +127,8 @@ impl<H: History> Ledger<H> {
 impl Transfer {
     /// Returns a posting or voiding transfer with its unset fields filled in from `pending`.
     pub(crate) fn completed(&self, pending: &Transfer) -> Transfer {
-        fn or<T: Default + PartialEq>(own: T, other: T) -> T {
-            if own == T::default() { other } else { own }
+        fn or<T: Default + PartialEq>(value: T, other: T) -> T {
+            if value == T::default() { other } else { value }
         }
         // The value that means "the whole amount". It is not 0 for a post, where 0 posts nothing.
         let all = if self.has(Transfer::VOID_PENDING_TRANSFER) {

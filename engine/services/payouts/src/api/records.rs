@@ -79,7 +79,7 @@ async fn put<R: Record>(
         timetable,
         ..proposer(context)
     }
-    .carry(order, Vec::new())
+    .propose_with_bytes(order, Vec::new())
     .await?;
     let record = read_back(context.backend, move |tables| found::<R>(tables, &id)).await?;
     Ok(TypedResponse::from(record).replayed(is_replayed))
@@ -244,7 +244,7 @@ async fn delete<R: Record>(
     Named { id }: Named,
 ) -> Result<TypedResponse<()>, Problem> {
     let (_, is_replayed) = proposer(&context)
-        .carry(
+        .propose_with_bytes(
             Order::Remove {
                 kind: R::KIND.to_owned(),
                 id,
@@ -279,7 +279,7 @@ const fn setting<T: Typed>(
         )
 }
 
-const fn getting<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
+const fn read_operation<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
     Operation::read::<T>(id, READS, summary, "The record.").with_errors(OF_READS)
 }
 
@@ -314,7 +314,7 @@ operations! {
         setting::<Self>("payoutsSetRail", TREASURY, "set-rail", "Create or update a rail: a payment scheme on a bank account, with the bank's terms");
 
     GetRailRecord: Named => RailRecord, at "/v1/payouts/rails/{id}", by get,
-        getting::<Self>("payoutsRail", "Show a rail").verb("rail", &[]);
+        read_operation::<Self>("payoutsRail", "Show a rail").verb("rail", &[]);
 
     DeleteRail: Named => (), at "/v1/payouts/rails/{id}", by delete::<Rail>,
         deleting::<Self>("payoutsDeleteRail", TREASURY, "Delete a rail that was never used").verb("delete-rail", &[]), show: deleted;
@@ -337,7 +337,7 @@ operations! {
         setting::<Self>("payoutsSetRecipient", WRITES, "set-recipient", "Create or update a recipient");
 
     GetRecipient: Named => Recipient, at "/v1/payouts/recipients/{id}", by get,
-        getting::<Self>("payoutsRecipient", "Show a recipient").verb("recipient", &[]);
+        read_operation::<Self>("payoutsRecipient", "Show a recipient").verb("recipient", &[]);
 
     DeleteRecipient: Named => (), at "/v1/payouts/recipients/{id}", by delete::<Recipient>,
         deleting::<Self>("payoutsDeleteRecipient", WRITES, "Delete a recipient; its payouts are kept").verb("delete-recipient", &[]),

@@ -3,15 +3,13 @@
 use super::{
     ApplyContext, conversion,
     evidence::{Decision, index_payer},
-    payments::{only_standing, unsettled},
+    payments::{bank_payment, is_manual_transfer, require_finalized_invoice, unsettled},
 };
 use crate::{
     Invoices,
     command::{Applied, conflict, invalid},
-    store::{self, Placed},
-    types::{
-        BankLine, Customer, LineState, Method, Payment, Record, SELLER, Seller, SellerOptions,
-    },
+    store::{self, InvoiceRow},
+    types::{BankLine, Customer, LineState, Payment, Record, SELLER, Seller, SellerOptions},
     upgrade,
 };
 use holdfast_bank_state::{
@@ -190,7 +188,7 @@ impl Participant for Invoices {
         for name in items {
             let invoice = store::find(tables, name)?;
             let summary = &invoice.summary;
-            only_standing(summary)?;
+            require_finalized_invoice(summary)?;
             if summary.currency != currency {
                 return Err(invalid(format!(
                     "{name} is not in {currency}: give the amounts of the ledger accounts in `split`"
@@ -248,7 +246,7 @@ impl Participant for Invoices {
         for (row_id, payment) in payments {
             let is_near = (payment.date.number() - line.date.number()).abs() <= DAYS_AROUND;
             if is_near
-                && is_by_hand(&payment, payment.amount)
+                && is_manual_transfer(&payment, payment.amount)
                 && let Some(invoice) = store::at(tables, row_id)?
                 && conversion::money_of(tables, &invoice.summary, &payment)?
                     == (line.amount, currency)
@@ -258,11 +256,6 @@ impl Participant for Invoices {
         }
         Ok(None)
     }
-}
-
-/// Returns whether a payment is a transfer of this amount that a user has recorded.
-pub(super) fn is_by_hand(payment: &Payment, amount: i64) -> bool {
-    payment.amount == amount && payment.method == Method::Bank && !payment.id.starts_with("bank:")
 }
 
 /// Deletes a line that was imported before data version 20, and converts it for the bank book.
@@ -298,26 +291,12 @@ fn hand_over(change: &Change<'_>, old: BankLine, currency: Currency) -> Result<O
     })
 }
 
-pub(super) fn payment(offer: &Offer<'_>, amount: i64, note: Option<String>) -> Payment {
-    let id = match offer.revision {
-        0 => format!("bank:{}", offer.id),
-        revision => format!("bank:{}:{revision}", offer.id),
-    };
-    Payment {
-        id,
-        amount,
-        date: offer.line.date,
-        method: Method::Bank,
-        note,
-    }
-}
-
 impl ApplyContext<'_, '_> {
     /// Pays invoices from a line, in order. The last one receives the remainder. Returns each one's number and share.
     pub(super) fn share(
         &mut self,
         offer: &Offer<'_>,
-        mut invoices: Vec<Placed>,
+        mut invoices: Vec<InvoiceRow>,
     ) -> Result<Vec<(String, i64)>, SqlError> {
         let mut left = offer.line.amount;
         let mut shares = Vec::new();
@@ -330,7 +309,10 @@ impl ApplyContext<'_, '_> {
             };
             if amount != 0 {
                 left -= amount;
-                self.take_payment(invoice, payment(offer, amount, offer.line.name.clone()))?;
+                self.take_payment(
+                    invoice,
+                    bank_payment(offer, amount, offer.line.name.clone()),
+                )?;
                 shares.push((invoice.summary.name().to_owned(), amount));
             }
         }
@@ -364,7 +346,7 @@ impl ApplyContext<'_, '_> {
 
         let mut shares = Vec::new();
         for ((invoice, converted), (number, amount)) in invoices.iter_mut().zip(&matched.items) {
-            let payment = payment(offer, -amount, Some(note.to_owned()));
+            let payment = bank_payment(offer, -amount, Some(note.to_owned()));
             match converted {
                 Some(converted) => self.undo_conversion(invoice, payment, converted)?,
                 None => self.take_payment(invoice, payment)?,

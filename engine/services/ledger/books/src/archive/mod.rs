@@ -19,12 +19,13 @@ use holdfast_planted::planted;
 use holdfast_raft::Index;
 use holdfast_replica::SegmentFiles;
 use holdfast_segments::{Options, SegmentReader, Segments, SegmentsError, Writer};
-use merge::{JOINED, Merge};
+use merge::{MERGE_FAN_IN, Merge};
 use part::{LastPage, Part, PartInfo};
 use run::{Builder, Kind, Run, RunInfo};
 use serde::{Deserialize, Serialize};
 use std::{
     cell::RefCell,
+    error::Error,
     io::{self, Read, Write},
     path::Path,
 };
@@ -32,7 +33,7 @@ use unsorted::Unsorted;
 
 /// The number of pairs that each merge copies per new record. Every record adds fewer, so a merge finishes before the
 /// next one of its size is due.
-const MERGED_FOR_EACH: usize = 16;
+const MERGE_PAIRS_PER_RECORD: usize = 16;
 /// The size of each read of the state, in bytes.
 const READ_BYTES: usize = 256 << 10;
 
@@ -58,11 +59,11 @@ struct Note {
 
 impl Archive {
     /// Opens the last committed version of an archive. `read` decodes the state committed with it, if any.
-    pub fn open<T>(
+    pub fn open<T, E: Error>(
         disk: &mut dyn Disk,
         options: Options,
         mutant: Option<Mutant>,
-        read: impl FnOnce(Index, &mut dyn Read) -> Result<T, String>,
+        read: impl FnOnce(Index, &mut dyn Read) -> Result<T, E>,
     ) -> Result<(Archive, Option<T>), SegmentsError> {
         let segments = Segments::open(disk, options)?;
         let mut archive = Archive {
@@ -78,10 +79,10 @@ impl Archive {
     }
 
     /// Opens all segments of the current version.
-    fn load<T>(
+    fn load<T, E: Error>(
         &mut self,
         disk: &mut dyn Disk,
-        read: impl FnOnce(Index, &mut dyn Read) -> Result<T, String>,
+        read: impl FnOnce(Index, &mut dyn Read) -> Result<T, E>,
     ) -> Result<Option<T>, SegmentsError> {
         let version = self.segments.current();
         let Some((state, others)) = version.segments.split_first() else {
@@ -118,7 +119,8 @@ impl Archive {
         }
         // Merges in progress are not part of a version, so they start over.
         self.begin_merges(disk)?;
-        read.map(Some).map_err(|reason| corrupt(reason).into())
+        read.map(Some)
+            .map_err(|error| corrupt(error.to_string()).into())
     }
 
     /// Writes a part of the history, and its index.
@@ -176,7 +178,7 @@ impl Archive {
             let Some(first) = merge::next_due(&sizes, is_started) else {
                 return Ok(());
             };
-            let runs = &self.runs[first..first + JOINED];
+            let runs = &self.runs[first..first + MERGE_FAN_IN];
             let merge = Merge::begin(disk, &mut self.segments, runs, self.mutant)?;
             self.merges.push(merge);
         }
@@ -190,14 +192,14 @@ impl Archive {
             let is_first = |run: &Run| run.info.base == merge.base;
             let first = self.runs.iter().position(is_first);
             let first = first.expect("indexes stay until they are merged");
-            let runs = &self.runs[first..first + JOINED];
-            if !merge.go_on(disk, &self.segments, runs, records * MERGED_FOR_EACH)? {
+            let runs = &self.runs[first..first + MERGE_FAN_IN];
+            if !merge.step(disk, &self.segments, runs, records * MERGE_PAIRS_PER_RECORD)? {
                 number += 1;
                 continue;
             }
             let merge = self.merges.remove(number);
             let merged = merge.finish(disk, &mut self.segments)?;
-            let old = self.runs.splice(first..first + JOINED, [merged]);
+            let old = self.runs.splice(first..first + MERGE_FAN_IN, [merged]);
             old.for_each(|run| self.segments.forget(run.segment));
             self.begin_merges(disk)?;
         }
@@ -239,12 +241,12 @@ impl Archive {
     }
 
     /// Replaces the archive with another replica's snapshot file, and returns the state in it.
-    pub fn replace<T>(
+    pub fn replace<T, E: Error>(
         &mut self,
         disk: &mut dyn Disk,
         files: &SegmentFiles,
         source: &Path,
-        read: impl FnOnce(Index, &mut dyn Read) -> Result<T, String>,
+        read: impl FnOnce(Index, &mut dyn Read) -> Result<T, E>,
     ) -> Result<Option<T>, SegmentsError> {
         // The files are received first, so that a failed transfer leaves the current archive open.
         let manifest = files.receive(disk, &mut self.segments, source)?;

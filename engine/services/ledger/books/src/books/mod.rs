@@ -4,13 +4,15 @@ use crate::Whole;
 use crate::{
     Mutant,
     archive::Archive,
-    execute::{Entry, Response, Stamp, all},
+    execute::{Entry, Response, Stamp},
+    operation::decode_all,
     sessions::Sessions,
 };
 use bytes::Bytes;
 use holdfast_host::{Disk, UnixTime};
 use holdfast_ledger::{
-    Account, AccountStatus, BalanceLimits, CreateResult, Ledger, Memory, Transfer, TransferStatus,
+    Account, AccountStatus, BalanceLimits, CreateResult, Ledger, Memory, ReadError, Transfer,
+    TransferStatus,
 };
 use holdfast_planted::planted;
 use holdfast_raft::Index;
@@ -122,11 +124,11 @@ impl Books {
             pinned: None,
             files,
         };
-        books.take_over(state);
+        books.set_state(state);
         Ok(books)
     }
 
-    fn take_over(&mut self, state: Option<State>) {
+    fn set_state(&mut self, state: Option<State>) {
         let state = state.unwrap_or_else(|| State {
             applied: 0,
             sessions: Sessions::default(),
@@ -163,8 +165,8 @@ impl Books {
         self.ledger.as_ref().expect("nobody works with it")
     }
 
-    /// Runs `work` on the ledger, with access to its full history.
-    pub(crate) fn work<T>(
+    /// Runs `with_history` on the ledger, with access to its full history.
+    pub(crate) fn with_history<T>(
         &mut self,
         disk: &mut dyn Disk,
         work: impl FnOnce(&mut Ledger<Whole<'_>>, &mut Sessions) -> T,
@@ -203,15 +205,15 @@ impl Books {
             },
         };
         let response = match postcard::from_bytes(&command.payload) {
-            Ok(Entry::Request(request)) => self.work(disk, |ledger, sessions| {
+            Ok(Entry::Request(request)) => self.with_history(disk, |ledger, sessions| {
                 sessions.respond(ledger, stamp, &request, mutant)
             })?,
             Ok(Entry::Expire) => {
-                self.work(disk, |ledger, _| ledger.expire(stamp.time))?;
+                self.with_history(disk, |ledger, _| ledger.expire(stamp.time))?;
                 Response::Nothing
             }
             Ok(Entry::CreateAccounts(events)) => self.create(disk, stamp, |ledger| {
-                let accounts = all(events, Account::from_bytes);
+                let accounts = decode_all(events, Account::from_bytes);
                 let time = ledger.request_time(stamp.time, accounts.len());
                 let results = ledger.create_accounts(time, &accounts);
                 (
@@ -220,7 +222,7 @@ impl Books {
                 )
             })?,
             Ok(Entry::CreateTransfers(events)) => self.create(disk, stamp, |ledger| {
-                let transfers = all(events, Transfer::from_bytes);
+                let transfers = decode_all(events, Transfer::from_bytes);
                 let time = ledger.request_time(stamp.time, transfers.len());
                 let results = ledger.create_transfers(time, &transfers);
                 (
@@ -261,7 +263,7 @@ impl Books {
         stamp: Stamp,
         create: impl FnOnce(&mut Ledger<Whole<'_>>) -> (u64, Vec<u8>),
     ) -> Result<Response, SegmentsError> {
-        let (timestamp, body) = self.work(disk, |ledger, _| create(ledger))?;
+        let (timestamp, body) = self.with_history(disk, |ledger, _| create(ledger))?;
         Ok(Response::Reply {
             commit: stamp.index,
             timestamp,
@@ -278,7 +280,7 @@ impl Books {
         disk: &mut dyn Disk,
         read: impl FnOnce(&Ledger<Whole<'_>>) -> T,
     ) -> Result<T, DiskMachineError> {
-        let found = self.work(disk, |ledger, _| read(ledger));
+        let found = self.with_history(disk, |ledger, _| read(ledger));
         found.map_err(|error| self.files.fail(disk, &error))
     }
 
@@ -312,24 +314,36 @@ fn bytes_of<T>(results: Vec<T>, bytes: impl Fn(T) -> [u8; 16]) -> Vec<u8> {
     results.into_iter().flat_map(bytes).collect()
 }
 
+/// An error reading the stored [`State`].
+#[derive(Debug, thiserror::Error)]
+enum StateError {
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error("the client session table is too large")]
+    SessionsTooLarge,
+    #[error(transparent)]
+    Sessions(#[from] postcard::Error),
+    #[error(transparent)]
+    Ledger(#[from] ReadError),
+}
+
 /// Reads the output of [`write`].
-fn read(applied: Index, source: &mut dyn Read) -> Result<State, String> {
-    let text = |error: &dyn std::fmt::Display| error.to_string();
+fn read(applied: Index, source: &mut dyn Read) -> Result<State, StateError> {
     let mut length = [0; 8];
-    source.read_exact(&mut length).map_err(|e| text(&e))?;
+    source.read_exact(&mut length)?;
     let length = u64::from_le_bytes(length);
     if length > MAX_SESSIONS_BYTES {
-        return Err("the client session table is too large".into());
+        return Err(StateError::SessionsTooLarge);
     }
     let mut sessions = Vec::new();
     let mut part = source.take(length);
-    part.read_to_end(&mut sessions).map_err(|e| text(&e))?;
-    let sessions = postcard::from_bytes(&sessions).map_err(|e| text(&e))?;
-    let recent = Memory::read(source).map_err(|e| text(&e))?;
+    part.read_to_end(&mut sessions)?;
+    let sessions = postcard::from_bytes(&sessions)?;
+    let recent = Memory::read(source)?;
     Ok(State {
         applied,
         sessions,
-        ledger: Ledger::read(source, recent).map_err(|e| text(&e))?,
+        ledger: Ledger::read(source, recent)?,
     })
 }
 
@@ -398,7 +412,7 @@ impl SegmentMachine for Books {
             Ok(state)
         })();
         let state = replaced.map_err(fatal)?;
-        self.take_over(state);
+        self.set_state(state);
         Ok(())
     }
 
