@@ -1,11 +1,14 @@
 //! Checks table names against a scope's prefixes.
 
-use crate::handle::{READS, WRITES, error_of};
+use crate::error::error_of;
 use holdfast_api::{Scope, auth::Identity};
 use holdfast_columnar::{
     Catalog,
     sql::{Name, Result},
 };
+
+pub(crate) const READS: Scope = Scope::new("columns:read");
+pub(crate) const WRITES: Scope = Scope::new("columns:write");
 
 /// Checks that the client has `scope` for a table. A prefix is matched against `schema.table`, or against `table` in the
 /// default schema.

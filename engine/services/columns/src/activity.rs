@@ -1,6 +1,6 @@
 //! The sessions of a node, so that their statements can be listed and cancelled.
 
-use crate::handle::{READS, WRITES};
+use crate::access::{READS, WRITES};
 use holdfast_api::auth::{Actor, Identity};
 use std::{
     net::SocketAddr,

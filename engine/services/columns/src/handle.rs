@@ -1,16 +1,10 @@
 //! The handle through which sessions access the tables of their node.
 
-use crate::{
-    Tables,
-    activity::Activities,
-    spool::{BackgroundTask, Spool},
-};
-use holdfast_api::{
-    Backend, Consistency, LateGroup, Problem, ProblemKind, Scope, budget::admit_write,
-};
+use crate::{Tables, activity::Activities, error::error_of};
+use holdfast_api::{Backend, Consistency, LateGroup, Problem, Scope, budget::admit_write};
 use holdfast_columnar::{
-    Catalog, Command, Done, File, Mutant, Sizes, Store, Transaction,
-    sql::{Budget, Error, ErrorKind, Field, Result, Value},
+    Catalog, Command, Done, Mutant, Sizes, Store,
+    sql::{Budget, ErrorKind, Field, Result, Value},
 };
 use holdfast_host::{BoxFuture, Disk, Execution, Host};
 use holdfast_planted::planted;
@@ -29,12 +23,6 @@ use std::{
 };
 use tokio::sync::{Semaphore, mpsc};
 
-pub(crate) const READS: Scope = Scope::new("columns:read");
-pub(crate) const WRITES: Scope = Scope::new("columns:write");
-/// The maximum size of an upload chunk in one command.
-const CHUNK_BYTES: usize = 1 << 20;
-/// An upper bound on the size of an upload command without its data.
-const CHUNK_OVERHEAD: usize = 64;
 /// The maximum number of concurrent jobs. Others wait.
 const JOBS: usize = 16;
 /// The number of permits in `busy`, which exceeds any possible number of sessions.
@@ -72,6 +60,13 @@ pub struct OwnTable {
     pub fields: Vec<Field>,
     /// Reads the page that follows the given row. An empty page marks the end.
     pub page: Box<dyn Fn(Option<Vec<Value>>) -> Page + Send + Sync>,
+}
+
+/// A cleanup task that cannot run inside `drop`.
+#[derive(Debug)]
+pub(crate) enum BackgroundTask {
+    Remove(PathBuf),
+    Abandon(Vec<u128>),
 }
 
 /// A handle to the column store of a node. Clones share the same store.
@@ -119,24 +114,6 @@ fn tables_of(machine: &mut dyn Any) -> &mut Tables {
 
 fn catalog_of(access: DiskAccess<'_>) -> Catalog {
     tables_of(access.machine).store.catalog().clone()
-}
-
-/// Converts a problem from the node into an SQL error.
-pub(crate) fn error_of(problem: Problem) -> Error {
-    let kind = match problem.kind {
-        ProblemKind::OutcomeUnknown => {
-            return ErrorKind::Unknown.because(format!(
-                "the change may or may not have been applied: {}",
-                problem.detail
-            ));
-        }
-        ProblemKind::Unauthenticated | ProblemKind::InsufficientScope => ErrorKind::Denied,
-        ProblemKind::QuotaReached => ErrorKind::Memory,
-        ProblemKind::TooLarge => ErrorKind::Limit,
-        ProblemKind::BadRequest | ProblemKind::RequestTimeout => ErrorKind::Invalid,
-        _ => ErrorKind::Unavailable,
-    };
-    kind.because(problem.detail)
 }
 
 impl Columns {
@@ -286,86 +263,5 @@ impl Columns {
     pub(crate) async fn admit_write(&self, bytes: usize) -> Result<()> {
         let admitted = admit_write(self.host(), "columns", bytes as u64).await;
         admitted.map_err(error_of)
-    }
-
-    fn chunk_bytes(&self) -> usize {
-        CHUNK_BYTES.min(self.options.command_bytes - CHUNK_OVERHEAD)
-    }
-
-    /// Proposes an upload chunk, with retries. Chunks are idempotent, and invisible until their transaction commits.
-    async fn send(&self, chunk: &Command) -> Result<()> {
-        let mut sent = self.propose(chunk).await;
-        for _ in 0..3 {
-            if sent
-                .as_ref()
-                .is_err_and(|error| error.kind == ErrorKind::Unknown)
-            {
-                sent = self.propose(chunk).await;
-            }
-        }
-        sent.map(drop).map_err(|error| match error.kind {
-            ErrorKind::Unknown => ErrorKind::Unavailable
-                .because("the cluster did not acknowledge the uploaded rows; nothing was changed"),
-            _ => error,
-        })
-    }
-
-    /// Replicates the consecutive files in a spool, which end at these offsets.
-    pub(crate) async fn upload(
-        &self,
-        upload: u128,
-        spool: Spool,
-        ends: &[u64],
-    ) -> Result<Vec<Arc<File>>> {
-        let spool = Arc::new(spool);
-        let mut offset = 0;
-        for end in ends {
-            while offset < *end {
-                let spool = spool.clone();
-                let length = (end - offset).min(self.chunk_bytes() as u64);
-                let bytes = self
-                    .host()
-                    .blocking(move |disk| spool.read(disk, offset, length as usize))
-                    .await?;
-                self.admit_write(bytes.len()).await?;
-                self.send(&Command::Upload {
-                    upload,
-                    offset,
-                    bytes,
-                    ends_file: offset + length == *end,
-                })
-                .await?;
-                offset += length;
-            }
-        }
-        let files = self
-            .with_store(Consistency::Stale, move |store, _| {
-                Ok(store.uploaded(upload))
-            })
-            .await?;
-        files
-            .filter(|files| files.len() == ends.len())
-            .ok_or_else(|| {
-                ErrorKind::Unavailable
-                    .because("the uploaded rows are no longer available; try again")
-            })
-    }
-
-    pub(crate) async fn commit(&self, transaction: Transaction) -> Result<Done> {
-        let bytes = postcard::to_stdvec(&transaction).expect("transactions encode");
-        if bytes.len() <= self.chunk_bytes() {
-            return self.propose(&Command::Commit(transaction)).await;
-        }
-        let upload = self.draw();
-        for (number, chunk) in bytes.chunks(self.chunk_bytes()).enumerate() {
-            self.send(&Command::Upload {
-                upload,
-                offset: (number * self.chunk_bytes()) as u64,
-                bytes: chunk.to_vec(),
-                ends_file: false,
-            })
-            .await?;
-        }
-        self.propose(&Command::CommitUploaded(upload)).await
     }
 }

@@ -18,6 +18,7 @@ mod compat;
 mod config;
 #[deprecated(note = "it rewrites a whole table after a deletion; use `publish`")]
 pub mod delta;
+mod error;
 mod handle;
 mod in_process;
 mod input;
@@ -31,7 +32,9 @@ pub mod publish;
 mod query_files;
 mod response;
 mod session;
+mod settings;
 mod spool;
+mod upload;
 
 pub use config::ColumnsSection;
 pub use handle::{Columns, ColumnsOptions, OwnTable, Page};

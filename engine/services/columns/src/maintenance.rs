@@ -1,6 +1,6 @@
 //! The background tasks of a node: merges, expiry of old versions, and cleanup.
 
-use crate::{Columns, Due, job::JobLimits, session::Session, spool::BackgroundTask};
+use crate::{Columns, Due, handle::BackgroundTask, job::JobLimits, session::Session};
 use holdfast_api::Consistency;
 use holdfast_columnar::{
     Command, Merge, Urge,

@@ -2,9 +2,9 @@
 
 use crate::{
     Columns,
-    handle::error_of,
+    error::error_of,
     job::{Job, JobLimits},
-    output::Encode,
+    output::encode::Encode,
 };
 use bytes::Bytes;
 use holdfast_api::{BrokenOff, ReplyBody, budget};

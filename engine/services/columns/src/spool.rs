@@ -1,6 +1,6 @@
 //! A byte buffer that stays in memory while small, and otherwise spills to a file.
 
-use crate::{Columns, handle::error_of};
+use crate::{Columns, error::error_of, handle::BackgroundTask};
 use holdfast_api::table::Call;
 use holdfast_columnar::sql::{ErrorKind, Result};
 use holdfast_host::{Disk, OpenMode, read_exact_at, write_all_at};
@@ -14,13 +14,6 @@ use xxhash_rust::xxh3::Xxh3;
 
 /// The maximum number of bytes kept in memory.
 const MEMORY_BYTES: usize = 2 << 20;
-
-/// A cleanup task that cannot run inside `drop`.
-#[derive(Debug)]
-pub(crate) enum BackgroundTask {
-    Remove(PathBuf),
-    Abandon(Vec<u128>),
-}
 
 pub(crate) struct Spool {
     path: PathBuf,

@@ -1,11 +1,11 @@
 //! Checks a request's index names against its scope's prefixes, and its writes against the disk budget.
 
 use crate::{
-    api::{READS, WRITES},
-    handle::Reach,
+    handle::{Reach, source_bytes},
+    scopes::{READS, WRITES},
 };
 use holdfast_api::{Problem, Scope, budget::admit_write};
-use holdfast_fulltext::{Action, AliasAction, Command, ExtendedCommand, Write};
+use holdfast_fulltext::{AliasAction, Command, ExtendedCommand, Write};
 use serde_json::Value;
 
 impl Reach<'_> {
@@ -126,13 +126,5 @@ impl Reach<'_> {
             admit_write(&self.backend.host, "search", bytes).await?;
         }
         Ok(())
-    }
-}
-
-pub(crate) fn source_bytes(action: &Action) -> usize {
-    match action {
-        Action::Put(source) | Action::Create(source) => source.len(),
-        Action::Update(change, new) => change.len() + new.as_ref().map_or(0, String::len),
-        Action::Delete => 0,
     }
 }

@@ -3,7 +3,7 @@
 //! The size of a response is known only once its documents are loaded, and the thread that loads them cannot wait. An attempt
 //! that finds no memory is therefore abandoned. The request waits for twice as much, holding no document, and tries again.
 
-use crate::handle::{Reach, SearchError};
+use crate::{error::SearchError, handle::Reach};
 use holdfast_api::{
     Problem,
     budget::{Reservation, json_bytes},

@@ -1,9 +1,7 @@
 //! Creates indexes and changes their definitions. Options that would be ignored are rejected before they enter the log.
 
 use crate::{
-    elastic::check_alias_filters,
-    handle::{Reach, SearchError},
-    upgrade::Level,
+    elastic::query::check_alias_filters, error::SearchError, handle::Reach, versions::Level,
 };
 use holdfast_fulltext::{Absent, Command, Definition, Error, ExtendedCommand, options::Options};
 use serde_json::Value;

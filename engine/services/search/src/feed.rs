@@ -2,27 +2,15 @@
 
 use crate::{
     SearchHandle,
-    api::WRITES,
-    elastic::read_query,
-    handle::{Reach, SearchError},
+    elastic::query,
+    embedder::{Embedded, Embedder},
+    error::SearchError,
+    handle::Reach,
+    scopes::WRITES,
 };
 use holdfast_api::{Backend, Consistency, Problem, ProblemKind};
 use holdfast_fulltext::{Absent, Action, ErrorKind, Search, Write};
-use holdfast_host::BoxFuture;
 use serde_json::{Map, Value, json};
-
-/// A name for the exact version of a model, and its vector for each text.
-pub type Embedded = (String, Vec<Vec<f32>>);
-
-/// Turns texts into vectors.
-pub trait Embedder: Send + Sync {
-    /// Embeds texts with a model.
-    fn embed<'a>(
-        &'a self,
-        model: &'a str,
-        texts: Vec<String>,
-    ) -> BoxFuture<'a, Result<Embedded, Problem>>;
-}
 
 /// Returns the members of `desired` that `present` lacks. A field that exists is left as it is.
 fn missing(desired: &Value, present: &Value) -> Option<Value> {
@@ -209,7 +197,7 @@ impl SearchHandle {
         let now = reach.now();
         let find = move || {
             let search = Search(&views);
-            let clause = [read_query(&views[0], &query, now)?];
+            let clause = [query::read(&views[0], &query, now)?];
             let matches = search.matching(&clause).addresses()?;
             matches
                 .into_iter()

@@ -1,13 +1,13 @@
 //! Gives requests access to the node's indexes.
 
 use crate::{
-    access::source_bytes,
-    api::WRITES,
     audit::{self, AdminChange},
-    elastic::{Parameters, apply_alias_filters},
-    feed::Embedder,
+    elastic::{parameters::Parameters, query::apply_alias_filters},
+    embedder::Embedder,
+    error::SearchError,
     machine::{encode, encode_extended, in_store},
-    upgrade::{Level, VersionCheck, Versions},
+    scopes::WRITES,
+    versions::{Level, VersionCheck, Versions},
 };
 use bytes::Bytes;
 use holdfast_api::{
@@ -107,48 +107,6 @@ impl SearchHandle {
             has_corrupt_file,
             ..self
         }
-    }
-}
-
-/// The reason why a request failed.
-#[derive(Clone, Debug)]
-pub(crate) enum SearchError {
-    Index(Error),
-    Node(Problem),
-}
-
-impl From<Error> for SearchError {
-    fn from(error: Error) -> SearchError {
-        SearchError::Index(error)
-    }
-}
-
-impl From<String> for SearchError {
-    fn from(message: String) -> SearchError {
-        SearchError::Index(message.into())
-    }
-}
-
-impl From<Problem> for SearchError {
-    fn from(problem: Problem) -> SearchError {
-        SearchError::Node(problem)
-    }
-}
-
-impl From<SearchError> for Problem {
-    fn from(rejection: SearchError) -> Problem {
-        let error = match rejection {
-            SearchError::Index(error) => error,
-            SearchError::Node(problem) => return problem,
-        };
-        let kind = match error.kind {
-            ErrorKind::Invalid | ErrorKind::Syntax | ErrorKind::Document => ProblemKind::BadRequest,
-            ErrorKind::NoIndex | ErrorKind::NoDocument | ErrorKind::NoPin => ProblemKind::NotFound,
-            ErrorKind::Exists | ErrorKind::Conflict => ProblemKind::WrongStatus,
-            ErrorKind::Expired => ProblemKind::Compacted,
-            ErrorKind::Storage => ProblemKind::Unavailable,
-        };
-        Problem::new(kind, error.message)
     }
 }
 
@@ -491,4 +449,12 @@ fn bytes_of(ConditionalWrite { write, options, .. }: &ConditionalWrite) -> usize
         .map(String::len)
         .sum();
     WRITE_OVERHEAD + write.index.len() + names + source_bytes(&write.action)
+}
+
+pub(crate) fn source_bytes(action: &Action) -> usize {
+    match action {
+        Action::Put(source) | Action::Create(source) => source.len(),
+        Action::Update(change, new) => change.len() + new.as_ref().map_or(0, String::len),
+        Action::Delete => 0,
+    }
 }

@@ -4,7 +4,7 @@ use crate::{
     SearchHandle,
     fulltext::{Absent, Field, Kind},
     machine::in_store,
-    upgrade::Level,
+    versions::Level,
 };
 use holdfast_api::lifecycle::{HealthCheck, Lifecycle};
 use holdfast_host::BoxFuture;

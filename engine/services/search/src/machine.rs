@@ -1,6 +1,5 @@
 //! The indexes as the on-disk state machine of a Raft group.
 
-use crate::Due;
 use bytes::Bytes;
 use holdfast_fulltext::{Command, Error, ErrorKind, ExtendedCommand, Store, StoreOptions};
 use holdfast_host::{Disk, UnixTime};
@@ -30,6 +29,23 @@ pub struct Indexes {
     /// The version that is being sent to another replica.
     pinned: Option<Version>,
     due: watch::Sender<Due>,
+}
+
+/// The pending maintenance work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Due {
+    pub(crate) merge: bool,
+    /// The time at which a pin or an old version expires.
+    pub(crate) expiry: Option<i64>,
+}
+
+impl Due {
+    fn of(store: &Store) -> Due {
+        Due {
+            merge: store.wants_merge(),
+            expiry: store.next_expiry(),
+        }
+    }
 }
 
 pub(crate) fn encode(command: &Command) -> Bytes {

@@ -1,6 +1,6 @@
 //! The background work of a replica: merges and the expiry of old versions.
 
-use crate::machine::{encode, with_store};
+use crate::machine::{Due, encode, with_store};
 use holdfast_fulltext::{Command, Store};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_replica::{
@@ -14,23 +14,6 @@ use tokio::sync::watch;
 const PAUSE: Duration = Duration::from_secs(10);
 /// After a merge, the store is saved if that frees at least this many bytes.
 const WORTH_SAVING: u64 = 1 << 20;
-
-/// The pending maintenance work.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Due {
-    merge: bool,
-    /// The time at which a pin or an old version expires.
-    expiry: Option<i64>,
-}
-
-impl Due {
-    pub(crate) fn of(store: &Store) -> Due {
-        Due {
-            merge: store.wants_merge(),
-            expiry: store.next_expiry(),
-        }
-    }
-}
 
 /// Returns the wall clock, in milliseconds since 1970.
 pub(crate) fn now(host: &Host) -> i64 {

@@ -1,54 +1,13 @@
 //! Finds out which commands all members support, and upgrades the store once they all have data version 22 or 29.
 
-use crate::handle::{Reach, SearchError};
+use crate::{error::SearchError, handle::Reach, versions::Level};
 use holdfast_api::{Problem, ProblemKind};
 use holdfast_fulltext::{Definition, ExtendedCommand};
-use holdfast_host::{BoxFuture, Moment};
 use serde_json::Value;
-use std::{
-    sync::{Arc, Mutex, atomic::AtomicBool},
-    time::Duration,
-};
+use std::time::Duration;
 
 /// The time after which a write checks a cluster again that was not fully upgraded.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-
-/// The commands that a cluster supports, by the data version that introduced them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Level {
-    Original = 6,
-    Extended = 17,
-    /// The store has applied [`ExtendedCommand::Upgrade`].
-    Upgraded = 22,
-    /// The store has applied [`ExtendedCommand::UpgradeTo29`].
-    Version29 = 29,
-}
-
-/// Checks whether all members run at least a data version.
-pub(crate) type VersionCheck = Arc<dyn Fn(u32) -> BoxFuture<'static, bool> + Send + Sync>;
-
-#[derive(Clone, Default)]
-pub(crate) struct Versions {
-    /// Without a check, no extended command is proposed.
-    pub check: Option<VersionCheck>,
-    /// The result and time of the last check.
-    known: Arc<Mutex<Option<(Level, Moment)>>>,
-    /// Set once the store is upgraded and all its indexes have the current analysis, which is then final.
-    pub is_analysis_current: Arc<AtomicBool>,
-}
-
-impl Versions {
-    fn known(&self) -> std::sync::MutexGuard<'_, Option<(Level, Moment)>> {
-        self.known.lock().expect("no panic under this lock")
-    }
-
-    pub async fn supports(&self, level: Level) -> bool {
-        match &self.check {
-            Some(check) => check(level as u32).await,
-            None => false,
-        }
-    }
-}
 
 impl Reach<'_> {
     /// Returns the cluster's level, which may be a few seconds old.

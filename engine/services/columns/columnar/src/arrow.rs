@@ -1,5 +1,6 @@
 //! Converts between SQL types and the Arrow and Parquet types that other programs read and write.
 
+use crate::error::{failed, unreadable};
 use holdfast_sql::{
     Array, Builder, Error, ErrorKind, Result, Type, Value, cast,
     time::{DAY, Interval, SECOND},
@@ -9,13 +10,6 @@ use polars_arrow::{
     datatypes::{ArrowDataType as Of, TimeUnit},
 };
 use polars_compute::cast::cast_default;
-
-pub(crate) fn unreadable(error: impl std::fmt::Display) -> Error {
-    ErrorKind::Value.because(format!(
-        "cannot read the file: {}",
-        holdfast_sql::excerpt(&error.to_string())
-    ))
-}
 
 /// Returns the Arrow type for a SQL type. Types that Arrow readers handle inconsistently become text.
 pub(crate) fn arrow_type(ty: Type) -> Of {
@@ -67,10 +61,9 @@ pub(crate) fn to_arrow(array: &Array, ty: Type) -> Result<Box<dyn Arrow>> {
         (Array::Wide(numbers), to) => numbers.clone().to(to).boxed(),
         (Array::Float(numbers), to @ Of::Float32) => mapped(numbers, to, |number| number as f32),
         (Array::Text(texts), to @ Of::LargeUtf8) => {
-            cast_default(&texts.to_utf8view().map_err(crate::file::failed)?, &to)
-                .map_err(crate::file::failed)?
+            cast_default(&texts.to_utf8view().map_err(failed)?, &to).map_err(failed)?
         }
-        (other, to) => cast_default(other.arrow(), &to).map_err(crate::file::failed)?,
+        (other, to) => cast_default(other.arrow(), &to).map_err(failed)?,
     })
 }
 

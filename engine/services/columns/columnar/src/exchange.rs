@@ -1,8 +1,9 @@
 //! Import and export of Parquet and Arrow files.
 
 use crate::{
-    arrow::{arrow_type, from_arrow, sql_type, to_arrow, unreadable},
-    file::{decode, failed},
+    arrow::{arrow_type, from_arrow, sql_type, to_arrow},
+    error::{failed, unreadable},
+    file::decode,
     nested,
 };
 use holdfast_sql::{Array, Batch, Budget, Builder, Field, Reservation, Result, Type, quote};

@@ -1,11 +1,14 @@
 //! The Parquet files that store tables.
 
-use crate::{Mutant, arrow::unreadable, differences};
+use crate::{
+    Mutant, differences,
+    error::{failed, unreadable},
+};
 use data_encoding::BASE64;
 use holdfast_host::Disk;
 use holdfast_planted::planted;
 use holdfast_segments::{Segment, SegmentReader, SegmentsError};
-use holdfast_sql::{Array, Batch, Bitmap, Error, ErrorKind, FileName, Files, Result, Value, Zone};
+use holdfast_sql::{Array, Batch, Bitmap, ErrorKind, FileName, Files, Result, Value, Zone};
 use polars_arrow::{
     array::Array as Arrow,
     datatypes::{ArrowDataType, ArrowSchema, Field},
@@ -252,10 +255,6 @@ pub(crate) fn encode(
         }]))
         .map_err(failed)?;
     Ok(writer.into_inner())
-}
-
-pub(crate) fn failed(error: impl std::fmt::Display) -> Error {
-    ErrorKind::Internal.because(format!("cannot encode rows: {error}"))
 }
 
 pub(crate) fn pages(bytes: Buffer<u8>, chunk: PageMetaData) -> BasicDecompressor {

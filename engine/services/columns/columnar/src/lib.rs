@@ -16,6 +16,7 @@ mod compat;
 mod details;
 mod differences;
 mod draft;
+mod error;
 mod exchange;
 mod file;
 mod ids;

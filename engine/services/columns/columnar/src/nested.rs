@@ -1,7 +1,8 @@
 //! Reads the list and struct columns of Parquet files as JSON.
 
 use crate::{
-    arrow::{from_arrow, sql_type, unreadable},
+    arrow::{from_arrow, sql_type},
+    error::unreadable,
     file::pages,
 };
 use holdfast_sql::{Array, Builder, Result, Type, Value};

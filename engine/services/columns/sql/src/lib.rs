@@ -33,6 +33,7 @@ pub mod time;
 mod types;
 mod value;
 mod zone;
+mod zone_names;
 
 pub use array::{Array, Batch, Builder, bits};
 pub use bind::{

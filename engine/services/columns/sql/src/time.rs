@@ -1,6 +1,9 @@
 //! Calendar arithmetic. Dates are days since 1970, and times are microseconds.
 
-use crate::{Result, Value};
+use crate::{
+    Result, Value,
+    zone_names::{abbreviated_or_named, posix, unknown},
+};
 use jiff::{
     Timestamp,
     tz::{Offset, TimeZone},
@@ -176,7 +179,7 @@ pub fn read_after(date: i64, text: &str) -> Option<Written> {
         "Z" | "z" | "UTC" => Some(0),
         zone => Some(match read_offset(zone) {
             Some(offset) => offset,
-            None => local - to_utc(local, &crate::zone::abbreviated_or_named(zone)?)?,
+            None => local - to_utc(local, &abbreviated_or_named(zone)?)?,
         }),
     };
     Some(Written { local, offset })
@@ -228,7 +231,6 @@ fn read_offset(mut text: &str) -> Option<i64> {
 
 /// Finds a time zone by its name, such as `Europe/Berlin`.
 pub fn zone(name: &str) -> Result<TimeZone> {
-    use crate::zone::{abbreviated_or_named, posix, unknown};
     abbreviated_or_named(name)
         .or_else(|| posix(name))
         .ok_or_else(|| unknown(name))

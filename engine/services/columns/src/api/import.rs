@@ -2,7 +2,7 @@
 
 use super::{ColumnReply, IDEMPOTENCY, OF_CHANGES, key, problem, session, table_name};
 use crate::{
-    handle::WRITES,
+    access::WRITES,
     input::{Import, Input, OnError},
     session::Request,
     spool::Spool,

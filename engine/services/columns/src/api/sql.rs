@@ -2,7 +2,7 @@
 
 use super::{IDEMPOTENCY, OF_CHANGES, OF_READS, key, problem, session};
 use crate::{
-    handle::{READS, WRITES},
+    access::{READS, WRITES},
     output::encoder,
     session::{Reply, Request, Session},
 };

@@ -1,7 +1,10 @@
 //! The endpoints that list and describe tables.
 
 use super::{OF_READS, columns, problem, table_name};
-use crate::{access::visible, catalog::user_tables, handle::READS};
+use crate::{
+    access::{READS, visible},
+    catalog::user_tables,
+};
 use holdfast_api::{Consistency, HandlerResult, RequestContext, operations, table::Operation};
 use holdfast_columnar::{
     Table,

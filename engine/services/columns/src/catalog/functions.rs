@@ -1,6 +1,6 @@
 //! The SQL functions that read the catalogue or act on the session.
 
-use super::{Scene, postgres, qualified, system::Relation};
+use super::{Scene, postgres, qualified, relations::Relation};
 use holdfast_columnar::{
     Temporary,
     sql::{

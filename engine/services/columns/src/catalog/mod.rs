@@ -1,7 +1,9 @@
 //! The relations visible to a statement: those of users, tables of other services, and system catalogues.
 
+mod definitions;
 mod functions;
 mod postgres;
+mod relations;
 mod sequences;
 mod show;
 mod standard;
@@ -10,11 +12,12 @@ mod views;
 
 use crate::{
     Columns,
-    access::{check_table, visible},
+    access::{READS, check_table, visible},
     activity::Activity,
-    handle::{READS, error_of},
-    session::Settings,
+    error::error_of,
+    settings::Settings,
 };
+use definitions::listed;
 use holdfast_api::{Scope, auth::Identity};
 use holdfast_columnar::{
     self as columnar, Temporary,
@@ -23,13 +26,14 @@ use holdfast_columnar::{
         Reservation, Result, Table, View, command::RelationKind,
     },
 };
+pub(crate) use relations::{MAX_CHECKS, MAX_KEYS};
 pub(crate) use sequences::{Sequences, UsedValues};
 use std::{
     cell::Cell,
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, atomic::Ordering},
 };
-pub(crate) use system::{MAX_CHECKS, MAX_KEYS, column_ids};
+pub(crate) use system::column_ids;
 pub(crate) use views::{Fixed, Recorder, Sources, plan};
 
 /// The schema that exposes the data of other services.
@@ -353,7 +357,7 @@ impl sql::Catalog for Scene {
     }
 
     fn listed(&self) -> Vec<(Name, i64, u64)> {
-        let mut listed: Vec<_> = system::listed()
+        let mut listed: Vec<_> = listed()
             .map(|table| (table.name.clone(), table.oid, 0))
             .collect();
         for relation in self.relations() {

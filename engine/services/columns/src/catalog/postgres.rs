@@ -1,8 +1,10 @@
 //! The rows of `pg_catalog`. Tables for kinds of objects that do not exist here are empty.
 
 use super::{
-    Scene, qualified,
-    system::{self, Relation, Row, row},
+    Scene,
+    definitions::{Row, listed, row},
+    qualified,
+    relations::Relation,
 };
 use crate::postgres::binary;
 use holdfast_columnar::{
@@ -143,13 +145,13 @@ pub(super) fn rows(scene: &Scene, table: &str) -> Vec<Row> {
         "pg_settings" => scene.environment.settings.iter().map(|(name, value)| row![name: &**name, setting: &**value]).collect(),
         "pg_get_keywords()" => keywords().map(|word| row![catcode: if quote(&word) == word { "U" } else { "R" }, word: word]).collect(),
         "pg_stat_activity" => activities(scene),
-        "pg_class" => Vec::from_iter(system::listed().map(|table| {
+        "pg_class" => Vec::from_iter(listed().map(|table| {
             row![
                 oid: table.oid, relname: &*table.name.table, relnamespace: schema_oid(&table.name.schema),
                 relkind: if table.is_view { "v" } else { "r" }, relnatts: table.columns.len() as i64,
             ]
         })),
-        "pg_attribute" => Vec::from_iter(system::listed().flat_map(|table| (1..).zip(&table.columns).map(|(position, (name, ty, _))| attribute(table.oid, position, name, *ty)))),
+        "pg_attribute" => Vec::from_iter(listed().flat_map(|table| (1..).zip(&table.columns).map(|(position, (name, ty, _))| attribute(table.oid, position, name, *ty)))),
         _ => Vec::new(),
     };
     for relation in scene.relations() {

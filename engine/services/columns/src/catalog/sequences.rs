@@ -1,7 +1,7 @@
 //! The sequences that a statement uses. It works on a copy, which its session commits before any value is used.
 
 use super::Names;
-use crate::handle::WRITES;
+use crate::access::WRITES;
 use holdfast_columnar::{
     Sequence,
     sql::{ErrorKind, Field, Name, Result, Table, Type, parse_name},

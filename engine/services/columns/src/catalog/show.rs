@@ -1,6 +1,7 @@
 //! `SHOW`, `DESCRIBE` and `EXISTS`.
 
 use super::{OWN, Scene, user_relations};
+use crate::clickhouse::types::type_name;
 use holdfast_columnar::sql::{
     self, Dialect, ErrorKind, Field, Name, Result, SqlType, Statement, Table, Type, Value,
     command::RelationKind,
@@ -106,7 +107,7 @@ impl Scene {
                     .to_vec(),
                     Dialect::ClickHouse => [
                         &*field.name,
-                        &crate::clickhouse::type_name(&field, ty),
+                        &type_name(&field, ty),
                         default.as_ref().map_or("", |_| "DEFAULT"),
                         &default.unwrap_or_default(),
                         "",

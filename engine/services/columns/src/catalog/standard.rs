@@ -2,7 +2,8 @@
 
 use super::{
     Scene,
-    system::{Relation, Row, row},
+    definitions::{Row, row},
+    relations::Relation,
 };
 use holdfast_columnar::{
     Column,

@@ -1,7 +1,7 @@
 //! The catalogues in which the queries of views, and other internal queries, are planned.
 
 use super::Scene;
-use crate::{clickhouse::replacing::current_rows, handle::READS};
+use crate::{access::READS, clickhouse::replacing::current_rows};
 use holdfast_columnar::{
     self as columnar, Column, Schema, Source, ViewDefinition,
     sql::{

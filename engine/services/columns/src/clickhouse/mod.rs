@@ -2,12 +2,15 @@
 
 pub(crate) mod native;
 pub(crate) mod replacing;
+mod request_settings;
 pub(crate) mod settings;
 mod text;
+pub(crate) mod types;
 
 use crate::{
     Columns,
-    handle::{READS, error_of},
+    access::READS,
+    error::error_of,
     input::{Input, unpacked},
     job::JobLimits,
     output::encoder,
@@ -20,12 +23,12 @@ use holdfast_api::{
 };
 use holdfast_columnar::{
     Key,
-    sql::{Command, Dialect, Error, ErrorKind, Field, Result, SqlType, Statement, Subtype, Type},
+    sql::{Command, Dialect, Error, ErrorKind, Result, Statement, Type},
 };
 use holdfast_host::BoxFuture;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use hyper::body::Incoming;
-use settings::RequestSettings;
+use request_settings::RequestSettings;
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 pub use crate::compat::clickhouse_aliases::*;
@@ -116,33 +119,6 @@ impl Handler for ClickHouseServer {
         }
         request.extensions_mut().insert(Remote(remote));
         self.0.handle(request, remote)
-    }
-}
-
-/// Returns the ClickHouse name of a column's type.
-pub(crate) fn type_name(field: &Field, ty: SqlType) -> String {
-    match (ty.subtype, ty.element()) {
-        (_, Some(element)) => format!("Array({})", scalar_name(element)),
-        (Subtype::Map(key, value), _) => format!(
-            "Map({}, {})",
-            scalar_name(key.into()),
-            scalar_name(value.into())
-        ),
-        _ if field.nullable => format!("Nullable({})", scalar_name(ty)),
-        _ => scalar_name(ty),
-    }
-}
-
-fn scalar_name(ty: SqlType) -> String {
-    match ty.ty {
-        _ if ty == SqlType::UINT64 => "UInt64".into(),
-        Type::Decimal(precision, scale) => format!("Decimal({precision}, {scale})"),
-        Type::Text | Type::Bytes | Type::Json | Type::Time | Type::Interval => "String".into(),
-        Type::Uuid => "UUID".into(),
-        Type::Date => "Date32".into(),
-        Type::Timestamp => "DateTime64(6)".into(),
-        Type::TimestampTz => "DateTime64(6, 'UTC')".into(),
-        same => format!("{same:?}"),
     }
 }
 

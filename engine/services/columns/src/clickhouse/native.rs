@@ -1,7 +1,7 @@
 //! ClickHouse's `Native` format: blocks of rows in columnar layout.
 
-use super::type_name;
-use crate::{output::Encode, postgres::binary::exactly};
+use super::types::type_name;
+use crate::{output::encode::Encode, postgres::binary::exactly};
 use holdfast_columnar::{
     Batches,
     sql::{

@@ -1,8 +1,7 @@
 //! ClickHouse's settings, from the URL or a `SETTINGS` clause. Each is implemented, listed here, or rejected.
 
-use crate::session::{Session, WORKERS, is_listed};
+use crate::settings::is_listed;
 use holdfast_columnar::sql::{ErrorKind, Result, excerpt};
-use std::collections::BTreeMap;
 
 /// Settings that cannot change the result of a statement that succeeds.
 const NO_EFFECT: [&str; 5] = [
@@ -48,16 +47,8 @@ const FIXED: [(&str, &str); 17] = [
     ("output_format_json_quote_64bit_integers", "0"),
 ];
 
-/// Boolean settings that the planner implements. All are off by default.
-const SWITCHES: [&str; 4] = [
-    "final",
-    "join_use_nulls",
-    "group_by_use_nulls",
-    "aggregate_functions_null_for_empty",
-];
-
 /// Normalizes a boolean to ClickHouse's numeric form.
-fn normalized(value: &str) -> &str {
+pub(super) fn normalized(value: &str) -> &str {
     match value.to_lowercase().as_str() {
         "true" => "1",
         "false" => "0",
@@ -84,59 +75,4 @@ pub(crate) fn check_no_effect(name: &str, value: &str) -> Result<()> {
         excerpt(name),
         excerpt(value)
     )))
-}
-
-fn number(name: &str, value: &str) -> Result<u64> {
-    value.parse().map_err(|_| {
-        ErrorKind::Value.because(format!(
-            "setting {name} must be a number, not '{}'",
-            excerpt(value)
-        ))
-    })
-}
-
-/// The settings that the request handler implements.
-#[derive(Default)]
-pub(super) struct RequestSettings {
-    pub default_format: Option<String>,
-    pub deduplication_token: Option<String>,
-}
-
-impl RequestSettings {
-    /// Applies settings, overriding earlier ones. An empty value is ignored.
-    pub fn apply(
-        &mut self,
-        session: &mut Session,
-        settings: BTreeMap<String, String>,
-    ) -> Result<()> {
-        for (name, value) in settings.into_iter().filter(|(_, value)| !value.is_empty()) {
-            match name.as_str() {
-                "default_format" => self.default_format = Some(value),
-                "insert_deduplication_token" => self.deduplication_token = Some(value),
-                "max_execution_time" => session
-                    .settings
-                    .set("statement_timeout", Some(&format!("{value} s")))?,
-                "readonly" if normalized(&value) == "0" => {}
-                "readonly" => session.read_only(),
-                "limit" | "offset" => session.settings.set(
-                    &format!("clickhouse.{name}"),
-                    Some(&number(&name, &value)?.to_string()),
-                )?,
-                switch if SWITCHES.contains(&switch) => session.settings.set(
-                    &format!("clickhouse.{name}"),
-                    Some(&number(&name, normalized(&value))?.min(1).to_string()),
-                )?,
-                // 0 means all cores.
-                "max_threads" => {
-                    let workers = number(&name, &value)
-                        .unwrap_or(0)
-                        .checked_sub(1)
-                        .map(|workers| workers.min(1024).to_string());
-                    session.settings.set(WORKERS, workers.as_deref())?;
-                }
-                _ => check_no_effect(&name, &value)?,
-            }
-        }
-        Ok(())
-    }
 }

@@ -1,7 +1,7 @@
 //! Rows as JSON.
 
-use super::{Encode, Spelling};
-use crate::clickhouse::type_name;
+use super::{Spelling, encode::Encode};
+use crate::clickhouse::types::type_name;
 use holdfast_columnar::sql::{Array, Batch, Field, Result, SqlType, Type};
 use serde_json::json;
 

@@ -1,11 +1,13 @@
 //! The output formats for query results.
 
+pub(crate) mod encode;
 mod json;
 mod spreadsheet;
 mod table;
 mod text;
 
-use crate::clickhouse::{native::NativeWriter, type_name};
+use crate::clickhouse::{native::NativeWriter, types::type_name};
+use encode::Encode;
 use holdfast_columnar::{
     Exchange, Exporter,
     sql::{
@@ -15,15 +17,6 @@ use holdfast_columnar::{
 };
 use spreadsheet::Spreadsheet;
 pub(crate) use text::{Separated, Spelling};
-
-/// A streaming encoder for a query result.
-pub(crate) trait Encode: Send {
-    fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()>;
-
-    fn end(&mut self, _out: &mut Vec<u8>) -> Result<()> {
-        Ok(())
-    }
-}
 
 impl Encode for Exporter {
     fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()> {

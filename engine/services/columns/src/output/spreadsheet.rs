@@ -1,6 +1,6 @@
 //! CSV for spreadsheets: marked as UTF-8, and with an apostrophe before text that would become a formula.
 
-use super::{Encode, Spelling};
+use super::{Spelling, encode::Encode};
 use holdfast_columnar::sql::{Array, Batch, Field, Result};
 use holdfast_tabular::{Quoting, write_cell};
 

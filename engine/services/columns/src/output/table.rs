@@ -1,6 +1,6 @@
 //! Rows as a human-readable table.
 
-use super::Encode;
+use super::encode::Encode;
 use holdfast_columnar::sql::{Batch, Field, Result};
 use unicode_width::UnicodeWidthStr;
 

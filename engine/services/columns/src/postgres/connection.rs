@@ -1,14 +1,13 @@
 //! A client connection: the simple query protocol, and the parts shared with the extended protocol.
 
 use super::{
-    cursors::Outcome,
-    extended::{Hold, Portal, Prepared},
+    portal::{Hold, Portal, Prepared},
     rows::{CopyRows, DataRows, describe},
     wire::{self, Fields, Wire},
 };
 use crate::{
     api::problem,
-    handle::error_of,
+    error::error_of,
     input::Input,
     response::ResultStream,
     session::{Reply, Request, Session},
@@ -50,6 +49,13 @@ impl From<io::Error> for Stop {
 pub(super) enum BatchPosition {
     Last,
     Earlier,
+}
+
+pub(super) enum Outcome {
+    Done,
+    Rows(Box<ResultStream>),
+    /// A prepared statement with its parameters.
+    Run(Request),
 }
 
 pub(super) struct Connection {

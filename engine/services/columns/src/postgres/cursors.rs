@@ -1,8 +1,8 @@
 //! The SQL statements for cursors and prepared statements. They share their names with those of the extended protocol.
 
 use super::{
-    connection::{Connection, Stop, unless_gone},
-    extended::{Portal, missing},
+    connection::{Connection, Outcome, Stop, unless_gone},
+    portal::{Portal, missing},
 };
 use crate::{
     response::{Header, ResultStream},
@@ -13,13 +13,6 @@ use holdfast_columnar::sql::{
     statement::Select,
 };
 use std::sync::Arc;
-
-pub(super) enum Outcome {
-    Done,
-    Rows(Box<ResultStream>),
-    /// A prepared statement with its parameters.
-    Run(Request),
-}
 
 fn exists(kind: &str, name: &str) -> Error {
     ErrorKind::Exists.because(format!("{kind} \"{name}\" already exists"))

@@ -1,16 +1,14 @@
-//! Prepared statements and portals.
+//! The extended query protocol.
 
 use super::{
     binary,
     connection::{BatchPosition, Connection, Stop},
+    portal::{Portal, Prepared, missing},
     rows::{DataRows, describe, is_binary},
     wire::{Fields, utf8},
 };
-use crate::{
-    response::{Header, ResultStream},
-    session::Request,
-};
-use holdfast_columnar::sql::{Error, ErrorKind, Result, SessionZone, SqlType, Type, Value};
+use crate::session::Request;
+use holdfast_columnar::sql::{ErrorKind, Result, SessionZone, SqlType, Type, Value};
 use std::sync::Arc;
 
 /// The maximum number of prepared statements, and of portals, in a session.
@@ -19,38 +17,6 @@ const MAX_OPEN: usize = 4096;
 const MAX_TEXT_BYTES: usize = 32 << 20;
 /// The estimated memory of the parsed statements that a session keeps. Others are parsed again when they are bound.
 const MAX_PARSED_BYTES: u64 = 4 << 20;
-
-#[derive(Default)]
-pub(super) struct Prepared {
-    pub text: String,
-    /// The parsed statement, if it is kept, and its estimated memory.
-    pub parsed: Option<(Request, u64)>,
-    /// For each parameter: its type OID, and whether the client declared it rather than the server inferring it.
-    pub parameters: Vec<(u32, bool)>,
-    pub header: Option<Header>,
-}
-
-/// Whether a portal outlives its transaction.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Hold {
-    #[default]
-    No,
-    /// It is a cursor `WITH HOLD` whose transaction is still open.
-    IfCommitted,
-    Yes,
-}
-
-#[derive(Default)]
-pub(super) struct Portal {
-    pub hold: Hold,
-    pub prepared: Arc<Prepared>,
-    /// `None` for an empty query string, and once the statement has started executing.
-    request: Option<Request>,
-    parameters: Vec<(Type, Option<Value>)>,
-    formats: Vec<u16>,
-    /// The remaining rows of a statement that has started executing.
-    pub stream: Option<Box<ResultStream>>,
-}
 
 /// Returns the type for a declared parameter OID. Text, arrays and unknown OIDs map to text, whose type is inferred
 /// from context.
@@ -71,30 +37,6 @@ fn parameter(
         (Some(bytes), _) if !is_declared => Ok((Type::Text, utf8(bytes)?.into())),
         (Some(bytes), Type::Decimal(..)) => binary::decimal(utf8(bytes)?),
         (Some(bytes), _) => Ok((ty, zone.read_postgres(ty, utf8(bytes)?)?)),
-    }
-}
-
-pub(super) fn missing(kind: &str, name: &str) -> Error {
-    ErrorKind::Invalid.because(format!("{kind} \"{name}\" does not exist"))
-}
-
-impl Portal {
-    /// Creates the portal of a cursor.
-    pub fn of(stream: Box<ResultStream>, is_holdable: bool) -> Portal {
-        let header = Some((stream.fields.clone(), stream.types.clone()));
-        Portal {
-            hold: if is_holdable {
-                Hold::IfCommitted
-            } else {
-                Hold::No
-            },
-            prepared: Arc::new(Prepared {
-                header,
-                ..Prepared::default()
-            }),
-            stream: Some(stream),
-            ..Portal::default()
-        }
     }
 }
 

@@ -4,15 +4,12 @@ pub(crate) mod binary;
 mod connection;
 mod cursors;
 mod extended;
+mod portal;
 mod rows;
 mod startup;
 mod wire;
 
-use crate::{
-    Columns,
-    handle::error_of,
-    session::{REPORTED, Session},
-};
+use crate::{Columns, error::error_of, session::Session, settings::REPORTED};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use connection::Connection;
 use holdfast_api::Acceptor;

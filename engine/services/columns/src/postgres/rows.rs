@@ -5,7 +5,7 @@ use super::{
     wire::{message, text},
 };
 use crate::{
-    output::{Encode, Separated, Spelling},
+    output::{Separated, Spelling, encode::Encode},
     response::{Header, ResultStream},
 };
 use holdfast_columnar::sql::{

@@ -1,6 +1,6 @@
 //! The parameters of the startup message.
 
-use crate::session::{REPORTED, Session};
+use crate::{session::Session, settings::REPORTED};
 use holdfast_columnar::sql::{Error, Result};
 
 /// Applies each parameter, or rejects the connection.

@@ -6,7 +6,7 @@ use super::{
     merge::Limits,
     schema::schema_string,
 };
-use crate::handle::error_of;
+use crate::error::error_of;
 use holdfast_api::Problem;
 use holdfast_columnar::{
     Exchange, Exporter,

@@ -2,15 +2,15 @@
 
 use super::{
     Request,
-    changes::{Changes, Followup},
     define::{Definition, new_name, uses_column},
+    effects::{Changes, Followup},
     rows,
     sink::Destination,
     views::check_dependents,
 };
 use crate::{
+    access::READS,
     catalog::{Scene, qualified},
-    handle::READS,
     job::Job,
 };
 use holdfast_columnar::{

@@ -4,96 +4,28 @@
 //! a key. Nothing is committed until all have succeeded.
 
 use super::{
-    Reply, Request, Session, alter, define, drop, followups, inline, optimize, rows, views,
+    Reply, Request, Session, alter, define, drop,
+    effects::{Changes, Effect, Followup},
+    followups, inline,
+    load::load,
+    optimize, rows, views,
 };
 use crate::{
+    access::WRITES,
     catalog::{Names, Scene},
-    handle::WRITES,
-    input::Report,
     job::{Job, JobLimits},
     response::{ResultStream, Returned},
-    spool::Spool,
 };
 use holdfast_api::Consistency;
 use holdfast_columnar::{
     Catalog, Draft, Schema, Step,
-    sql::{Batch, Command, Error, ErrorKind, Name, Result, Statement, command::TableChange},
+    sql::{Command, Error, ErrorKind, Result, Statement},
 };
 
 /// The assumed size of the rows that a statement replicates inline.
 const INLINE_BYTES: usize = 64 << 10;
 /// The maximum number of jobs in a statement. It ends a cycle of materialized views.
 const MAX_JOBS: usize = 1000;
-
-pub(super) enum Effect {
-    Step(Step),
-    /// New files for a table, which are consecutive in the spool and end at these offsets.
-    Files(Name, Spool, Vec<u64>),
-    /// New rows for a temporary table.
-    Temporary(Name, Vec<Batch>),
-    /// The transaction depends on the definition of this relation.
-    Observe(Name),
-    /// This temporary table is dropped when the transaction ends.
-    DropOnCommit(Name),
-}
-
-#[derive(Clone)]
-pub(super) enum Followup {
-    Run(Request),
-    /// Checks that the rows of a table from this id onwards have unique keys.
-    CheckKeys(Name, u64),
-    /// Checks all rows of a table against its `NOT NULL` and `CHECK` constraints, and that its `TTL` is valid.
-    CheckRows(Name),
-    /// Checks that a view's query still works.
-    CheckView(Name),
-    /// Passes the rows of its source from this id onwards to a materialized view.
-    UpdateView(Name, u64),
-    /// Deletes the replaced rows of a table.
-    DeleteReplaced(Name),
-    /// Deletes the rows of a table whose `TTL` has passed.
-    Expire(Name),
-}
-
-impl Followup {
-    /// Returns the table in which the job rewrites rows or deletes some.
-    fn mutated_table(&self) -> Option<&Name> {
-        match self {
-            Followup::Expire(name) => Some(name),
-            Followup::Run(request) => match &*request.command {
-                Command::Write(write) if write.is_mutation() => Some(&write.table),
-                Command::Alter(name, _, changes) => {
-                    matches!(changes.first(), Some(TableChange::SetType(..))).then_some(name)
-                }
-                _ => None,
-            },
-            _ => None,
-        }
-    }
-}
-
-#[derive(Default)]
-pub(super) struct Changes {
-    pub tag: &'static str,
-    pub rows: Option<u64>,
-    pub effects: Vec<Effect>,
-    pub followups: Vec<Followup>,
-    pub notices: Vec<String>,
-    pub report: Report,
-    pub returned: Option<Returned>,
-}
-
-impl Changes {
-    pub fn new(tag: &'static str) -> Changes {
-        Changes {
-            tag,
-            ..Changes::default()
-        }
-    }
-
-    pub fn step(&mut self, step: Step) {
-        self.effects.push(Effect::Step(step));
-    }
-}
 
 fn of_request(job: &Job<'_, '_>, scene: &Scene, request: &Request) -> Result<Changes> {
     match &*request.command {
@@ -140,7 +72,7 @@ fn of_request(job: &Job<'_, '_>, scene: &Scene, request: &Request) -> Result<Cha
             })
         }
         Command::Basic(Statement::CopyIn(target, _)) if let Some(input) = &request.input => {
-            rows::load(job, scene, target, input)
+            load(job, scene, target, input)
         }
         _ => Err(ErrorKind::Unsupported.because(
             "this statement requires a client that streams rows; use engine columns import",

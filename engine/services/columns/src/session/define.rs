@@ -1,13 +1,14 @@
 //! `CREATE TABLE`, `CREATE SEQUENCE` and `CREATE SCHEMA`.
 
 use super::{
-    changes::{Changes, Effect, Followup},
-    drop, rows,
+    drop,
+    effects::{Changes, Effect, Followup},
+    rows,
     sink::{Destination, Sink},
 };
 use crate::{
+    access::READS,
     catalog::{MAX_CHECKS, MAX_KEYS, Scene, Sequences, is_system, qualified},
-    handle::READS,
     job::Job,
 };
 use holdfast_columnar::{

@@ -1,6 +1,6 @@
 //! `DROP`.
 
-use super::changes::Changes;
+use super::effects::Changes;
 use crate::catalog::{Scene, user_relations};
 use holdfast_columnar::{
     Schema, Step,

@@ -1,6 +1,6 @@
 //! Jobs that check or clean up the rows of a table.
 
-use super::{changes::Changes, rows, sink::Destination};
+use super::{effects::Changes, rows, sink::Destination};
 use crate::{
     catalog::{Fixed, Scene, plan},
     job::Job,

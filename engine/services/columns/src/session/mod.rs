@@ -8,27 +8,30 @@ mod changes;
 mod control;
 mod define;
 mod drop;
+mod effects;
 mod followups;
 mod inline;
+mod load;
 mod optimize;
 mod query;
 mod rows;
-mod settings;
 mod sink;
 mod views;
 
 use crate::{
     Columns,
+    access::{READS, WRITES},
     activity::Activity,
     catalog::UsedValues,
     clickhouse::settings::check_no_effect,
-    handle::{READS, WRITES, error_of},
+    error::error_of,
+    handle::BackgroundTask,
     input::{Input, Report},
     job::JobLimits,
     response::{Header, ResultStream},
-    spool::BackgroundTask,
+    settings::Settings,
 };
-use changes::Followup;
+use effects::Followup;
 use holdfast_api::{
     Consistency,
     admin_trail::Outcome,
@@ -45,7 +48,6 @@ use holdfast_columnar::{
     },
 };
 use holdfast_host::BoxFuture;
-pub(crate) use settings::{REPORTED, Settings, WORKERS, is_listed};
 use std::{net::SocketAddr, sync::Arc};
 
 /// The maximum number of attempts for a single-statement transaction that hits conflicts.

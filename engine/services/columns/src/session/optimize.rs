@@ -2,14 +2,14 @@
 
 use super::{
     ATTEMPTS, Reply, Session,
-    changes::{Changes, Effect, Followup},
+    effects::{Changes, Effect, Followup},
     rows::Deleted,
 };
 use crate::{
     Columns,
+    access::WRITES,
     catalog::{Scene, user_tables},
     clickhouse::replacing::{ReplacementScope, replaced_ids},
-    handle::WRITES,
     job::Job,
 };
 use holdfast_columnar::{

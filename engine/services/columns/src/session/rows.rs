@@ -1,21 +1,15 @@
 //! Statements that change rows.
 
 use super::{
-    changes::Changes,
-    define, drop,
+    effects::Changes,
     sink::{Destination, Sink},
 };
-use crate::{
-    catalog::Scene,
-    input::{Input, Report, Source, Targets},
-    job::Job,
-    response::Returned,
-};
+use crate::{catalog::Scene, job::Job, response::Returned};
 use holdfast_columnar::{
-    Ids, Schema, Step,
+    Ids, Step,
     sql::{
-        ErrorKind, Field, Name, Reservation, Result, Subtype, TableRules, WritePlan,
-        command::{Lifetime, RelationKind, Write},
+        ErrorKind, Field, Name, Reservation, Result, WritePlan,
+        command::{RelationKind, Write},
         statement::Target,
     },
 };
@@ -140,129 +134,4 @@ impl Deleted {
         }
         Ok(())
     }
-}
-
-/// Returns the named columns, or all, with their constant default values.
-fn targets(scene: &Scene, rules: &TableRules, names: &[String]) -> Result<Targets> {
-    let target = |at: usize| {
-        Ok((
-            rules.columns[at].field.clone(),
-            scene
-                .planner()
-                .default_value(&rules.columns[at])?
-                .unwrap_or_default(),
-        ))
-    };
-    rules
-        .column_indexes(names)?
-        .into_iter()
-        .map(target)
-        .collect()
-}
-
-/// Returns the names of the `numeric` columns that have no precision.
-pub(super) fn unconstrained_columns(schema: &Schema) -> Vec<String> {
-    let columns = schema
-        .columns
-        .iter()
-        .filter(|column| schema.type_of(column).subtype == Subtype::Numeric);
-    columns.map(|column| column.field.name.clone()).collect()
-}
-
-/// Inserts the rows of a file. An import creates the table if it does not exist.
-pub(super) fn load(
-    job: &Job<'_, '_>,
-    scene: &Scene,
-    target: &Target,
-    input: &Input,
-) -> Result<Changes> {
-    let mut changes = Changes::new("COPY");
-    let import = input.import.as_ref();
-    let found = match writable(scene, &target.table) {
-        Err(error) if error.kind == ErrorKind::NoTable && import.is_some() => None,
-        found => Some(found?),
-    };
-    let (known, replaced) = match found {
-        Some(table) if import.is_some_and(|import| import.replaces) => (None, Some(table.name)),
-        found => (found, None),
-    };
-    let targets = known
-        .as_ref()
-        .map(|table| targets(scene, &table.schema.rules(&table.name), &target.columns));
-    let unpacked = input.unpack(job)?;
-    let mut source = input.open(
-        job,
-        unpacked.as_ref(),
-        targets.transpose()?,
-        known
-            .as_ref()
-            .map(|table| unconstrained_columns(&table.schema))
-            .unwrap_or_default(),
-        &mut changes.report,
-    )?;
-
-    let table = match known {
-        _ if import.is_some_and(|import| import.only_infers) => {
-            if known.is_none() {
-                changes.report.untyped = empty_columns(job, &mut source)?;
-                changes.report.created = source.fields;
-            }
-            return Ok(changes);
-        }
-        Some(table) => Destination {
-            updates_views: true,
-            ..table
-        },
-        None => {
-            replaced
-                .iter()
-                .try_for_each(|name| drop::relation(scene, name, &mut changes))?;
-            let name = replaced.map_or_else(
-                || define::new_name(scene, &target.table, Lifetime::Permanent),
-                Ok,
-            )?;
-            let columns = source
-                .fields
-                .iter()
-                .map(|field| (Field::new(&field.name, field.ty), field.ty.into()));
-            let mut schema = define::schema_of(scene, columns)?;
-            schema.sort_by = define::ids_of(&schema, import.map_or(&[], |import| &import.sort_by))?;
-            changes.step(Step::Create(name.clone(), schema.clone()));
-            changes.report.created = schema.fields();
-            Destination::new(name, schema)
-        }
-    };
-    let rules = table.schema.rules(&table.name);
-    let provided = if source.fields.is_empty() {
-        Vec::new()
-    } else {
-        rules.column_indexes(source.fields.iter().map(|field| &field.name))?
-    };
-    let completion = scene.planner().completion(&rules, &provided)?;
-    let mut sink = Sink::new(job, scene, table)?;
-    while let Some(batch) = source.next(&mut changes.report)? {
-        job.check()?;
-        sink.push(&completion.complete(&batch)?)?;
-    }
-    sink.finish(&mut changes).map(|()| changes)
-}
-
-/// Returns the columns of a file that are entirely null.
-fn empty_columns(job: &Job<'_, '_>, source: &mut Source<'_>) -> Result<Vec<String>> {
-    let mut has_value = vec![false; source.fields.len()];
-    while has_value.contains(&false)
-        && let Some(batch) = source.next(&mut Report::default())?
-    {
-        job.check()?;
-        for (has_value, column) in has_value.iter_mut().zip(&batch.columns) {
-            *has_value |= (0..batch.rows).any(|row| !column.is_null(row));
-        }
-    }
-    Ok(source
-        .fields
-        .iter()
-        .zip(has_value)
-        .filter(|(_, has_value)| !has_value)
-        .map(|(field, _)| field.name.clone())
-        .collect())
 }

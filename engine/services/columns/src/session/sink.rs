@@ -1,13 +1,10 @@
 //! Collects and checks the new rows of a statement.
 
-use super::{
-    changes::{Changes, Effect, Followup},
-    rows::unconstrained_columns,
-};
+use super::effects::{Changes, Effect, Followup};
 use crate::{catalog::Scene, job::Job, spool::Spool};
 use holdfast_columnar::{
     Inserted, Packer, Schema, Step,
-    sql::{Array, Batch, Checks, Name, Query, Reservation, Result},
+    sql::{Array, Batch, Checks, Name, Query, Reservation, Result, Subtype},
 };
 use std::sync::Arc;
 
@@ -171,4 +168,13 @@ impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
         });
         Ok(())
     }
+}
+
+/// Returns the names of the `numeric` columns that have no precision.
+pub(super) fn unconstrained_columns(schema: &Schema) -> Vec<String> {
+    let columns = schema
+        .columns
+        .iter()
+        .filter(|column| schema.type_of(column).subtype == Subtype::Numeric);
+    columns.map(|column| column.field.name.clone()).collect()
 }

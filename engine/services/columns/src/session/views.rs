@@ -1,14 +1,14 @@
 //! Creates views, and keeps materialized views up to date.
 
 use super::{
-    changes::{Changes, Effect, Followup},
     define::{Definition, add_plain, claim, new_name},
+    effects::{Changes, Effect, Followup},
     rows,
     sink::{Destination, Sink},
 };
 use crate::{
+    access::WRITES,
     catalog::{Recorder, Scene, Sources},
-    handle::WRITES,
     job::Job,
 };
 use holdfast_columnar::{

@@ -104,6 +104,24 @@ pub enum Rounding {
     Up,
 }
 
+/// The reason why a date or a date format cannot be parsed.
+#[derive(Debug, thiserror::Error)]
+enum DateError {
+    #[error("[{text}] is not a valid date in format [{format}]")]
+    Invalid { text: String, format: String },
+    #[error(
+        "date format [{pattern}] is not supported; patterns may use y, M, d, E, e, H, h, a, m, s, S, X, Z and [optional sections]"
+    )]
+    UnsupportedFormat { pattern: String },
+}
+
+/// For the released functions, which return the message.
+impl From<DateError> for String {
+    fn from(error: DateError) -> String {
+        error.to_string()
+    }
+}
+
 impl Unit {
     /// Reads a name such as `month`, `1M` or `M`.
     pub fn named(name: &str) -> Option<Unit> {
@@ -323,8 +341,7 @@ impl DateFormat {
 
     /// Parses a date. `zone` applies unless the date has an offset.
     pub fn read(&self, text: &str, zone: &Zone, rounding: Rounding) -> Result<i64, String> {
-        self.read_exactly(text, zone, rounding)
-            .map(|(date, _)| date)
+        Ok(self.read_exactly(text, zone, rounding)?.0)
     }
 
     /// Returns the milliseconds of a date, and the nanoseconds beyond them.
@@ -333,17 +350,14 @@ impl DateFormat {
         text: &str,
         zone: &Zone,
         rounding: Rounding,
-    ) -> Result<(i64, i64), String> {
+    ) -> Result<(i64, i64), DateError> {
         let date = self
             .ways
             .iter()
             .find_map(|layout| layout.read(text, zone, rounding, self));
-        date.ok_or_else(|| {
-            format!(
-                "[{}] is not a valid date in format [{}]",
-                crate::options::excerpt(text),
-                self.text
-            )
+        date.ok_or_else(|| DateError::Invalid {
+            text: crate::options::excerpt(text),
+            format: self.text.clone(),
         })
     }
 
@@ -434,7 +448,7 @@ impl DateFormat {
     }
 }
 
-fn parse_pattern(pattern: &str) -> Result<Vec<Item>, String> {
+fn parse_pattern(pattern: &str) -> Result<Vec<Item>, DateError> {
     let mut items = Vec::new();
     let mut is_quoted = false;
     let mut open_sections = 0_usize;
@@ -459,9 +473,9 @@ fn parse_pattern(pattern: &str) -> Result<Vec<Item>, String> {
                 items.push(Item::Part(letter, 1))
             }
             _ => {
-                return Err(format!(
-                    "date format [{pattern}] is not supported; patterns may use y, M, d, E, e, H, h, a, m, s, S, X, Z and [optional sections]"
-                ));
+                return Err(DateError::UnsupportedFormat {
+                    pattern: pattern.to_owned(),
+                });
             }
         }
     }

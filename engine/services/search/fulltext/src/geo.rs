@@ -61,7 +61,9 @@ impl Point {
                 coordinates
             }
         };
-        Point::checked(coordinates, &value.to_string())
+        coordinates
+            .and_then(Point::checked)
+            .ok_or_else(|| invalid(&value.to_string()))
     }
 
     /// Like [`read`](Self::read), for a string or the JSON of another form.
@@ -83,14 +85,14 @@ impl Point {
             }
             _ => geohash_corner(text),
         };
-        Point::checked(coordinates, text)
+        coordinates
+            .and_then(Point::checked)
+            .ok_or_else(|| invalid(text))
     }
 
-    fn checked(coordinates: Option<(f64, f64)>, text: &str) -> Result<Point, String> {
-        let valid = coordinates.filter(|(lat, lon)| lat.abs() <= 90.0 && lon.abs() <= 180.0);
-        valid
-            .map(|(lat, lon)| Point { lat, lon })
-            .ok_or_else(|| invalid(text))
+    /// Returns `None` if a coordinate is out of range.
+    fn checked((lat, lon): (f64, f64)) -> Option<Point> {
+        (lat.abs() <= 90.0 && lon.abs() <= 180.0).then_some(Point { lat, lon })
     }
 
     /// Returns the great-circle distance in metres.

@@ -1,10 +1,10 @@
 //! The grammar of the classic syntax, and of the strict one, which differs in how clauses are joined.
 
 use crate::{
-    End, Fuzziness, Leaf, MAX_DEPTH, Occur, Operator, Parser, Query, Syntax, Test,
+    End, Fuzziness, Leaf, MAX_DEPTH, Occur, Operator, Query, Test,
     error::SyntaxError,
+    leaf::Leaves,
     lexer::{Kind, Token, tokens, unescape},
-    parser::Leaves,
     query::only_excludes,
 };
 
@@ -19,11 +19,18 @@ const ONE_WORD: &str =
 
 type Read = Result<Option<Query>, SyntaxError>;
 
+pub(crate) struct Options {
+    /// Whether AND takes precedence over OR.
+    pub is_strict: bool,
+    pub operator: Operator,
+    pub leading_wildcards: bool,
+}
+
 struct Reader<'a> {
     tokens: Vec<Token<'a>>,
     next: usize,
     depth: usize,
-    parser: Parser,
+    options: Options,
     leaves: Leaves<'a>,
     notes: Vec<&'static str>,
 }
@@ -31,14 +38,14 @@ struct Reader<'a> {
 /// Returns the query, and notes on it.
 pub(crate) fn read<'a>(
     text: &'a str,
-    parser: Parser,
+    options: Options,
     leaves: Leaves<'a>,
 ) -> Result<(Option<Query>, Vec<&'static str>), SyntaxError> {
     let mut reader = Reader {
         tokens: tokens(text)?,
         next: 0,
         depth: 0,
-        parser,
+        options,
         leaves,
         notes: Vec::new(),
     };
@@ -79,7 +86,7 @@ impl<'a> Reader<'a> {
     }
 
     fn group(&mut self, field: Option<&str>) -> Read {
-        if self.parser.syntax == Syntax::Strict {
+        if self.options.is_strict {
             return self.alternatives(field);
         }
         let query = self.clauses(field, &[Kind::Close, Kind::End])?;
@@ -162,7 +169,7 @@ impl<'a> Reader<'a> {
         sign: Option<Kind>,
         before: Option<&mut (Occur, Query)>,
     ) -> Occur {
-        let operator = self.parser.operator;
+        let operator = self.options.operator;
         let forced = match (joint, operator) {
             (Some(Kind::And), _) => Some(Occur::Must),
             (Some(Kind::Or), Operator::And) => Some(Occur::Should),
@@ -187,7 +194,7 @@ impl<'a> Reader<'a> {
     fn is_plain_word(&self, ahead: usize) -> bool {
         let changes = match self.peek(ahead + 1).kind {
             Kind::Colon | Kind::Star | Kind::Tilde | Kind::Boost => true,
-            Kind::And | Kind::Or => self.parser.syntax == Syntax::Classic,
+            Kind::And | Kind::Or => !self.options.is_strict,
             _ => false,
         };
         self.peek(ahead).kind == Kind::Word && !changes
@@ -206,7 +213,7 @@ impl<'a> Reader<'a> {
         {
             words.push(unescape(word.text, word.at)?);
         }
-        let occur = self.parser.operator.occur();
+        let occur = self.options.operator.occur();
         match self
             .leaves
             .query(at, field, &Leaf::Words(words.join(" ")))?
@@ -316,7 +323,7 @@ impl<'a> Reader<'a> {
             Leaf::Prefix(text) => text.starts_with('*'),
             _ => false,
         };
-        if leads && !self.parser.leading_wildcards {
+        if leads && !self.options.leading_wildcards {
             let fault = SyntaxError::new(
                 token.at,
                 "expected a character before the wildcard: leading wildcards are disabled",

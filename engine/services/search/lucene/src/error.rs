@@ -15,6 +15,22 @@ pub struct ParseError {
     pub suggestion: Option<String>,
 }
 
+/// A limit that a query or a pattern exceeds.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LimitError {
+    #[error("the query exceeds the limit of {limit} clauses; a term counts once for each field")]
+    Clauses { limit: usize },
+    #[error("the pattern exceeds the limit of {limit} characters")]
+    PatternLength { limit: usize },
+}
+
+/// For the released functions, which return the message.
+impl From<LimitError> for String {
+    fn from(error: LimitError) -> String {
+        error.to_string()
+    }
+}
+
 /// An error at a byte offset in the query.
 #[derive(Clone, Debug)]
 pub(crate) struct SyntaxError {

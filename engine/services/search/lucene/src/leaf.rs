@@ -1,6 +1,10 @@
 //! The leaves of a query as written, and their analysis into terms.
 
-use crate::{Case, End, Fuzzy, Occur, Operator, Pattern, Phrase, Query, Test};
+use crate::{
+    Case, End, Fuzzy, Occur, Operator, Pattern, Phrase, Query, Test,
+    error::{LimitError, SyntaxError},
+    query::check_clause_count,
+};
 
 /// A part of a query without operators, before analysis.
 #[derive(Clone, Debug, PartialEq)]
@@ -134,7 +138,7 @@ fn terms_at(field: &str, mut slots: Vec<(u32, Vec<String>)>, slop: u32) -> Query
 }
 
 /// Builds one phrase for each path through multi-word synonyms.
-fn phrases(field: &str, slots: &[TermSlot], slop: u32) -> Result<Option<Query>, String> {
+fn phrases(field: &str, slots: &[TermSlot], slop: u32) -> Result<Option<Query>, LimitError> {
     let mut ways = vec![(Vec::new(), 0)];
     for slot in slots {
         if let Some(terms) = slot.single_terms() {
@@ -143,7 +147,7 @@ fn phrases(field: &str, slots: &[TermSlot], slop: u32) -> Result<Option<Query>, 
             }
             continue;
         }
-        Query::check_clauses(ways.len() * slot.wordings.len() * slots.len())?;
+        check_clause_count(ways.len() * slot.wordings.len() * slots.len())?;
         for (path, slack) in std::mem::take(&mut ways) {
             for wording in &slot.wordings {
                 let longer = path
@@ -185,7 +189,7 @@ impl Leaf {
                     .collect();
                 return Ok(Query::joined(operator.occur(), words));
             }
-            Leaf::Phrase(text, slop) => return phrases(field, &analysis.places(text), *slop),
+            Leaf::Phrase(text, slop) => return Ok(phrases(field, &analysis.places(text), *slop)?),
             Leaf::Prefix(text) => Test::Prefix(analysis.normalize(text)),
             Leaf::Wildcard(text) => {
                 Test::Wildcard(normalize_unescaped(text, analysis), Case::Exact)
@@ -211,4 +215,35 @@ fn normalize_unescaped(mut text: &str, analysis: &dyn Analysis) -> String {
         text = &text[end..];
     }
     normal + &analysis.normalize(text)
+}
+
+/// Builds the query for a leaf, in the named field or the default fields. Returns `None` if analysis leaves no term.
+pub type Resolve<'a> = &'a dyn Fn(Option<&str>, &Leaf) -> Result<Option<Query>, String>;
+
+/// Resolves leaves, and counts their clauses.
+pub(crate) struct Leaves<'a> {
+    resolve: Resolve<'a>,
+    clauses: usize,
+}
+
+impl<'a> Leaves<'a> {
+    pub fn new(resolve: Resolve<'a>) -> Leaves<'a> {
+        Leaves {
+            resolve,
+            clauses: 0,
+        }
+    }
+
+    pub fn query(
+        &mut self,
+        at: usize,
+        field: Option<&str>,
+        leaf: &Leaf,
+    ) -> Result<Option<Query>, SyntaxError> {
+        let fault = |message| SyntaxError::new(at, message);
+        let query = (self.resolve)(field, leaf).map_err(fault)?;
+        self.clauses += query.as_ref().map_or(0, Query::clauses);
+        Query::check_clauses(self.clauses).map_err(fault)?;
+        Ok(query)
+    }
 }

@@ -20,9 +20,10 @@ mod simple;
 
 pub use compat::*;
 pub use error::ParseError;
-pub use leaf::{Analysis, Fuzziness, Leaf, TermSlot, Wording};
-pub use parser::{Operator, Parsed, Parser, Resolve, Syntax, escape};
+pub use leaf::{Analysis, Fuzziness, Leaf, Resolve, TermSlot, Wording};
+pub use parser::{Parsed, Parser, Syntax, escape};
 pub use pattern::{Case, MAX_STATES, Pattern, PatternState};
 pub use query::{
-    End, Fuzzy, MAX_CLAUSES, MAX_DEPTH, MAX_QUERY_BYTES, Number, Occur, Phrase, Query, Test,
+    End, Fuzzy, MAX_CLAUSES, MAX_DEPTH, MAX_QUERY_BYTES, Number, Occur, Operator, Phrase, Query,
+    Test,
 };

@@ -1,6 +1,12 @@
 //! The entry point for all syntaxes.
 
-use crate::{Leaf, MAX_QUERY_BYTES, Occur, ParseError, Query, classic, error::SyntaxError, simple};
+use crate::{
+    MAX_QUERY_BYTES, ParseError, Query, classic,
+    error::SyntaxError,
+    leaf::{Leaves, Resolve},
+    query::Operator,
+    simple,
+};
 
 /// The maximum number of corrections in one suggestion.
 const MAX_CORRECTIONS: usize = 16;
@@ -16,29 +22,6 @@ pub enum Syntax {
     /// The classic syntax with precedence: adjacent words bind first, then AND, then OR.
     Strict,
 }
-
-/// The default operator between adjacent words.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Operator {
-    /// At least one word must match.
-    #[default]
-    Or,
-    /// All words must match.
-    And,
-}
-
-impl Operator {
-    /// Returns the clause role that this operator implies.
-    pub fn occur(self) -> Occur {
-        match self {
-            Operator::Or => Occur::Should,
-            Operator::And => Occur::Must,
-        }
-    }
-}
-
-/// Builds the query for a leaf, in the named field or the default fields. Returns `None` if analysis leaves no term.
-pub type Resolve<'a> = &'a dyn Fn(Option<&str>, &Leaf) -> Result<Option<Query>, String>;
 
 /// A query parser.
 #[derive(Clone, Copy, Debug, Default)]
@@ -58,27 +41,6 @@ pub struct Parsed {
     pub query: Query,
     /// Notes on parts of the query that may not behave as expected.
     pub notes: Vec<&'static str>,
-}
-
-/// Resolves leaves, and counts their clauses.
-pub(crate) struct Leaves<'a> {
-    resolve: Resolve<'a>,
-    clauses: usize,
-}
-
-impl Leaves<'_> {
-    pub fn query(
-        &mut self,
-        at: usize,
-        field: Option<&str>,
-        leaf: &Leaf,
-    ) -> Result<Option<Query>, SyntaxError> {
-        let fault = |message| SyntaxError::new(at, message);
-        let query = (self.resolve)(field, leaf).map_err(fault)?;
-        self.clauses += query.as_ref().map_or(0, Query::clauses);
-        Query::check_clauses(self.clauses).map_err(fault)?;
-        Ok(query)
-    }
 }
 
 impl Parser {
@@ -101,13 +63,17 @@ impl Parser {
                 format!("the query exceeds the limit of {MAX_QUERY_BYTES} bytes"),
             ));
         }
-        let leaves = Leaves {
-            resolve,
-            clauses: 0,
-        };
+        let leaves = Leaves::new(resolve);
         let (query, notes) = match self.syntax {
             Syntax::Simple => (simple::read(text, self.operator, leaves)?, Vec::new()),
-            Syntax::Classic | Syntax::Strict => classic::read(text, self, leaves)?,
+            Syntax::Classic | Syntax::Strict => {
+                let options = classic::Options {
+                    is_strict: self.syntax == Syntax::Strict,
+                    operator: self.operator,
+                    leading_wildcards: self.leading_wildcards,
+                };
+                classic::read(text, options, leaves)?
+            }
         };
         let query = query.unwrap_or(Query::of(Vec::new()));
         Ok(Parsed { query, notes })

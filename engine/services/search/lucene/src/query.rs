@@ -1,6 +1,6 @@
 //! The query tree that all syntaxes parse into.
 
-use crate::Case;
+use crate::{Case, error::LimitError};
 
 /// The maximum number of terms, phrases and other leaves in a query.
 pub const MAX_CLAUSES: usize = 4096;
@@ -31,6 +31,26 @@ pub enum Query {
     Boost(Box<Query>, f32),
     /// Gives every match the score 1.
     Constant(Box<Query>),
+}
+
+/// The default operator between adjacent words.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Operator {
+    /// At least one word must match.
+    #[default]
+    Or,
+    /// All words must match.
+    And,
+}
+
+impl Operator {
+    /// Returns the clause role that this operator implies.
+    pub fn occur(self) -> Occur {
+        match self {
+            Operator::Or => Occur::Should,
+            Operator::And => Occur::Must,
+        }
+    }
 }
 
 /// The role of a clause.
@@ -220,14 +240,15 @@ impl Query {
 
     /// Rejects a clause count above [`MAX_CLAUSES`].
     pub fn check_clauses(count: usize) -> Result<(), String> {
-        if count > MAX_CLAUSES {
-            Err(format!(
-                "the query exceeds the limit of {MAX_CLAUSES} clauses; a term counts once for each field"
-            ))
-        } else {
-            Ok(())
-        }
+        Ok(check_clause_count(count)?)
     }
+}
+
+pub(crate) fn check_clause_count(count: usize) -> Result<(), LimitError> {
+    if count > MAX_CLAUSES {
+        return Err(LimitError::Clauses { limit: MAX_CLAUSES });
+    }
+    Ok(())
 }
 
 pub(crate) fn only_excludes(clauses: &[(Occur, Query)]) -> bool {

@@ -1,8 +1,8 @@
 //! Lucene's simple syntax: `+` and `|` join from left to right, `-` negates, and invalid input is skipped.
 
 use crate::{
-    Fuzziness, Leaf, MAX_DEPTH, Occur, Operator, Query, error::SyntaxError, lexer::unescaped,
-    parser::Leaves,
+    Fuzziness, Leaf, MAX_DEPTH, Occur, Operator, Query, error::SyntaxError, leaf::Leaves,
+    lexer::unescaped,
 };
 use std::ops::Range;
 

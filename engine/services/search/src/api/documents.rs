@@ -1,7 +1,10 @@
 //! Writes and reads documents by their ids.
 
-use super::{OF_CHANGES, OF_READS, READS, WRITES, reach};
-use crate::handle::SearchError;
+use super::{OF_CHANGES, OF_READS, reach};
+use crate::{
+    error::SearchError,
+    scopes::{READS, WRITES},
+};
 use holdfast_api::{
     HandlerResult, Problem, ProblemKind, RequestContext, operations,
     table::{Operation, Reply},

@@ -1,9 +1,10 @@
 //! Explains the scores of a search's hits.
 
 use super::{
-    OF_READS, READS,
+    OF_READS,
     query::{Detail, FindRequest, search},
 };
+use crate::scopes::READS;
 use holdfast_api::{HandlerResult, Problem, RequestContext, operations, table::Operation};
 use holdfast_fulltext::Explanation;
 use schemars::JsonSchema;

@@ -1,7 +1,11 @@
 //! Creates, describes and deletes indexes.
 
-use super::{OF_CHANGES, OF_READS, READS, WRITES, reach};
-use crate::handle::{Reach, SearchError};
+use super::{OF_CHANGES, OF_READS, reach};
+use crate::{
+    error::SearchError,
+    handle::Reach,
+    scopes::{READS, WRITES},
+};
 use holdfast_api::{
     HandlerResult, RequestContext,
     call::decode,

@@ -15,7 +15,7 @@ pub use documents::{
 };
 use explain::Explain;
 use holdfast_api::{
-    Problem, ProblemKind as P, RequestContext, Scope, backend::READ, table::Service, typed_paths,
+    Problem, ProblemKind as P, RequestContext, backend::READ, table::Service, typed_paths,
 };
 pub use indexes::{
     Create, CreateRequest, Drop, IndexReply, IndexRequest, List, ListReply, ListRequest, Show,
@@ -42,8 +42,6 @@ const DEFINITION: Service = Service {
     ..Service::BARE
 };
 
-pub(crate) const READS: Scope = Scope::new("search:read");
-pub(crate) const WRITES: Scope = Scope::new("search:write");
 const OF_READS: &[&[P]] = &[&[P::NotFound, P::Compacted, P::InvalidCursor], READ];
 const OF_CHANGES: &[&[P]] = &[
     &[

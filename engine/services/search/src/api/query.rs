@@ -1,7 +1,7 @@
 //! Searches an index with a query in Lucene's syntax.
 
 use super::{
-    OF_READS, READS,
+    OF_READS,
     documents::raw,
     fuzzy, listed,
     ranking::{self, QueryVector, Ranking},
@@ -11,6 +11,7 @@ use crate::{
     budget::Budget,
     elastic::{MAX_HITS, key_text},
     handle::Reach,
+    scopes::READS,
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use holdfast_api::{

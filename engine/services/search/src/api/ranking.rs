@@ -1,6 +1,6 @@
 //! The ranking that an index declares in `_meta.holdfast`: a boost by popularity, and similarity in meaning.
 
-use crate::elastic::read_query;
+use crate::elastic::query;
 use holdfast_fulltext::{Address, Clause, Definition, Error, Search, View, lucene::Query};
 use serde::Deserialize;
 use serde_json::{json, value::RawValue};
@@ -77,7 +77,7 @@ impl Ranking {
             self.embedding.as_ref().filter(|_| !vector.is_empty())
         {
             let knn = json!({"knn": {"field": field, "query_vector": vector, "k": NEIGHBOURS}});
-            let neighbours = search.matching(&[read_query(view, &knn, 0)?]).scored()?;
+            let neighbours = search.matching(&[query::read(view, &knn, 0)?]).scored()?;
             scores = fuse(scores, &neighbours, adds_neighbours);
         }
         if let Some(Boost { field, exponent }) = &self.boost {

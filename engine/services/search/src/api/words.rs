@@ -1,6 +1,7 @@
 //! Autocompletion and spelling correction for queries.
 
-use super::{Facet, OF_READS, READS, listed, reach};
+use super::{Facet, OF_READS, listed, reach};
+use crate::scopes::READS;
 use holdfast_api::{HandlerResult, RequestContext, operations, table::Operation};
 use holdfast_fulltext::{
     Error, Field, Kind, View,

@@ -1,10 +1,10 @@
 //! Lists and changes aliases, and rolls them over to new indexes.
 
 use super::{
-    HandlerResult, Reply, Request, data_streams::generation, indexes::acknowledged,
-    query::check_alias_filters,
+    HandlerResult, Reply, Request, data_streams::generation, query::check_alias_filters,
+    reply::acknowledged,
 };
-use crate::handle::SearchError;
+use crate::error::SearchError;
 use holdfast_fulltext::{
     Absent, AliasAction, AliasChange, Command, Error, ErrorKind, ExtendedCommand, IndexInfo,
     date::duration,

@@ -6,7 +6,7 @@ use super::{
     reply::Object,
     writes::{self, Change},
 };
-use crate::handle::SearchError;
+use crate::error::SearchError;
 use holdfast_fulltext::{Error, ErrorKind, Written, options::Options};
 use serde_json::{Map, Value};
 

@@ -6,12 +6,13 @@ use super::{
     lookups, query,
     reply::Object,
     script::{self, Script},
-    tasks::{self, Task},
+    tally::Tally,
+    tasks::{TASK, Task},
     writes::{Versioning, read_versioning},
 };
-use crate::handle::{Reach, SearchError};
+use crate::{error::SearchError, handle::Reach};
 use holdfast_fulltext::{
-    Action, Address, ConditionalWrite, Effect, Error, ErrorKind, Search, View, Write,
+    Action, Address, ConditionalWrite, Error, ErrorKind, Search, View, Write,
     options::{Options, text_of},
 };
 use serde_json::{Value, json};
@@ -46,7 +47,7 @@ struct Job {
 }
 
 /// A job whose matches have been found.
-pub(super) struct Work {
+struct Work {
     job: Job,
     views: Vec<Arc<View>>,
     matches: Vec<Address>,
@@ -94,7 +95,7 @@ impl Job {
 
         let work = work.await?;
         if work.job.is_in_background {
-            return tasks::spawn(reach, &work.job.names.clone(), work).await;
+            return spawn(reach, &work.job.names.clone(), work).await;
         }
         let tally = work.run(reach, None).await?;
         Ok(Reply {
@@ -167,15 +168,12 @@ impl Work {
         Ok(writes)
     }
 
-    pub async fn run(
+    async fn run(
         self: Arc<Work>,
         reach: Reach<'_>,
         task: Option<&Task>,
     ) -> Result<Tally, SearchError> {
-        let mut tally = Tally {
-            total: self.matches.len(),
-            ..Tally::default()
-        };
+        let mut tally = Tally::new(self.matches.len(), self.job.continues_after_conflicts);
         while tally.done < tally.total && tally.failures.is_empty() {
             if let Some(task) = task {
                 task.report(reach, &tally).await?;
@@ -194,7 +192,7 @@ impl Work {
             });
             let named: Vec<Object> = named.collect();
             for (result, named) in reach.write_with(writes).await.into_iter().zip(named) {
-                tally.add(&self.job, result.map(|written| written.effect), named);
+                tally.add(result.map(|written| written.effect), named);
             }
             tally.batches += 1;
         }
@@ -203,64 +201,34 @@ impl Work {
     }
 }
 
-#[derive(Default)]
-pub(super) struct Tally {
-    total: usize,
-    done: usize,
-    noops: usize,
-    batches: u64,
-    created: u64,
-    updated: u64,
-    deleted: u64,
-    conflicts: u64,
-    failures: Vec<Object>,
-    status: u16,
-    elapsed_ms: i64,
-}
+/// Runs work in the background, and responds with the id of its task.
+async fn spawn(reach: Reach<'_>, names: &str, work: Arc<Work>) -> HandlerResult {
+    let backend = reach
+        .handle
+        .backend
+        .clone()
+        .ok_or_else(|| "[wait_for_completion] must be true on this node".to_owned())?;
+    let task = Task::start(reach, names).await?;
+    let id = task.id();
 
-impl Tally {
-    fn add(&mut self, job: &Job, result: Result<Effect, SearchError>, named: Object) {
-        let is_conflict = matches!(
-            result,
-            Err(SearchError::Index(Error {
-                kind: ErrorKind::Conflict,
-                ..
-            }))
-        );
-        self.conflicts += u64::from(is_conflict);
-        match result {
-            Ok(Effect::Created) => self.created += 1,
-            Ok(Effect::Deleted) => self.deleted += 1,
-            Ok(Effect::NotFound) => self.noops += 1,
-            Ok(_) => self.updated += 1,
-            Err(_) if is_conflict && job.continues_after_conflicts => {}
-            Err(rejection) => {
-                let (status, cause) = super::reply::describe(&rejection);
-                self.status = self.status.max(status);
-                self.failures
-                    .push(named.with("cause", cause).with("status", status));
-            }
-        }
-    }
-
-    pub fn counts(&self) -> Object {
-        Object::default()
-            .with("total", self.total)
-            .with("created", self.created)
-            .with("updated", self.updated)
-            .with("deleted", self.deleted)
-            .with("batches", self.batches)
-            .with("version_conflicts", self.conflicts)
-            .with("noops", self.noops)
-            .with("retries", json!({"bulk": 0, "search": 0}))
-    }
-
-    pub fn describe(&self) -> Object {
-        self.counts()
-            .with("took", self.elapsed_ms)
-            .with("timed_out", false)
-            .list("failures", &self.failures)
-    }
+    let handle = reach.handle.clone();
+    let identity = reach.identity.cloned();
+    let consistency = reach.consistency;
+    let scope = reach.scope;
+    reach.backend.host.spawn(TASK, async move {
+        let reach = Reach {
+            handle: &handle,
+            backend: &backend,
+            consistency,
+            parameters: None,
+            identity: identity.as_ref(),
+            scope,
+            memory: None,
+        };
+        let outcome = work.run(reach, Some(&task)).await;
+        task.finish(reach, outcome).await;
+    });
+    Ok(json!({"task": id}).into())
 }
 
 /// Returns the body, merged with the equivalent URL parameters.

@@ -2,7 +2,8 @@
 
 use super::{
     fields::value_of,
-    hits::{Extras, HitsRequest, Scope},
+    hits::{Extras, HitsRequest},
+    scope::Scope,
 };
 use holdfast_fulltext::{Address, Clause, Error, Field, Hit, Hits, Key, options::Options};
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Creates, lists and deletes data streams.
 
-use super::{HandlerResult, Request, indexes::acknowledged};
+use super::{HandlerResult, Request, reply::acknowledged};
 use holdfast_fulltext::{Absent, Error, ExtendedCommand, IndexInfo, options::fits};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

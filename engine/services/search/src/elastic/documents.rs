@@ -3,11 +3,11 @@
 use super::{
     HandlerResult, Reply, Request,
     fields::{Fields, SourceFilter},
-    hits::MAX_HITS,
     reply::Object,
+    scope::MAX_HITS,
     writes::{self, CONDITIONS, Change},
 };
-use crate::{budget::Budget, handle::SearchError};
+use crate::{budget::Budget, error::SearchError};
 use holdfast_fulltext::{
     Definition, Document, Effect, Error, ErrorKind, Written, options::Options,
 };

@@ -1,6 +1,5 @@
 //! Selects the parts of a document that a response shows: its source, and the values of its fields.
 
-use super::sort::key_json;
 use holdfast_fulltext::{
     Definition, Encoding, Error, Field, Key, Kind,
     date::{DateFormat, Zone},
@@ -61,6 +60,25 @@ impl SourceFilter {
             .extend(vectors.map(|field| field.path.clone()));
         selection.of(source)
     }
+}
+
+pub(super) fn key_json(key: &Key) -> Value {
+    match key {
+        Key::Whole(integer) => (*integer).into(),
+        Key::Real(real) => (*real).into(),
+        Key::Text(text) => text.as_str().into(),
+        Key::Missing => Value::Null,
+    }
+}
+
+pub(super) fn key_of(value: &Value) -> Key {
+    let number = value
+        .as_i64()
+        .map(Key::Whole)
+        .or(value.as_f64().map(Key::Real));
+    number
+        .or(text_of(value).map(Key::Text))
+        .unwrap_or(Key::Missing)
 }
 
 /// Formats the key of a field for a person.

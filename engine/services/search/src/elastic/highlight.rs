@@ -1,6 +1,6 @@
 //! Parses `highlight`, and applies it to hits.
 
-use super::{hits::Scope, query};
+use super::{query, scope::Scope};
 use holdfast_fulltext::{
     Clause, Definition, Error, ErrorKind, Fragments, Highlighter,
     lucene::Query,

@@ -3,17 +3,13 @@
 use super::{
     HandlerResult, Request,
     aliases::aliases,
-    reply::{Object, SHARDS},
+    reply::{Object, SHARDS, acknowledged},
 };
 use holdfast_fulltext::{
     Command, Error, ExtendedCommand, IndexInfo, change_settings,
     options::{fits, text_of},
 };
 use serde_json::{Value, json};
-
-pub(super) fn acknowledged() -> HandlerResult {
-    Ok(json!({"acknowledged": true}).into())
-}
 
 pub(super) async fn create(request: &Request<'_>) -> HandlerResult {
     request

@@ -3,9 +3,9 @@
 use super::{
     HandlerResult, Reply, Request,
     fields::SourceFilter,
-    hits::MAX_HITS,
     query,
     reply::{Object, SHARDS},
+    scope::MAX_HITS,
 };
 use holdfast_fulltext::{
     Analyzer, Definition, Error, Search,

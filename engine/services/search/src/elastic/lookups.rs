@@ -1,6 +1,6 @@
 //! Replaces the references to other documents in a request by their contents, before its queries are parsed.
 
-use crate::handle::{Reach, SearchError};
+use crate::{error::SearchError, handle::Reach};
 use holdfast_fulltext::{
     Error,
     options::{Options, listed},

@@ -16,36 +16,37 @@ mod indexes;
 mod inspect;
 mod lookups;
 mod mustache;
-mod parameters;
-mod query;
+pub(crate) mod parameters;
+pub(crate) mod query;
 mod ranking;
 mod reply;
 mod request;
+mod scope;
 mod script;
 mod search;
 mod sort;
 mod suggest;
+mod tally;
 mod tasks;
 mod templates;
 mod writes;
 
 use crate::{
-    api::{READS, WRITES},
-    handle::SearchError,
+    error::SearchError,
+    scopes::{READS, WRITES},
 };
 pub(crate) use aliases::aliases;
 pub(crate) use fields::key_text;
-pub(crate) use hits::MAX_HITS;
 use holdfast_api::table::{
     Access, Call, Effect, Head, Operation, Path, Reply as Described, ResponseFuture,
 };
 use holdfast_fulltext::ExtendedCommand;
 use holdfast_host::BoxFuture;
 use http::Method;
-pub(crate) use parameters::Parameters;
-pub(crate) use query::{apply_alias_filters, check_alias_filters, read as read_query};
+use parameters::Parameters;
 use reply::Reply;
 use request::Request;
+pub(crate) use scope::MAX_HITS;
 pub(crate) use tasks::TASK;
 
 pub(crate) const ROOT: &str = "/elasticsearch";

@@ -1,8 +1,9 @@
 //! Builds the query of a search from `query`, `knn`, `rank` and `retriever`, and applies `rescore`.
 
 use super::{
-    hits::{HitsRequest, Scope},
+    hits::HitsRequest,
     query::{self, Parsed},
+    scope::Scope,
 };
 use holdfast_fulltext::{
     Address, Clause, Error, Hit, Hits, Page, Search, View,

@@ -1,6 +1,7 @@
 //! Renders responses and errors.
 
-use crate::handle::SearchError;
+use super::HandlerResult;
+use crate::error::SearchError;
 use holdfast_api::{ProblemKind, ReplyBody, call::json_response};
 use holdfast_fulltext::{Error, ErrorKind, source::Selection};
 use http::{HeaderValue, Response, StatusCode, header::CONTENT_TYPE};
@@ -245,4 +246,8 @@ impl Reply {
         );
         response
     }
+}
+
+pub(super) fn acknowledged() -> HandlerResult {
+    Ok(json!({"acknowledged": true}).into())
 }

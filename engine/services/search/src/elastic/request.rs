@@ -1,7 +1,7 @@
 //! Reads the path, the parameters and the body of a request.
 
-use super::{Parameters, ROOT, lookups};
-use crate::handle::{Reach, SearchError};
+use super::{ROOT, lookups, parameters::Parameters};
+use crate::{error::SearchError, handle::Reach, scopes::WRITES};
 use bytes::Bytes;
 use holdfast_api::{
     Problem, ProblemKind,
@@ -215,7 +215,7 @@ impl<'a> Request<'a> {
             path,
             parameters,
             body,
-            may_write: identity.map_or(Ok(()), |identity| identity.check(crate::api::WRITES)),
+            may_write: identity.map_or(Ok(()), |identity| identity.check(WRITES)),
             began: reach.backend.host.now(),
         })
     }

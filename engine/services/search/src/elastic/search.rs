@@ -3,13 +3,14 @@
 
 use super::{
     HandlerResult, Reply, Request, aggregations,
-    hits::{HitsRequest, Scope},
+    hits::HitsRequest,
     lookups, query, ranking,
     reply::{Object, SHARDS},
     request::{check_expansion, object, search_body},
+    scope::Scope,
     suggest,
 };
-use crate::{budget::Budget, handle::SearchError};
+use crate::{budget::Budget, error::SearchError};
 use holdfast_fulltext::{
     Absent, Clause, Command, Error, ErrorKind, Key, Search, View,
     date::duration,

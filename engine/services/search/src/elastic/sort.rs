@@ -4,8 +4,9 @@
 //! is computed here, from the keys of all matches.
 
 use super::{
-    hits::Scope,
+    fields::{key_json, key_of},
     query,
+    scope::Scope,
     script::{Columns, KeyType, Script},
 };
 use holdfast_fulltext::{
@@ -380,25 +381,6 @@ impl Mode {
             Key::Real(number)
         })
     }
-}
-
-pub(super) fn key_json(key: &Key) -> Value {
-    match key {
-        Key::Whole(integer) => (*integer).into(),
-        Key::Real(real) => (*real).into(),
-        Key::Text(text) => text.as_str().into(),
-        Key::Missing => Value::Null,
-    }
-}
-
-pub(super) fn key_of(value: &Value) -> Key {
-    let number = value
-        .as_i64()
-        .map(Key::Whole)
-        .or(value.as_f64().map(Key::Real));
-    number
-        .or(text_of(value).map(Key::Text))
-        .unwrap_or(Key::Missing)
 }
 
 /// Finds a page of hits in the order of `levels`, which replace the page's own.

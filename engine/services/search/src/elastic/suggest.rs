@@ -1,6 +1,6 @@
 //! The suggesters `term`, `phrase` and `completion`.
 
-use super::{fields::SourceFilter, hits::Scope, inspect::units, query::fuzziness, reply::Object};
+use super::{fields::SourceFilter, inspect::units, query::fuzziness, reply::Object, scope::Scope};
 use holdfast_fulltext::{
     Error, Field, Kind, Similar, View,
     lucene::{Fuzziness, Fuzzy},

@@ -3,14 +3,14 @@
 
 use super::{
     HandlerResult, Reply, Request,
-    by_query::{Tally, Work},
     reply::{Object, describe},
     search::pin_named,
+    tally::Tally,
 };
-use crate::handle::{Reach, SearchError};
+use crate::{error::SearchError, handle::Reach};
 use holdfast_fulltext::{Command, ErrorKind, date::duration};
-use serde_json::{Value, json};
-use std::{sync::Arc, time::Duration};
+use serde_json::Value;
+use std::time::Duration;
 
 pub(crate) const TASK: &str = "search-by-query";
 /// The node name in task ids.
@@ -27,6 +27,25 @@ pub(super) struct Task {
 }
 
 impl Task {
+    /// Registers a task that reads these indexes.
+    pub async fn start(reach: Reach<'_>, names: &str) -> Result<Task, SearchError> {
+        // The work holds its views, so the pin needs no index.
+        let task = Task {
+            pin: reach
+                .propose(Command::Pin("-*".to_owned(), KEEP_RUNNING))
+                .await?
+                .pins[0],
+            names: names.to_owned(),
+        };
+        task.save(reach, KEEP_RUNNING, task.describe(false, None))
+            .await?;
+        Ok(task)
+    }
+
+    pub fn id(&self) -> String {
+        format!("{NODE}:{:x}", self.pin)
+    }
+
     fn describe(&self, is_completed: bool, tally: Option<&Tally>) -> Object {
         let task = Object::default()
             .with("node", NODE)
@@ -52,54 +71,21 @@ impl Task {
         self.save(reach, KEEP_RUNNING, self.describe(false, Some(tally)))
             .await
     }
-}
 
-/// Runs work in the background, and responds with the id of its task.
-pub(super) async fn spawn(reach: Reach<'_>, names: &str, work: Arc<Work>) -> HandlerResult {
-    let backend = reach
-        .handle
-        .backend
-        .clone()
-        .ok_or_else(|| "[wait_for_completion] must be true on this node".to_owned())?;
-    // The work holds its views, so the pin needs no index.
-    let task = Task {
-        pin: reach
-            .propose(Command::Pin("-*".to_owned(), KEEP_RUNNING))
-            .await?
-            .pins[0],
-        names: names.to_owned(),
-    };
-    task.save(reach, KEEP_RUNNING, task.describe(false, None))
-        .await?;
-    let id = format!("{NODE}:{:x}", task.pin);
-
-    let handle = reach.handle.clone();
-    let identity = reach.identity.cloned();
-    let consistency = reach.consistency;
-    let scope = reach.scope;
-    reach.backend.host.spawn(TASK, async move {
-        let reach = Reach {
-            handle: &handle,
-            backend: &backend,
-            consistency,
-            parameters: None,
-            identity: identity.as_ref(),
-            scope,
-            memory: None,
-        };
-        let state = match work.run(reach, Some(&task)).await {
-            Ok(tally) => task
+    /// Records the result, or logs a warning if that fails.
+    pub async fn finish(&self, reach: Reach<'_>, outcome: Result<Tally, SearchError>) {
+        let state = match outcome {
+            Ok(tally) => self
                 .describe(true, Some(&tally))
                 .raw("response", tally.describe().json()),
-            Err(rejection) => task
+            Err(rejection) => self
                 .describe(true, None)
                 .with("error", describe(&rejection).1),
         };
-        if let Err(error) = task.save(reach, KEEP_COMPLETED, state).await {
+        if let Err(error) = self.save(reach, KEEP_COMPLETED, state).await {
             tracing::warn!(?error, "cannot record the result of a change by query");
         }
-    });
-    Ok(json!({"task": id}).into())
+    }
 }
 
 pub(super) async fn get(request: &Request<'_>, id: &str) -> HandlerResult {

@@ -1,13 +1,10 @@
 //! Stores and lists index, component and search templates, and runs search templates.
 
 use super::{
-    HandlerResult, Reply, Request,
-    indexes::{acknowledged, print_settings},
-    mustache,
-    request::search_body,
-    search,
+    HandlerResult, Reply, Request, indexes::print_settings, mustache, reply::acknowledged,
+    request::search_body, search,
 };
-use crate::{define::validate_new, handle::SearchError, upgrade::Level};
+use crate::{define::validate_new, error::SearchError, versions::Level};
 use holdfast_fulltext::{
     Error, ErrorKind, ExtendedCommand, TemplateKind,
     options::{Options, fits},

@@ -4,7 +4,7 @@
 //! changed. It is retried if it has.
 
 use super::script::{self, Script};
-use crate::handle::{Reach, SearchError};
+use crate::{error::SearchError, handle::Reach};
 use holdfast_fulltext::{
     Action, ConditionalWrite, Document, Effect, Error, ErrorKind, ExternalVersion, Store, Write,
     Written, options::Options, source,

@@ -48,6 +48,28 @@ pub struct Record {
     pub source: Result<String, String>,
 }
 
+/// The reason why a record cannot be imported.
+#[derive(Debug, thiserror::Error)]
+enum RecordError {
+    #[error("unterminated quote; skipped everything up to line {last_line}")]
+    UnterminatedQuote { last_line: u64 },
+    #[error(
+        "the row has {cells} cells, but the header has {width}; quote cells that contain the delimiter"
+    )]
+    TooManyCells { cells: usize, width: usize },
+    #[error(
+        "[{path}] is an integer field, but {json} is not an integer; create a new index with --type {path}=double"
+    )]
+    Fraction { path: String, json: String },
+}
+
+/// For [`Record::source`], which holds the message.
+impl From<RecordError> for String {
+    fn from(error: RecordError) -> String {
+        error.to_string()
+    }
+}
+
 /// The documents of a file.
 pub struct Records<'a> {
     /// The mappings of fields that Elasticsearch's dynamic mapping, which uses only the first value, would get wrong.
@@ -155,9 +177,10 @@ impl Format {
             .map(|(name, _)| name.clone())
             .collect();
         let checked = move |record: Record| Record {
-            source: record
-                .source
-                .and_then(|source| without_fractions(source, &integer_fields)),
+            source: record.source.and_then(|source| {
+                check_integers(&scalars(&source)?, &integer_fields)?;
+                Ok(source)
+            }),
             ..record
         };
         Records {
@@ -168,19 +191,20 @@ impl Format {
 }
 
 /// Rejects a fraction in an integer field, which the index would truncate.
-fn without_fractions(source: String, integer_fields: &[String]) -> Result<String, String> {
-    let is_cut = |value: &Scalar<'_>| {
+fn check_integers(values: &[Scalar<'_>], integer_fields: &[String]) -> Result<(), RecordError> {
+    let is_fraction = |value: &&Scalar<'_>| {
         integer_fields.iter().any(|name| *name == value.path)
             && value
                 .json
                 .parse()
                 .is_ok_and(|number: f64| number.fract() != 0.0)
     };
-    match scalars(&source)?.into_iter().find(is_cut) {
-        Some(Scalar { path, json }) => Err(format!(
-            "[{path}] is an integer field, but {json} is not an integer; create a new index with --type {path}=double"
-        )),
-        None => Ok(source),
+    match values.iter().find(is_fraction) {
+        Some(Scalar { path, json }) => Err(RecordError::Fraction {
+            path: path.to_string(),
+            json: (*json).to_owned(),
+        }),
+        None => Ok(()),
     }
 }
 

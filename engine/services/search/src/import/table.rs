@@ -1,6 +1,6 @@
 //! Reads a table with any common separator, skipping titles above the header.
 
-use super::{Known, Record, Records, column::Column};
+use super::{Known, Record, RecordError, Records, column::Column};
 use holdfast_fulltext::source::object;
 use holdfast_tabular::{Layout, Options, Row, Rows};
 
@@ -82,7 +82,9 @@ pub(super) fn read<'a>(text: &'a str, known: &Known, options: &Options) -> Recor
         Record {
             line: row.line as usize,
             id: None,
-            source: check(&row, columns.len()).map(|()| object(members)),
+            source: check(&row, columns.len())
+                .map(|()| object(members))
+                .map_err(String::from),
         }
     });
     Records {
@@ -92,12 +94,11 @@ pub(super) fn read<'a>(text: &'a str, known: &Known, options: &Options) -> Recor
     }
 }
 
-fn check(row: &Row<'_>, width: usize) -> Result<(), String> {
+fn check(row: &Row<'_>, width: usize) -> Result<(), RecordError> {
     if row.extent.has_open_quote {
-        return Err(format!(
-            "unterminated quote; skipped everything up to line {}",
-            row.line + row.extent.lines - 1
-        ));
+        return Err(RecordError::UnterminatedQuote {
+            last_line: row.line + row.extent.lines - 1,
+        });
     }
     if row
         .cells
@@ -107,9 +108,9 @@ fn check(row: &Row<'_>, width: usize) -> Result<(), String> {
     {
         Ok(())
     } else {
-        Err(format!(
-            "the row has {} cells, but the header has {width}; quote cells that contain the delimiter",
-            row.cells.len()
-        ))
+        Err(RecordError::TooManyCells {
+            cells: row.cells.len(),
+            width,
+        })
     }
 }

@@ -2,8 +2,9 @@
 
 use super::{
     Planner,
+    arguments::{arguments_of, wrong_count},
     arrays::{element_text, enclosed},
-    calls::{arguments_of, planned, wrong_count},
+    build::planned,
     invalid,
     json::{flavor, json_key},
     numbers::{numbers, quotient},

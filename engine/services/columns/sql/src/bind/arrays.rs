@@ -2,7 +2,8 @@
 
 use super::{
     Planner,
-    calls::{planned, wrong_count},
+    arguments::wrong_count,
+    build::{planned, typed},
     coerce::is_open,
     invalid,
 };
@@ -26,11 +27,6 @@ pub(super) fn element_of(array: &Expr) -> Result<SqlType> {
 
 pub(super) fn is_array(expr: &Expr) -> bool {
     expr.sql_type().element().is_some()
-}
-
-/// Calls a function whose result has a refined type.
-pub(super) fn typed(name: &str, ty: SqlType, arguments: Vec<Expr>) -> Expr {
-    planned(name, ty.ty, arguments).refined(ty.subtype)
 }
 
 /// Encloses text in brackets.
@@ -136,7 +132,7 @@ impl<'a> Planner<'a> {
                 {
                     let member = self
                         .json_member(value.refined(Subtype::None), Expr::text(&self.fold(field)))?;
-                    super::calls::planned(":json_text", Type::Text, vec![member]).cast(Type::Int32)
+                    planned(":json_text", Type::Text, vec![member]).cast(Type::Int32)
                 }
                 other => {
                     return Err(Error::unsupported(format!(

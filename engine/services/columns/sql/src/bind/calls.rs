@@ -2,82 +2,20 @@
 
 use super::{
     Planner,
+    arguments::{arguments_of, name_of, wrong_count},
+    build::{planned, random_from, unit_interval},
     clauses::{check_function, has_aggregate_clauses},
     coerce::{is_open, narrowest},
 };
 use crate::{
     Error, ErrorKind, ExternalFunction, Result, SqlType, Subtype, Type, Value,
-    expr::{Arithmetic, Comparison, Counter, Expr, Op},
+    expr::{Arithmetic, Comparison, Expr, Op},
     functions::{Function, Takes},
     statement::suggestion,
     time::Interval,
 };
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
-use std::sync::{Arc, atomic::AtomicU64};
-
-/// Returns the lowercase name of a function, without its schema.
-pub(super) fn name_of(function: &ast::Function) -> String {
-    function
-        .name
-        .0
-        .last()
-        .and_then(|part| part.as_ident())
-        .map_or(String::new(), |name| name.value.to_lowercase())
-}
-
-/// Returns the arguments of a call. `*` counts as no arguments.
-pub(super) fn unnamed(arguments: &[FunctionArg]) -> Result<Vec<&ast::Expr>> {
-    let argument = |argument| match argument {
-        &FunctionArg::Unnamed(FunctionArgExpr::Expr(ref expr)) => Ok(expr),
-        other => Err(Error::unsupported(format!("argument {other}"))),
-    };
-    match arguments {
-        [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)] => Ok(Vec::new()),
-        _ => arguments.iter().map(argument).collect(),
-    }
-}
-
-pub(super) fn arguments_of(arguments: &FunctionArguments) -> Result<Vec<&ast::Expr>> {
-    match arguments {
-        FunctionArguments::None => Ok(Vec::new()),
-        FunctionArguments::List(list) => unnamed(&list.args),
-        FunctionArguments::Subquery(_) => {
-            Err(Error::unsupported("a subquery as the argument list"))
-        }
-    }
-}
-
-/// Builds a function call from arguments that already have the right types.
-pub(super) fn planned(name: &str, ty: Type, arguments: Vec<Expr>) -> Expr {
-    Expr::call(
-        Op::Function(Function::find(name).expect("the planner names functions that exist")),
-        ty,
-        arguments,
-    )
-}
-
-/// Returns one unit of time as a literal.
-pub(super) fn unit_interval(unit: Interval) -> Expr {
-    let is_hours = (1..crate::time::DAY).contains(&unit.micros);
-    Expr::literal(Type::Interval, unit).refined(if is_hours {
-        Subtype::Hours
-    } else {
-        Subtype::None
-    })
-}
-
-/// Builds `random()` with this seed.
-pub(super) fn random_from(seed: u64) -> Expr {
-    Expr::call(
-        Op::Random(Counter(Arc::new(AtomicU64::new(seed)))),
-        Type::Float64,
-        Vec::new(),
-    )
-}
-
-pub(super) fn wrong_count(name: &str, count: usize) -> Error {
-    ErrorKind::NoFunction.because(format!("function {name} does not take {count} arguments"))
-}
+use std::sync::Arc;
 
 impl<'a> Planner<'a> {
     pub(super) fn function(&mut self, function: &'a ast::Function) -> Result<Expr> {

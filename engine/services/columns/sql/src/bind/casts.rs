@@ -1,6 +1,6 @@
 //! Explicit type conversions, and the conversion of results for output.
 
-use super::{Planner, calls::planned, coerce::is_open};
+use super::{Planner, build::planned, coerce::is_open};
 use crate::{
     Error, ErrorKind, Result, SqlType, Subtype, Type, Value,
     eval::{can_cast, cast_value},

@@ -1,6 +1,6 @@
 //! Implicit type conversions.
 
-use super::{Planner, calls::planned};
+use super::{Planner, build::planned};
 use crate::{
     ErrorKind, Field, Result, SqlType, Subtype, Type, Value,
     eval::cast_value,

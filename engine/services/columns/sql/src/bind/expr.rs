@@ -1,7 +1,12 @@
 //! Binds expressions.
 
 use super::{
-    Planner, calls::unit_interval, coerce::narrowest, invalid, operators::comparison_of,
+    Planner,
+    arguments::{arguments_of, name_of},
+    build::{planned, unit_interval},
+    coerce::narrowest,
+    invalid,
+    operators::comparison_of,
     reject_unsupported,
 };
 use crate::{
@@ -345,8 +350,8 @@ impl<'a> Planner<'a> {
                     return self.quantified_match(expr, pattern, syntax, negated, Op::Or);
                 }
                 if let Function(all) = &**pattern
-                    && super::calls::name_of(all) == "all"
-                    && let [patterns] = super::calls::arguments_of(&all.args)?[..]
+                    && name_of(all) == "all"
+                    && let [patterns] = arguments_of(&all.args)?[..]
                 {
                     return self.quantified_match(expr, patterns, syntax, negated, Op::And);
                 }
@@ -641,7 +646,7 @@ impl<'a> Planner<'a> {
         if all[0].ty == Type::Json {
             all = all
                 .into_iter()
-                .map(|json| super::calls::planned(":canonical_json", Type::Text, vec![json]))
+                .map(|json| planned(":canonical_json", Type::Text, vec![json]))
                 .collect();
         }
         let value = all.remove(0);

@@ -2,7 +2,8 @@
 
 use super::{
     Bound, Moment, Planner,
-    calls::unnamed,
+    arguments::unnamed,
+    build::random_from,
     clauses::{check_alias, check_function_name},
     invalid, reject_unsupported,
     scope::{Entry, Reach, lookup},
@@ -472,7 +473,7 @@ impl<'a> Planner<'a> {
             return invalid("the sample percentage must be between 0 and 100");
         }
         let draw = match seed {
-            Some(seed) => super::calls::random_from(xxhash_rust::xxh3::xxh3_64(
+            Some(seed) => random_from(xxhash_rust::xxh3::xxh3_64(
                 seed.value.to_string().as_bytes(),
             )),
             None => self.call("random", Vec::new())?,

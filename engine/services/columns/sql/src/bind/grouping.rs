@@ -1,6 +1,6 @@
 //! Binds `GROUP BY`, grouping sets and `grouping()`.
 
-use super::{Planner, calls::wrong_count, invalid, scope::lookup};
+use super::{Planner, arguments::wrong_count, invalid, scope::lookup};
 use crate::{
     Error, ErrorKind, Result, Type,
     expr::{Expr, Id, Var},

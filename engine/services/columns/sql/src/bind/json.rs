@@ -2,8 +2,8 @@
 
 use super::{
     Planner,
-    arrays::{is_array, typed},
-    calls::planned,
+    arrays::is_array,
+    build::{planned, typed},
     coerce::is_open,
     invalid,
     scope::Reach,

@@ -1,7 +1,9 @@
 //! Turns statements into plans: resolves names, checks types, and rewrites subqueries as joins.
 
 mod aggregates;
+mod arguments;
 mod arrays;
+mod build;
 mod calls;
 mod casts;
 mod changes;

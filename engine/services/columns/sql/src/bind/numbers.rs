@@ -1,6 +1,6 @@
 //! The result types of numeric operations.
 
-use super::{calls::planned, coerce::narrowest};
+use super::{build::planned, coerce::narrowest};
 use crate::{
     Subtype, Type,
     expr::{Arithmetic, Expr, Op},

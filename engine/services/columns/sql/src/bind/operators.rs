@@ -1,6 +1,6 @@
 //! Operators, and the types of their results.
 
-use super::{Planner, calls::planned, coerce::is_open, numbers::numbers};
+use super::{Planner, build::planned, coerce::is_open, numbers::numbers};
 use crate::{
     Error, ErrorKind, Result, Subtype, Type, Value,
     eval::{Pattern, Syntax},

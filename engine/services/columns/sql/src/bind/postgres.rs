@@ -2,8 +2,9 @@
 
 use super::{
     Planner,
-    arrays::{element_of, typed},
-    calls::{planned, unnamed},
+    arguments::unnamed,
+    arrays::element_of,
+    build::{planned, typed},
     coerce::is_open,
     invalid,
 };

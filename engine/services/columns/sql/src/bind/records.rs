@@ -2,8 +2,8 @@
 
 use super::{
     Bound, Planner,
-    arrays::typed,
-    calls::{name_of, planned, wrong_count},
+    arguments::{name_of, wrong_count},
+    build::{planned, typed},
     invalid,
     json::flavor,
     reject_unsupported,

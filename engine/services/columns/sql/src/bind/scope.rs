@@ -1,6 +1,6 @@
 //! Name resolution for the expressions of a query.
 
-use super::{Planner, invalid, sets::PendingSet, subquery::Subquery};
+use super::{Planner, invalid, subquery::Subquery};
 use crate::{
     ErrorKind, Name, Result, excerpt,
     expr::{Expr, Var},
@@ -35,6 +35,27 @@ pub(super) enum Reach {
     Hidden,
     /// Merged with another column by `USING`, so it must be qualified with its table name.
     Qualified,
+}
+
+/// A set-returning call in a select list, with its result column.
+pub(super) enum PendingSet {
+    Array(Var, Expr),
+    /// `generate_series`, with its arguments.
+    Series(Var, Vec<Expr>),
+}
+
+impl PendingSet {
+    pub fn result(&self) -> Var {
+        let (PendingSet::Array(var, _) | PendingSet::Series(var, _)) = self;
+        *var
+    }
+
+    pub fn exprs(&mut self) -> &mut [Expr] {
+        match self {
+            PendingSet::Array(_, array) => std::slice::from_mut(array),
+            PendingSet::Series(_, arguments) => arguments,
+        }
+    }
 }
 
 #[derive(Default)]

@@ -2,6 +2,7 @@
 
 use super::{
     Bound, Planner,
+    arguments::name_of,
     clauses::{check_select, check_wildcard},
     invalid,
     query::Ending,
@@ -381,7 +382,7 @@ impl<'a> Planner<'a> {
                     expr = inner;
                     continue;
                 }
-                ast::Expr::Function(function) => super::calls::name_of(function),
+                ast::Expr::Function(function) => name_of(function),
                 ast::Expr::CompoundFieldAccess { root, access_chain } => {
                     let mut fields = access_chain.iter().rev();
                     expr = fields

@@ -2,10 +2,11 @@
 
 use super::{
     Bound, Planner,
-    arrays::{element_of, typed},
-    calls::planned,
+    arrays::element_of,
+    build::{planned, typed},
     invalid,
     json::flavor,
+    scope::PendingSet,
 };
 use crate::{
     Error, Result, SqlType, Subtype, Type,
@@ -23,27 +24,6 @@ pub(super) struct SetColumn {
     ty: SqlType,
     /// Whether the elements are JSON, and are returned as text.
     is_unquoted: bool,
-}
-
-/// A set-returning call in a select list, with its result column.
-pub(super) enum PendingSet {
-    Array(Var, Expr),
-    /// `generate_series`, with its arguments.
-    Series(Var, Vec<Expr>),
-}
-
-impl PendingSet {
-    pub fn result(&self) -> Var {
-        let (PendingSet::Array(var, _) | PendingSet::Series(var, _)) = self;
-        *var
-    }
-
-    pub fn exprs(&mut self) -> &mut [Expr] {
-        match self {
-            PendingSet::Array(_, array) => std::slice::from_mut(array),
-            PendingSet::Series(_, arguments) => arguments,
-        }
-    }
 }
 
 impl SetColumn {

@@ -2,7 +2,7 @@
 
 use super::{
     Planner,
-    calls::{arguments_of, wrong_count},
+    arguments::{arguments_of, wrong_count},
     clauses::has_aggregate_clauses,
     invalid, reject_unsupported,
 };

@@ -1,6 +1,6 @@
 //! Applies the session's time zone to operations on `timestamptz`.
 
-use super::{Planner, calls::planned};
+use super::{Planner, build::planned};
 use crate::{Type, expr::Expr};
 
 impl Planner<'_> {

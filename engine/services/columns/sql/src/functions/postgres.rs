@@ -11,6 +11,7 @@ use crate::{
     input::{Zone, interval::unit_name},
     json, list,
     time::{DAY, HOUR, Interval, JULIAN_EPOCH, MINUTE, SECOND, civil, first_of},
+    zone_names::unknown,
 };
 use sha2::{Digest, Sha224, Sha384, Sha512};
 
@@ -66,7 +67,7 @@ pub(super) const ALL: &[Function] = &[
         |c| match Zone::of_offset(&c.text(0)) {
             Some(zone) => Ok(zone.to_utc(c.int(1)).into()),
             None if c.text(0).starts_with(|first: char| !first.is_alphabetic()) => {
-                Err(crate::zone::unknown(&c.text(0)))
+                Err(unknown(&c.text(0)))
             }
             None => in_zone(c, Zone::to_utc),
         },

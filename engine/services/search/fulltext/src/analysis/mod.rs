@@ -9,6 +9,7 @@ mod regex;
 mod rewrite;
 mod sequence;
 mod synonyms;
+mod terms;
 mod tokenizer;
 
 use crate::edition::Edition;

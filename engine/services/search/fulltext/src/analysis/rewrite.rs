@@ -2,9 +2,8 @@
 
 use super::error::AnalysisError;
 use super::{
-    Token, Tokens,
-    filter::{Original, lowercase},
-    regex,
+    Token, Tokens, regex,
+    terms::{Original, lowercase},
 };
 use crate::options::Options;
 use ::regex::Regex;

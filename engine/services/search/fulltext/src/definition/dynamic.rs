@@ -1,7 +1,10 @@
 //! Dynamic mapping: adds fields for unmapped values, following Elasticsearch's rules.
 
 use super::error::{DocumentError, MappingError, ValueError};
-use super::{Definition, Encoding, Kind, check_name, nested::field_type};
+use super::{
+    Definition, Encoding, Kind, check_name,
+    nested::{field_type, outwards},
+};
 use crate::{
     date::{DateFormat, Rounding, Zone},
     edition::Edition,
@@ -45,14 +48,6 @@ pub(super) fn check(options: &Options<'_>, edition: Edition) -> Result<(), Mappi
         Options::of("mapping", template.value("mapping")).and_then(|_| template.finish())?;
     }
     Ok(options.finish()?)
-}
-
-/// Returns the path itself, then the paths of its enclosing objects.
-pub(super) fn outwards(path: &str) -> impl Iterator<Item = &str> {
-    [path]
-        .into_iter()
-        .chain(path.rmatch_indices('.').map(|(dot, _)| &path[..dot]))
-        .chain([""])
 }
 
 impl Definition {

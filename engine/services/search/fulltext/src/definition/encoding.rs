@@ -1,7 +1,10 @@
 //! Field types that are stored as a keyword or a number in a special encoding.
 
 use super::error::ValueError;
-use super::{Context, Field, Kind, field::real};
+use super::{
+    Context, Field,
+    field::{Encoding, real},
+};
 use crate::{
     Key,
     date::{Rounding, Zone},
@@ -12,46 +15,6 @@ use crate::{
 use holdfast_lucene::{End, Leaf, Number, Occur, Query, Test};
 use serde_json::Value;
 use std::net::{IpAddr, Ipv6Addr};
-
-/// The way in which a field's values are mapped to those of its [`Kind`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Encoding {
-    /// They are stored as they are.
-    Plain,
-    /// An IP address, as a keyword of 32 hexadecimal digits.
-    Ip,
-    /// An unsigned integer, shifted into the signed range.
-    Unsigned,
-    /// A date in nanoseconds.
-    Nanos,
-    /// A point, as two coordinates of 32 bits.
-    Point,
-    /// Bytes that are not searchable. Only their presence is indexed.
-    Binary,
-    /// A dense vector. Its column records only its presence.
-    Vector,
-    /// An interval, as a keyword with two bounds of 32 hexadecimal digits.
-    Range,
-    /// The position of a nested object. Only the documents on its level have a value.
-    Nested,
-}
-
-/// The mapping types that data version 22 added.
-pub(super) const TYPES: [(&str, Kind, Encoding); 12] = [
-    ("ip", Kind::Keyword, Encoding::Ip),
-    ("unsigned_long", Kind::Whole(64), Encoding::Unsigned),
-    ("date_nanos", Kind::Date, Encoding::Nanos),
-    ("geo_point", Kind::Whole(64), Encoding::Point),
-    ("binary", Kind::Whole(8), Encoding::Binary),
-    ("dense_vector", Kind::Whole(8), Encoding::Vector),
-    ("integer_range", Kind::Keyword, Encoding::Range),
-    ("long_range", Kind::Keyword, Encoding::Range),
-    ("float_range", Kind::Keyword, Encoding::Range),
-    ("double_range", Kind::Keyword, Encoding::Range),
-    ("date_range", Kind::Keyword, Encoding::Range),
-    ("ip_range", Kind::Keyword, Encoding::Range),
-];
 
 /// The relation of a document's interval to that of a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

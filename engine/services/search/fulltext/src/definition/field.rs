@@ -1,13 +1,10 @@
 //! One field of an index.
 
 use super::error::{MappingError, ValueError};
-use super::{
-    encoding::{Encoding, TYPES},
-    vector::VectorOptions,
-};
+use super::vector::VectorOptions;
 use crate::analysis::AnalysisError;
 use crate::{
-    Analyzer,
+    Analyzer, Error, ErrorKind,
     analysis::Analyzers,
     date::{DateFormat, Rounding, Zone},
     options::{Options, excerpt, instead, text_of},
@@ -68,6 +65,46 @@ impl Kind {
             .map_or("long", |(name, _)| name)
     }
 }
+
+/// The way in which a field's values are mapped to those of its [`Kind`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Encoding {
+    /// They are stored as they are.
+    Plain,
+    /// An IP address, as a keyword of 32 hexadecimal digits.
+    Ip,
+    /// An unsigned integer, shifted into the signed range.
+    Unsigned,
+    /// A date in nanoseconds.
+    Nanos,
+    /// A point, as two coordinates of 32 bits.
+    Point,
+    /// Bytes that are not searchable. Only their presence is indexed.
+    Binary,
+    /// A dense vector. Its column records only its presence.
+    Vector,
+    /// An interval, as a keyword with two bounds of 32 hexadecimal digits.
+    Range,
+    /// The position of a nested object. Only the documents on its level have a value.
+    Nested,
+}
+
+/// The mapping types that data version 22 added.
+pub(super) const TYPES: [(&str, Kind, Encoding); 12] = [
+    ("ip", Kind::Keyword, Encoding::Ip),
+    ("unsigned_long", Kind::Whole(64), Encoding::Unsigned),
+    ("date_nanos", Kind::Date, Encoding::Nanos),
+    ("geo_point", Kind::Whole(64), Encoding::Point),
+    ("binary", Kind::Whole(8), Encoding::Binary),
+    ("dense_vector", Kind::Whole(8), Encoding::Vector),
+    ("integer_range", Kind::Keyword, Encoding::Range),
+    ("long_range", Kind::Keyword, Encoding::Range),
+    ("float_range", Kind::Keyword, Encoding::Range),
+    ("double_range", Kind::Keyword, Encoding::Range),
+    ("date_range", Kind::Keyword, Encoding::Range),
+    ("ip_range", Kind::Keyword, Encoding::Range),
+];
 
 /// The indexing options that apply only to fields of [`Format::Extended`](super::Format::Extended).
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -280,11 +317,11 @@ impl Field {
     }
 
     /// Fails if the mapping excludes the field from searches.
-    pub fn check_searchable(&self) -> Result<(), String> {
+    pub fn check_searchable(&self) -> Result<(), Error> {
         if self.is_searchable {
             return Ok(());
         }
-        Err(format!("field [{}] is not indexed", self.name))
+        Err(ErrorKind::Invalid.because(format!("field [{}] is not indexed", self.name)))
     }
 
     /// Rounds a number as the field stores it.

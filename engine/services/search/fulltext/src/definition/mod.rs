@@ -24,9 +24,9 @@ use crate::{
 };
 pub(crate) use document::{Prepared, completion_key};
 pub(crate) use encoding::{Bounds, parse_hex};
-pub use encoding::{Encoding, Relation, network};
+pub use encoding::{Relation, network};
 pub(crate) use error::{DocumentError, MappingError};
-pub use field::{Field, Kind};
+pub use field::{Encoding, Field, Kind};
 pub(crate) use metadata::{METADATA, ROUTING};
 use nested::field_type;
 pub use query_builder::{Asking, Context, Mismatch, Spread};

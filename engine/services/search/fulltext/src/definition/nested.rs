@@ -4,7 +4,7 @@
 //! positions, and whose slot identifies the level.
 
 use super::error::MappingError;
-use super::{Definition, Encoding, Field, dynamic::outwards};
+use super::{Definition, Encoding, Field};
 use crate::source::FlattenError;
 use crate::{
     analysis::Analyzers,
@@ -17,6 +17,14 @@ use std::borrow::Cow;
 /// Returns the type of a mapping, or `None` for an object.
 pub(super) fn field_type(mapping: &Value) -> Option<&str> {
     mapping["type"].as_str().filter(|name| *name != "nested")
+}
+
+/// Returns the path itself, then the paths of its enclosing objects.
+pub(super) fn outwards(path: &str) -> impl Iterator<Item = &str> {
+    [path]
+        .into_iter()
+        .chain(path.rmatch_indices('.').map(|(dot, _)| &path[..dot]))
+        .chain([""])
 }
 
 /// Returns the name of a level's hidden field. No other field begins with a dot.

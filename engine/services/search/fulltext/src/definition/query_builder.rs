@@ -143,7 +143,7 @@ impl<'a> Asking<'a> {
                     queries.collect::<Result<_, _>>()?,
                 ))
             }
-            (Some(name), _) => self.among(&[name], leaf, &|query| query),
+            (Some(name), _) => Ok(self.among(&[name], leaf, &|query| query)?),
             (None, _) => self.leaf(leaf, &|query| query),
         })?;
         parsed.query.exclude_from_all();
@@ -157,7 +157,7 @@ impl<'a> Asking<'a> {
         leaf: &Leaf,
         adjust: &dyn Fn(Query) -> Query,
     ) -> Result<Option<Query>, String> {
-        self.among(&self.fields, leaf, adjust)
+        Ok(self.among(&self.fields, leaf, adjust)?)
     }
 
     fn among(
@@ -165,7 +165,7 @@ impl<'a> Asking<'a> {
         names: &[impl AsRef<str>],
         leaf: &Leaf,
         adjust: &dyn Fn(Query) -> Query,
-    ) -> Result<Option<Query>, String> {
+    ) -> Result<Option<Query>, ValueError> {
         let mut targets = self.targets(names)?;
         let mut queries = Vec::new();
         let mut clauses = 0;
@@ -213,7 +213,7 @@ impl<'a> Asking<'a> {
         Ok(Query::best(queries, self.others).or(Some(Query::Nothing)))
     }
 
-    fn by_word(&self, targets: &[Target<'_>], text: &str) -> Result<Option<Query>, String> {
+    fn by_word(&self, targets: &[Target<'_>], text: &str) -> Result<Option<Query>, ValueError> {
         let slots = self.context.analyzer(targets[0].field).places(text);
         Query::check_clauses(slots.len() * targets.len())?;
         let words = slots.iter().filter_map(|slot| {
@@ -231,7 +231,7 @@ impl<'a> Asking<'a> {
         ))
     }
 
-    fn targets(&self, names: &[impl AsRef<str>]) -> Result<Vec<Target<'a>>, String> {
+    fn targets(&self, names: &[impl AsRef<str>]) -> Result<Vec<Target<'a>>, ValueError> {
         let mut targets: Vec<Target<'a>> = Vec::new();
         for pattern in names.iter().map(AsRef::as_ref) {
             let (name, boost) = match pattern
@@ -313,7 +313,7 @@ impl Field {
 
     /// Builds the query for a leaf in this field. Returns `None` if analysis leaves no term.
     pub fn query(&self, leaf: &Leaf, context: &Context) -> Result<Option<Query>, String> {
-        self.check_searchable()?;
+        self.check_searchable().map_err(|error| error.message)?;
         let ranges = match leaf {
             _ if !self.is_comparable() => {
                 return Err(self.rejects("this query requires text, numbers or dates"));

@@ -1,16 +1,19 @@
 //! Runs clauses over the parts of views.
 
 use super::{
-    Address, Clause, Restriction, Search,
+    Address, Clause, Restriction, Search, View,
     boolean::Every,
-    cursor::{END, of_set},
+    cursor::{Boxed, END, of_set},
     plan::Plan,
-    top::Matches,
 };
 use crate::{
     Error,
-    part::{Bits, Members},
+    part::{Bits, Live, Members, Part},
 };
+
+/// The number of version bits in the key of [`By::Written`](super::By::Written). Together with the view number, the key stays exact in
+/// JavaScript.
+const VERSION_BITS: u32 = 43;
 
 /// The matches of one clause for each view of a [`Search`].
 #[derive(Clone, Copy)]
@@ -27,6 +30,31 @@ pub struct Matching<'a> {
 pub(super) enum Scoring {
     On,
     Off,
+}
+
+/// The matches in one part.
+pub(super) struct Matches<'a> {
+    pub view: &'a View,
+    pub part: &'a Part,
+    pub live: &'a Live,
+    /// The address of the part's first document.
+    pub first: Address,
+    pub cursor: Boxed<'a>,
+}
+
+/// Returns the key of [`By::Written`](super::By::Written).
+pub(super) fn written(part: &Part, address: Address) -> i64 {
+    i64::from(address.view) << VERSION_BITS | part.version(address.doc) as i64
+}
+
+impl Matches<'_> {
+    /// Returns the first document that was written after the one with this key.
+    pub fn written_after(&self, key: i64) -> u32 {
+        self.part.written_until(
+            key.saturating_sub(i64::from(self.first.view) << VERSION_BITS)
+                .max(0) as u64,
+        )
+    }
 }
 
 impl<'a> Search<'a> {

@@ -13,6 +13,7 @@ mod matching;
 mod metadata;
 mod nearest;
 mod nested;
+mod page;
 mod phrase;
 mod plan;
 mod selector;
@@ -34,14 +35,14 @@ pub use highlight::{Fragments, Highlighter};
 use holdfast_lucene::Query;
 pub use intervals::{IntervalFilter, IntervalOrder, Intervals};
 pub use matching::Matching;
+use matching::written;
 pub use nested::Position;
+pub use page::{By, Hit, Hits, Missing, Page, Sort};
 use serde_json::Value;
-pub use sorted::{By, Missing, Sort};
 use std::sync::{Arc, OnceLock};
 pub use stop::{check as check_cancelled, with_cancellation};
 pub use suggest::{Completion, Similar};
 use term::Statistics;
-pub use top::{Hit, Hits, Page};
 pub use values::Key;
 
 /// An immutable snapshot of one version of one index. It keeps its files readable.
@@ -228,7 +229,7 @@ impl<'a> Search<'a> {
 
     /// Returns the key of [`By::Written`] for the document at an address.
     pub fn written(self, address: Address) -> Key {
-        Key::Whole(top::written(self.part(address), address))
+        Key::Whole(written(self.part(address), address))
     }
 
     /// Counts the matches.

@@ -3,7 +3,8 @@
 use super::{
     Address, Hit, Key, Matching, Page, Search, View,
     cursor::END,
-    top::{Matches, written},
+    matching::{Matches, written},
+    page::{By, Sort},
 };
 use crate::{
     Error, Field, Kind,
@@ -12,62 +13,6 @@ use crate::{
 use holdfast_lucene::Number;
 use std::{cmp::Ordering, collections::BinaryHeap};
 use tantivy::columnar::TermOrdHit;
-
-/// One sort key.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sort {
-    /// The value to sort by.
-    pub by: By,
-    /// Whether the order is descending.
-    pub is_descending: bool,
-}
-
-/// A value to sort by.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum By {
-    /// The score.
-    Score,
-    /// The order in which documents were last written.
-    Written,
-    /// The minimum value of a field.
-    Least(String, Missing),
-    /// The maximum value of a field.
-    Greatest(String, Missing),
-}
-
-/// The position of documents without a value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Missing {
-    /// Before all others.
-    First,
-    /// After all others.
-    Last,
-}
-
-impl Sort {
-    /// Returns the name of the sort field, if any.
-    pub fn field(&self) -> Option<&str> {
-        match &self.by {
-            By::Least(name, _) | By::Greatest(name, _) => Some(name),
-            By::Score | By::Written => None,
-        }
-    }
-
-    /// Maps a value so that the first hit has the lowest rank.
-    fn rank(&self, value: Option<i128>) -> i128 {
-        match (value, &self.by) {
-            (Some(value), _) if self.is_descending => -value,
-            (Some(value), _) => value,
-            (None, By::Least(_, Missing::First) | By::Greatest(_, Missing::First)) => i128::MIN,
-            (None, _) => i128::MAX,
-        }
-    }
-
-    fn compare(&self, left: &Key, other: &Key) -> Ordering {
-        let rank = |key: &Key, value| self.rank((*key != Key::Missing).then_some(value));
-        rank(left, left.cmp(other) as i128).cmp(&rank(other, 0))
-    }
-}
 
 /// A sort key resolved within one part.
 struct Level<'a> {

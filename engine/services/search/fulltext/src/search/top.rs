@@ -1,84 +1,16 @@
 //! Finds a page of hits.
 
 use super::{
-    Address, By, Key, Matching, Search, Sort, View,
-    cursor::{Boxed, END},
-    matching::Scoring,
+    Address, By, Key, Matching, Search, Sort,
+    cursor::END,
+    matching::{Matches, Scoring, written},
+    page::{Hit, Hits, Page},
     sorted::Sorted,
 };
-use crate::{
-    Error, Mutant,
-    part::{Live, Part},
-};
+use crate::{Error, Mutant};
 
 use holdfast_planted::planted;
 use std::{cmp::Reverse, collections::BinaryHeap};
-
-/// The number of version bits in the key of [`By::Written`]. Together with the view number, the key stays exact in
-/// JavaScript.
-const VERSION_BITS: u32 = 43;
-
-/// A request for a page of hits.
-#[derive(Clone, Debug, Default)]
-pub struct Page<'a> {
-    /// The page size.
-    pub size: usize,
-    /// The sort order; by score if empty. Ties are broken by write order.
-    pub sort: Vec<Sort>,
-    /// The [keys](Hit::keys) of the last hit of the previous page, or a prefix of them.
-    pub after: Vec<Key>,
-    /// Counting may stop above this number of matches.
-    pub counted: u64,
-    /// The minimum score of a match.
-    pub least_score: Option<f32>,
-    /// Restricts the search to these documents, which must be sorted.
-    pub within: Option<&'a [Address]>,
-}
-
-/// A page of hits.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Hits {
-    /// The number of matches on all pages, or one more than [`Page::counted`].
-    pub total: u64,
-    /// The hits.
-    pub hits: Vec<Hit>,
-}
-
-/// A document that matches.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Hit {
-    /// The document's address.
-    pub address: Address,
-    /// The score.
-    pub score: f32,
-    /// The sort values, ending with that of [`By::Written`].
-    pub keys: Vec<Key>,
-}
-
-/// The matches in one part.
-pub(super) struct Matches<'a> {
-    pub view: &'a View,
-    pub part: &'a Part,
-    pub live: &'a Live,
-    /// The address of the part's first document.
-    pub first: Address,
-    pub cursor: Boxed<'a>,
-}
-
-/// Returns the key of [`By::Written`].
-pub(super) fn written(part: &Part, address: Address) -> i64 {
-    i64::from(address.view) << VERSION_BITS | part.version(address.doc) as i64
-}
-
-impl Matches<'_> {
-    /// Returns the first document that was written after the one with this key.
-    pub fn written_after(&self, key: i64) -> u32 {
-        self.part.written_until(
-            key.saturating_sub(i64::from(self.first.view) << VERSION_BITS)
-                .max(0) as u64,
-        )
-    }
-}
 
 impl Matching<'_> {
     /// Finds a page of hits. Pages of the same versions neither skip nor repeat a document.

@@ -5,6 +5,7 @@
 
 mod read;
 
+use crate::error::LimitError;
 use std::collections::BTreeMap;
 
 /// The maximum number of states, including subexpressions, that a pattern may need.
@@ -68,11 +69,9 @@ pub struct Pattern {
 }
 
 impl Pattern {
-    fn new(text: &str, case: Case) -> Result<Pattern, String> {
+    fn new(text: &str, case: Case) -> Result<Pattern, LimitError> {
         if text.chars().count() > MAX_LENGTH {
-            return Err(format!(
-                "the pattern exceeds the limit of {MAX_LENGTH} characters"
-            ));
+            return Err(LimitError::PatternLength { limit: MAX_LENGTH });
         }
         let mut pattern = Pattern {
             states: Vec::new(),

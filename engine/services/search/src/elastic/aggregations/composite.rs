@@ -1,7 +1,7 @@
 //! The `composite` aggregation, which pages through all combinations of values in key order.
 
 use super::{Aggregation, Source, histogram::Histogram};
-use crate::budget::MAX_BUCKETS;
+use crate::{budget::MAX_BUCKETS, elastic::fields::key_json};
 use holdfast_fulltext::{
     Address, Error, Key, Kind,
     options::{Options, text_of},
@@ -51,7 +51,7 @@ impl Part<'_> {
         let has_format = self.source.context.format.is_some();
         match (&self.histogram, key.number()) {
             (Some(_), Some(date)) if has_format => self.source.date(date).into(),
-            (Some(_), _) => crate::elastic::sort::key_json(key),
+            (Some(_), _) => key_json(key),
             (None, Some(bit)) if kind == Some(Kind::Boolean) => (bit == 1.0).into(),
             (None, _) if has_format => self.source.text(key).into(),
             (None, _) => self.source.json(key),

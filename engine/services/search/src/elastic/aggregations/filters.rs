@@ -1,7 +1,7 @@
 //! Buckets that are defined by queries, or by the nesting of documents.
 
 use super::Aggregation;
-use crate::elastic::{hits::Scope, query};
+use crate::elastic::{query, scope::Scope};
 use holdfast_fulltext::{Address, Clause, Error, options::Options};
 use serde_json::{Value, json};
 use std::rc::Rc;

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     budget::MAX_BUCKETS,
-    elastic::{query::read_context, sort::key_json},
+    elastic::{fields::key_json, query::read_context},
 };
 use holdfast_fulltext::{
     Address, Error, ErrorKind, Key,

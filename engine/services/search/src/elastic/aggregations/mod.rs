@@ -9,7 +9,7 @@ mod ranges;
 mod source;
 mod terms;
 
-use super::hits::{HitsRequest, Scope};
+use super::{hits::HitsRequest, scope::Scope};
 use holdfast_fulltext::{
     Address, Clause, Error, Kind,
     lucene::Query,

@@ -1,7 +1,7 @@
 //! Pipeline aggregations, which compute from the results of other aggregations.
 
 use super::Named;
-use crate::elastic::{hits::Scope, script::Script};
+use crate::elastic::{fields::key_of, scope::Scope, script::Script};
 use holdfast_fulltext::{
     Error, ErrorKind,
     options::{Options, text_of},
@@ -390,7 +390,7 @@ impl Pipeline<'_> {
             })
         };
         let mut rows: Vec<usize> = (0..buckets.len()).filter(|row| !has_gap(row)).collect();
-        let key = |row: usize| crate::elastic::sort::key_of(&buckets[row]["key"]);
+        let key = |row: usize| key_of(&buckets[row]["key"]);
         rows.sort_by(|left, other| {
             let orders = levels.iter().map(|(numbers, is_descending)| {
                 let order = numbers.as_ref().map_or_else(

@@ -2,11 +2,10 @@
 
 use super::add_once;
 use crate::elastic::{
-    fields::key_text,
-    hits::Scope,
+    fields::{key_json, key_text},
     query,
+    scope::Scope,
     script::{Columns, KeyType, Script},
-    sort::key_json,
 };
 use holdfast_fulltext::{
     Address, Context, Definition, Encoding, Error, Field, Key, Kind, date::Rounding,

@@ -2,34 +2,12 @@
 
 use super::{
     Outcome,
+    date_text::iso_text,
     value::{Value, unsupported},
 };
-use holdfast_fulltext::date::{DateFormat, Unit, Zone};
-use std::sync::LazyLock;
+use holdfast_fulltext::date::{Unit, Zone};
 
-pub(super) const WEEKDAYS: [&str; 7] = [
-    "MONDAY",
-    "TUESDAY",
-    "WEDNESDAY",
-    "THURSDAY",
-    "FRIDAY",
-    "SATURDAY",
-    "SUNDAY",
-];
 const DAY_MILLIS: i64 = 86_400_000;
-
-static ISO: LazyLock<DateFormat> = LazyLock::new(DateFormat::default);
-
-pub(super) fn iso_text(date: i64) -> String {
-    ISO.print(date, &Zone::UTC)
-}
-
-/// Formats a date as `ZonedDateTime` does, which omits trailing parts that are 0.
-pub(super) fn short_text(date: i64) -> String {
-    iso_text(date)
-        .replace(":00.000Z", "Z")
-        .replace(".000Z", "Z")
-}
 
 /// Returns the number of whole days since the start of the year or the month.
 fn days_into(date: i64, unit: &str) -> Option<i64> {

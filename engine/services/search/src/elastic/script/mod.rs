@@ -3,6 +3,7 @@
 //! Limits on iterations and on the size of values make every script end. Scripts run on the node that receives the request,
 //! and only their results enter the log.
 
+mod date_text;
 mod dates;
 mod documents;
 mod functions;

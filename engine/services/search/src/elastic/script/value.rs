@@ -1,6 +1,10 @@
 //! The values of a running script. As in Java, a list or a map is a reference into a heap, and assignment does not copy it.
 
-use super::{Outcome, dates, fail};
+use super::{
+    Outcome,
+    date_text::{WEEKDAYS, iso_text, short_text},
+    fail,
+};
 use holdfast_fulltext::options::excerpt;
 use serde_json::Value as Json;
 use std::{cell::Cell, collections::BTreeMap, rc::Rc};
@@ -333,7 +337,7 @@ impl Heap {
                 number.to_string().parse::<f64>().ok().into()
             }
             Value::Double(number) if number.is_finite() => (*number).into(),
-            Value::Date(date) => dates::iso_text(*date).into(),
+            Value::Date(date) => iso_text(*date).into(),
             Value::Float(_) | Value::Double(_) | Value::Text(_) | Value::Weekday(_) => {
                 self.text(value)?.into()
             }
@@ -376,8 +380,8 @@ impl Heap {
             Value::Float(number) => decimal_text(*number),
             Value::Double(number) => decimal_text(*number),
             Value::Text(text) => text.to_string(),
-            Value::Date(date) => dates::short_text(*date),
-            Value::Weekday(day) => dates::WEEKDAYS[*day as usize - 1].to_owned(),
+            Value::Date(date) => short_text(*date),
+            Value::Weekday(day) => WEEKDAYS[*day as usize - 1].to_owned(),
             Value::List(_) | Value::View(..) => format!("[{}]", joined(value)?),
             Value::Map(map) => format!("{{{}}}", joined(&Value::View(*map, View::Entries))?),
             Value::Entry(map, key) => {

@@ -5,12 +5,12 @@ use super::{
     super::{
         Planner,
         aggregates::Over,
-        arrays::typed,
-        calls::{arguments_of, planned},
+        arguments::arguments_of,
+        build::{planned, typed},
         scope::Entry,
     },
-    calls::is_listed,
     expr::{is_decimal, is_not_nan, nan, sortable},
+    is_listed,
 };
 use crate::{
     Result, Subtype, Type, Value,

@@ -3,12 +3,14 @@
 use super::{
     super::{
         Planner,
+        arguments::{arguments_of, name_of, wrong_count},
         arrays::is_array,
-        calls::{arguments_of, name_of, planned, unit_interval, wrong_count},
+        build::{planned, unit_interval},
         clauses::{check_function, has_aggregate_clauses},
     },
     aggregates::{is_aggregate, negated},
     expr::{flag, null_with, sortable},
+    is_listed,
 };
 use crate::{
     Error, ErrorKind, Result, Type, Value, excerpt,
@@ -49,10 +51,6 @@ const EXTENSIONS: &str = "age array_append array_cat array_length array_lower ar
     string_to_table strpos to_char to_date to_json to_jsonb to_number to_timestamp transaction_timestamp nextval currval \
     setval lastval";
 const EXTENSION_PREFIXES: [&str; 3] = ["json_", "jsonb_", "pg_"];
-
-pub(super) fn is_listed(list: &str, name: &str) -> bool {
-    list.split_whitespace().any(|listed| listed == name)
-}
 
 /// Splits a name such as `addDays` into its prefix and its unit.
 fn with_unit(name: &str) -> Option<(&'static str, Interval)> {

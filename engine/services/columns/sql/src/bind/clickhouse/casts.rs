@@ -1,7 +1,7 @@
 //! ClickHouse's conversions, which truncate and wrap around where PostgreSQL's round or fail.
 
 use super::{
-    super::{Planner, calls::planned, coerce::is_open},
+    super::{Planner, build::planned, coerce::is_open},
     expr::{flag, null_with, number_text},
 };
 use crate::{

@@ -2,7 +2,7 @@
 
 use super::super::{
     Planner,
-    calls::planned,
+    build::planned,
     coerce::{is_open, narrowest},
     expr::operands,
     invalid,

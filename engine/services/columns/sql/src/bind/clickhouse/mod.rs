@@ -7,8 +7,8 @@ mod expr;
 
 use super::{
     Planner,
-    arrays::{element_of, is_array, typed},
-    calls::planned,
+    arrays::{element_of, is_array},
+    build::{planned, typed},
     from::From,
     invalid,
     scope::{Entry, Reach, lookup},
@@ -21,6 +21,10 @@ use crate::{
     time::Interval,
 };
 use sqlparser::ast;
+
+fn is_listed(list: &str, name: &str) -> bool {
+    list.split_whitespace().any(|listed| listed == name)
+}
 
 impl<'a> Planner<'a> {
     /// Returns whether expressions have ClickHouse's meaning in full. Default values and constraints do not record their
