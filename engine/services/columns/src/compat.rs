@@ -1,5 +1,16 @@
 //! Deprecated aliases for released names.
 
+use crate::{Columns, Due};
+use holdfast_host::BoxFuture;
+
+impl Columns {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `run_maintenance`")]
+    pub fn keep_up(&self, due: Due) -> BoxFuture<'static, ()> {
+        self.run_maintenance(due)
+    }
+}
+
 pub(crate) mod clickhouse_aliases {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `ClickHouseServer`")]

@@ -22,7 +22,7 @@ impl Session {
 }
 
 impl Columns {
-    pub(crate) fn own_session(&self) -> Session {
+    pub(crate) fn internal_session(&self) -> Session {
         Session::new(self, Identity::of_the_node(), Dialect::Postgres)
     }
 
@@ -59,7 +59,7 @@ impl Columns {
             input: Some(Arc::new(input)),
             ..Statement::CopyIn(target, options).into()
         };
-        let mut session = self.own_session();
+        let mut session = self.internal_session();
         let mut done = session.execute_last(&request).await;
         if done
             .as_ref()
@@ -82,7 +82,7 @@ impl Columns {
         state: S,
         take: fn(&mut S, &Batch) -> Result<usize>,
     ) -> std::result::Result<S, Problem> {
-        match self.own_session().run(query).await {
+        match self.internal_session().run(query).await {
             Ok(Reply::Rows(stream)) => stream.fold(state, take).await.map_err(problem),
             Err(error) if error.kind != ErrorKind::NoTable => Err(problem(error)),
             _ => Ok(state),

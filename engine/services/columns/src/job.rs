@@ -32,7 +32,7 @@ pub(crate) struct Job<'a, 'd> {
 }
 
 impl Job<'_, '_> {
-    fn is_late(&self) -> bool {
+    fn is_past_deadline(&self) -> bool {
         self.limits
             .deadline
             .is_some_and(|deadline| self.columns.host().now() >= deadline)
@@ -42,7 +42,7 @@ impl Job<'_, '_> {
     pub fn check(&self) -> Result<()> {
         match self.waiter.strong_count() == 0 || self.limits.activity.is_cancelled() {
             true => Err(ErrorKind::Cancelled.because("the statement was cancelled")),
-            false if self.is_late() => Err(ErrorKind::Cancelled
+            false if self.is_past_deadline() => Err(ErrorKind::Cancelled
                 .because("the statement was cancelled because it exceeded statement_timeout")),
             false => Ok(()),
         }

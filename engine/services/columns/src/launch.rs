@@ -140,7 +140,9 @@ async fn start_group(section: &ColumnsSection, context: &mut StartContext) -> Co
     context.spawn("columns-cleanup", columns.clear_up());
     context.spawn("columns", async move {
         while let Some((_replica, due)) = local.start().await {
-            local.run_until_restart(maintained.keep_up(due)).await;
+            local
+                .run_until_restart(maintained.run_maintenance(due))
+                .await;
         }
     });
     columns

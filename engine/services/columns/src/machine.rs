@@ -56,7 +56,7 @@ impl Tables {
         }
     }
 
-    /// Returns a receiver that signals when there may be work for [`Columns::keep_up`](crate::Columns::keep_up).
+    /// Returns a receiver that signals when there may be work for [`Columns::run_maintenance`](crate::Columns::run_maintenance).
     pub fn due(&self) -> Due {
         self.changed.subscribe()
     }

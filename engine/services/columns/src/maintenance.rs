@@ -3,7 +3,7 @@
 use crate::{Columns, Due, handle::BackgroundTask, job::JobLimits, session::Session};
 use holdfast_api::Consistency;
 use holdfast_columnar::{
-    Command, Merge, Urge,
+    Command, Merge, MergePolicy,
     sql::{Name, Result, time::HOUR},
 };
 use holdfast_host::{BoxFuture, Disk};
@@ -18,7 +18,7 @@ const MIN_INTERVAL: Duration = Duration::from_millis(500);
 /// The retry delay after a failure, and the polling interval while work is pending.
 const PAUSE: Duration = Duration::from_secs(10);
 /// The store is saved if that frees at least this many bytes.
-const WORTH_SAVING: u64 = 1 << 20;
+const MIN_FREED_BYTES: u64 = 1 << 20;
 
 /// The interval at which expired and replaced rows are deleted, in microseconds.
 const EXPIRY_INTERVAL: i64 = HOUR;
@@ -33,7 +33,7 @@ impl Task for Maintenance<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
             let columns = self.columns;
-            columns.merge(Urge::Usual).await?;
+            columns.merge(MergePolicy::Usual).await?;
 
             let state = columns.with_store(Consistency::Stale, |store, _| {
                 let expiring = store
@@ -111,7 +111,7 @@ impl Columns {
     }
 
     /// Runs maintenance as it becomes due, until the tables are closed.
-    pub fn keep_up(&self, due: Due) -> BoxFuture<'static, ()> {
+    pub fn run_maintenance(&self, due: Due) -> BoxFuture<'static, ()> {
         let columns = self.clone();
         Box::pin(async move {
             let Some(replica) = columns.group.group.started().await else {
@@ -130,24 +130,28 @@ impl Columns {
     }
 
     /// Merges files until no merge is due, and frees the space of the old ones.
-    pub(crate) async fn merge(&self, urge: Urge) -> Result<()> {
+    pub(crate) async fn merge(&self, policy: MergePolicy) -> Result<()> {
         let _turn = self.merging.acquire().await;
         let options = &self.options;
         let sizes = options.sizes;
         let mutant = options.mutant;
-        let worth_saving = if urge == Urge::Usual { WORTH_SAVING } else { 1 };
+        let min_freed_bytes = if policy == MergePolicy::Usual {
+            MIN_FREED_BYTES
+        } else {
+            1
+        };
         while let Some(replica) = self.group.group.begun() {
             let catalog = self.with_store(Consistency::Stale, move |store, disk| {
-                if store.obsolete_bytes() >= worth_saving {
+                if store.obsolete_bytes() >= min_freed_bytes {
                     store.save(disk)?;
-                } else if urge != Urge::Usual {
+                } else if policy != MergePolicy::Usual {
                     store.flush(disk)?;
                 }
                 Ok(store.catalog().clone())
             });
             let catalog = catalog.await?.unwrap_or_default();
             let merged = self.job(JobLimits::default(), move |job| {
-                Merge::plan(&catalog, urge, sizes, mutant)
+                Merge::plan(&catalog, policy, sizes, mutant)
                     .map(|merge| job.read(|files| merge.run(files)))
                     .transpose()
             });

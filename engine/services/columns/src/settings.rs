@@ -161,7 +161,7 @@ impl Settings {
     pub fn set_initial(&mut self, name: &str, value: &str) -> Result<()> {
         match name.to_lowercase().as_str() {
             name @ ("user" | "database") => {
-                self.check_room(name, value)?;
+                self.check_capacity(name, value)?;
                 Arc::make_mut(&mut self.session).insert(name.to_owned(), value.to_owned());
             }
             mode if MODES.contains(&mode) => self.set(&format!("default_{mode}"), Some(value))?,
@@ -200,7 +200,7 @@ impl Settings {
         // A name with a period is an application-defined setting, for `current_setting`.
         let is_free = name == "search_path" || name.contains('.') || is_listed(&NO_EFFECT, name);
         let fixed = FIXED.iter().find(|(fixed, _)| *fixed == name);
-        self.check_room(name, value.unwrap_or_default())?;
+        self.check_capacity(name, value.unwrap_or_default())?;
 
         let Some(value) = value else {
             return match self.initial.get(name) {
@@ -263,7 +263,7 @@ impl Settings {
         }
     }
 
-    fn check_room(&self, name: &str, value: &str) -> Result<()> {
+    fn check_capacity(&self, name: &str, value: &str) -> Result<()> {
         let is_full = self.session.len() + self.local.len() >= MAX_SETTINGS
             && !self.session.contains_key(name);
         if is_full || name.len() + value.len() > MAX_BYTES {

@@ -1,14 +1,14 @@
 //! Checks a request's index names against its scope's prefixes, and its writes against the disk budget.
 
 use crate::{
-    handle::{Reach, source_bytes},
+    handle::{IndexAccess, source_bytes},
     scopes::{READS, WRITES},
 };
 use holdfast_api::{Problem, Scope, budget::admit_write};
 use holdfast_fulltext::{AliasAction, Command, ExtendedCommand, Write};
 use serde_json::Value;
 
-impl Reach<'_> {
+impl IndexAccess<'_> {
     /// Checks a list of names and patterns, such as `logs-*,-logs-old`. An alias gives access to its indexes.
     pub fn check_names(self, scope: Scope, names: &str) -> Result<(), Problem> {
         let Some(identity) = self.identity else {

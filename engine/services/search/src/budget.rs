@@ -3,7 +3,7 @@
 //! The size of a response is known only once its documents are loaded, and the thread that loads them cannot wait. An attempt
 //! that finds no memory is therefore abandoned. The request waits for twice as much, holding no document, and tries again.
 
-use crate::{error::SearchError, handle::Reach};
+use crate::{error::SearchError, handle::IndexAccess};
 use holdfast_api::{
     Problem,
     budget::{Reservation, json_bytes},
@@ -139,7 +139,7 @@ impl Budget {
     }
 }
 
-impl Reach<'_> {
+impl IndexAccess<'_> {
     /// Runs a [search](Self::search) that builds a response. It may run more than once.
     pub async fn render<T: Send + 'static>(
         self,

@@ -1,7 +1,7 @@
 //! Creates indexes and changes their definitions. Options that would be ignored are rejected before they enter the log.
 
 use crate::{
-    elastic::query::check_alias_filters, error::SearchError, handle::Reach, versions::Level,
+    elastic::query::check_alias_filters, error::SearchError, handle::IndexAccess, versions::Level,
 };
 use holdfast_fulltext::{Absent, Command, Definition, Error, ExtendedCommand, options::Options};
 use serde_json::Value;
@@ -30,7 +30,7 @@ pub(crate) fn validate_new(definition: &Value) -> Result<Level, Error> {
     )
 }
 
-impl Reach<'_> {
+impl IndexAccess<'_> {
     /// Creates an index. `definition` has `settings`, `mappings` and `aliases`.
     pub async fn create(self, name: &str, definition: Value) -> Result<(), SearchError> {
         let level = self.validate_creation(name, &definition).await?;

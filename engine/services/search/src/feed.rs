@@ -5,7 +5,7 @@ use crate::{
     elastic::query,
     embedder::{Embedded, Embedder},
     error::SearchError,
-    handle::Reach,
+    handle::IndexAccess,
     scopes::WRITES,
 };
 use holdfast_api::{Backend, Consistency, Problem, ProblemKind};
@@ -48,8 +48,8 @@ fn complete_meta(meta: &mut Value, desired: &Value) -> Result<(), Problem> {
 }
 
 impl SearchHandle {
-    fn for_service<'a>(&'a self, backend: &'a Backend) -> Reach<'a> {
-        Reach {
+    fn for_service<'a>(&'a self, backend: &'a Backend) -> IndexAccess<'a> {
+        IndexAccess {
             handle: self,
             backend,
             consistency: Consistency::Linearizable,
@@ -88,12 +88,12 @@ impl SearchHandle {
         index: &str,
         definition: Value,
     ) -> Result<Value, Problem> {
-        let reach = self.for_service(backend);
+        let access = self.for_service(backend);
         loop {
-            let Some(existing) = reach.describe(index, Absent::Skipped).await?.pop() else {
-                match reach.create(index, definition.clone()).await {
+            let Some(existing) = access.describe(index, Absent::Skipped).await?.pop() else {
+                match access.create(index, definition.clone()).await {
                     Err(SearchError::Index(error)) if error.kind == ErrorKind::Exists => {
-                        reach.describe(index, Absent::Refused).await?;
+                        access.describe(index, Absent::Refused).await?;
                     }
                     created => created?,
                 }
@@ -118,7 +118,7 @@ impl SearchHandle {
             settings
                 .as_object_mut()
                 .map(|settings| settings.remove("query"));
-            reach
+            access
                 .define(index, json!({"settings": settings, "mappings": added}))
                 .await?;
             return Ok(meta);
@@ -173,14 +173,14 @@ impl SearchHandle {
         index: &str,
         ids: Vec<String>,
     ) -> Result<Vec<Option<String>>, Problem> {
-        let reach = self.for_service(backend);
-        let view = reach.view(index, None).await?;
+        let access = self.for_service(backend);
+        let view = access.view(index, None).await?;
         let read = move || {
             ids.iter()
                 .map(|id| Ok(view.get(id)?.map(|document| document.source)))
                 .collect()
         };
-        Ok(reach.search(read).await?)
+        Ok(access.search(read).await?)
     }
 
     /// Returns the ids of the documents that have a value in a keyword field.
@@ -191,10 +191,10 @@ impl SearchHandle {
         field: &str,
         value: &str,
     ) -> Result<Vec<String>, Problem> {
-        let reach = self.for_service(backend);
-        let views = [reach.view(index, None).await?];
+        let access = self.for_service(backend);
+        let views = [access.view(index, None).await?];
         let query = json!({"term": {field: value}});
-        let now = reach.now();
+        let now = access.now();
         let find = move || {
             let search = Search(&views);
             let clause = [query::read(&views[0], &query, now)?];
@@ -204,6 +204,6 @@ impl SearchHandle {
                 .map(|address| Ok(search.document(address)?.id))
                 .collect()
         };
-        Ok(reach.search(find).await?)
+        Ok(access.search(find).await?)
     }
 }

@@ -112,7 +112,7 @@ impl SearchHandle {
 
 /// One request's access to the indexes.
 #[derive(Clone, Copy)]
-pub(crate) struct Reach<'a> {
+pub(crate) struct IndexAccess<'a> {
     pub handle: &'a SearchHandle,
     pub backend: &'a Backend,
     pub consistency: Consistency,
@@ -126,13 +126,13 @@ pub(crate) struct Reach<'a> {
     pub memory: Option<&'a Reservation>,
 }
 
-impl<'a> Reach<'a> {
+impl<'a> IndexAccess<'a> {
     pub fn new(
         backend: &'a Backend,
         parts: &'a Parts,
         identity: Option<&'a Identity>,
         scope: Option<Scope>,
-    ) -> Result<Reach<'a>, Problem> {
+    ) -> Result<IndexAccess<'a>, Problem> {
         let off = || {
             Problem::new(
                 ProblemKind::NotFound,
@@ -141,7 +141,7 @@ impl<'a> Reach<'a> {
         };
         let handle = parts.get::<SearchHandle>().ok_or_else(off)?;
         handle.group.check()?;
-        Ok(Reach {
+        Ok(IndexAccess {
             handle,
             backend,
             consistency: Consistency::Linearizable,

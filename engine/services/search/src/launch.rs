@@ -2,7 +2,7 @@
 
 use crate::{
     Indexes, IndexesOptions, SearchHandle, SearchLimits, SearchSection, api::SERVICE,
-    fulltext::StoreOptions, keep_up,
+    fulltext::StoreOptions, run_maintenance,
 };
 use holdfast_api::launch::{GroupSpec, Launcher, Manifest, StartContext, StateKind, Step};
 use holdfast_host::Disk;
@@ -90,7 +90,7 @@ fn start(section: &SearchSection, context: &mut StartContext) {
     context.spawn("search", async move {
         while let Some((replica, due)) = local.start().await {
             local
-                .run_until_restart(keep_up(host.clone(), replica, due))
+                .run_until_restart(run_maintenance(host.clone(), replica, due))
                 .await;
         }
     });

@@ -37,4 +37,4 @@ pub use holdfast_api::GroupCreator;
 pub use holdfast_fulltext as fulltext;
 pub use launch::MANIFEST;
 pub use machine::{Due, Indexes, IndexesOptions};
-pub use maintenance::keep_up;
+pub use maintenance::run_maintenance;

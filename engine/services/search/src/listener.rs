@@ -56,7 +56,7 @@ impl Launcher for ElasticsearchSection {
                 let Setup { host, node, .. } = &context.setup;
                 let mut dispatcher = node.dispatcher(context.backend(), &[&SERVICE], parts);
                 dispatcher.audit = context.dispatcher.audit.clone();
-                let handler = Arc::new(Unprefixed(dispatcher));
+                let handler = Arc::new(RootHandler(dispatcher));
                 let server = Server::start(
                     host,
                     listener,
@@ -72,9 +72,9 @@ impl Launcher for ElasticsearchSection {
     }
 }
 
-struct Unprefixed(Dispatcher);
+struct RootHandler(Dispatcher);
 
-impl Handler for Unprefixed {
+impl Handler for RootHandler {
     fn handle(
         &self,
         mut request: Request<Incoming>,

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 /// The retry delay after a failed merge, and the interval between expiry checks.
 const PAUSE: Duration = Duration::from_secs(10);
 /// After a merge, the store is saved if that frees at least this many bytes.
-const WORTH_SAVING: u64 = 1 << 20;
+const MIN_FREED_BYTES: u64 = 1 << 20;
 
 /// Returns the wall clock, in milliseconds since 1970.
 pub(crate) fn now(host: &Host) -> i64 {
@@ -21,7 +21,7 @@ pub(crate) fn now(host: &Host) -> i64 {
 }
 
 /// Runs maintenance until the indexes are closed.
-pub fn keep_up(
+pub fn run_maintenance(
     host: Host,
     replica: DiskHandle,
     due: watch::Receiver<Due>,
@@ -77,7 +77,7 @@ async fn merge(host: &Host, replica: &DiskHandle) -> Result<(), TaskError> {
     let merged = host.blocking(|disk| merge.run(disk)).await;
     let finished = with_store(replica.clone(), Consistency::Stale, |store, disk| {
         store.finish_merge(disk, merged)?;
-        if store.obsolete_bytes() >= WORTH_SAVING {
+        if store.obsolete_bytes() >= MIN_FREED_BYTES {
             store.save(disk)
         } else {
             Ok(())

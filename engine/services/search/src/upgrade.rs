@@ -1,6 +1,6 @@
 //! Finds out which commands all members support, and upgrades the store once they all have data version 22 or 29.
 
-use crate::{error::SearchError, handle::Reach, versions::Level};
+use crate::{error::SearchError, handle::IndexAccess, versions::Level};
 use holdfast_api::{Problem, ProblemKind};
 use holdfast_fulltext::{Definition, ExtendedCommand};
 use serde_json::Value;
@@ -9,7 +9,7 @@ use std::time::Duration;
 /// The time after which a write checks a cluster again that was not fully upgraded.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
-impl Reach<'_> {
+impl IndexAccess<'_> {
     /// Returns the cluster's level, which may be a few seconds old.
     pub async fn level(self) -> Result<Level, SearchError> {
         let known = *self.handle.versions.known();
@@ -61,7 +61,7 @@ impl Reach<'_> {
     }
 
     async fn upgrade(self, command: ExtendedCommand) -> Result<(), SearchError> {
-        let internal = Reach {
+        let internal = IndexAccess {
             parameters: None,
             identity: None,
             ..self

@@ -1,6 +1,6 @@
 //! Converts between SQL types and the Arrow and Parquet types that other programs read and write.
 
-use crate::error::{failed, unreadable};
+use crate::error::{encode_error, unreadable};
 use holdfast_sql::{
     Array, Builder, Error, ErrorKind, Result, Type, Value, cast,
     time::{DAY, Interval, SECOND},
@@ -61,9 +61,9 @@ pub(crate) fn to_arrow(array: &Array, ty: Type) -> Result<Box<dyn Arrow>> {
         (Array::Wide(numbers), to) => numbers.clone().to(to).boxed(),
         (Array::Float(numbers), to @ Of::Float32) => mapped(numbers, to, |number| number as f32),
         (Array::Text(texts), to @ Of::LargeUtf8) => {
-            cast_default(&texts.to_utf8view().map_err(failed)?, &to).map_err(failed)?
+            cast_default(&texts.to_utf8view().map_err(encode_error)?, &to).map_err(encode_error)?
         }
-        (other, to) => cast_default(other.arrow(), &to).map_err(failed)?,
+        (other, to) => cast_default(other.arrow(), &to).map_err(encode_error)?,
     })
 }
 

@@ -124,7 +124,7 @@ impl Catalog {
         }
     }
 
-    pub(crate) fn each_table(&mut self, mut change: impl FnMut(&mut Table)) {
+    pub(crate) fn for_each_table(&mut self, mut change: impl FnMut(&mut Table)) {
         for name in self.tables.keys().cloned().collect::<Vec<_>>() {
             change(self.tables.get_mut(&name).expect("it was listed"));
         }
@@ -333,7 +333,7 @@ impl Change<'_> {
                         .take_while(|(version, _)| *version > base.version)
                         .filter(|(version, _)| *version <= base.newest);
                     if base.version < base.oldest
-                        || since.any(|(_, other)| other.meets(&ids))
+                        || since.any(|(_, other)| other.intersects(&ids))
                             && !planted!(self.mutant, ConflictIgnored)
                     {
                         return Err(conflict(name, "changed the same rows of"));

@@ -2,6 +2,10 @@
 
 use crate::Schema;
 
+#[doc(hidden)]
+#[deprecated(note = "renamed to `MergePolicy`")]
+pub use crate::MergePolicy as Urge;
+
 impl Schema {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `column_indexes`")]

@@ -9,6 +9,6 @@ pub(crate) fn unreadable(error: impl std::fmt::Display) -> Error {
     ))
 }
 
-pub(crate) fn failed(error: impl std::fmt::Display) -> Error {
+pub(crate) fn encode_error(error: impl std::fmt::Display) -> Error {
     ErrorKind::Internal.because(format!("cannot encode rows: {error}"))
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     arrow::{arrow_type, from_arrow, sql_type, to_arrow},
-    error::{failed, unreadable},
+    error::{encode_error, unreadable},
     file::decode,
     nested,
 };
@@ -95,7 +95,7 @@ fn column(field: &Field, arrays: &[Box<dyn Arrow>]) -> Result<Array> {
     })?))
 }
 
-fn misfit() -> holdfast_sql::Error {
+fn footer_mismatch() -> holdfast_sql::Error {
     unreadable("the footer does not match the content")
 }
 
@@ -189,7 +189,7 @@ pub fn import_parquet<'a>(
             let mut chunks = chunks.iter().map(|chunk| {
                 let range = chunk.byte_range();
                 if range.start > range.end || range.end > length {
-                    return Err(misfit());
+                    return Err(footer_mismatch());
                 }
                 let mut bytes = vec![0; (range.end - range.start) as usize];
                 file.seek(SeekFrom::Start(range.start))?;
@@ -203,7 +203,7 @@ pub fn import_parquet<'a>(
                 }
                 let (chunk, bytes) = (chunks.next().transpose()?)
                     .filter(|(chunk, _)| chunk.num_values() as usize == rows)
-                    .ok_or_else(misfit)?;
+                    .ok_or_else(footer_mismatch)?;
                 let mut written = as_stored(written, field);
                 // An Arrow schema in the footer overrides the inferred unit.
                 if let (PhysicalType::Int96, datatypes::ArrowDataType::Timestamp(unit, _)) =
@@ -308,7 +308,7 @@ impl Exporter {
         Ok(Exporter {
             fields: fields.to_vec(),
             schema,
-            writer: writer.map_err(failed)?,
+            writer: writer.map_err(encode_error)?,
             written,
             waiting: Vec::new(),
         })
@@ -329,7 +329,8 @@ impl Exporter {
                 .zip(&self.fields)
                 .map(|(array, field)| to_arrow(array, field.ty))
                 .collect::<Result<_>>()?;
-            let group = RecordBatchT::try_new(rows, self.schema.clone(), arrays).map_err(failed)?;
+            let group =
+                RecordBatchT::try_new(rows, self.schema.clone(), arrays).map_err(encode_error)?;
             match &mut self.writer {
                 Writer::Stream(writer) => writer.write(&group, None),
                 Writer::File(writer) => writer.write(&group, None),
@@ -350,7 +351,7 @@ impl Exporter {
                     writer.write(rows as u64, chunks)
                 }
             }
-            .map_err(failed)?;
+            .map_err(encode_error)?;
         }
         match &mut self.writer {
             _ if batch.is_some() => Ok(()),
@@ -358,7 +359,7 @@ impl Exporter {
             Writer::Stream(writer) => writer.finish(),
             Writer::File(writer) => writer.finish(),
         }
-        .map_err(failed)?;
+        .map_err(encode_error)?;
         Ok(std::mem::take(
             &mut self.written.0.lock().expect("no panic under this lock"),
         ))

@@ -2,7 +2,7 @@
 
 use crate::{
     Mutant, differences,
-    error::{failed, unreadable},
+    error::{encode_error, unreadable},
 };
 use data_encoding::BASE64;
 use holdfast_host::Disk;
@@ -199,8 +199,8 @@ pub(crate) fn encode(
         compression: CompressionOptions::Uncompressed,
         data_page_size: Some(GROUP_BYTES),
     };
-    let mut writer =
-        FileWriter::try_new(Vec::new(), ArrowSchema::from_iter(fields), options).map_err(failed)?;
+    let mut writer = FileWriter::try_new(Vec::new(), ArrowSchema::from_iter(fields), options)
+        .map_err(encode_error)?;
     let types = writer.parquet_schema().fields().to_vec();
     let groups = batch
         .rows
@@ -233,7 +233,7 @@ pub(crate) fn encode(
                 },
                 &[encoding],
             )
-            .map_err(failed)?
+            .map_err(encode_error)?
             .remove(0);
             let pages = DynIter::new(
                 pages.map(|page| page.map_err(|error| ParquetError::OutOfSpec(error.to_string()))),
@@ -244,7 +244,7 @@ pub(crate) fn encode(
         }
         writer
             .write(group.rows as u64, DynIter::new(chunks.into_iter()))
-            .map_err(failed)?;
+            .map_err(encode_error)?;
         note.zones.push(zones);
     }
     let note = BASE64.encode(&postcard::to_stdvec(&note).expect("a note encodes"));
@@ -253,7 +253,7 @@ pub(crate) fn encode(
             key: NOTE.into(),
             value: Some(note),
         }]))
-        .map_err(failed)?;
+        .map_err(encode_error)?;
     Ok(writer.into_inner())
 }
 

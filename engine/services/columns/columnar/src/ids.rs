@@ -56,7 +56,7 @@ impl Ids {
             .map(move |range| range.start.max(bounds.start)..range.end.min(bounds.end))
     }
 
-    pub(crate) fn meets(&self, other: &Ids) -> bool {
+    pub(crate) fn intersects(&self, other: &Ids) -> bool {
         self.ranges()
             .any(|range| other.within(range).next().is_some())
     }

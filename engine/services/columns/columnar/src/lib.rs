@@ -33,6 +33,7 @@ mod view;
 
 pub use catalog::Catalog;
 pub use command::{Command, Done, Inserted, Key, Seen, Step, Transaction};
+pub use compat::*;
 pub use details::{
     ColumnDetails, DETAILS_SINCE, Details, Sequence, Source, UniqueKey, ViewDefinition,
 };
@@ -41,7 +42,7 @@ pub use exchange::{Batches, Exchange, Exporter, Nested, import, import_parquet};
 pub use file::{DiskFiles, File};
 pub use holdfast_sql as sql;
 pub use ids::Ids;
-pub use merge::{Merge, Merged, Urge};
+pub use merge::{Merge, MergePolicy, Merged};
 pub use mutant::Mutant;
 pub use packer::Packer;
 pub use statement_memory::statement_bytes;

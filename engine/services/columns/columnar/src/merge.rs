@@ -12,7 +12,7 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 /// The policy that decides when files are rewritten.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Urge {
+pub enum MergePolicy {
     /// Merge when the gain is large enough. Each row is then rewritten only a few times in total.
     Usual,
     /// Merge the table with this id whenever there is any gain.
@@ -45,15 +45,21 @@ impl Merge {
     /// Plans the next merge, if one is due.
     pub fn plan(
         catalog: &Catalog,
-        urge: Urge,
+        policy: MergePolicy,
         sizes: Sizes,
         mutant: Option<Mutant>,
     ) -> Option<Merge> {
-        let mut tables = catalog
-            .tables
-            .values()
-            .filter(|table| urge == Urge::Usual || urge == Urge::Optimize(table.id));
-        tables.find_map(|table| Some(Merge::of(table, choose(table, urge, sizes)?, sizes, mutant)))
+        let mut tables = catalog.tables.values().filter(|table| {
+            policy == MergePolicy::Usual || policy == MergePolicy::Optimize(table.id)
+        });
+        tables.find_map(|table| {
+            Some(Merge::of(
+                table,
+                choose(table, policy, sizes)?,
+                sizes,
+                mutant,
+            ))
+        })
     }
 
     pub(crate) fn of(
@@ -125,9 +131,9 @@ impl Merge {
 }
 
 /// Returns the index range of the parts to merge next.
-fn choose(table: &Table, urge: Urge, sizes: Sizes) -> Option<Range<usize>> {
+fn choose(table: &Table, policy: MergePolicy, sizes: Sizes) -> Option<Range<usize>> {
     let dropped = table.deleted(table.versions[0].number);
-    let is_eager = urge != Urge::Usual;
+    let is_eager = policy != MergePolicy::Usual;
     let files: Vec<_> = table
         .parts
         .iter()

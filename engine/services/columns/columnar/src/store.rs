@@ -165,7 +165,7 @@ impl Store {
             );
         }
         let mut all = all.into_iter();
-        catalog.each_table(|table| table.parts = all.next().unwrap_or_default());
+        catalog.for_each_table(|table| table.parts = all.next().unwrap_or_default());
         for upload in uploads.values_mut() {
             upload.files = upload
                 .names
@@ -326,7 +326,7 @@ impl Store {
                 Ok(Done::default())
             }
             Command::Tick => {
-                self.catalog.each_table(|table| table.expire(now));
+                self.catalog.for_each_table(|table| table.expire(now));
                 Ok(Done::default())
             }
         };
@@ -471,7 +471,7 @@ impl Store {
         if !planted!(self.options.mutant, BufferNotSaved) {
             self.flush(disk)?;
         }
-        self.catalog.each_table(|table| table.bury());
+        self.catalog.for_each_table(|table| table.bury());
         let parts = self
             .catalog
             .tables

@@ -46,10 +46,10 @@ pub(crate) fn check(
             let mut known = BTreeSet::new();
             let mut is_duplicate = fewer.end - fewer.start > MAX_COMPARED_ROWS;
             if !is_duplicate {
-                each_key(new, fewer.clone(), &indexes, files, &mut |key| {
+                for_each_key(new, fewer.clone(), &indexes, files, &mut |key| {
                     known.extend([key])
                 })?;
-                each_key(new, more.clone(), &indexes, files, &mut |key| {
+                for_each_key(new, more.clone(), &indexes, files, &mut |key| {
                     is_duplicate |= known.contains(&key)
                 })?;
             }
@@ -62,7 +62,7 @@ pub(crate) fn check(
 }
 
 /// Passes on a hash of each non-null key in the rows with these ids.
-fn each_key(
+fn for_each_key(
     table: &Table,
     ids: Range<u64>,
     indexes: &[usize],

@@ -247,7 +247,7 @@ impl Array {
     }
 
     /// Returns a bitmap of the rows of a boolean array that are true.
-    pub(crate) fn truths(&self) -> Bitmap {
+    pub(crate) fn true_mask(&self) -> Bitmap {
         let Array::Bool(array) = self else {
             unreachable!("conditions are boolean");
         };
@@ -299,10 +299,10 @@ impl<T> ViewCache<T> {
 
 /// An array builder.
 #[derive(Debug)]
-pub struct Builder(Growing);
+pub struct Builder(MutableColumn);
 
 #[derive(Debug)]
-enum Growing {
+enum MutableColumn {
     Bool(MutableBooleanArray),
     Int(MutablePrimitiveArray<i64>),
     Wide(MutablePrimitiveArray<i128>),
@@ -314,11 +314,11 @@ impl Builder {
     /// Creates a builder for a type.
     pub fn new(ty: Type) -> Builder {
         Builder(match ty {
-            Type::Bool => Growing::Bool(MutableBooleanArray::new()),
-            _ if ty.is_float() => Growing::Float(MutablePrimitiveArray::new()),
-            _ if ty.is_string() => Growing::Text(MutableBinaryViewArray::new()),
-            _ if ty.is_wide() => Growing::Wide(MutablePrimitiveArray::new()),
-            _ => Growing::Int(MutablePrimitiveArray::new()),
+            Type::Bool => MutableColumn::Bool(MutableBooleanArray::new()),
+            _ if ty.is_float() => MutableColumn::Float(MutablePrimitiveArray::new()),
+            _ if ty.is_string() => MutableColumn::Text(MutableBinaryViewArray::new()),
+            _ if ty.is_wide() => MutableColumn::Wide(MutablePrimitiveArray::new()),
+            _ => MutableColumn::Int(MutablePrimitiveArray::new()),
         })
     }
 
@@ -326,19 +326,19 @@ impl Builder {
     pub fn push(&mut self, value: &Value) {
         let value = (!value.is_null()).then_some(value);
         match &mut self.0 {
-            Growing::Bool(array) => {
+            MutableColumn::Bool(array) => {
                 array.push(value.map(|value| matches!(value, Value::Bool(true))))
             }
-            Growing::Int(array) => array.push(value.map(|value| value.int() as i64)),
-            Growing::Wide(array) => array.push(value.map(Value::int)),
-            Growing::Float(array) => array.push(value.map(Value::float)),
-            Growing::Text(array) => array.push(value.map(Value::bytes)),
+            MutableColumn::Int(array) => array.push(value.map(|value| value.int() as i64)),
+            MutableColumn::Wide(array) => array.push(value.map(Value::int)),
+            MutableColumn::Float(array) => array.push(value.map(Value::float)),
+            MutableColumn::Text(array) => array.push(value.map(Value::bytes)),
         }
     }
 
     /// Appends a string to a text array.
     pub fn push_text(&mut self, text: &[u8]) {
-        let Growing::Text(array) = &mut self.0 else {
+        let MutableColumn::Text(array) = &mut self.0 else {
             unreachable!("the array is a text array");
         };
         array.push_value(text);
@@ -347,11 +347,11 @@ impl Builder {
     /// Returns the finished array.
     pub fn finish(self) -> Array {
         match self.0 {
-            Growing::Bool(array) => Array::Bool(array.into()),
-            Growing::Int(array) => Array::Int(array.into()),
-            Growing::Wide(array) => Array::Wide(array.into()),
-            Growing::Float(array) => Array::Float(array.into()),
-            Growing::Text(array) => Array::Text(array.into()),
+            MutableColumn::Bool(array) => Array::Bool(array.into()),
+            MutableColumn::Int(array) => Array::Int(array.into()),
+            MutableColumn::Wide(array) => Array::Wide(array.into()),
+            MutableColumn::Float(array) => Array::Float(array.into()),
+            MutableColumn::Text(array) => Array::Text(array.into()),
         }
     }
 }

@@ -333,10 +333,12 @@ impl Plan {
     }
 
     /// Visits the expressions of all nodes.
-    pub fn each_expr(&mut self, visit: &mut dyn FnMut(&mut Expr)) {
+    pub fn for_each_expr(&mut self, visit: &mut dyn FnMut(&mut Expr)) {
         let (inputs, exprs) = self.parts();
         exprs.into_iter().for_each(&mut *visit);
-        inputs.into_iter().for_each(|input| input.each_expr(visit));
+        inputs
+            .into_iter()
+            .for_each(|input| input.for_each_expr(visit));
     }
 
     /// Returns the columns that a subquery references from enclosing queries.

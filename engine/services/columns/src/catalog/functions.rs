@@ -1,6 +1,6 @@
 //! The SQL functions that read the catalogue or act on the session.
 
-use super::{Scene, postgres, qualified, relations::Relation};
+use super::{StatementContext, postgres, qualified, relations::Relation};
 use holdfast_columnar::{
     Temporary,
     sql::{
@@ -31,22 +31,28 @@ const ABSENT: [&str; 12] = [
     "pg_relation_filepath",
 ];
 
-pub(super) fn find(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunction> {
-    of_session(scene, name, count).or_else(|| of_catalog(scene, name, count))
+pub(super) fn find(
+    context: &StatementContext,
+    name: &str,
+    count: usize,
+) -> Option<ExternalFunction> {
+    of_session(context, name, count).or_else(|| of_catalog(context, name, count))
 }
 
-fn of_session(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunction> {
+fn of_session(context: &StatementContext, name: &str, count: usize) -> Option<ExternalFunction> {
     let constant =
         |ty, value: Value| ExternalFunction::new(name, &[], ty, move |_| Ok(value.clone()));
-    let sequences = || scene.sequences.clone();
+    let sequences = || context.sequences.clone();
     Some(match (name, count) {
-        ("pg_backend_pid", 0) => constant(Type::Int32.into(), i64::from(scene.activity.pid).into()),
+        ("pg_backend_pid", 0) => {
+            constant(Type::Int32.into(), i64::from(context.activity.pid).into())
+        }
         ("pg_is_in_recovery", 0) => constant(BOOL, false.into()),
         // A session cannot take an advisory lock, so it has none to release.
         ("pg_advisory_unlock_all", 0) => constant(TEXT, "".into()),
         ("pg_my_temp_schema", 0) => {
             let found =
-                postgres::namespaces(scene).find(|(_, schema)| *schema == Temporary::SCHEMA);
+                postgres::namespaces(context).find(|(_, schema)| *schema == Temporary::SCHEMA);
             constant(OID, found.map_or(0, |(oid, _)| oid).into())
         }
         // The temporary tables of other sessions are never visible.
@@ -54,8 +60,8 @@ fn of_session(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunctio
             ExternalFunction::new(name, &[OID], BOOL, |_| Ok(false.into()))
         }
         ("pg_cancel_backend", 1) => {
-            let columns = scene.columns.clone();
-            let names = scene.client.clone();
+            let columns = context.columns.clone();
+            let names = context.client.clone();
             ExternalFunction::new(name, &[INT], BOOL, move |pid| {
                 let found = columns
                     .activities
@@ -67,9 +73,9 @@ fn of_session(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunctio
             .volatile()
         }
         ("set_config", 3) => {
-            scene.state.sets_config.set(true);
-            let settings = scene.settings.clone();
-            let calls = scene.state.config_calls.clone();
+            context.state.sets_config.set(true);
+            let settings = context.settings.clone();
+            let calls = context.state.config_calls.clone();
             ExternalFunction::new(name, &[TEXT, TEXT, BOOL], TEXT, move |call| {
                 let name = call[0].text().to_lowercase();
                 let value = call[1].text();
@@ -86,7 +92,7 @@ fn of_session(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunctio
             })
             .volatile()
         }
-        ("nextval" | "setval", _) if !scene.writes => return None,
+        ("nextval" | "setval", _) if !context.writes => return None,
         ("nextval" | "currval", 1) => {
             let sequences = sequences();
             let run = if name == "nextval" {
@@ -118,7 +124,7 @@ fn of_session(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunctio
             .volatile()
         }
         ("pg_get_serial_sequence", 2) => {
-            let names = scene.client.clone();
+            let names = context.client.clone();
             ExternalFunction::new(name, &[TEXT, TEXT], TEXT, move |call| {
                 let schema = names.stored(&parse_name(&call[0].text())?)?.1.schema();
                 let column = schema
@@ -138,7 +144,7 @@ fn of_session(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunctio
 /// Texts by the OID of an object and a position within it, which is 0 for the whole object.
 type Texts = BTreeMap<(i64, i64), String>;
 
-fn of_catalog(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunction> {
+fn of_catalog(context: &StatementContext, name: &str, count: usize) -> Option<ExternalFunction> {
     let lookup = |parameters: &[SqlType], texts: Texts| {
         let has_position = parameters.get(1) == Some(&INT) && count > 1;
         ExternalFunction::new(name, &parameters[..count], TEXT, move |call| {
@@ -157,7 +163,7 @@ fn of_catalog(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunctio
     };
     let collect = |add: fn(Relation<'_>, &mut Texts)| {
         let mut texts = Texts::new();
-        scene
+        context
             .relations()
             .for_each(|relation| add(relation, &mut texts));
         texts
@@ -174,7 +180,7 @@ fn of_catalog(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunctio
         let functions = SqlType::all()
             .flat_map(postgres::conversions)
             .chain([(0, "-".to_owned())]);
-        let schemas = postgres::namespaces(scene).map(|(oid, schema)| (oid, quote(schema)));
+        let schemas = postgres::namespaces(context).map(|(oid, schema)| (oid, quote(schema)));
         let all: Vec<_> = if is_function {
             functions.collect()
         } else {
@@ -197,7 +203,7 @@ fn of_catalog(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunctio
             ExternalFunction::new(name, &[OID], INT, |_| Ok(Value::Null))
         }
         ("pg_database_size", 1) => {
-            let bytes: u64 = scene
+            let bytes: u64 = context
                 .relations()
                 .map(|relation| relation.table.files().1)
                 .sum();

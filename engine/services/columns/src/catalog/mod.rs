@@ -37,11 +37,11 @@ pub(crate) use system::column_ids;
 pub(crate) use views::{Fixed, Recorder, Sources, plan};
 
 /// The schema that exposes the data of other services.
-const OWN: &str = "holdfast";
+const SERVICE_SCHEMA: &str = "holdfast";
 
 /// Returns whether this is a system schema, in which tables cannot be created.
 pub(crate) fn is_system(schema: &str) -> bool {
-    [OWN, "pg_catalog", "information_schema", "system"]
+    [SERVICE_SCHEMA, "pg_catalog", "information_schema", "system"]
         .iter()
         .any(|system| system.eq_ignore_ascii_case(schema))
 }
@@ -148,7 +148,7 @@ pub(crate) enum Dependency {
 pub(crate) type ConfigCall = (String, String, bool);
 
 /// The context of one statement.
-pub(crate) struct Scene {
+pub(crate) struct StatementContext {
     pub columns: Columns,
     /// The relations that the statement may read and write.
     pub names: Arc<Names>,
@@ -162,11 +162,11 @@ pub(crate) struct Scene {
     pub settings: Settings,
     pub activity: Arc<Activity>,
     pub sequences: Arc<Sequences>,
-    pub state: SceneState,
+    pub state: StatementState,
 }
 
 #[derive(Default)]
-pub(crate) struct SceneState {
+pub(crate) struct StatementState {
     /// Whether the statement has a call of `set_config`, and the calls that have run.
     pub sets_config: Cell<bool>,
     pub config_calls: Arc<Mutex<Vec<ConfigCall>>>,
@@ -177,7 +177,7 @@ pub(crate) struct SceneState {
     stores_scales: Option<bool>,
 }
 
-impl Scene {
+impl StatementContext {
     pub fn planner(&self) -> Planner<'_> {
         Planner::new(self, &self.environment)
     }
@@ -210,7 +210,7 @@ impl Scene {
         self.state
             .is_upgraded
             .or_else(|| has_details().then_some(true))
-            .ok_or_else(|| self.want(Dependency::Upgrade))
+            .ok_or_else(|| self.request_dependency(Dependency::Upgrade))
     }
 
     /// Returns whether a `numeric` without a precision may be stored with its scale. Earlier members would misread it.
@@ -218,11 +218,11 @@ impl Scene {
         let is_known = self.columns.stores_scales.load(Ordering::Relaxed);
         (is_known.then_some(true))
             .or(self.state.stores_scales)
-            .ok_or_else(|| self.want(Dependency::Scales))
+            .ok_or_else(|| self.request_dependency(Dependency::Scales))
     }
 
     /// Ends the attempt, so that the session can fetch something and try again.
-    fn want(&self, dependency: Dependency) -> sql::Error {
+    fn request_dependency(&self, dependency: Dependency) -> sql::Error {
         self.state.missing.set(Some(dependency));
         ErrorKind::Unavailable.because("the statement needs data that has not been loaded yet")
     }
@@ -257,7 +257,11 @@ impl Scene {
             if last.is_none() {
                 self.state.own.insert(
                     dependency,
-                    Table::in_memory(format!("{OWN}.{}", own.name), own.fields.clone(), batches),
+                    Table::in_memory(
+                        format!("{SERVICE_SCHEMA}.{}", own.name),
+                        own.fields.clone(),
+                        batches,
+                    ),
                 );
                 return Ok(());
             }
@@ -277,7 +281,7 @@ impl Scene {
     }
 
     /// Returns the name of a schema in the statement's dialect.
-    fn spelt<'a>(&self, schema: &'a str) -> &'a str {
+    fn schema_in_dialect<'a>(&self, schema: &'a str) -> &'a str {
         if schema == Name::PUBLIC && self.environment.dialect == Dialect::ClickHouse {
             "default"
         } else {
@@ -299,7 +303,7 @@ impl Scene {
     }
 }
 
-impl sql::Catalog for Scene {
+impl sql::Catalog for StatementContext {
     fn table(&self, name: &Name, moment: Option<Moment>) -> Result<Table> {
         let Some(full) = self.system_name(name).filter(|_| moment.is_none()) else {
             let (name, table) = self.storage(name)?;
@@ -316,14 +320,14 @@ impl sql::Catalog for Scene {
             .columns
             .own
             .iter()
-            .position(|own| full.schema == OWN && own.name == full.table)
+            .position(|own| full.schema == SERVICE_SCHEMA && own.name == full.table)
         {
             Some(at) => self
                 .state
                 .own
                 .get(&at)
                 .cloned()
-                .ok_or_else(|| self.want(Dependency::Table(at))),
+                .ok_or_else(|| self.request_dependency(Dependency::Table(at))),
             None => system::table(self, &full)
                 .ok_or_else(|| ErrorKind::NoTable.because(format!("table {name} does not exist"))),
         }

@@ -1,7 +1,7 @@
 //! The rows of `pg_catalog`. Tables for kinds of objects that do not exist here are empty.
 
 use super::{
-    Scene,
+    StatementContext,
     definitions::{Row, listed, row},
     qualified,
     relations::Relation,
@@ -38,8 +38,8 @@ fn schema_oid(schema: &str) -> i64 {
     }
 }
 
-pub(super) fn namespaces(scene: &Scene) -> impl Iterator<Item = (i64, &str)> {
-    scene
+pub(super) fn namespaces(context: &StatementContext) -> impl Iterator<Item = (i64, &str)> {
+    context
         .schemas()
         .into_iter()
         .chain(["pg_catalog", "information_schema"])
@@ -128,23 +128,23 @@ fn of_type(ty: SqlType) -> Row {
     ]
 }
 
-pub(super) fn rows(scene: &Scene, table: &str) -> Vec<Row> {
-    let user = scene.settings.get("user");
+pub(super) fn rows(context: &StatementContext, table: &str) -> Vec<Row> {
+    let user = context.settings.get("user");
     let mut rows = match table {
         "pg_am" => vec![row![], row![oid: 403i64, amname: "btree", amtype: "i"]],
         "pg_collation" | "pg_tablespace" => vec![row![]],
-        "pg_database" => vec![row![datname: scene.settings.get("database")]],
+        "pg_database" => vec![row![datname: context.settings.get("database")]],
         "pg_roles" => vec![row![rolname: user], row![oid: DATABASE_OWNER, rolname: "pg_database_owner", rolcanlogin: false]],
  "pg_description" => vec![row![objoid: schema_oid("public"), classoid: PG_NAMESPACE, description: "standard public schema"]],
         "pg_user" => vec![row![usename: user]],
-        "pg_namespace" => namespaces(scene).map(|(oid, schema)| match schema {
+        "pg_namespace" => namespaces(context).map(|(oid, schema)| match schema {
  "public" => row![oid: oid, nspname: schema, nspowner: DATABASE_OWNER, nspacl: PUBLIC_PRIVILEGES],
  _ => row![oid: oid, nspname: schema],
  }).collect(),
         "pg_type" => SqlType::all().map(of_type).collect(),
-        "pg_settings" => scene.environment.settings.iter().map(|(name, value)| row![name: &**name, setting: &**value]).collect(),
+        "pg_settings" => context.environment.settings.iter().map(|(name, value)| row![name: &**name, setting: &**value]).collect(),
         "pg_get_keywords()" => keywords().map(|word| row![catcode: if quote(&word) == word { "U" } else { "R" }, word: word]).collect(),
-        "pg_stat_activity" => activities(scene),
+        "pg_stat_activity" => activities(context),
         "pg_class" => Vec::from_iter(listed().map(|table| {
             row![
                 oid: table.oid, relname: &*table.name.table, relnamespace: schema_oid(&table.name.schema),
@@ -154,14 +154,14 @@ pub(super) fn rows(scene: &Scene, table: &str) -> Vec<Row> {
         "pg_attribute" => Vec::from_iter(listed().flat_map(|table| (1..).zip(&table.columns).map(|(position, (name, ty, _))| attribute(table.oid, position, name, *ty)))),
         _ => Vec::new(),
     };
-    for relation in scene.relations() {
-        add_relation(scene, table, relation, &mut rows);
+    for relation in context.relations() {
+        add_relation(context, table, relation, &mut rows);
         add_parts(table, relation, &mut rows);
     }
     rows
 }
 
-fn activities(scene: &Scene) -> Vec<Row> {
+fn activities(context: &StatementContext) -> Vec<Row> {
     let row = |activity: std::sync::Arc<crate::activity::Activity>| {
         let state = activity.state();
         row![
@@ -171,17 +171,22 @@ fn activities(scene: &Scene) -> Vec<Row> {
             state: state.status, backend_type: "client backend",
         ]
     };
-    scene
+    context
         .columns
         .activities
-        .visible_to(&scene.client.identity)
+        .visible_to(&context.client.identity)
         .into_iter()
         .map(row)
         .collect()
 }
 
 /// Adds the rows about a relation and its columns.
-fn add_relation(scene: &Scene, table: &str, relation: Relation<'_>, rows: &mut Vec<Row>) {
+fn add_relation(
+    context: &StatementContext,
+    table: &str,
+    relation: Relation<'_>,
+    rows: &mut Vec<Row>,
+) {
     let Relation {
         name,
         schema,
@@ -189,7 +194,7 @@ fn add_relation(scene: &Scene, table: &str, relation: Relation<'_>, rows: &mut V
         oid,
         ..
     } = relation;
-    let user = scene.settings.get("user");
+    let user = context.settings.get("user");
     let count = relation.table.version().rows;
     let has_keys = !details.keys.is_empty();
     let identity_of = |id| match details.column(id).identity {
@@ -210,7 +215,7 @@ fn add_relation(scene: &Scene, table: &str, relation: Relation<'_>, rows: &mut V
             add(row![
                 oid: oid, relname: &*name.table, relnamespace: schema_oid(&name.schema), relkind: kind, relam: method,
                 reltuples: count as f64, relnatts: schema.columns.len() as i64, relchecks: details.checks.len() as i64,
-                relhasindex: has_keys, relhasrules: view.is_some(), relpersistence: if scene.names.is_temporary(name) { "t" } else { "p" },
+                relhasindex: has_keys, relhasrules: view.is_some(), relpersistence: if context.names.is_temporary(name) { "t" } else { "p" },
             ]);
         }
         ("pg_attribute", ..) => relation.columns().for_each(|(position, column)| {
@@ -225,14 +230,14 @@ fn add_relation(scene: &Scene, table: &str, relation: Relation<'_>, rows: &mut V
         }
         ("pg_description", ..) => comments(relation).for_each(|(position, comment)| add(row![objoid: oid, objsubid: position, description: comment])),
         ("pg_depend", view, _) => {
-            for source in view.iter().flat_map(|view| view.dependencies()).filter_map(|source| scene.oid_of(source)) {
+            for source in view.iter().flat_map(|view| view.dependencies()).filter_map(|source| context.oid_of(source)) {
                 add(row![classid: PG_REWRITE, objid: relation.rule_oid(), refobjid: source, deptype: "n"]);
             }
             if view.is_some() {
                 add(row![classid: PG_REWRITE, objid: relation.rule_oid(), refobjid: oid, deptype: "i"]);
             }
             for (position, column) in relation.columns() {
-                if let Some(sequence) = details.column(column.id).identity.as_ref().and_then(|(_, name)| scene.oid_of(name)) {
+                if let Some(sequence) = details.column(column.id).identity.as_ref().and_then(|(_, name)| context.oid_of(name)) {
                     let kind = if identity_of(column.id).is_empty() { "a" } else { "i" };
                     add(row![classid: PG_CLASS, objid: sequence, refobjid: oid, refobjsubid: position, deptype: kind]);
  if kind == "a" && column.default.is_some() {

@@ -1,6 +1,6 @@
 //! Users' relations and their OIDs, as the system tables list them.
 
-use super::{Scene, user_relations};
+use super::{StatementContext, user_relations};
 use holdfast_columnar::{
     self as columnar, Column, Details, Schema, UniqueKey,
     sql::{Name, command::RelationKind},
@@ -59,7 +59,7 @@ impl<'a> Relation<'a> {
     }
 }
 
-impl Scene {
+impl StatementContext {
     pub(super) fn relations(&self) -> impl Iterator<Item = Relation<'_>> {
         user_relations(&self.client.catalog).map(|(name, table)| Relation {
             name,

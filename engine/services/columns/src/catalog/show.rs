@@ -1,13 +1,13 @@
 //! `SHOW`, `DESCRIBE` and `EXISTS`.
 
-use super::{OWN, Scene, user_relations};
+use super::{SERVICE_SCHEMA, StatementContext, user_relations};
 use crate::clickhouse::types::type_name;
 use holdfast_columnar::sql::{
     self, Dialect, ErrorKind, Field, Name, Result, SqlType, Statement, Table, Type, Value,
     command::RelationKind,
 };
 
-impl Scene {
+impl StatementContext {
     /// Returns the result of `SHOW`, `DESCRIBE` or `EXISTS`.
     pub fn show(&self, statement: &Statement) -> Result<Table> {
         let texts = |names: &[&str], rows: Vec<Vec<Value>>| {
@@ -34,7 +34,7 @@ impl Scene {
                     .iter()
                     .map(|own| own.name)
                     .chain(["tables", "versions"])
-                    .filter(|_| schema == OWN);
+                    .filter(|_| schema == SERVICE_SCHEMA);
                 let stored = user_relations(&self.names.catalog)
                     .filter(|(name, table)| {
                         name.schema == schema && table.schema().kind() != RelationKind::Sequence
@@ -49,7 +49,7 @@ impl Scene {
                 &["name"],
                 self.schemas()
                     .into_iter()
-                    .map(|schema| vec![self.spelt(schema).into()])
+                    .map(|schema| vec![self.schema_in_dialect(schema).into()])
                     .collect(),
             ),
             Statement::Show(name) => {

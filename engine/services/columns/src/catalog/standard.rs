@@ -1,7 +1,7 @@
 //! The rows of `information_schema`. Tables for kinds of objects that do not exist here are empty.
 
 use super::{
-    Scene,
+    StatementContext,
     definitions::{Row, row},
     relations::Relation,
 };
@@ -17,15 +17,15 @@ fn yes_or_no(is_so: bool) -> &'static str {
     if is_so { "YES" } else { "NO" }
 }
 
-pub(super) fn rows(scene: &Scene, table: &str) -> Vec<Row> {
-    let database = scene.settings.get("database");
+pub(super) fn rows(context: &StatementContext, table: &str) -> Vec<Row> {
+    let database = context.settings.get("database");
     let mut rows = Vec::new();
     if table == "schemata" {
-        let row = |schema| row![catalog_name: database, schema_name: scene.spelt(schema), schema_owner: scene.settings.get("user")];
-        return scene.schemas().into_iter().map(row).collect();
+        let row = |schema| row![catalog_name: database, schema_name: context.schema_in_dialect(schema), schema_owner: context.settings.get("user")];
+        return context.schemas().into_iter().map(row).collect();
     }
-    for relation @ Relation { name, details, .. } in scene.relations() {
-        let schema = scene.spelt(&name.schema);
+    for relation @ Relation { name, details, .. } in context.relations() {
+        let schema = context.schema_in_dialect(&name.schema);
         let of_table = |row: Row| {
             [
                 row![table_catalog: database, table_schema: schema, table_name: &*name.table],
@@ -44,7 +44,7 @@ pub(super) fn rows(scene: &Scene, table: &str) -> Vec<Row> {
             ("tables", view, _) if is_listed => {
                 let kind = match view {
                     Some(_) => "VIEW",
-                    None if scene.names.is_temporary(name) => "LOCAL TEMPORARY",
+                    None if context.names.is_temporary(name) => "LOCAL TEMPORARY",
                     None => "BASE TABLE",
                 };
                 rows.push(of_table(row![table_type: kind, is_insertable_into: yes_or_no(is_table)]));

@@ -1,7 +1,7 @@
 //! Builds system tables from their definitions, and fills those of Holdfast and ClickHouse.
 
 use super::{
-    Scene,
+    StatementContext,
     definitions::{Row, TABLES, row},
     postgres,
     relations::Relation,
@@ -12,12 +12,12 @@ use holdfast_columnar::sql::{
     Field, Name, SqlType, Table, Value, command::RelationKind, time::Interval,
 };
 
-pub(super) fn table(scene: &Scene, name: &Name) -> Option<Table> {
+pub(super) fn table(context: &StatementContext, name: &Name) -> Option<Table> {
     let definition = TABLES.iter().find(|table| table.name == *name)?;
     let rows = match name.schema.as_str() {
-        "pg_catalog" => postgres::rows(scene, &name.table),
-        "information_schema" => standard::rows(scene, &name.table),
-        schema => rows(scene, schema, &name.table),
+        "pg_catalog" => postgres::rows(context, &name.table),
+        "information_schema" => standard::rows(context, &name.table),
+        schema => rows(context, schema, &name.table),
     };
 
     let mut columns = definition.columns.clone();
@@ -61,10 +61,10 @@ pub(crate) fn column_ids(schema: &holdfast_columnar::Schema) -> String {
     Vec::from_iter(ids).join(",")
 }
 
-fn rows(scene: &Scene, schema: &str, table: &str) -> Vec<Row> {
+fn rows(context: &StatementContext, schema: &str, table: &str) -> Vec<Row> {
     let mut rows = Vec::new();
-    let tables = user_tables(&scene.client.catalog);
-    let relations = scene
+    let tables = user_tables(&context.client.catalog);
+    let relations = context
         .relations()
         .filter(|relation| !relation.is(RelationKind::Sequence));
     match (schema, table) {
@@ -78,7 +78,7 @@ let (files, bytes) = table.files();
             ]
         })),
         ("holdfast", "versions") => {
-            let data_id = scene.columns.data_id();
+            let data_id = context.columns.data_id();
             for (name, table) in tables {
                 rows.extend(table.versions().map(|version| {
                     row![
@@ -92,7 +92,7 @@ let (files, bytes) = table.files();
         (_, "one") => rows.push(row![]),
         // Clients send only the settings that are listed here.
         (_, "settings") => rows.extend(["insert_deduplication_token", "max_execution_time", "readonly"].map(|name| row![name: name])),
-        (_, "databases") => rows.extend(scene.schemas().into_iter().map(|schema| row![name: scene.spelt(schema)])),
+        (_, "databases") => rows.extend(context.schemas().into_iter().map(|schema| row![name: context.schema_in_dialect(schema)])),
         (_, "tables") => rows.extend(relations.map(|Relation { name, table, schema, details, .. }| {
             let engine = match schema.kind() {
                 RelationKind::View => "View",
@@ -100,7 +100,7 @@ let (files, bytes) = table.files();
                 _ => details.replacing.map_or("MergeTree", |_| "ReplacingMergeTree"),
             };
             row![
-                database: scene.spelt(&name.schema), name: &*name.table, engine: engine, total_rows: table.version().rows as i64,
+                database: context.schema_in_dialect(&name.schema), name: &*name.table, engine: engine, total_rows: table.version().rows as i64,
                 total_bytes: table.files().1 as i64, sorting_key: schema.sorting_key().join(", "),
                 comment: details.comment.clone().unwrap_or_default(),
             ]
@@ -109,7 +109,7 @@ let (files, bytes) = table.files();
             for relation @ Relation { name, schema, details, .. } in relations {
                 rows.extend(relation.columns().map(|(ordinal, column)| {
                     row![
-                        database: scene.spelt(&name.schema), table: &*name.table, name: &*column.field.name,
+                        database: context.schema_in_dialect(&name.schema), table: &*name.table, name: &*column.field.name,
                         type: type_name(&column.field, schema.type_of(column)), position: ordinal,
                         comment: details.column(column.id).comment.clone().unwrap_or_default(),
                     ]

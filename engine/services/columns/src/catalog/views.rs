@@ -1,6 +1,6 @@
 //! The catalogues in which the queries of views, and other internal queries, are planned.
 
-use super::Scene;
+use super::StatementContext;
 use crate::{access::READS, clickhouse::replacing::current_rows};
 use holdfast_columnar::{
     self as columnar, Column, Schema, Source, ViewDefinition,
@@ -12,11 +12,11 @@ use holdfast_columnar::{
 use std::cell::RefCell;
 
 /// Plans a query that this crate has written.
-pub(crate) fn plan(scene: &Scene, catalog: &dyn Catalog, sql: &str) -> Result<Query> {
+pub(crate) fn plan(context: &StatementContext, catalog: &dyn Catalog, sql: &str) -> Result<Query> {
     let environment = Environment {
         dialect: Dialect::Postgres,
         parameters: Vec::new(),
-        ..scene.environment.clone()
+        ..context.environment.clone()
     };
     match parse_in(sql, Dialect::Postgres, None)?.remove(0).command {
         Command::Basic(Statement::Query(select)) => {
@@ -38,7 +38,7 @@ impl Catalog for Fixed {
     }
 }
 
-impl Scene {
+impl StatementContext {
     /// Returns the query behind a view or a replacing table. `name_of` names or hides each column.
     pub(super) fn view_of(
         &self,
@@ -76,16 +76,16 @@ fn changed_column<'s>(query: &Query, schema: &'s Schema) -> Option<&'s Column> {
 /// The relations that a view's query names, as they were when the view was created.
 #[derive(Clone, Copy)]
 pub(crate) struct Sources<'a> {
-    scene: &'a Scene,
+    context: &'a StatementContext,
     view: &'a ViewDefinition,
     /// If set, the first source has only its rows from this id onwards.
     pub first_row: Option<u64>,
 }
 
 impl<'a> Sources<'a> {
-    pub fn new(scene: &'a Scene, view: &'a ViewDefinition) -> Sources<'a> {
+    pub fn new(context: &'a StatementContext, view: &'a ViewDefinition) -> Sources<'a> {
         Sources {
-            scene,
+            context,
             view,
             first_row: None,
         }
@@ -134,7 +134,7 @@ impl<'a> Sources<'a> {
         }
 
         plan(
-            self.scene,
+            self.context,
             &Only(self, schema.columns.len()),
             &format!("SELECT {items} FROM v"),
         )
@@ -156,11 +156,11 @@ impl<'a> Sources<'a> {
 impl Catalog for Sources<'_> {
     fn table(&self, name: &Name, moment: Option<Moment>) -> Result<Table> {
         let Some(source) = self.source(name) else {
-            return self.scene.table(name, moment);
+            return self.context.table(name, moment);
         };
-        let (name, stored) = self.scene.stored(&source.table)?;
+        let (name, stored) = self.context.stored(&source.table)?;
         let table = self.first_row_of(source).map_or_else(
-            || self.scene.table(name, None),
+            || self.context.table(name, None),
             |first| stored.view_since(name, first),
         )?;
         let columns = stored.schema().columns.iter().enumerate();
@@ -171,7 +171,7 @@ impl Catalog for Sources<'_> {
 
     fn qualify(&self, name: &Name) -> Name {
         self.source(name).map_or_else(
-            || self.scene.qualify(name),
+            || self.context.qualify(name),
             |source| name.within(&source.table.schema),
         )
     }
@@ -181,33 +181,33 @@ impl Catalog for Sources<'_> {
             .source(name)
             .filter(|source| self.first_row_of(source).is_none());
         source.map_or(Ok(None), |source| {
-            self.scene
+            self.context
                 .view_of(&source.table, &|column| source.name_of(column))
         })
     }
 
     fn function(&self, name: &str, arguments: usize) -> Option<ExternalFunction> {
-        self.scene.function(name, arguments)
+        self.context.function(name, arguments)
     }
 
     fn listed(&self) -> Vec<(Name, i64, u64)> {
-        self.scene.listed()
+        self.context.listed()
     }
 }
 
 /// Records the relations that the query of a new view names.
 pub(crate) struct Recorder<'a> {
-    pub scene: &'a Scene,
+    pub context: &'a StatementContext,
     pub sources: RefCell<Vec<Source>>,
 }
 
 impl Recorder<'_> {
     fn record(&self, written: &Name) -> Result<()> {
         let mut sources = self.sources.borrow_mut();
-        if self.scene.system_name(written).is_none()
+        if self.context.system_name(written).is_none()
             && sources.iter().all(|source| source.written != *written)
         {
-            let (name, table): (_, &columnar::Table) = self.scene.storage(written)?;
+            let (name, table): (_, &columnar::Table) = self.context.storage(written)?;
             sources.push(Source::new(written.clone(), name.clone(), table.schema()));
         }
         Ok(())
@@ -222,24 +222,24 @@ impl Catalog for Recorder<'_> {
             ));
         }
         self.record(name)
-            .and_then(|()| self.scene.table(name, None))
+            .and_then(|()| self.context.table(name, None))
     }
 
     fn qualify(&self, name: &Name) -> Name {
-        self.scene.qualify(name)
+        self.context.qualify(name)
     }
 
     fn view(&self, name: &Name) -> Result<Option<View<'_>>> {
-        self.record(name).and_then(|()| self.scene.view(name))
+        self.record(name).and_then(|()| self.context.view(name))
     }
 
     fn function(&self, name: &str, arguments: usize) -> Option<ExternalFunction> {
-        self.scene
+        self.context
             .function(name, arguments)
             .filter(|_| !matches!(name, "set_config" | "nextval" | "setval"))
     }
 
     fn listed(&self) -> Vec<(Name, i64, u64)> {
-        self.scene.listed()
+        self.context.listed()
     }
 }

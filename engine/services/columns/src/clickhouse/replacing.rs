@@ -1,7 +1,7 @@
 //! `ReplacingMergeTree`: among the rows with the same sort key, the one with the highest version, and then the latest one,
 //! replaces the others. Rows are deleted only by a row of their own partition. `FINAL` also hides those of other partitions.
 
-use crate::catalog::{Fixed, Scene};
+use crate::catalog::{Fixed, StatementContext};
 use holdfast_columnar::{
     Schema,
     sql::{
@@ -81,8 +81,12 @@ pub(crate) fn current_rows<'c>(
 }
 
 /// Plans the query for the ids of the rows that are replaced within a scope.
-pub(crate) fn replaced_ids(scene: &Scene, name: &Name, scope: ReplacementScope) -> Result<Query> {
-    let (name, table) = scene.stored(name)?;
+pub(crate) fn replaced_ids(
+    context: &StatementContext,
+    name: &Name,
+    scope: ReplacementScope,
+) -> Result<Query> {
+    let (name, table) = context.stored(name)?;
     let schema = table.schema();
     let sql = format!(
         "SELECT _id FROM (SELECT t._row AS _id, {} AS _rank FROM t) t WHERE _rank > 1",
@@ -91,7 +95,7 @@ pub(crate) fn replaced_ids(scene: &Scene, name: &Name, scope: ReplacementScope) 
     let environment = Environment {
         dialect: dialect(schema),
         parameters: Vec::new(),
-        ..scene.environment.clone()
+        ..context.environment.clone()
     };
 
     let command = parse_in(&sql, environment.dialect, None)?.remove(0).command;

@@ -48,7 +48,7 @@ impl Reading {
             Reading::Lenient { mark, order } => (mark, order),
         };
         let text = text.trim();
-        let misfit = |advice: &str| {
+        let invalid_value = |advice: &str| {
             ErrorKind::Value.because(format!("\"{}\" is not a valid {ty}{advice}", excerpt(text)))
         };
         Ok(match ty {
@@ -69,7 +69,7 @@ impl Reading {
                         .and_then(|exact| exact.strip_suffix(".000000000"))
                     {
                         Some(integer) => (ty.read(integer)?, false),
-                        None => return Err(misfit("")),
+                        None => return Err(invalid_value("")),
                     },
                     // The scale is dropped again unless the column has no precision.
                     false if ty == Type::NUMERIC && !has_more => {
@@ -79,7 +79,7 @@ impl Reading {
                 }
             }
             _ if ty.is_number() && text.contains(|letter: char| letter.is_ascii_digit()) => {
-                return Err(misfit(""));
+                return Err(invalid_value(""));
             }
             Type::Date | Type::Timestamp | Type::TimestampTz => match (moment(text, order), ty) {
                 (Some(written), Type::Date) => (
@@ -90,11 +90,11 @@ impl Reading {
                     (written.utc().into(), false)
                 }
                 _ if order.is_none() && moment(text, Some(DateOrder::DayFirst)).is_some() => {
-                    return Err(misfit(
+                    return Err(invalid_value(
                         ": the day/month order is ambiguous; set dates=dmy or dates=mdy",
                     ));
                 }
-                _ => return Err(misfit("")),
+                _ => return Err(invalid_value("")),
             },
             _ => (ty.read(text)?, false),
         })

@@ -2,7 +2,7 @@
 
 use super::{
     BoxedRecords, Import, READ_BYTES, Report,
-    infer::Guess,
+    infer::TypeInference,
     json::Objects,
     layout::{Layout, has_objects, table_layout, window_of},
     packing::unpack,
@@ -68,7 +68,7 @@ fn plain(file: Box<dyn Read>) -> Result<Window<'static>> {
 
 /// Returns whether a cell looks like a value rather than a column name.
 fn is_value(text: &str) -> bool {
-    Guess::is_data(text)
+    TypeInference::is_data(text)
         || is_blank(text)
         || text.parse::<f64>().is_ok()
         || ["true", "false"]

@@ -29,10 +29,10 @@ enum CellFormat {
 #[derive(Clone, Debug)]
 struct Candidate {
     format: CellFormat,
-    misfits: u64,
-    first_misfit: Option<(u64, String)>,
+    mismatches: u64,
+    first_mismatch: Option<(u64, String)>,
     /// Whether it has been ruled out after too many mismatches.
-    is_out: bool,
+    is_eliminated: bool,
     integer_digits: usize,
     scale: usize,
     has_exponent: bool,
@@ -41,7 +41,7 @@ struct Candidate {
     currency: Option<char>,
 }
 
-pub(super) struct Guess {
+pub(super) struct TypeInference {
     /// The type, if the target table or the user specifies it.
     known: Option<Type>,
     values: u64,
@@ -128,10 +128,10 @@ impl Candidate {
     }
 }
 
-impl Guess {
-    pub fn new(known: Option<Type>, delimiter: u8, import: &Import) -> Guess {
+impl TypeInference {
+    pub fn new(known: Option<Type>, delimiter: u8, import: &Import) -> TypeInference {
         let customary = Mark::customary(delimiter);
-        let ways = [
+        let formats = [
             CellFormat::Bool,
             CellFormat::Number(customary),
             CellFormat::Number(customary.other()),
@@ -152,9 +152,9 @@ impl Guess {
         };
         let candidate = |format| Candidate {
             format,
-            misfits: 0,
-            first_misfit: None,
-            is_out: false,
+            mismatches: 0,
+            first_mismatch: None,
+            is_eliminated: false,
             integer_digits: 0,
             scale: 0,
             has_exponent: false,
@@ -162,10 +162,10 @@ impl Guess {
             has_zone: false,
             currency: None,
         };
-        Guess {
+        TypeInference {
             known,
             values: 0,
-            candidates: ways
+            candidates: formats
                 .into_iter()
                 .filter(is_possible)
                 .map(candidate)
@@ -197,14 +197,15 @@ impl Guess {
         for candidate in self
             .candidates
             .iter_mut()
-            .filter(|candidate| !candidate.is_out)
+            .filter(|candidate| !candidate.is_eliminated)
         {
             if !candidate.fits(text, &record.cells[at], self.known.is_some()) {
-                candidate.misfits += 1;
+                candidate.mismatches += 1;
                 candidate
-                    .first_misfit
+                    .first_mismatch
                     .get_or_insert_with(|| (record.line, excerpt(text)));
-                candidate.is_out = candidate.misfits > 100 && candidate.misfits * 2 > self.values;
+                candidate.is_eliminated =
+                    candidate.mismatches > 100 && candidate.mismatches * 2 > self.values;
             }
         }
         if !self.is_ambiguous
@@ -233,13 +234,13 @@ impl Guess {
         let fewest = self
             .candidates
             .iter()
-            .filter(|candidate| !candidate.is_out)
-            .map(|candidate| candidate.misfits)
+            .filter(|candidate| !candidate.is_eliminated)
+            .map(|candidate| candidate.mismatches)
             .min();
         let mut best = self.candidates.iter().filter(|candidate| {
-            !candidate.is_out
-                && Some(candidate.misfits) == fewest
-                && candidate.misfits < self.values
+            !candidate.is_eliminated
+                && Some(candidate.mismatches) == fewest
+                && candidate.mismatches < self.values
         });
         [best.next(), best.next()]
     }
@@ -286,8 +287,8 @@ impl Guess {
             _ => (lenient(Mark::Point, None), None),
         };
         // If the user allows invalid rows, use the type of the majority.
-        let is_tolerated = first.misfits * 2 < self.values && import.on_error != OnError::Refuse;
-        match (self.known, &first.first_misfit) {
+        let is_tolerated = first.mismatches * 2 < self.values && import.on_error != OnError::Refuse;
+        match (self.known, &first.first_mismatch) {
             (Some(ty), _) => (ty, reading, doubt),
             (None, Some((line, text))) if !is_tolerated => {
                 let note = format!(
@@ -298,7 +299,7 @@ impl Guess {
                 (
                     Type::Text,
                     reading,
-                    (first.misfits * 2 < self.values).then_some(note),
+                    (first.mismatches * 2 < self.values).then_some(note),
                 )
             }
             (None, _) if is_ambiguous && matches!(first.format, CellFormat::Date(_)) => (

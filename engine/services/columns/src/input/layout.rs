@@ -4,10 +4,10 @@ use super::{
     BoxedRecords, Import, Input, OnError, Reopen, Report, Targets,
     cells::Reading,
     find_target,
-    infer::Guess,
+    infer::TypeInference,
     json::Objects,
     no_target, plain_name,
-    records::{Converter, Filled, Record, Records},
+    records::{ColumnMapping, Converter, Record, Records},
     separated::{Separated, Syntax},
     table_error,
 };
@@ -56,7 +56,7 @@ pub(super) fn open<'a>(
             .map_err(table_error)?;
     }
 
-    let (names, guesses) = survey(
+    let (names, guesses) = infer_columns(
         layout.records(window, Vec::new())?,
         &layout,
         import,
@@ -64,7 +64,7 @@ pub(super) fn open<'a>(
         job,
     )?;
     import.table.check_header(&names).map_err(table_error)?;
-    let mut columns: Vec<Filled> = Vec::new();
+    let mut columns: Vec<ColumnMapping> = Vec::new();
     for (cell, (name, guess)) in names.iter().zip(guesses).enumerate() {
         let name = import.table.field(name);
         let (ty, reading, note) = guess.decide(import);
@@ -82,7 +82,7 @@ pub(super) fn open<'a>(
         };
         note.into_iter()
             .for_each(|note| report.note(format!("column {}: {note}", quote(&field.name))));
-        columns.push(Filled {
+        columns.push(ColumnMapping {
             cell,
             field,
             default,
@@ -125,7 +125,7 @@ pub(super) fn has_objects(begin: &str) -> bool {
     first == Some(&b'{') || top.any(|line| line.starts_with(b"{\""))
 }
 
-fn new_name(written: &str, cell: usize, before: &[Filled]) -> String {
+fn new_name(written: &str, cell: usize, before: &[ColumnMapping]) -> String {
     match plain_name(written) {
         name if name.is_empty() => format!("column_{}", cell + 1),
         name if name == "_row" || before.iter().any(|column| column.field.name == name) => {
@@ -196,7 +196,7 @@ fn strict<'a>(input: &Input, reopen: Reopen<'a, '_>, targets: Targets) -> Result
     let column = |(cell, name): (usize, &String)| {
         let (field, default) =
             targets[find_target(&targets, name).ok_or_else(|| no_target(&targets, name))?].clone();
-        Ok(Filled {
+        Ok(ColumnMapping {
             cell,
             field,
             default,
@@ -302,18 +302,24 @@ pub(super) fn table_layout(
     })?;
     // A header may contain years, but then it also has text labels above numeric columns.
     let labels_data = |at: usize| {
-        first.get(at).is_some_and(|name| !Guess::is_data(name))
+        first
+            .get(at)
+            .is_some_and(|name| !TypeInference::is_data(name))
             && rows[titles + 1..]
                 .iter()
                 .filter_map(|row| row.get(at))
-                .any(Guess::is_data)
+                .any(TypeInference::is_data)
     };
     let has_years = first.filled().all(|name| {
-        !Guess::is_data(name)
+        !TypeInference::is_data(name)
             || name
                 .parse()
                 .is_ok_and(|year: u16| (1900..2100).contains(&year))
-    }) && first.filled().filter(|name| Guess::is_data(name)).count() > 1;
+    }) && first
+        .filled()
+        .filter(|name| TypeInference::is_data(name))
+        .count()
+        > 1;
     let names_target = targets.map(|targets| {
         first
             .filled()
@@ -321,7 +327,7 @@ pub(super) fn table_layout(
     });
     let has_header = import.has_header.unwrap_or(
         names_target == Some(true)
-            || !first.filled().any(Guess::is_data)
+            || !first.filled().any(TypeInference::is_data)
             || has_years
             || (0..width).any(labels_data),
     );
@@ -363,13 +369,13 @@ pub(super) fn table_layout(
 }
 
 /// Scans the rows to infer the column names and types.
-fn survey(
+fn infer_columns(
     mut records: BoxedRecords<'_>,
     layout: &Layout,
     import: &Import,
     targets: Option<&Targets>,
     job: &Job<'_, '_>,
-) -> Result<(Vec<String>, Vec<Guess>)> {
+) -> Result<(Vec<String>, Vec<TypeInference>)> {
     let (mut names, delimiter) = match layout {
         Layout::Json => (Vec::new(), b','),
         Layout::Table { syntax, names, .. } => (names.clone(), syntax.delimiter),
@@ -386,14 +392,14 @@ fn survey(
             },
         )
     };
-    let (mut guesses, mut record): (Vec<Guess>, _) = (Vec::new(), Record::default());
+    let (mut guesses, mut record): (Vec<TypeInference>, _) = (Vec::new(), Record::default());
     for count in 0u64.. {
         let is_read = records.next(&mut record)?;
         names.extend(records.names().iter().skip(names.len()).cloned());
         guesses.extend(
             names[guesses.len()..]
                 .iter()
-                .map(|name| Guess::new(known(name), delimiter, import)),
+                .map(|name| TypeInference::new(known(name), delimiter, import)),
         );
         if count % ENOUGH == ENOUGH - 1 {
             job.check()?;
@@ -401,7 +407,7 @@ fn survey(
         if !is_read
             || count >= ENOUGH
                 && matches!(layout, Layout::Table { .. })
-                && !guesses.iter().any(Guess::is_open)
+                && !guesses.iter().any(TypeInference::is_open)
         {
             break;
         }

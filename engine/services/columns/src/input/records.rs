@@ -73,7 +73,7 @@ pub(super) trait Records {
 }
 
 /// A target column and the cell that it is read from.
-pub(super) struct Filled {
+pub(super) struct ColumnMapping {
     pub cell: usize,
     pub field: Field,
     pub default: Value,
@@ -84,12 +84,12 @@ pub(super) struct Filled {
 
 pub(super) struct Converter<'a> {
     pub records: BoxedRecords<'a>,
-    pub columns: Vec<Filled>,
+    pub columns: Vec<ColumnMapping>,
     pub on_error: OnError,
     pub zone: SessionZone,
 }
 
-impl Filled {
+impl ColumnMapping {
     /// Parses the cell. Returns `None` if its text can be used as the value directly.
     fn value(
         &mut self,
@@ -154,7 +154,7 @@ impl Converter<'_> {
         }
         values.clear();
         for column in &mut self.columns {
-            let placed = |error: Error, name: &str| {
+            let located = |error: Error, name: &str| {
                 error.at(format!("line {}, column {}", record.line, quote(name)))
             };
             values.push(match column.value(record, &self.zone, report) {
@@ -163,11 +163,11 @@ impl Converter<'_> {
                     report.nulled += 1;
                     report.note(format!(
                         "{}; value set to null",
-                        placed(error, &column.field.name)
+                        located(error, &column.field.name)
                     ));
                     Some(Value::Null)
                 }
-                Err(error) => return Err(placed(error, &column.field.name)),
+                Err(error) => return Err(located(error, &column.field.name)),
             });
         }
         Ok(())

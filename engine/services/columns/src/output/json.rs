@@ -1,6 +1,6 @@
 //! Rows as JSON.
 
-use super::{Spelling, encode::Encode};
+use super::{ValueStyle, encode::Encode};
 use crate::clickhouse::types::type_name;
 use holdfast_columnar::sql::{Array, Batch, Field, Result, SqlType, Type};
 use serde_json::json;
@@ -19,7 +19,7 @@ pub(super) enum Shape {
 
 pub(super) struct Json {
     shape: Shape,
-    spelling: Spelling,
+    spelling: ValueStyle,
     /// The type of each column, and the prefix written before each of its values.
     columns: Vec<(Type, String)>,
     /// The text before the first row, until it is written.
@@ -28,7 +28,7 @@ pub(super) struct Json {
 }
 
 impl Json {
-    pub fn new(shape: Shape, spelling: Spelling, fields: &[Field], types: &[SqlType]) -> Json {
+    pub fn new(shape: Shape, spelling: ValueStyle, fields: &[Field], types: &[SqlType]) -> Json {
         let described = |name_of: fn(&Field, SqlType) -> String| {
             let column = |(field, ty): (&Field, &SqlType)| json!({"name": field.name, "type": name_of(field, *ty)});
             json!(Vec::from_iter(fields.iter().zip(types).map(column)))
@@ -91,10 +91,10 @@ impl Json {
         if ty == Type::Bool || ty.is_number() && cell.last().is_some_and(u8::is_ascii_digit) {
             return out.extend(&*cell);
         }
-        if ty.is_float() && self.spelling == Spelling::ClickHouse {
+        if ty.is_float() && self.spelling == ValueStyle::ClickHouse {
             return out.extend(b"null");
         }
-        if ty.is_timestamp() && self.spelling == Spelling::Usual && !cell.ends_with(b"infinity") {
+        if ty.is_timestamp() && self.spelling == ValueStyle::Usual && !cell.ends_with(b"infinity") {
             cell[10] = b'T';
             if ty == Type::TimestampTz {
                 cell.splice(cell.len() - 3.., *b"Z");

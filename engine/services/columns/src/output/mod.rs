@@ -16,7 +16,7 @@ use holdfast_columnar::{
     },
 };
 use spreadsheet::Spreadsheet;
-pub(crate) use text::{Separated, Spelling};
+pub(crate) use text::{Separated, ValueStyle};
 
 impl Encode for Exporter {
     fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()> {
@@ -40,7 +40,7 @@ impl FileEncoder {
                 encoder(format, Dialect::Postgres, fields, &types)?.0,
             ));
         }
-        let mut lines = Separated::csv(fields, Spelling::Usual, true);
+        let mut lines = Separated::csv(fields, ValueStyle::Usual, true);
         lines.delimiter = b'\t';
         Ok(FileEncoder(Box::new(lines)))
     }
@@ -154,9 +154,9 @@ pub(crate) fn encoder(
     let lower = format.to_lowercase();
     let is_ours = dialect == Dialect::Postgres;
     let spelling = if is_ours {
-        Spelling::Usual
+        ValueStyle::Usual
     } else {
-        Spelling::ClickHouse
+        ValueStyle::ClickHouse
     };
     let (bare, headers) = [("withnamesandtypes", 2), ("withnames", 1)]
         .into_iter()

@@ -1,6 +1,6 @@
 //! CSV for spreadsheets: marked as UTF-8, and with an apostrophe before text that would become a formula.
 
-use super::{Spelling, encode::Encode};
+use super::{ValueStyle, encode::Encode};
 use holdfast_columnar::sql::{Array, Batch, Field, Result};
 use holdfast_tabular::{Quoting, write_cell};
 
@@ -38,7 +38,7 @@ impl Encode for Spreadsheet {
             for (at, (array, field)) in batch.columns.iter().zip(&self.fields).enumerate() {
                 out.extend((at > 0).then_some(b','));
                 cell.clear();
-                Spelling::Usual.write(array, row, field.ty, &mut cell);
+                ValueStyle::Usual.write(array, row, field.ty, &mut cell);
                 // A negative number must stay a number.
                 let quoting = if matches!(array, Array::Text(_)) && !field.ty.is_number() {
                     Quoting::Spreadsheet

@@ -6,7 +6,7 @@ use holdfast_tabular::{Quoting, write_cell};
 
 /// The convention for formatting values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Spelling {
+pub(crate) enum ValueStyle {
     Usual,
     /// Booleans are `t` and `f`.
     Postgres,
@@ -14,26 +14,26 @@ pub(crate) enum Spelling {
     ClickHouse,
 }
 
-impl Spelling {
+impl ValueStyle {
     /// Writes a cell. For null, writes nothing and returns false.
     pub fn write(self, array: &Array, row: usize, ty: Type, out: &mut Vec<u8>) -> bool {
         match (array, self, ty) {
             _ if array.is_null(row) => return false,
-            (Array::Text(texts), Spelling::ClickHouse, _)
+            (Array::Text(texts), ValueStyle::ClickHouse, _)
             | (Array::Text(texts), _, Type::Text | Type::Json | Type::Uuid) => {
                 out.extend_from_slice(texts.value(row))
             }
-            (_, Spelling::Postgres, Type::Bool) => {
+            (_, ValueStyle::Postgres, Type::Bool) => {
                 out.push(if array.get(row) == Value::Bool(true) {
                     b't'
                 } else {
                     b'f'
                 })
             }
-            (_, Spelling::ClickHouse, Type::TimestampTz) => {
+            (_, ValueStyle::ClickHouse, Type::TimestampTz) => {
                 Type::Timestamp.write(&array.get(row), out)
             }
-            (_, Spelling::ClickHouse, Type::Decimal(_, 1..) | Type::Float32 | Type::Float64) => {
+            (_, ValueStyle::ClickHouse, Type::Decimal(_, 1..) | Type::Float32 | Type::Float64) => {
                 out.extend(ty.show_in_clickhouse(&array.get(row)).bytes())
             }
             _ => ty.write(&array.get(row), out),
@@ -45,7 +45,7 @@ impl Spelling {
 /// CSV, or tab-separated values with backslash escapes.
 pub(crate) struct Separated {
     types: Vec<Type>,
-    spelling: Spelling,
+    spelling: ValueStyle,
     pub delimiter: u8,
     pub null: Vec<u8>,
     is_csv: bool,
@@ -56,7 +56,7 @@ pub(crate) struct Separated {
 }
 
 impl Separated {
-    pub fn tsv(fields: &[Field], spelling: Spelling, has_header: bool) -> Separated {
+    pub fn tsv(fields: &[Field], spelling: ValueStyle, has_header: bool) -> Separated {
         let headers = Vec::from_iter(
             has_header.then(|| fields.iter().map(|field| field.name.clone()).collect()),
         );
@@ -71,8 +71,8 @@ impl Separated {
         }
     }
 
-    pub fn csv(fields: &[Field], spelling: Spelling, has_header: bool) -> Separated {
-        let null = if spelling == Spelling::ClickHouse {
+    pub fn csv(fields: &[Field], spelling: ValueStyle, has_header: bool) -> Separated {
+        let null = if spelling == ValueStyle::ClickHouse {
             b"\\N".to_vec()
         } else {
             Vec::new()
@@ -92,8 +92,8 @@ impl Separated {
                     b'\n' => out.extend(b"\\n"),
                     b'\r' => out.extend(b"\\r"),
                     b'\t' => out.extend(b"\\t"),
-                    0 if self.spelling == Spelling::ClickHouse => out.extend(b"\\0"),
-                    b'\'' if self.spelling == Spelling::ClickHouse => out.extend(b"\\'"),
+                    0 if self.spelling == ValueStyle::ClickHouse => out.extend(b"\\0"),
+                    b'\'' if self.spelling == ValueStyle::ClickHouse => out.extend(b"\\'"),
                     _ if *byte == b'\\' || *byte == self.delimiter => out.extend([b'\\', *byte]),
                     _ => out.push(*byte),
                 }

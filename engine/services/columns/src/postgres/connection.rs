@@ -27,20 +27,20 @@ use std::{
 };
 
 /// The reason why handling a message failed.
-pub(super) enum Stop {
+pub(super) enum MessageError {
     Failed(Error),
-    Gone(io::Error),
+    Disconnected(io::Error),
 }
 
-impl From<Error> for Stop {
-    fn from(error: Error) -> Stop {
-        Stop::Failed(error)
+impl From<Error> for MessageError {
+    fn from(error: Error) -> MessageError {
+        MessageError::Failed(error)
     }
 }
 
-impl From<io::Error> for Stop {
-    fn from(error: io::Error) -> Stop {
-        Stop::Gone(error)
+impl From<io::Error> for MessageError {
+    fn from(error: io::Error) -> MessageError {
+        MessageError::Disconnected(error)
     }
 }
 
@@ -71,13 +71,15 @@ pub(super) struct Connection {
 }
 
 /// Awaits `work`, unless the client disconnects first.
-pub(super) async fn unless_gone<T>(
+pub(super) async fn unless_disconnected<T>(
     wire: &mut Wire,
     work: impl Future<Output = Result<T, Error>>,
-) -> Result<T, Stop> {
+) -> Result<T, MessageError> {
     match first(work, wire.closed()).await {
         First::One(done) => Ok(done?),
-        First::Other(()) => Err(Stop::Gone(io::ErrorKind::UnexpectedEof.into())),
+        First::Other(()) => Err(MessageError::Disconnected(
+            io::ErrorKind::UnexpectedEof.into(),
+        )),
     }
 }
 
@@ -110,8 +112,8 @@ impl Connection {
             }
             let done = match kind {
                 b'X' => return Ok(()),
-                b'S' => self.session.end().await.map_err(Stop::from),
-                b'H' => self.wire.flush().await.map_err(Stop::from),
+                b'S' => self.session.end().await.map_err(MessageError::from),
+                b'H' => self.wire.flush().await.map_err(MessageError::from),
                 // Leftover messages of a failed `COPY`.
                 b'd' | b'c' | b'f' => Ok(()),
                 _ if skips => Ok(()),
@@ -123,8 +125,8 @@ impl Connection {
             };
             match done {
                 Ok(()) => {}
-                Err(Stop::Gone(error)) => return Err(error),
-                Err(Stop::Failed(error)) => {
+                Err(MessageError::Disconnected(error)) => return Err(error),
+                Err(MessageError::Failed(error)) => {
                     self.session.fail();
                     self.portals
                         .retain(|_, portal| portal.hold != Hold::IfCommitted);
@@ -181,7 +183,7 @@ impl Connection {
         self.wire.send(b'Z', |out| out.push(status));
     }
 
-    async fn query(&mut self, mut fields: Fields<'_>) -> Result<(), Stop> {
+    async fn query(&mut self, mut fields: Fields<'_>) -> Result<(), MessageError> {
         let statements = self.parse(fields.text()?).await?;
         let count = statements.len();
         if count == 0 {
@@ -228,7 +230,7 @@ impl Connection {
         &mut self,
         mut request: Request,
         position: BatchPosition,
-    ) -> Result<Option<Box<ResultStream>>, Stop> {
+    ) -> Result<Option<Box<ResultStream>>, MessageError> {
         // The key may have been revoked since the last statement.
         self.session.identity = self
             .session
@@ -269,10 +271,10 @@ impl Connection {
         } else {
             self.session.execute(&request)
         };
-        let reply = unless_gone(&mut self.wire, work).await;
+        let reply = unless_disconnected(&mut self.wire, work).await;
         let status = match &reply {
             Ok(_) => 200,
-            Err(Stop::Failed(error)) => problem(error.clone()).kind.status().as_u16(),
+            Err(MessageError::Failed(error)) => problem(error.clone()).kind.status().as_u16(),
             Err(_) => 400,
         };
         let served = Served::new("columns", "postgresql", status, started_at);
@@ -313,11 +315,11 @@ impl Connection {
         &mut self,
         stream: &mut ResultStream,
         max_rows: usize,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), MessageError> {
         let end = stream.rows.saturating_add(max_rows as u64);
         while !stream.is_over() && stream.rows < end {
             self.wire.drain().await?;
-            let chunk = unless_gone(
+            let chunk = unless_disconnected(
                 &mut self.wire,
                 stream.next_chunk((end - stream.rows) as usize),
             )
@@ -339,7 +341,11 @@ impl Connection {
         });
     }
 
-    async fn copy_in(&mut self, request: &Request, options: &CopyOptions) -> Result<Input, Stop> {
+    async fn copy_in(
+        &mut self,
+        request: &Request,
+        options: &CopyOptions,
+    ) -> Result<Input, MessageError> {
         let fields = self.session.copied_fields(request).await?;
         let columns = self.session.columns.clone();
         self.begin_copy(b'G', options, fields.len());

@@ -1,7 +1,7 @@
 //! The SQL statements for cursors and prepared statements. They share their names with those of the extended protocol.
 
 use super::{
-    connection::{Connection, Outcome, Stop, unless_gone},
+    connection::{Connection, MessageError, Outcome, unless_disconnected},
     portal::{Portal, missing},
 };
 use crate::{
@@ -51,12 +51,12 @@ impl Connection {
         &mut self,
         select: &Select,
         request: &Request,
-    ) -> Result<Box<ResultStream>, Stop> {
+    ) -> Result<Box<ResultStream>, MessageError> {
         let request = Request {
             command: Arc::new(Statement::Query(select.clone()).into()),
             ..request.clone()
         };
-        match unless_gone(&mut self.wire, self.session.execute(&request)).await? {
+        match unless_disconnected(&mut self.wire, self.session.execute(&request)).await? {
             Reply::Rows(stream) => Ok(stream),
             Reply::Done(..) => unreachable!("a query returns rows"),
         }
@@ -66,7 +66,7 @@ impl Connection {
         &mut self,
         command: &ConnectionCommand,
         request: &Request,
-    ) -> Result<Outcome, Stop> {
+    ) -> Result<Outcome, MessageError> {
         let (tag, rows) = match command {
             ConnectionCommand::Declare(name, _, _) if self.portals.contains_key(name) => {
                 return Err(exists("cursor", name).into());
@@ -77,7 +77,7 @@ impl Connection {
                     .into());
             }
             ConnectionCommand::Declare(name, select, is_holdable) => {
-                self.check_room()?;
+                self.check_capacity()?;
                 let stream = self.open(select, request).await?;
                 self.portals
                     .insert(name.clone(), Portal::of(stream, *is_holdable));
@@ -94,7 +94,8 @@ impl Connection {
                 if returns && *count == usize::MAX {
                     return Ok(Outcome::Rows(Box::new(cursor.rest("FETCH"))));
                 }
-                let fetched = unless_gone(&mut self.wire, cursor.take(*count, returns)).await;
+                let fetched =
+                    unless_disconnected(&mut self.wire, cursor.take(*count, returns)).await;
                 // A failed cursor must not look like an exhausted one.
                 let (returned, rows) = fetched.inspect_err(|_| drop(self.portals.remove(name)))?;
                 if returns {
@@ -120,7 +121,7 @@ impl Connection {
                 return Err(exists("prepared statement", name).into());
             }
             ConnectionCommand::Prepare(name, types, command) => {
-                self.check_room()?;
+                self.check_capacity()?;
                 let request = Request {
                     command: command.clone(),
                     ..request.clone()
@@ -154,7 +155,7 @@ impl Connection {
         name: &str,
         arguments: Option<&Select>,
         request: &Request,
-    ) -> Result<Request, Stop> {
+    ) -> Result<Request, MessageError> {
         let prepared = self
             .prepared
             .get(name)

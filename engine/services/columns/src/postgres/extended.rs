@@ -2,7 +2,7 @@
 
 use super::{
     binary,
-    connection::{BatchPosition, Connection, Stop},
+    connection::{BatchPosition, Connection, MessageError},
     portal::{Portal, Prepared, missing},
     rows::{DataRows, describe, is_binary},
     wire::{Fields, utf8},
@@ -42,7 +42,7 @@ fn parameter(
 
 impl Connection {
     /// Rejects another prepared statement or portal if the session has too many.
-    pub(super) fn check_room(&self) -> Result<()> {
+    pub(super) fn check_capacity(&self) -> Result<()> {
         if self.prepared.len().max(self.portals.len()) > MAX_OPEN {
             Err(ErrorKind::Limit.because(format!(
                 "a session can have at most {MAX_OPEN} prepared statements or portals"
@@ -56,9 +56,9 @@ impl Connection {
         &mut self,
         kind: u8,
         mut fields: Fields<'_>,
-    ) -> std::result::Result<(), Stop> {
+    ) -> std::result::Result<(), MessageError> {
         if matches!(kind, b'P' | b'B') {
-            self.check_room()?;
+            self.check_capacity()?;
         }
         match kind {
             b'P' => self.prepare(fields).await?,
@@ -232,7 +232,11 @@ impl Connection {
         Ok(())
     }
 
-    async fn execute(&mut self, name: &str, max_rows: i32) -> std::result::Result<(), Stop> {
+    async fn execute(
+        &mut self,
+        name: &str,
+        max_rows: i32,
+    ) -> std::result::Result<(), MessageError> {
         let mut portal = self
             .portals
             .remove(name)

@@ -5,7 +5,7 @@ use super::{
     wire::{message, text},
 };
 use crate::{
-    output::{Separated, Spelling, encode::Encode},
+    output::{Separated, ValueStyle, encode::Encode},
     response::{Header, ResultStream},
 };
 use holdfast_columnar::sql::{
@@ -114,7 +114,7 @@ impl DataRows {
                                 .clone()
                                 .and(binary::write(&array.get(row), *ty, out))
                         }
-                        false => drop(Spelling::Postgres.write(array, row, ty.ty, out)),
+                        false => drop(ValueStyle::Postgres.write(array, row, ty.ty, out)),
                     }
                     let length = (out.len() - start) as u32;
                     out[start - 4..start].copy_from_slice(&length.to_be_bytes());
@@ -149,8 +149,8 @@ impl CopyRows {
     ) -> Result<CopyRows> {
         let types = types.to_vec();
         let mut lines = match options.format.as_str() {
-            "text" => Separated::tsv(fields, Spelling::Postgres, options.header),
-            "csv" => Separated::csv(fields, Spelling::Postgres, options.header),
+            "text" => Separated::tsv(fields, ValueStyle::Postgres, options.header),
+            "csv" => Separated::csv(fields, ValueStyle::Postgres, options.header),
             "binary" => {
                 return Ok(CopyRows {
                     head: binary::COPY_HEAD.to_vec(),

@@ -54,7 +54,7 @@ impl TableSource for Transaction {
 
 impl Transaction {
     async fn begin(columns: &Columns, name: &Name) -> sql::Result<(Transaction, Snapshot)> {
-        let mut session = columns.own_session();
+        let mut session = columns.internal_session();
         let catalog = session.begin_snapshot().await?;
         let (name, table) = catalog.find(name)?;
         if !user_tables(&catalog).any(|(other, _)| other == name) {

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     access::READS,
-    catalog::{Scene, qualified},
+    catalog::{StatementContext, qualified},
     job::Job,
 };
 use holdfast_columnar::{
@@ -28,14 +28,14 @@ fn invalid<T>(message: String) -> Result<T> {
 }
 
 pub(super) fn comment(
-    scene: &Scene,
+    context: &StatementContext,
     name: &Name,
     column: Option<&str>,
     comment: Option<String>,
 ) -> Result<Changes> {
-    let (name, table) = scene.stored(name)?;
+    let (name, table) = context.stored(name)?;
     let mut relation = Definition {
-        scene,
+        context,
         name: name.clone(),
         schema: Schema::clone(table.schema()),
         changes: Changes::new("COMMENT"),
@@ -55,20 +55,20 @@ pub(super) fn comment(
 /// Applies changes until one needs other jobs. The rest follow those jobs.
 pub(super) fn alter(
     job: &Job<'_, '_>,
-    scene: &Scene,
+    context: &StatementContext,
     name: &Name,
     if_absent: IfAbsent,
     all: &[TableChange],
 ) -> Result<Changes> {
     let changes = Changes::new("ALTER TABLE");
-    let (name, table) = match scene.stored(name) {
+    let (name, table) = match context.stored(name) {
         Err(error) if error.kind == ErrorKind::NoTable && if_absent == IfAbsent::Skip => {
             return Ok(changes);
         }
         found => found?,
     };
     let mut relation = Definition {
-        scene,
+        context,
         name: name.clone(),
         schema: Schema::clone(table.schema()),
         changes,
@@ -91,19 +91,19 @@ pub(super) fn alter(
             relation.default_value(at)?;
             relation.schema.details.revision += 1;
             relation.redefine(table)?;
-            let plan = scene
+            let plan = context
                 .planner()
                 .write(update, &relation.schema.rules(name))?;
             let destination = Destination {
                 schema: relation.schema.clone().into(),
                 ..Destination::of((name, table))
             };
-            rows::run(job, scene, &plan, destination, &mut relation.changes)?;
+            rows::run(job, context, &plan, destination, &mut relation.changes)?;
             relation.changes.rows = None;
             relation
                 .changes
                 .followups
-                .extend(check_dependents(scene, name));
+                .extend(check_dependents(context, name));
             rest = later;
         }
         _ => {
@@ -119,7 +119,7 @@ pub(super) fn alter(
             }
             if relation.schema.details.revision != table.schema().details.revision {
                 // An error would reveal rows.
-                scene.names.check(READS, name)?;
+                context.names.check(READS, name)?;
             }
             relation.redefine(table)?;
         }
@@ -150,18 +150,18 @@ impl Definition<'_> {
     }
 
     fn rename(&mut self, new: &Name) -> Result<()> {
-        let scene = self.scene;
+        let context = self.context;
         let old = &self.name;
-        let new = new_name(scene, &new.within(&old.schema), Lifetime::Permanent)?;
+        let new = new_name(context, &new.within(&old.schema), Lifetime::Permanent)?;
         if self.schema.kind() == RelationKind::Sequence
-            || scene.names.is_temporary(old) != scene.names.is_temporary(&new)
+            || context.names.is_temporary(old) != context.names.is_temporary(&new)
         {
             return Err(Error::unsupported(
                 "renaming a sequence, or moving a table into or out of the temporary schema,",
             ));
         }
         if new != *old {
-            for (name, view) in scene.names.catalog.dependents(old) {
+            for (name, view) in context.names.catalog.dependents(old) {
                 let mut schema = Schema::clone(view.schema());
                 schema
                     .details
@@ -247,7 +247,7 @@ impl Definition<'_> {
                 }
                 self.changes
                     .followups
-                    .extend(check_dependents(self.scene, &name));
+                    .extend(check_dependents(self.context, &name));
             }
             TableChange::Basic(Alteration::History(history)) => self.schema.history = *history,
             TableChange::SetNullable(column, nullable) => {
@@ -338,12 +338,12 @@ impl Definition<'_> {
             .checks
             .retain(|(_, sql)| !is_used_in(sql, Dialect::Postgres));
         if let Some((_, sequence)) = &details.column(column.id).identity {
-            super::drop::relation(self.scene, sequence, &mut self.changes)?;
+            super::drop::relation(self.context, sequence, &mut self.changes)?;
         }
         details.change_column(column.id, |column| *column = Default::default());
         self.changes
             .followups
-            .extend(check_dependents(self.scene, &self.name));
+            .extend(check_dependents(self.context, &self.name));
         Ok(())
     }
 
@@ -353,7 +353,7 @@ impl Definition<'_> {
         };
         match change {
             TableChange::OwnedBy(table, column) => {
-                let (name, table) = self.scene.stored(table)?;
+                let (name, table) = self.context.stored(table)?;
                 let mut schema = Schema::clone(table.schema());
                 let id = schema.columns[schema.find(column)?].id;
                 schema.details.change_column(id, |column| {

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     access::WRITES,
-    catalog::{Names, Scene},
+    catalog::{Names, StatementContext},
     job::{Job, JobLimits},
     response::{ResultStream, Returned},
 };
@@ -27,33 +27,33 @@ const INLINE_BYTES: usize = 64 << 10;
 /// The maximum number of jobs in a statement. It ends a cycle of materialized views.
 const MAX_JOBS: usize = 1000;
 
-fn of_request(job: &Job<'_, '_>, scene: &Scene, request: &Request) -> Result<Changes> {
+fn of_request(job: &Job<'_, '_>, context: &StatementContext, request: &Request) -> Result<Changes> {
     match &*request.command {
         Command::Write(write) => {
-            let mut changes = rows::write(job, scene, write)?;
+            let mut changes = rows::write(job, context, write)?;
             if write.is_mutation() {
-                optimize::keep_row_order(job, scene, write, &mut changes)?;
+                optimize::keep_row_order(job, context, write, &mut changes)?;
             }
             Ok(changes)
         }
-        Command::CreateTable(create, options) => define::create(job, scene, create, options),
-        Command::CreateView(view) => views::create(job, scene, view),
+        Command::CreateTable(create, options) => define::create(job, context, create, options),
+        Command::CreateView(view) => views::create(job, context, view),
         Command::CreateSequence(name, if_there, options) => {
-            define::create_sequence(scene, name, *if_there, options)
+            define::create_sequence(context, name, *if_there, options)
         }
-        Command::Refresh(name) => views::refresh(job, scene, name),
+        Command::Refresh(name) => views::refresh(job, context, name),
         Command::Alter(name, if_absent, changes) => {
-            alter::alter(job, scene, name, *if_absent, changes)
+            alter::alter(job, context, name, *if_absent, changes)
         }
         Command::Comment(name, column, comment) => {
-            alter::comment(scene, name, column.as_deref(), comment.clone())
+            alter::comment(context, name, column.as_deref(), comment.clone())
         }
-        Command::Drop(relations) => drop::relations(scene, relations),
-        Command::Basic(Statement::Create(create)) => define::create_schema(scene, create),
+        Command::Drop(relations) => drop::relations(context, relations),
+        Command::Basic(Statement::Create(create)) => define::create_schema(context, create),
         Command::Basic(Statement::Drop(names, if_absent)) => {
-            drop::empty_schema(scene, &names[0].schema, *if_absent)
+            drop::empty_schema(context, &names[0].schema, *if_absent)
         }
-        Command::Basic(Statement::DropSchema(schema)) => drop::schema(scene, schema),
+        Command::Basic(Statement::DropSchema(schema)) => drop::schema(context, schema),
         Command::Basic(Statement::Truncate(tables)) => {
             let followups = tables
                 .iter()
@@ -65,14 +65,14 @@ fn of_request(job: &Job<'_, '_>, scene: &Scene, request: &Request) -> Result<Cha
             })
         }
         Command::Basic(Statement::Query(select)) => {
-            let returned = Some(Returned::of(job, scene.planner().query(select)?)?);
+            let returned = Some(Returned::of(job, context.planner().query(select)?)?);
             Ok(Changes {
                 returned,
                 ..Changes::new("SELECT")
             })
         }
         Command::Basic(Statement::CopyIn(target, _)) if let Some(input) = &request.input => {
-            load(job, scene, target, input)
+            load(job, context, target, input)
         }
         _ => Err(ErrorKind::Unsupported.because(
             "this statement requires a client that streams rows; use engine columns import",
@@ -80,30 +80,34 @@ fn of_request(job: &Job<'_, '_>, scene: &Scene, request: &Request) -> Result<Cha
     }
 }
 
-fn of_followup(job: &Job<'_, '_>, scene: &Scene, followup: &Followup) -> Result<Changes> {
+fn of_followup(
+    job: &Job<'_, '_>,
+    context: &StatementContext,
+    followup: &Followup,
+) -> Result<Changes> {
     match followup {
-        Followup::Run(request) => return of_request(job, scene, request),
+        Followup::Run(request) => return of_request(job, context, request),
         Followup::UpdateView(name, first_row) => {
-            return views::update(job, scene, name, *first_row);
+            return views::update(job, context, name, *first_row);
         }
-        Followup::Expire(name) => return followups::expire(job, scene, name),
-        Followup::DeleteReplaced(name) => return optimize::delete_replaced(job, scene, name),
+        Followup::Expire(name) => return followups::expire(job, context, name),
+        Followup::DeleteReplaced(name) => return optimize::delete_replaced(job, context, name),
         Followup::CheckKeys(name, first_row) => {
-            followups::check_keys(job, scene, name, *first_row)?
+            followups::check_keys(job, context, name, *first_row)?
         }
-        Followup::CheckRows(name) => followups::check_rows(job, scene, name)?,
-        Followup::CheckView(name) => views::check(scene, name)?,
+        Followup::CheckRows(name) => followups::check_rows(job, context, name)?,
+        Followup::CheckView(name) => views::check(context, name)?,
     }
     Ok(Changes::default())
 }
 
 /// Returns the limits of one job of a statement.
-fn limits_of(followup: &Followup, scene: &Scene, statement: &JobLimits) -> JobLimits {
+fn limits_of(followup: &Followup, context: &StatementContext, statement: &JobLimits) -> JobLimits {
     let mut limits = statement.clone();
     if let Followup::Run(request) = followup
         && request.is_literal_insert
         && let Command::Write(write) = &*request.command
-        && let Ok((_, table)) = scene.storage(&write.table)
+        && let Ok((_, table)) = context.storage(&write.table)
         && inline::is_plain_table(table.schema())
     {
         limits.is_inline = true;
@@ -161,7 +165,8 @@ impl Session {
     /// Runs a job. Replaced rows are deleted first if it could make them current again.
     async fn run_step(&mut self, followup: Followup, limits: &JobLimits) -> Result<Changes> {
         if let Some(name) = followup.mutated_table() {
-            let replacing = optimize::replacing_table(&self.scene(Vec::new(), false, None), name)?;
+            let replacing =
+                optimize::replacing_table(&self.context(Vec::new(), false, None), name)?;
             if let Some(name) = replacing {
                 Box::pin(self.run_job(Followup::DeleteReplaced(name), limits)).await?;
             }
@@ -179,25 +184,26 @@ impl Session {
                 Followup::Run(request) => (request.parameters.clone(), false),
                 _ => (Vec::new(), true),
             };
-            let scene = self.scene(parameters, is_own, latest.clone());
+            let context = self.context(parameters, is_own, latest.clone());
             let work = followup.clone();
-            let limits = limits_of(&work, &scene, limits);
-            let (mut changes, scene, _) = self
-                .in_scene(scene, &limits, move |job, scene| {
-                    of_followup(job, scene, &work)
+            let limits = limits_of(&work, &context, limits);
+            let (mut changes, context, _) = self
+                .in_context(context, &limits, move |job, context| {
+                    of_followup(job, context, &work)
                 })
                 .await?;
 
             // A sequence is committed at once, so that concurrent transactions get different values.
-            let (changed, used) = scene.sequences.outcome();
+            let (changed, used) = context.sequences.outcome();
             let base: Catalog = latest
                 .take()
                 .unwrap_or_else(|| self.transaction().draft.catalog().clone());
             let mut shared = Draft::new(base);
             for (name, sequence) in changed {
-                let mut schema = Schema::clone(scene.sequences.names.stored(&name)?.1.schema());
+                let mut schema = Schema::clone(context.sequences.names.stored(&name)?.1.schema());
                 schema.details.sequence = Some(sequence);
-                if scene.names.is_temporary(&name) || self.transaction().draft.has_changed(&name) {
+                if context.names.is_temporary(&name) || self.transaction().draft.has_changed(&name)
+                {
                     changes
                         .effects
                         .insert(0, Effect::Step(Step::Redefine(name, schema)))
@@ -225,7 +231,7 @@ impl Session {
             std::mem::drop(turn);
 
             self.used_values = used;
-            self.apply(&scene.names, std::mem::take(&mut changes.effects))
+            self.apply(&context.names, std::mem::take(&mut changes.effects))
                 .await?;
             self.notices.append(&mut changes.notices);
             return Ok(changes);

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     access::READS,
-    catalog::{MAX_CHECKS, MAX_KEYS, Scene, Sequences, is_system, qualified},
+    catalog::{MAX_CHECKS, MAX_KEYS, Sequences, StatementContext, is_system, qualified},
     job::Job,
 };
 use holdfast_columnar::{
@@ -25,10 +25,14 @@ use holdfast_columnar::{
 };
 
 /// Qualifies and validates the name of a new relation.
-pub(super) fn new_name(scene: &Scene, name: &Name, lifetime: Lifetime) -> Result<Name> {
+pub(super) fn new_name(
+    context: &StatementContext,
+    name: &Name,
+    lifetime: Lifetime,
+) -> Result<Name> {
     let is_permanent = lifetime == Lifetime::Permanent;
     let name = name.within(if is_permanent {
-        &scene.environment.schema
+        &context.environment.schema
     } else {
         Temporary::SCHEMA
     });
@@ -39,13 +43,13 @@ pub(super) fn new_name(scene: &Scene, name: &Name, lifetime: Lifetime) -> Result
             name.schema
         ));
     }
-    if !is_permanent && !scene.names.is_temporary(&name) {
+    if !is_permanent && !context.names.is_temporary(&name) {
         return invalid(format!(
             "a temporary relation cannot be created in schema {}",
             quote(&name.schema)
         ));
     }
-    if scene.names.is_temporary(&name) && scene.environment.dialect == Dialect::ClickHouse {
+    if context.names.is_temporary(&name) && context.environment.dialect == Dialect::ClickHouse {
         return Err(Error::unsupported(
             "a temporary table over HTTP, which has no sessions,",
         ));
@@ -63,32 +67,32 @@ pub(super) fn new_name(scene: &Scene, name: &Name, lifetime: Lifetime) -> Result
 /// Returns the name under which a relation is created, after dropping the one that it replaces. Returns `None` if the
 /// statement is skipped.
 pub(super) fn claim(
-    scene: &Scene,
+    context: &StatementContext,
     name: Name,
     if_there: IfThere,
     changes: &mut Changes,
 ) -> Result<Option<Name>> {
-    match (scene.names.catalog.lookup(&name), if_there) {
+    match (context.names.catalog.lookup(&name), if_there) {
         (None, _) => Ok(Some(name)),
         (Some((existing, _)), IfThere::Fail) => {
             Err(ErrorKind::Exists.because(format!("table {existing} already exists")))
         }
         (Some(_), IfThere::Skip) => Ok(None),
         (Some((existing, _)), IfThere::Replace) => {
-            drop::relation(scene, existing, changes).map(|()| Some(existing.clone()))
+            drop::relation(context, existing, changes).map(|()| Some(existing.clone()))
         }
     }
 }
 
 /// Builds the definition of a table with these columns.
 pub(super) fn schema_of(
-    scene: &Scene,
+    context: &StatementContext,
     columns: impl IntoIterator<Item = (Field, SqlType)>,
 ) -> Result<Schema> {
     let mut schema = Schema::default();
     columns
         .into_iter()
-        .try_for_each(|(field, ty)| add_plain(scene, &mut schema, field, ty.subtype))?;
+        .try_for_each(|(field, ty)| add_plain(context, &mut schema, field, ty.subtype))?;
     if schema.columns.is_empty() {
         Err(ErrorKind::Invalid.because("a table must have at least one column"))
     } else {
@@ -97,12 +101,12 @@ pub(super) fn schema_of(
 }
 
 pub(super) fn add_plain(
-    scene: &Scene,
+    context: &StatementContext,
     schema: &mut Schema,
     field: Field,
     subtype: Subtype,
 ) -> Result<()> {
-    schema.add(field, None, Value::Null, scene.columns.options.mutant)?;
+    schema.add(field, None, Value::Null, context.columns.options.mutant)?;
     schema
         .details
         .change_column(schema.columns[schema.columns.len() - 1].id, |column| {
@@ -140,7 +144,7 @@ fn numbered(base: &str, is_taken: impl Fn(&str) -> bool) -> String {
 
 /// The definition of a relation that a statement creates or changes.
 pub(super) struct Definition<'a> {
-    pub scene: &'a Scene,
+    pub context: &'a StatementContext,
     pub name: Name,
     pub schema: Schema,
     pub changes: Changes,
@@ -154,7 +158,7 @@ impl Definition<'_> {
         options: &ColumnOptions,
     ) -> Result<bool> {
         add_plain(
-            self.scene,
+            self.context,
             &mut self.schema,
             column.field.clone(),
             options.subtype,
@@ -172,7 +176,7 @@ impl Definition<'_> {
         let missing = self.default_value(at)?;
         let stored = missing.clone().unwrap_or_default();
         let plain = stored.clone().untagged();
-        let keeps_scale = stored != plain && self.scene.stores_scales()?;
+        let keeps_scale = stored != plain && self.context.stores_scales()?;
         self.schema.columns[at].missing = if keeps_scale { stored } else { plain };
         Ok(missing.is_none())
     }
@@ -182,7 +186,7 @@ impl Definition<'_> {
         match self.schema.columns[at].default {
             None => Ok(Some(Value::Null)),
             Some(_) => self
-                .scene
+                .context
                 .planner()
                 .default_value(&self.schema.rules(&self.name).columns[at]),
         }
@@ -196,7 +200,7 @@ impl Definition<'_> {
     ) -> Result<()> {
         let column = &mut self.schema.columns[at];
         let schema = &self.name.schema;
-        let is_taken = |name: &str| self.scene.all.lookup(&Name::new(schema, name)).is_some();
+        let is_taken = |name: &str| self.context.all.lookup(&Name::new(schema, name)).is_some();
         let generated = || {
             Name::new(
                 schema,
@@ -207,7 +211,7 @@ impl Definition<'_> {
             )
         };
         let name = new_name(
-            self.scene,
+            self.context,
             &options
                 .name
                 .as_ref()
@@ -222,7 +226,7 @@ impl Definition<'_> {
             column.identity = Some((identity, name.clone()))
         });
         self.changes
-            .step(Step::Create(name, sequence(self.scene, options)?));
+            .step(Step::Create(name, sequence(self.context, options)?));
         Ok(())
     }
 
@@ -281,7 +285,7 @@ impl Definition<'_> {
                     .details
                     .checks
                     .push((named(name, "check")?, sql.clone()));
-                self.scene
+                self.context
                     .planner()
                     .checks(&self.schema.rules(&self.name))?;
             }
@@ -335,8 +339,8 @@ impl Definition<'_> {
     /// Ensures that all nodes can read the definition.
     pub fn check_upgrade(&self) -> Result<()> {
         if self.schema.details.is_empty()
-            || self.scene.names.is_temporary(&self.name)
-            || self.scene.is_upgraded()?
+            || self.context.names.is_temporary(&self.name)
+            || self.context.is_upgraded()?
         {
             return Ok(());
         }
@@ -368,8 +372,8 @@ impl Definition<'_> {
 
     /// Copies the columns of a relation, and optionally their defaults, comments and constraints.
     fn copy(&mut self, original: &Name, copies_all: bool) -> Result<()> {
-        let (name, table) = self.scene.stored(original)?;
-        self.scene.names.check(READS, name)?;
+        let (name, table) = self.context.stored(original)?;
+        self.context.names.check(READS, name)?;
         let original = table.schema();
         for column in &original.columns {
             let details = original.details.column(column.id);
@@ -413,14 +417,14 @@ impl Definition<'_> {
 
 pub(super) fn create(
     job: &Job<'_, '_>,
-    scene: &Scene,
+    context: &StatementContext,
     create: &Create,
     options: &TableOptions,
 ) -> Result<Changes> {
     let mut changes = Changes::new("CREATE TABLE");
     let Some(name) = claim(
-        scene,
-        new_name(scene, &create.name, options.lifetime)?,
+        context,
+        new_name(context, &create.name, options.lifetime)?,
         create.if_there,
         &mut changes,
     )?
@@ -428,7 +432,7 @@ pub(super) fn create(
         return Ok(changes);
     };
     let mut table = Definition {
-        scene,
+        context,
         name,
         schema: Schema::default(),
         changes,
@@ -444,13 +448,13 @@ pub(super) fn create(
         query = create
             .query
             .as_ref()
-            .map(|select| scene.planner().stored_query(select))
+            .map(|select| context.planner().stored_query(select))
             .transpose()?;
         let columns = query
             .iter()
             .flat_map(|query| query.fields.iter().zip(&query.types));
         table.schema = schema_of(
-            scene,
+            context,
             columns.map(|(field, ty)| (Field::new(&field.name, field.ty), *ty)),
         )?;
     }
@@ -460,7 +464,7 @@ pub(super) fn create(
     let (table, mut changes) = table.create(options.lifetime);
     match (query, create.query.as_ref().filter(|_| !options.is_empty)) {
         (_, None) => return Ok(changes),
-        (Some(query), _) => Sink::new(job, scene, table)?.drain(query, &mut changes)?,
+        (Some(query), _) => Sink::new(job, context, table)?.drain(query, &mut changes)?,
         (None, Some(select)) => {
             let insert = Write::insert(
                 Target {
@@ -469,10 +473,10 @@ pub(super) fn create(
                 },
                 select.clone(),
             );
-            let plan = scene
+            let plan = context
                 .planner()
                 .write(&insert, &table.schema.rules(&table.name))?;
-            rows::run(job, scene, &plan, table, &mut changes)?;
+            rows::run(job, context, &plan, table, &mut changes)?;
         }
     }
     Ok(Changes {
@@ -481,9 +485,9 @@ pub(super) fn create(
     })
 }
 
-fn sequence(scene: &Scene, options: &SequenceOptions) -> Result<Schema> {
+fn sequence(context: &StatementContext, options: &SequenceOptions) -> Result<Schema> {
     let mut schema = schema_of(
-        scene,
+        context,
         Sequences::fields()
             .into_iter()
             .map(|field| (field.clone(), field.ty.into())),
@@ -497,15 +501,15 @@ fn sequence(scene: &Scene, options: &SequenceOptions) -> Result<Schema> {
 }
 
 pub(super) fn create_sequence(
-    scene: &Scene,
+    context: &StatementContext,
     name: &Name,
     if_there: IfThere,
     options: &SequenceOptions,
 ) -> Result<Changes> {
     let mut changes = Changes::new("CREATE SEQUENCE");
     let Some(name) = claim(
-        scene,
-        new_name(scene, name, Lifetime::Permanent)?,
+        context,
+        new_name(context, name, Lifetime::Permanent)?,
         if_there,
         &mut changes,
     )?
@@ -513,9 +517,9 @@ pub(super) fn create_sequence(
         return Ok(changes);
     };
     let definition = Definition {
-        scene,
+        context,
         name,
-        schema: sequence(scene, options)?,
+        schema: sequence(context, options)?,
         changes,
     };
     definition.check_upgrade()?;
@@ -524,17 +528,17 @@ pub(super) fn create_sequence(
 
 /// Creates a schema. A schema exists while it has tables, so this adds a hidden, unnamed table, which needs no new
 /// command or storage format.
-pub(super) fn create_schema(scene: &Scene, create: &Create) -> Result<Changes> {
+pub(super) fn create_schema(context: &StatementContext, create: &Create) -> Result<Changes> {
     let schema = &create.name.schema;
     // The same rules apply as for the schema name of a new table.
-    new_name(scene, &Name::new(schema, schema), Lifetime::Permanent)?;
+    new_name(context, &Name::new(schema, schema), Lifetime::Permanent)?;
 
     let mut changes = Changes::new("CREATE SCHEMA");
-    if !scene.schemas().contains(&schema.as_str()) {
+    if !context.schemas().contains(&schema.as_str()) {
         changes.step(Step::Create(
             create.name.clone(),
             schema_of(
-                scene,
+                context,
                 [(Field::new("schema", Type::Bool), Type::Bool.into())],
             )?,
         ));

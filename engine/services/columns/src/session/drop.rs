@@ -1,7 +1,7 @@
 //! `DROP`.
 
 use super::effects::Changes;
-use crate::catalog::{Scene, user_relations};
+use crate::catalog::{StatementContext, user_relations};
 use holdfast_columnar::{
     Schema, Step,
     sql::{
@@ -25,12 +25,12 @@ fn noun(kind: RelationKind) -> (&'static str, &'static str) {
 
 /// Drops relations with their sequences. Each view is dropped before its sources.
 fn drop_all<'a>(
-    scene: &'a Scene,
+    context: &'a StatementContext,
     named: &[&'a Name],
     cascades: bool,
     changes: &mut Changes,
 ) -> Result<()> {
-    let catalog = &scene.names.catalog;
+    let catalog = &context.names.catalog;
     let mut visited = BTreeSet::new();
     // A name is pushed again once its dependents have been pushed.
     let mut pending: Vec<(&Name, bool)> = named.iter().map(|name| (*name, false)).collect();
@@ -58,25 +58,29 @@ fn drop_all<'a>(
 }
 
 /// Drops a relation that a statement replaces.
-pub(super) fn relation(scene: &Scene, name: &Name, changes: &mut Changes) -> Result<()> {
-    drop_all(scene, &[name], false, changes)
+pub(super) fn relation(
+    context: &StatementContext,
+    name: &Name,
+    changes: &mut Changes,
+) -> Result<()> {
+    drop_all(context, &[name], false, changes)
 }
 
-pub(super) fn relations(scene: &Scene, drop: &DropRelations) -> Result<Changes> {
+pub(super) fn relations(context: &StatementContext, drop: &DropRelations) -> Result<Changes> {
     let mut changes = Changes::new(noun(drop.kind).1);
     let mut named = Vec::new();
     if drop.kind == RelationKind::Index {
-        return indexes(scene, drop, changes);
+        return indexes(context, drop, changes);
     }
     for name in &drop.names {
-        let (name, table) = match scene.stored(name) {
+        let (name, table) = match context.stored(name) {
             Err(error) if error.kind == ErrorKind::NoTable && drop.if_absent == IfAbsent::Skip => {
                 continue;
             }
             found => found?,
         };
         let kind = table.schema().kind();
-        let is_lenient = scene.environment.dialect == Dialect::ClickHouse;
+        let is_lenient = context.environment.dialect == Dialect::ClickHouse;
         if kind != drop.kind && !(is_lenient && table.schema().details.view.is_some()) {
             return Err(ErrorKind::Invalid.because(format!(
                 "{name} is not a {}; use {}",
@@ -87,7 +91,7 @@ pub(super) fn relations(scene: &Scene, drop: &DropRelations) -> Result<Changes> 
         let owns = |(_, table): &(_, &holdfast_columnar::Table)| {
             table.schema().details.sequences().any(|own| own == name)
         };
-        if let Some((owner, _)) = scene
+        if let Some((owner, _)) = context
             .all
             .tables()
             .filter(|_| kind == RelationKind::Sequence)
@@ -99,16 +103,20 @@ pub(super) fn relations(scene: &Scene, drop: &DropRelations) -> Result<Changes> 
         }
         named.push(name);
     }
-    drop_all(scene, &named, drop.cascades, &mut changes).map(|()| changes)
+    drop_all(context, &named, drop.cascades, &mut changes).map(|()| changes)
 }
 
-fn indexes(scene: &Scene, drop: &DropRelations, mut changes: Changes) -> Result<Changes> {
+fn indexes(
+    context: &StatementContext,
+    drop: &DropRelations,
+    mut changes: Changes,
+) -> Result<Changes> {
     let mut missing: BTreeSet<Name> = drop
         .names
         .iter()
-        .map(|name| name.within(&scene.environment.schema))
+        .map(|name| name.within(&context.environment.schema))
         .collect();
-    for (name, table) in user_relations(&scene.names.catalog)
+    for (name, table) in user_relations(&context.names.catalog)
         .filter(|(_, table)| !table.schema().details.keys.is_empty())
     {
         let mut schema = Schema::clone(table.schema());
@@ -137,11 +145,11 @@ fn indexes(scene: &Scene, drop: &DropRelations, mut changes: Changes) -> Result<
 }
 
 /// Drops a schema with its relations.
-pub(super) fn schema(scene: &Scene, schema: &str) -> Result<Changes> {
-    let names = scene.names.catalog.tables().map(|(name, _)| name);
+pub(super) fn schema(context: &StatementContext, schema: &str) -> Result<Changes> {
+    let names = context.names.catalog.tables().map(|(name, _)| name);
     let mut changes = Changes::new("DROP SCHEMA");
     drop_all(
-        scene,
+        context,
         &Vec::from_iter(names.filter(|name| name.schema == schema)),
         true,
         &mut changes,
@@ -149,17 +157,21 @@ pub(super) fn schema(scene: &Scene, schema: &str) -> Result<Changes> {
     .map(|()| changes)
 }
 
-pub(super) fn empty_schema(scene: &Scene, name: &str, if_absent: IfAbsent) -> Result<Changes> {
+pub(super) fn empty_schema(
+    context: &StatementContext,
+    name: &str,
+    if_absent: IfAbsent,
+) -> Result<Changes> {
     if let Some((table, _)) =
-        user_relations(&scene.names.catalog).find(|(table, _)| table.schema == name)
+        user_relations(&context.names.catalog).find(|(table, _)| table.schema == name)
     {
         return Err(ErrorKind::Invalid.because(format!(
             "schema {} still contains table {table}; use DROP SCHEMA ... CASCADE to drop its tables too",
             quote(name)
         )));
     }
-    if if_absent == IfAbsent::Fail && !scene.schemas().contains(&name) {
+    if if_absent == IfAbsent::Fail && !context.schemas().contains(&name) {
         return Err(ErrorKind::NoTable.because(format!("schema {} does not exist", quote(name))));
     }
-    schema(scene, name)
+    schema(context, name)
 }

@@ -2,7 +2,7 @@
 
 use super::{effects::Changes, rows, sink::Destination};
 use crate::{
-    catalog::{Fixed, Scene, plan},
+    catalog::{Fixed, StatementContext, plan},
     job::Job,
 };
 use holdfast_columnar::{
@@ -15,11 +15,11 @@ use holdfast_columnar::{
 
 pub(super) fn check_keys(
     job: &Job<'_, '_>,
-    scene: &Scene,
+    context: &StatementContext,
     name: &Name,
     first_row: u64,
 ) -> Result<()> {
-    let (name, table) = scene.stored(name)?;
+    let (name, table) = context.stored(name)?;
     let schema = table.schema();
     let all = table.view(name, None)?;
     let new = table.view_since(name, first_row)?;
@@ -42,7 +42,7 @@ pub(super) fn check_keys(
         };
         let columns = map_names(|name| format!("a.{name}")).join(", ");
         let query = plan(
-            scene,
+            context,
             &catalog,
             &format!(
                 "SELECT {columns} FROM a WHERE {condition} GROUP BY {columns} HAVING count(*) > 1 LIMIT 1"
@@ -69,10 +69,10 @@ pub(super) fn check_keys(
     Ok(())
 }
 
-pub(super) fn check_rows(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Result<()> {
-    let (name, table) = scene.stored(name)?;
-    plan_expiry(scene, name, table)?;
-    let checks = scene.planner().checks(&table.schema().rules(name))?;
+pub(super) fn check_rows(job: &Job<'_, '_>, context: &StatementContext, name: &Name) -> Result<()> {
+    let (name, table) = context.stored(name)?;
+    plan_expiry(context, name, table)?;
+    let checks = context.planner().checks(&table.schema().rules(name))?;
     let mut cursor = Query::of(table.view(name, None)?).run();
     while let Some(mut batch) = job.next(&mut cursor)? {
         batch.columns = batch
@@ -88,14 +88,18 @@ pub(super) fn check_rows(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Resul
 }
 
 /// Plans the deletion of the rows whose `TTL` has passed.
-fn plan_expiry(scene: &Scene, name: &Name, table: &Table) -> Result<Option<WritePlan>> {
+fn plan_expiry(
+    context: &StatementContext,
+    name: &Name,
+    table: &Table,
+) -> Result<Option<WritePlan>> {
     let schema = table.schema();
     let Some(ttl) = &schema.details.ttl else {
         return Ok(None);
     };
     let environment = Environment {
         dialect: Dialect::ClickHouse,
-        ..scene.environment.clone()
+        ..context.environment.clone()
     };
     let sql = format!("DELETE FROM t WHERE ({ttl}\n) <= now()");
     let Command::Write(write) = parse_in(&sql, Dialect::ClickHouse, None)?.remove(0).command else {
@@ -114,13 +118,17 @@ fn plan_expiry(scene: &Scene, name: &Name, table: &Table) -> Result<Option<Write
         .map_err(|error| error.at("TTL"))
 }
 
-pub(super) fn expire(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Result<Changes> {
-    let (name, table) = scene.stored(name)?;
+pub(super) fn expire(
+    job: &Job<'_, '_>,
+    context: &StatementContext,
+    name: &Name,
+) -> Result<Changes> {
+    let (name, table) = context.stored(name)?;
     let mut changes = Changes::new("VACUUM");
-    if let Some(plan) = plan_expiry(scene, name, table)? {
+    if let Some(plan) = plan_expiry(context, name, table)? {
         rows::run(
             job,
-            scene,
+            context,
             &plan,
             Destination::of((name, table)),
             &mut changes,

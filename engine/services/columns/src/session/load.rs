@@ -7,7 +7,7 @@ use super::{
     sink::{Destination, Sink, unconstrained_columns},
 };
 use crate::{
-    catalog::Scene,
+    catalog::StatementContext,
     input::{Input, Report, Source, Targets},
     job::Job,
 };
@@ -19,13 +19,13 @@ use holdfast_columnar::{
 /// Inserts the rows of a file. An import creates the table if it does not exist.
 pub(super) fn load(
     job: &Job<'_, '_>,
-    scene: &Scene,
+    context: &StatementContext,
     target: &Target,
     input: &Input,
 ) -> Result<Changes> {
     let mut changes = Changes::new("COPY");
     let import = input.import.as_ref();
-    let found = match writable(scene, &target.table) {
+    let found = match writable(context, &target.table) {
         Err(error) if error.kind == ErrorKind::NoTable && import.is_some() => None,
         found => Some(found?),
     };
@@ -35,7 +35,7 @@ pub(super) fn load(
     };
     let targets = known
         .as_ref()
-        .map(|table| targets(scene, &table.schema.rules(&table.name), &target.columns));
+        .map(|table| targets(context, &table.schema.rules(&table.name), &target.columns));
     let unpacked = input.unpack(job)?;
     let mut source = input.open(
         job,
@@ -63,16 +63,16 @@ pub(super) fn load(
         None => {
             replaced
                 .iter()
-                .try_for_each(|name| drop::relation(scene, name, &mut changes))?;
+                .try_for_each(|name| drop::relation(context, name, &mut changes))?;
             let name = replaced.map_or_else(
-                || define::new_name(scene, &target.table, Lifetime::Permanent),
+                || define::new_name(context, &target.table, Lifetime::Permanent),
                 Ok,
             )?;
             let columns = source
                 .fields
                 .iter()
                 .map(|field| (Field::new(&field.name, field.ty), field.ty.into()));
-            let mut schema = define::schema_of(scene, columns)?;
+            let mut schema = define::schema_of(context, columns)?;
             schema.sort_by = define::ids_of(&schema, import.map_or(&[], |import| &import.sort_by))?;
             changes.step(Step::Create(name.clone(), schema.clone()));
             changes.report.created = schema.fields();
@@ -85,8 +85,8 @@ pub(super) fn load(
     } else {
         rules.column_indexes(source.fields.iter().map(|field| &field.name))?
     };
-    let completion = scene.planner().completion(&rules, &provided)?;
-    let mut sink = Sink::new(job, scene, table)?;
+    let completion = context.planner().completion(&rules, &provided)?;
+    let mut sink = Sink::new(job, context, table)?;
     while let Some(batch) = source.next(&mut changes.report)? {
         job.check()?;
         sink.push(&completion.complete(&batch)?)?;
@@ -115,11 +115,11 @@ fn empty_columns(job: &Job<'_, '_>, source: &mut Source<'_>) -> Result<Vec<Strin
 }
 
 /// Returns the named columns, or all, with their constant default values.
-fn targets(scene: &Scene, rules: &TableRules, names: &[String]) -> Result<Targets> {
+fn targets(context: &StatementContext, rules: &TableRules, names: &[String]) -> Result<Targets> {
     let target = |at: usize| {
         Ok((
             rules.columns[at].field.clone(),
-            scene
+            context
                 .planner()
                 .default_value(&rules.columns[at])?
                 .unwrap_or_default(),

@@ -8,20 +8,20 @@ use super::{
 use crate::{
     Columns,
     access::WRITES,
-    catalog::{Scene, user_tables},
+    catalog::{StatementContext, user_tables},
     clickhouse::replacing::{ReplacementScope, replaced_ids},
     job::Job,
 };
 use holdfast_columnar::{
-    Draft, Schema, Step, Urge,
+    Draft, MergePolicy, Schema, Step,
     sql::{ErrorKind, Name, Result, Statement, command::Write},
 };
 
 /// Returns the qualified name of a table that the client wants to change, if its rows replace each other.
-pub(super) fn replacing_table(scene: &Scene, name: &Name) -> Result<Option<Name>> {
-    match scene.storage(name) {
+pub(super) fn replacing_table(context: &StatementContext, name: &Name) -> Result<Option<Name>> {
+    match context.storage(name) {
         Ok((name, table)) if table.schema().details.replacing.is_some() => {
-            scene.names.check(WRITES, name)?;
+            context.names.check(WRITES, name)?;
             Ok(Some(name.clone()))
         }
         // The statement itself reports a missing table.
@@ -32,12 +32,12 @@ pub(super) fn replacing_table(scene: &Scene, name: &Name) -> Result<Option<Name>
 /// Passes the ids of the rows that are replaced within a scope to `visit`, in batches.
 fn visit_replaced(
     job: &Job<'_, '_>,
-    scene: &Scene,
+    context: &StatementContext,
     name: &Name,
     scope: ReplacementScope,
     mut visit: impl FnMut(Vec<u64>) -> Result<()>,
 ) -> Result<()> {
-    let mut cursor = replaced_ids(scene, name, scope)?.run();
+    let mut cursor = replaced_ids(context, name, scope)?.run();
     while let Some(batch) = job.next(&mut cursor)? {
         let ids = batch.columns.iter().flat_map(|ids| ids.values());
         visit(ids.map(|id| id.int() as u64).collect())?;
@@ -45,9 +45,13 @@ fn visit_replaced(
     Ok(())
 }
 
-pub(super) fn delete_replaced(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Result<Changes> {
+pub(super) fn delete_replaced(
+    job: &Job<'_, '_>,
+    context: &StatementContext,
+    name: &Name,
+) -> Result<Changes> {
     let mut deleted = Deleted::new();
-    visit_replaced(job, scene, name, ReplacementScope::Partition, |ids| {
+    visit_replaced(job, context, name, ReplacementScope::Partition, |ids| {
         deleted.add(job, ids)
     })?;
 
@@ -59,11 +63,11 @@ pub(super) fn delete_replaced(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> 
 /// Ensures that an updated row, which is inserted again, does not replace a row that is newer than the original.
 pub(super) fn keep_row_order(
     job: &Job<'_, '_>,
-    scene: &Scene,
+    context: &StatementContext,
     write: &Write,
     changes: &mut Changes,
 ) -> Result<()> {
-    let (name, table) = scene.storage(&write.table)?;
+    let (name, table) = context.storage(&write.table)?;
     let details = &table.schema().details;
     let updated = changes.effects.iter().find_map(|effect| match effect {
         Effect::Step(Step::Delete(_, ids)) if write.tag() != "DELETE" => Some(ids),
@@ -74,7 +78,7 @@ pub(super) fn keep_row_order(
     };
 
     if details.partition_by.is_some() {
-        visit_replaced(job, scene, name, ReplacementScope::Version, |ids| {
+        visit_replaced(job, context, name, ReplacementScope::Version, |ids| {
             if ids.into_iter().any(|id| updated.contains(id)) {
                 return Err(ErrorKind::Unsupported.because(
                     "updating a row that a row of another partition replaces is not supported; delete it, or insert a new version",
@@ -95,7 +99,7 @@ impl Session {
     /// Deletes the expired and the replaced rows of a table, in a transaction of its own. It is retried on conflict,
     /// because the background task and other clients may delete the same rows.
     pub async fn expire(columns: &Columns, table: Name) -> Result<()> {
-        let mut session = columns.own_session();
+        let mut session = columns.internal_session();
         for attempt in 1.. {
             session.begin(&Statement::Optimize(None).into()).await?;
             session.change(Followup::Expire(table.clone())).await?;
@@ -111,7 +115,7 @@ impl Session {
     }
 
     pub(super) async fn optimize(&mut self, name: Option<&Name>) -> Result<Reply> {
-        let names = self.scene(Vec::new(), false, None).names;
+        let names = self.context(Vec::new(), false, None).names;
         let found = match name {
             Some(name) => vec![names.catalog.find(&names.qualify(name))?],
             None => user_tables(&names.catalog).collect(),
@@ -141,7 +145,7 @@ impl Session {
                 .await?;
         }
         for table in tables {
-            self.columns.merge(Urge::Optimize(table)).await?;
+            self.columns.merge(MergePolicy::Optimize(table)).await?;
         }
         Ok(Reply::Done("VACUUM", None))
     }

@@ -2,7 +2,7 @@
 
 use super::{Description, Parameters, Reply, Request, Session, Transaction, rows};
 use crate::{
-    catalog::{Names, Scene, SceneState, Sequences},
+    catalog::{Names, Sequences, StatementContext, StatementState},
     job::{Job, JobLimits},
     response::{ResultStream, Returned},
 };
@@ -18,12 +18,12 @@ use std::sync::Arc;
 
 impl Session {
     /// Returns the context of a job. `is_own` gives it access to all tables, and `latest` has newer states of sequences.
-    pub(super) fn scene(
+    pub(super) fn context(
         &mut self,
         parameters: Parameters,
         is_own: bool,
         latest: Option<Catalog>,
-    ) -> Scene {
+    ) -> StatementContext {
         let identity = self.identity.clone();
         let columns = self.columns.clone();
         let activity = self.activity.clone();
@@ -40,7 +40,7 @@ impl Session {
             Names::new(identity, catalog, temporary, settings.search_path())
         };
         let client = Arc::new(names_in(&identity, draft.catalog().clone()));
-        Scene {
+        StatementContext {
             sequences: Arc::new(Sequences::new(
                 latest.map_or_else(
                     || Names::clone(&client),
@@ -65,33 +65,35 @@ impl Session {
                 parameters,
             },
             settings: settings.clone(),
-            state: SceneState::default(),
+            state: StatementState::default(),
             columns,
             activity,
         }
     }
 
     /// Runs `work` in a job. If it needs something that has not been fetched yet, fetches that and runs it again.
-    pub(super) async fn in_scene<T: Send + 'static>(
+    pub(super) async fn in_context<T: Send + 'static>(
         &mut self,
-        mut scene: Scene,
+        mut context: StatementContext,
         limits: &JobLimits,
-        work: impl Fn(&Job<'_, '_>, &Scene) -> Result<T> + Clone + Send + 'static,
-    ) -> Result<(T, Scene, Reservation)> {
+        work: impl Fn(&Job<'_, '_>, &StatementContext) -> Result<T> + Clone + Send + 'static,
+    ) -> Result<(T, StatementContext, Reservation)> {
         let mut memory = Reservation::new("loading data from another service");
         loop {
             let work = work.clone();
             let done;
-            (done, scene) = self
+            (done, context) = self
                 .columns
-                .job(limits.clone(), move |job| Ok((work(job, &scene), scene)))
+                .job(limits.clone(), move |job| {
+                    Ok((work(job, &context), context))
+                })
                 .await?;
-            if let Some(dependency) = scene.state.missing.take().filter(|_| done.is_err()) {
-                scene.fetch(dependency, &mut memory).await?;
+            if let Some(dependency) = context.state.missing.take().filter(|_| done.is_err()) {
+                context.fetch(dependency, &mut memory).await?;
                 continue;
             }
             let calls = std::mem::take(
-                &mut *scene
+                &mut *context
                     .state
                     .config_calls
                     .lock()
@@ -104,7 +106,7 @@ impl Session {
                         .map(|(name, value, is_local)| (&**name, Some(&**value), *is_local)),
                 )?;
             }
-            return Ok((done?, scene, memory));
+            return Ok((done?, context, memory));
         }
     }
 
@@ -112,17 +114,19 @@ impl Session {
     async fn read<T: Send + 'static>(
         &mut self,
         request: &Request,
-        work: fn(&Job<'_, '_>, &Scene, &Command) -> Result<T>,
+        work: fn(&Job<'_, '_>, &StatementContext, &Command) -> Result<T>,
     ) -> Result<(T, Reservation)> {
         self.begin(&request.command).await?;
-        let scene = Scene {
+        let context = StatementContext {
             writes: request.command.writes(),
-            ..self.scene(request.parameters.clone(), false, None)
+            ..self.context(request.parameters.clone(), false, None)
         };
         let command = request.command.clone();
         let limits = self.limits();
         let (done, _, memory) = self
-            .in_scene(scene, &limits, move |job, scene| work(job, scene, &command))
+            .in_context(context, &limits, move |job, context| {
+                work(job, context, &command)
+            })
             .await?;
         Ok((done, memory))
     }
@@ -144,11 +148,11 @@ impl Session {
                     None,
                 ));
             }
-            let described = self.read(request, |_, scene, command| {
-                let mut planner = scene.planner();
+            let described = self.read(request, |_, context, command| {
+                let mut planner = context.planner();
                 let header = match command {
                     Command::Write(write) => {
-                        let table = rows::writable(scene, &write.table)?;
+                        let table = rows::writable(context, &write.table)?;
                         let plan = planner.write(write, &table.schema.rules(&table.name))?;
                         command
                             .has_rows()
@@ -162,7 +166,7 @@ impl Session {
                     Command::Basic(statement)
                         if statement.has_rows() && !matches!(statement, Statement::CopyOut(..)) =>
                     {
-                        query_of(statement, scene, &mut planner)
+                        query_of(statement, context, &mut planner)
                             .map(|query| Some((query.fields, query.types)))?
                     }
                     _ => None,
@@ -175,8 +179,8 @@ impl Session {
 
     /// Returns the columns that a client sends for `COPY`.
     pub async fn copied_fields(&mut self, request: &Request) -> Result<Vec<Field>> {
-        let fields = self.read(request, |_, scene, command| match command {
-            Command::Basic(Statement::CopyIn(target, _)) => rows::copied_fields(scene, target),
+        let fields = self.read(request, |_, context, command| match command {
+            Command::Basic(Statement::CopyIn(target, _)) => rows::copied_fields(context, target),
             _ => Ok(Vec::new()),
         });
         Ok(fields.await?.0)
@@ -184,16 +188,18 @@ impl Session {
 
     pub(super) async fn query(&mut self, request: &Request) -> Result<Reply> {
         let (rows, memory) = self
-            .read(request, |job, scene, command| {
+            .read(request, |job, context, command| {
                 let query = match command {
                     Command::Basic(Statement::Analyze(select)) => {
-                        analyzed(job, scene.planner().query(select)?)?
+                        analyzed(job, context.planner().query(select)?)?
                     }
-                    Command::Basic(statement) => query_of(statement, scene, &mut scene.planner())?,
+                    Command::Basic(statement) => {
+                        query_of(statement, context, &mut context.planner())?
+                    }
                     _ => unreachable!("other commands write"),
                 };
                 // The settings must have changed before the next statement.
-                Ok(if scene.state.sets_config.get() {
+                Ok(if context.state.sets_config.get() {
                     Err(Returned::of(job, query)?)
                 } else {
                     Ok(query)
@@ -223,7 +229,7 @@ fn lines(name: &str, lines: Vec<String>) -> Query {
 /// Plans the query for a statement that returns rows.
 fn query_of<'a>(
     statement: &'a Statement,
-    scene: &Scene,
+    context: &StatementContext,
     planner: &mut Planner<'a>,
 ) -> Result<Query> {
     match statement {
@@ -231,7 +237,7 @@ fn query_of<'a>(
         Statement::Explain(select) | Statement::Analyze(select) => {
             Ok(lines("QUERY PLAN", planner.query(select)?.explain()))
         }
-        other => scene.show(other).map(Query::of),
+        other => context.show(other).map(Query::of),
     }
 }
 

@@ -4,7 +4,7 @@ use super::{
     effects::Changes,
     sink::{Destination, Sink},
 };
-use crate::{catalog::Scene, job::Job, response::Returned};
+use crate::{catalog::StatementContext, job::Job, response::Returned};
 use holdfast_columnar::{
     Ids, Step,
     sql::{
@@ -16,8 +16,8 @@ use holdfast_columnar::{
 use std::ops::Range;
 
 /// Finds the table that a statement may write.
-pub(super) fn writable(scene: &Scene, name: &Name) -> Result<Destination> {
-    let (name, table) = scene.storage(name)?;
+pub(super) fn writable(context: &StatementContext, name: &Name) -> Result<Destination> {
+    let (name, table) = context.storage(name)?;
     let view = table.schema().details.view.as_ref();
     if table.schema().kind() == RelationKind::Table
         || view.is_some_and(|view| view.trigger().is_some())
@@ -31,8 +31,8 @@ pub(super) fn writable(scene: &Scene, name: &Name) -> Result<Destination> {
 }
 
 /// Returns the columns that a client sends for `COPY`.
-pub(super) fn copied_fields(scene: &Scene, target: &Target) -> Result<Vec<Field>> {
-    let table = writable(scene, &target.table)?;
+pub(super) fn copied_fields(context: &StatementContext, target: &Target) -> Result<Vec<Field>> {
+    let table = writable(context, &target.table)?;
     let indexes = table
         .schema
         .rules(&table.name)
@@ -43,27 +43,31 @@ pub(super) fn copied_fields(scene: &Scene, target: &Target) -> Result<Vec<Field>
         .collect())
 }
 
-pub(super) fn write(job: &Job<'_, '_>, scene: &Scene, write: &Write) -> Result<Changes> {
-    let mut table = writable(scene, &write.table)?;
+pub(super) fn write(
+    job: &Job<'_, '_>,
+    context: &StatementContext,
+    write: &Write,
+) -> Result<Changes> {
+    let mut table = writable(context, &write.table)?;
     let mut changes = Changes::new(write.tag());
     table.updates_views = write.tag().starts_with("INSERT");
-    let plan = scene
+    let plan = context
         .planner()
         .write(write, &table.schema.rules(&table.name))?;
-    run(job, scene, &plan, table, &mut changes).map(|()| changes)
+    run(job, context, &plan, table, &mut changes).map(|()| changes)
 }
 
 /// Runs the plan of a write. An update deletes the old rows and inserts new ones.
 pub(super) fn run(
     job: &Job<'_, '_>,
-    scene: &Scene,
+    context: &StatementContext,
     plan: &WritePlan,
     table: Destination,
     changes: &mut Changes,
 ) -> Result<()> {
     let name = table.name.clone();
     let mut cursor = plan.query.clone().run();
-    let mut sink = Sink::new(job, scene, table)?;
+    let mut sink = Sink::new(job, context, table)?;
     let mut deleted = Deleted::new();
     let mut returned =
         (!plan.returned.is_empty()).then(|| Returned::new(plan.returned.iter().cloned().unzip()));

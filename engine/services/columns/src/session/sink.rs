@@ -1,7 +1,7 @@
 //! Collects and checks the new rows of a statement.
 
 use super::effects::{Changes, Effect, Followup};
-use crate::{catalog::Scene, job::Job, spool::Spool};
+use crate::{catalog::StatementContext, job::Job, spool::Spool};
 use holdfast_columnar::{
     Inserted, Packer, Schema, Step,
     sql::{Array, Batch, Checks, Name, Query, Reservation, Result, Subtype},
@@ -43,7 +43,7 @@ impl Destination {
 
 pub(super) struct Sink<'a, 'j, 'd> {
     job: &'a Job<'j, 'd>,
-    scene: &'a Scene,
+    context: &'a StatementContext,
     table: Destination,
     checks: Checks,
     /// Whether the values of a `numeric` without a precision keep their scales.
@@ -58,14 +58,18 @@ pub(super) struct Sink<'a, 'j, 'd> {
 }
 
 impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
-    pub fn new(job: &'a Job<'j, 'd>, scene: &'a Scene, table: Destination) -> Result<Self> {
+    pub fn new(
+        job: &'a Job<'j, 'd>,
+        context: &'a StatementContext,
+        table: Destination,
+    ) -> Result<Self> {
         let options = &job.columns.options;
         let has_scales = !unconstrained_columns(&table.schema).is_empty();
         Ok(Sink {
-            stores_scales: has_scales && scene.stores_scales()?,
+            stores_scales: has_scales && context.stores_scales()?,
             job,
-            scene,
-            checks: scene.planner().checks(&table.schema.rules(&table.name))?,
+            context,
+            checks: context.planner().checks(&table.schema.rules(&table.name))?,
             packer: Packer::new(table.schema.clone(), options.sizes, options.mutant),
             table,
             spool: Spool::new(job.columns),
@@ -98,7 +102,7 @@ impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
             }
             self.checks.check(&rows)?;
             self.rows += rows.rows as u64;
-            if self.scene.names.is_temporary(&self.table.name) {
+            if self.context.names.is_temporary(&self.table.name) {
                 self.memory.grow(&columns.budget, rows.size())?;
                 self.temporary_rows.push(rows);
             } else {
@@ -133,7 +137,7 @@ impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
                 .push(Followup::CheckKeys(name.clone(), first_row));
         }
         for (view, table) in self
-            .scene
+            .context
             .all
             .dependents(&name)
             .filter(|_| self.table.updates_views)

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     access::WRITES,
-    catalog::{Recorder, Scene, Sources},
+    catalog::{Recorder, Sources, StatementContext},
     job::Job,
 };
 use holdfast_columnar::{
@@ -21,12 +21,12 @@ use holdfast_columnar::{
 };
 
 /// Plans the query of a new view, and records what it reads.
-fn definition(scene: &Scene, create: &CreateView) -> Result<(ViewDefinition, Query)> {
+fn definition(context: &StatementContext, create: &CreateView) -> Result<(ViewDefinition, Query)> {
     let recorder = Recorder {
-        scene,
+        context,
         sources: Default::default(),
     };
-    let mut planner = Planner::new(&recorder, &scene.environment);
+    let mut planner = Planner::new(&recorder, &context.environment);
     let query = planner.stored_query(create.create.query.as_ref().expect("a view has a query"))?;
     if !planner.parameters().is_empty() {
         return Err(ErrorKind::Invalid.because("a view cannot have parameters"));
@@ -39,15 +39,15 @@ fn definition(scene: &Scene, create: &CreateView) -> Result<(ViewDefinition, Que
         create.is_materialized,
     );
     if let Some(source) = view.trigger()
-        && scene.stored(source)?.1.schema().kind() == RelationKind::View
+        && context.stored(source)?.1.schema().kind() == RelationKind::View
     {
         return Err(Error::unsupported(
             "a materialized view that reads from a view first",
         ));
     }
     if let Some(destination) = &create.destination {
-        let table = rows::writable(scene, destination)?;
-        scene.names.check(WRITES, &table.name)?;
+        let table = rows::writable(context, destination)?;
+        context.names.check(WRITES, &table.name)?;
         table
             .schema
             .rules(&table.name)
@@ -57,13 +57,17 @@ fn definition(scene: &Scene, create: &CreateView) -> Result<(ViewDefinition, Que
     Ok((view, query))
 }
 
-pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &CreateView) -> Result<Changes> {
+pub(super) fn create(
+    job: &Job<'_, '_>,
+    context: &StatementContext,
+    create: &CreateView,
+) -> Result<Changes> {
     let mut changes = Changes::new(if create.is_materialized {
         "CREATE MATERIALIZED VIEW"
     } else {
         "CREATE VIEW"
     });
-    let (view, query) = definition(scene, create)?;
+    let (view, query) = definition(context, create)?;
     if create.column_names.len() > query.fields.len() {
         return Err(
             ErrorKind::Invalid.because("the view has more column names than its query has columns")
@@ -72,16 +76,16 @@ pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &CreateView) -> R
     // As in PostgreSQL, a view on a temporary table is temporary.
     let is_temporary = view
         .dependencies()
-        .any(|name| scene.names.is_temporary(name));
+        .any(|name| context.names.is_temporary(name));
     let lifetime = if is_temporary {
         Lifetime::Session
     } else {
         create.options.lifetime
     };
-    let name = new_name(scene, &create.create.name, lifetime)?;
+    let name = new_name(context, &create.create.name, lifetime)?;
 
     // A view is replaced in place, so that the views on it remain.
-    let replaced = scene
+    let replaced = context
         .names
         .catalog
         .lookup(&name)
@@ -97,10 +101,10 @@ pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &CreateView) -> R
                 "{name} already exists, and only a view can replace a view"
             )));
         }
-        None => claim(scene, name, create.create.if_there, &mut changes)?,
+        None => claim(context, name, create.create.if_there, &mut changes)?,
     };
     let Some(name) = name else { return Ok(changes) };
-    if !scene.names.is_temporary(&name) {
+    if !context.names.is_temporary(&name) {
         changes
             .effects
             .extend(view.dependencies().cloned().map(Effect::Observe));
@@ -131,11 +135,11 @@ pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &CreateView) -> R
                     ..column.clone()
                 });
             }
-            None => add_plain(scene, &mut schema, field, ty.subtype)?,
+            None => add_plain(context, &mut schema, field, ty.subtype)?,
         }
     }
     let mut relation = Definition {
-        scene,
+        context,
         name,
         schema,
         changes,
@@ -154,14 +158,14 @@ pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &CreateView) -> R
             ..
         } = relation;
         changes.followups.push(Followup::CheckView(name.clone()));
-        changes.followups.extend(check_dependents(scene, &name));
+        changes.followups.extend(check_dependents(context, &name));
         changes.step(Step::Redefine(name, schema));
         return Ok(changes);
     }
     let (table, mut changes) = relation.create(lifetime);
     if stores_rows && !create.options.is_empty {
         changes.tag = "SELECT";
-        Sink::new(job, scene, table)?.drain(query, &mut changes)?;
+        Sink::new(job, context, table)?.drain(query, &mut changes)?;
     } else if create.destination.is_some() && !create.options.is_empty {
         return Err(Error::unsupported("POPULATE together with TO"));
     }
@@ -170,17 +174,20 @@ pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &CreateView) -> R
 
 /// Returns the jobs that check the views on a relation.
 pub(super) fn check_dependents<'a>(
-    scene: &'a Scene,
+    context: &'a StatementContext,
     name: &'a Name,
 ) -> impl Iterator<Item = Followup> {
-    scene
+    context
         .all
         .dependents(name)
         .map(|(view, _)| Followup::CheckView(view.clone()))
 }
 
-fn find<'a>(scene: &'a Scene, name: &Name) -> Result<(&'a Schema, &'a ViewDefinition)> {
-    let schema = scene.stored(name)?.1.schema();
+fn find<'a>(
+    context: &'a StatementContext,
+    name: &Name,
+) -> Result<(&'a Schema, &'a ViewDefinition)> {
+    let schema = context.stored(name)?.1.schema();
     Ok((
         schema,
         schema
@@ -191,12 +198,12 @@ fn find<'a>(scene: &'a Scene, name: &Name) -> Result<(&'a Schema, &'a ViewDefini
     ))
 }
 
-pub(super) fn check(scene: &Scene, name: &Name) -> Result<()> {
-    let (schema, view) = find(scene, name)?;
-    let checked = Sources::new(scene, view)
+pub(super) fn check(context: &StatementContext, name: &Name) -> Result<()> {
+    let (schema, view) = find(context, name)?;
+    let checked = Sources::new(context, view)
         .query(schema)
         .and_then(|_| match &view.destination {
-            Some(table) => scene
+            Some(table) => context
                 .stored(table)?
                 .1
                 .schema()
@@ -213,25 +220,29 @@ pub(super) fn check(scene: &Scene, name: &Name) -> Result<()> {
     })
 }
 
-pub(super) fn refresh(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Result<Changes> {
-    let (schema, view) = find(scene, name)?;
+pub(super) fn refresh(
+    job: &Job<'_, '_>,
+    context: &StatementContext,
+    name: &Name,
+) -> Result<Changes> {
+    let (schema, view) = find(context, name)?;
     let mut changes = Changes::new("REFRESH MATERIALIZED VIEW");
     if !view.is_materialized || view.destination.is_some() {
         return Err(ErrorKind::Invalid.because(format!(
             "{name} is not a materialized view with its own rows"
         )));
     }
-    let table @ (name, _) = scene.stored(name)?;
+    let table @ (name, _) = context.stored(name)?;
     let delete = Write::delete_all(name.clone());
     rows::run(
         job,
-        scene,
-        &scene.planner().write(&delete, &schema.rules(name))?,
+        context,
+        &context.planner().write(&delete, &schema.rules(name))?,
         Destination::of(table),
         &mut changes,
     )?;
-    Sink::new(job, scene, Destination::of(table))?
-        .drain(Sources::new(scene, view).query(schema)?, &mut changes)?;
+    Sink::new(job, context, Destination::of(table))?
+        .drain(Sources::new(context, view).query(schema)?, &mut changes)?;
     Ok(Changes {
         rows: None,
         ..changes
@@ -241,23 +252,23 @@ pub(super) fn refresh(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Result<C
 /// Inserts the result of a view's query over the new rows of its source. Columns are matched by name.
 pub(super) fn update(
     job: &Job<'_, '_>,
-    scene: &Scene,
+    context: &StatementContext,
     name: &Name,
     first_row: u64,
 ) -> Result<Changes> {
-    let (schema, view) = find(scene, name)?;
-    let mut sources = Sources::new(scene, view);
+    let (schema, view) = find(context, name)?;
+    let mut sources = Sources::new(context, view);
     sources.first_row = Some(first_row);
     let table = Destination {
         updates_views: true,
-        ..rows::writable(scene, name)?
+        ..rows::writable(context, name)?
     };
     let rules = table.schema.rules(&table.name);
     let provided = rules.column_indexes(schema.columns.iter().map(|column| &column.field.name))?;
-    let completion = scene.planner().completion(&rules, &provided)?;
+    let completion = context.planner().completion(&rules, &provided)?;
     let mut cursor = sources.query(schema)?.run();
 
-    let mut sink = Sink::new(job, scene, table)?;
+    let mut sink = Sink::new(job, context, table)?;
     let mut changes = Changes::default();
     while let Some(batch) = job.next(&mut cursor)? {
         let columns = batch.columns.iter().zip(&schema.columns).zip(&provided);

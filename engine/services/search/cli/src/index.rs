@@ -183,7 +183,7 @@ impl Import<'_> {
                 self.reject(&name, "not a text file; save it as CSV, JSON or plain text")
             }
             Ok(None) => self.skipped += 1,
-            Err(fault) => self.reject(&name, &fault),
+            Err(reason) => self.reject(&name, &reason),
         }
         Ok(())
     }
@@ -197,7 +197,7 @@ impl Import<'_> {
         self.define(read.mappings).await?;
         read.doubts
             .iter()
-            .for_each(|doubt| self.progress.suspend(|| eprintln!("{name}: {doubt}")));
+            .for_each(|warning| self.progress.suspend(|| eprintln!("{name}: {warning}")));
         // A file gets the same ids through any path, and two files with the same name get different ones. A pipe is
         // identified by its content.
         let url = Some(PathBuf::from(name)).filter(|path| is_url(path));
@@ -222,7 +222,7 @@ impl Import<'_> {
                     )
                     .await?
                 }
-                Err(fault) => self.reject(&location, &fault),
+                Err(reason) => self.reject(&location, &reason),
             }
         }
         Ok(())
@@ -306,10 +306,10 @@ impl Import<'_> {
         Ok(())
     }
 
-    fn reject(&mut self, location: &str, fault: &str) {
+    fn reject(&mut self, location: &str, reason: &str) {
         self.rejected += 1;
         if self.rejected <= MAX_PRINTED_REJECTIONS {
-            self.progress.suspend(|| eprintln!("{location}: {fault}"));
+            self.progress.suspend(|| eprintln!("{location}: {reason}"));
         }
     }
 

@@ -6,6 +6,14 @@ use crate::{Address, Error, Key, Search};
 #[deprecated(note = "renamed to `with_cancellation`")]
 pub use crate::with_cancellation as while_wanted;
 
+#[doc(hidden)]
+#[deprecated(note = "renamed to `QueryBuilder`")]
+pub use crate::QueryBuilder as Asking;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `FieldStrategy`")]
+pub use crate::FieldStrategy as Spread;
+
 impl<'a> Search<'a> {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `top_counts`")]

@@ -71,7 +71,7 @@ pub struct Unit(char);
 #[derive(Clone, Debug)]
 pub struct DateFormat {
     text: String,
-    ways: Vec<Layout>,
+    layouts: Vec<Layout>,
     /// Whether the format has a name or a letter that data version 22 added.
     is_later: bool,
 }
@@ -305,7 +305,7 @@ impl DateFormat {
             },
         };
         let names = text.split("||").map(str::trim);
-        let ways: Vec<Layout> = names.clone().map(layout).collect::<Result<_, _>>()?;
+        let layouts: Vec<Layout> = names.clone().map(layout).collect::<Result<_, _>>()?;
         let has_later_name = names.clone().any(|name| {
             LATER_NAMES
                 .iter()
@@ -316,12 +316,12 @@ impl DateFormat {
             Item::SectionStart | Item::SectionEnd => true,
             Item::Literal(_) => false,
         };
-        let has_later_part = ways.iter().any(
+        let has_later_part = layouts.iter().any(
             |layout| matches!(layout, Layout::Pattern(items) if items.iter().any(is_later_part)),
         );
         Ok(DateFormat {
             text: text.to_owned(),
-            ways,
+            layouts,
             is_later: has_later_name || has_later_part,
         })
     }
@@ -334,7 +334,7 @@ impl DateFormat {
     /// Returns whether the format has an optional section, which needs data version 29.
     pub(crate) fn has_sections(&self) -> bool {
         let is_start = |item: &Item| matches!(item, Item::SectionStart);
-        self.ways
+        self.layouts
             .iter()
             .any(|layout| matches!(layout, Layout::Pattern(items) if items.iter().any(is_start)))
     }
@@ -352,7 +352,7 @@ impl DateFormat {
         rounding: Rounding,
     ) -> Result<(i64, i64), DateError> {
         let date = self
-            .ways
+            .layouts
             .iter()
             .find_map(|layout| layout.read(text, zone, rounding, self));
         date.ok_or_else(|| DateError::Invalid {
@@ -410,7 +410,7 @@ impl DateFormat {
         let needed = format!("{:09}", nanos.rem_euclid(1000 * NANOS_PER_MILLI))
             .trim_end_matches('0')
             .len();
-        match (&self.ways[0], time) {
+        match (&self.layouts[0], time) {
             (Layout::Iso(items), Ok(time)) if needed > 3 => {
                 let widened = |item: &Item| match item {
                     Item::Part('S', _) => Item::Part('S', needed),
@@ -430,7 +430,7 @@ impl DateFormat {
 
     /// Formats a date.
     pub fn print(&self, date: i64, zone: &Zone) -> String {
-        match (&self.ways[0], zone.at(date)) {
+        match (&self.layouts[0], zone.at(date)) {
             (Layout::Epoch(unit), _) => date.div_euclid(*unit).to_string(),
             (Layout::Iso(items) | Layout::Pattern(items), Some(time)) => {
                 let omits_millis = self

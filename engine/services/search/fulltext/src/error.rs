@@ -50,7 +50,8 @@ impl ErrorKind {
     }
 }
 
-/// The prefixes that distinguish invalid requests. [`ErrorKind`] is exhaustive, and cannot get new variants.
+/// The prefixes that act as error codes. [`Error`] and [`ErrorKind`] are exhaustive and are serialized in the outcome of a
+/// command, so neither can get a new field or variant.
 const CLOSED: &str = "closed index";
 const BLOCKED: &str = "blocked index";
 

@@ -32,8 +32,8 @@ pub use command::{
 };
 pub use compat::*;
 pub use definition::{
-    Asking, Context, Definition, Encoding, Field, ID, Kind, Mismatch, Relation, Spread,
-    change_settings, network,
+    Context, Definition, Encoding, Field, FieldStrategy, ID, Kind, Mismatch, QueryBuilder,
+    Relation, change_settings, network,
 };
 pub use error::{Error, ErrorKind};
 pub use files::reading;

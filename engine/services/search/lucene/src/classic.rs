@@ -17,7 +17,7 @@ const LOWER_CASE: &str =
 const ONE_WORD: &str =
     "a field name applies to one word only. For several, write field:(a b) or field:\"a b\"";
 
-type Read = Result<Option<Query>, SyntaxError>;
+type ParseResult = Result<Option<Query>, SyntaxError>;
 
 pub(crate) struct Options {
     /// Whether AND takes precedence over OR.
@@ -85,7 +85,7 @@ impl<'a> Reader<'a> {
         SyntaxError::new(token.at, message)
     }
 
-    fn group(&mut self, field: Option<&str>) -> Read {
+    fn group(&mut self, field: Option<&str>) -> ParseResult {
         if self.options.is_strict {
             return self.alternatives(field);
         }
@@ -97,7 +97,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Parses the strict syntax.
-    fn alternatives(&mut self, field: Option<&str>) -> Read {
+    fn alternatives(&mut self, field: Option<&str>) -> ParseResult {
         let mut alternatives = Vec::new();
         let mut required = Vec::new();
         loop {
@@ -124,7 +124,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Parses a flat list of clauses, up to one of these tokens.
-    fn clauses(&mut self, field: Option<&str>, ends: &[Kind]) -> Read {
+    fn clauses(&mut self, field: Option<&str>, ends: &[Kind]) -> ParseResult {
         let begin = self.next;
         let mut clauses = Vec::new();
         let mut last_joint = None;
@@ -229,7 +229,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn clause(&mut self, field: Option<&str>) -> Read {
+    fn clause(&mut self, field: Option<&str>) -> ParseResult {
         let first = self.peek(0);
         let mut named = None;
         if matches!(first.kind, Kind::Word | Kind::Star) && self.peek(1).kind == Kind::Colon {
@@ -251,7 +251,7 @@ impl<'a> Reader<'a> {
         boosted(query, self.take(&[Kind::Boost]))
     }
 
-    fn parenthesised(&mut self, open: Token<'_>, field: Option<&str>) -> Read {
+    fn parenthesised(&mut self, open: Token<'_>, field: Option<&str>) -> ParseResult {
         if self.depth == MAX_DEPTH {
             return Err(SyntaxError::too_deep(open.at));
         }
@@ -298,7 +298,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn term(&mut self, field: Option<&str>) -> Read {
+    fn term(&mut self, field: Option<&str>) -> ParseResult {
         use Kind::{Prefix, Quoted, Regexp, Sign, Star, Wildcard, Word};
         let token = self.take(&[Word, Sign, Quoted, Star, Prefix, Wildcard, Regexp]);
         let token = token.ok_or_else(|| self.missing_term())?;
@@ -324,11 +324,11 @@ impl<'a> Reader<'a> {
             _ => false,
         };
         if leads && !self.options.leading_wildcards {
-            let fault = SyntaxError::new(
+            let error = SyntaxError::new(
                 token.at,
                 "expected a character before the wildcard: leading wildcards are disabled",
             );
-            return Err(fault.replacing(token.at..token.at + 1, ""));
+            return Err(error.replacing(token.at..token.at + 1, ""));
         }
         let query = self.leaves.query(token.at, field, &leaf)?;
         if let (Some(Query::Field(_, Test::Phrase(_))), Some(tilde)) = (&query, tilde)
@@ -341,18 +341,18 @@ impl<'a> Reader<'a> {
     }
 
     fn missing_term(&self) -> SyntaxError {
-        let fault = self.expected("a word, a phrase, a range or `(`");
+        let error = self.expected("a word, a phrase, a range or `(`");
         let found = self.peek(0);
         match (self.tokens[..self.next].last(), found.kind) {
-            (_, Kind::And | Kind::Or) => fault.replacing(found.at..self.peek(1).at, ""),
+            (_, Kind::And | Kind::Or) => error.replacing(found.at..self.peek(1).at, ""),
             (Some(last), Kind::End | Kind::Close)
                 if matches!(last.text, "AND" | "OR" | "NOT" | "&&" | "||") =>
             {
-                fault.replacing(last.at..found.at, "")
+                error.replacing(last.at..found.at, "")
             }
-            (Some(last), Kind::End | Kind::Close) => fault.inserting(last.at, "\\"),
-            (None, Kind::End) => fault,
-            _ => fault.escaping(),
+            (Some(last), Kind::End | Kind::Close) => error.inserting(last.at, "\\"),
+            (None, Kind::End) => error,
+            _ => error.escaping(),
         }
     }
 }
@@ -380,7 +380,7 @@ fn fuzziness(tilde: Token<'_>) -> Result<Fuzziness, SyntaxError> {
     }
 }
 
-fn boosted(query: Option<Query>, boost: Option<Token<'_>>) -> Read {
+fn boosted(query: Option<Query>, boost: Option<Token<'_>>) -> ParseResult {
     let Some(boost) = boost else { return Ok(query) };
     let factor = number(boost).filter(|factor| factor.is_finite());
     let factor =

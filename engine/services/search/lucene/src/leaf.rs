@@ -139,29 +139,29 @@ fn terms_at(field: &str, mut slots: Vec<(u32, Vec<String>)>, slop: u32) -> Query
 
 /// Builds one phrase for each path through multi-word synonyms.
 fn phrases(field: &str, slots: &[TermSlot], slop: u32) -> Result<Option<Query>, LimitError> {
-    let mut ways = vec![(Vec::new(), 0)];
+    let mut paths = vec![(Vec::new(), 0)];
     for slot in slots {
         if let Some(terms) = slot.single_terms() {
-            for (path, slack) in &mut ways {
+            for (path, slack) in &mut paths {
                 path.push((slot.position.saturating_sub(*slack), terms.clone()));
             }
             continue;
         }
-        check_clause_count(ways.len() * slot.wordings.len() * slots.len())?;
-        for (path, slack) in std::mem::take(&mut ways) {
+        check_clause_count(paths.len() * slot.wordings.len() * slots.len())?;
+        for (path, slack) in std::mem::take(&mut paths) {
             for wording in &slot.wordings {
                 let longer = path
                     .iter()
                     .cloned()
                     .chain(wording.at(slot.position.saturating_sub(slack)));
-                ways.push((longer.collect(), slack + wording.slack));
+                paths.push((longer.collect(), slack + wording.slack));
             }
         }
     }
-    let ways = ways.into_iter().filter(|(path, _)| !path.is_empty());
+    let paths = paths.into_iter().filter(|(path, _)| !path.is_empty());
     Ok(Query::joined(
         Occur::Should,
-        ways.map(|(path, _)| terms_at(field, path, slop)).collect(),
+        paths.map(|(path, _)| terms_at(field, path, slop)).collect(),
     ))
 }
 
@@ -240,10 +240,10 @@ impl<'a> Leaves<'a> {
         field: Option<&str>,
         leaf: &Leaf,
     ) -> Result<Option<Query>, SyntaxError> {
-        let fault = |message| SyntaxError::new(at, message);
-        let query = (self.resolve)(field, leaf).map_err(fault)?;
+        let syntax_error = |message| SyntaxError::new(at, message);
+        let query = (self.resolve)(field, leaf).map_err(syntax_error)?;
         self.clauses += query.as_ref().map_or(0, Query::clauses);
-        Query::check_clauses(self.clauses).map_err(fault)?;
+        Query::check_clauses(self.clauses).map_err(syntax_error)?;
         Ok(query)
     }
 }

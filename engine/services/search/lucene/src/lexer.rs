@@ -97,7 +97,7 @@ fn in_range(rest: &str) -> (Kind, usize) {
 }
 
 fn outside_range(rest: &str, at: usize) -> Result<(Kind, usize), SyntaxError> {
-    let fault = |message: &str| SyntaxError::new(at, message);
+    let syntax_error = |message: &str| SyntaxError::new(at, message);
     Ok(match rest.as_bytes()[0] {
         b'+' | b'-' | b'!' if rest[1..].starts_with(is_space) => (Kind::Sign, 1),
         b'+' => (Kind::Plus, 1),
@@ -108,31 +108,33 @@ fn outside_range(rest: &str, at: usize) -> Result<(Kind, usize), SyntaxError> {
         b':' => (Kind::Colon, 1),
         b'[' | b'{' => (Kind::RangeOpen, 1),
         b']' | b'}' => {
-            return Err(fault(
+            return Err(syntax_error(
                 "expected a word, found a closing range bracket without an opening one",
             )
             .escaping());
         }
         b'~' => (Kind::Tilde, 1 + word_length(&rest[1..])),
         b'^' => match number_length(&rest[1..]) {
-            0 => return Err(fault("expected a number after `^`").escaping()),
+            0 => return Err(syntax_error("expected a number after `^`").escaping()),
             length => (Kind::Boost, 1 + length),
         },
         b'"' => match unescaped(&rest[1..], |letter| letter == '"') {
             Some(length) => (Kind::Quoted, length + 2),
             None => {
-                return Err(fault("expected a closing `\"` for this phrase")
+                return Err(syntax_error("expected a closing `\"` for this phrase")
                     .inserting(at + rest.len(), "\""));
             }
         },
         b'/' => match enclosed(rest, '/') {
             Some(length) => (Kind::Regexp, length),
             None => {
-                return Err(fault("expected a closing `/` for this regular expression").escaping());
+                return Err(
+                    syntax_error("expected a closing `/` for this regular expression").escaping(),
+                );
             }
         },
         b'\\' if rest.len() == 1 => {
-            return Err(fault("expected a character after the backslash").escaping());
+            return Err(syntax_error("expected a character after the backslash").escaping());
         }
         _ => word(rest),
     })
@@ -231,10 +233,11 @@ pub(crate) fn unescape(text: &str, at: usize) -> Result<String, SyntaxError> {
             plain.push_str(&String::from_utf16_lossy(&units));
             continue;
         }
-        let fault = |message| SyntaxError::new(at + text.len() - rest.len(), message).escaping();
+        let syntax_error =
+            |message| SyntaxError::new(at + text.len() - rest.len(), message).escaping();
         match rest[1..].chars().next() {
-            None => return Err(fault("expected a character after the backslash")),
-            Some('u') => return Err(fault("expected four hexadecimal digits after `\\u`")),
+            None => return Err(syntax_error("expected a character after the backslash")),
+            Some('u') => return Err(syntax_error("expected four hexadecimal digits after `\\u`")),
             Some(letter) => {
                 plain.push(letter);
                 rest = &rest[1 + letter.len_utf8()..];

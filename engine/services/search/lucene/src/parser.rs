@@ -49,10 +49,10 @@ impl Parser {
     /// # Errors
     /// Fails on a syntax error, if a limit is exceeded, or if `resolve` rejects a leaf.
     pub fn parse(self, text: &str, resolve: Resolve<'_>) -> Result<Parsed, ParseError> {
-        self.read(text, resolve).map_err(|fault| ParseError {
-            position: text[..fault.at].chars().count() + 1,
-            message: fault.message.clone(),
-            suggestion: self.corrected(text, fault, resolve),
+        self.read(text, resolve).map_err(|error| ParseError {
+            position: text[..error.at].chars().count() + 1,
+            message: error.message.clone(),
+            suggestion: self.corrected(text, error, resolve),
         })
     }
 
@@ -80,15 +80,15 @@ impl Parser {
     }
 
     /// Applies corrections one at a time until the text parses.
-    fn corrected(self, text: &str, mut fault: SyntaxError, resolve: Resolve<'_>) -> Option<String> {
+    fn corrected(self, text: &str, mut error: SyntaxError, resolve: Resolve<'_>) -> Option<String> {
         let mut text = text.to_owned();
         for _ in 0..MAX_CORRECTIONS {
-            let (bytes, replacement) = fault.correction?;
+            let (bytes, replacement) = error.correction?;
             text.replace_range(bytes, &replacement);
             text = text.trim_matches(' ').to_owned();
             match self.read(&text, resolve) {
                 Ok(_) => return Some(text),
-                Err(next) => fault = next,
+                Err(next) => error = next,
             }
         }
         None

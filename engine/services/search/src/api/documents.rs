@@ -1,6 +1,6 @@
 //! Writes and reads documents by their ids.
 
-use super::{OF_CHANGES, OF_READS, reach};
+use super::{OF_CHANGES, OF_READS, access};
 use crate::{
     error::SearchError,
     scopes::{READS, WRITES},
@@ -137,7 +137,12 @@ async fn writes(context: RequestContext<'_>, request: WritesRequest) -> HandlerR
         })
         .collect();
     let mut reply = WritesReply::default();
-    for (position, result) in reach(&context)?.write(writes).await.into_iter().enumerate() {
+    for (position, result) in access(&context)?
+        .write(writes)
+        .await
+        .into_iter()
+        .enumerate()
+    {
         match result {
             Ok(written) => {
                 reply.version = Some(written.version);
@@ -187,10 +192,10 @@ pub struct DocumentReply {
 }
 
 async fn get(context: RequestContext<'_>, request: GetRequest) -> HandlerResult<DocumentReply> {
-    let reach = reach(&context)?;
+    let access = access(&context)?;
     let id = request.id.clone();
-    let view = reach.view(&request.index, request.version).await?;
-    let found = reach
+    let view = access.view(&request.index, request.version).await?;
+    let found = access
         .render(move |budget| {
             let found = view.get(&id)?;
             budget.spend_bytes(found.as_ref().map_or(0, |found| found.source.len()))?;
@@ -223,7 +228,7 @@ async fn delete(context: RequestContext<'_>, request: DocumentRequest) -> Handle
         action: Action::Delete,
         if_version: None,
     };
-    match reach(&context)?.write(vec![write]).await.remove(0)? {
+    match access(&context)?.write(vec![write]).await.remove(0)? {
         written if written.effect == Effect::NotFound => Err(missing(&written.index, &written.id)),
         _ => Ok(().into()),
     }

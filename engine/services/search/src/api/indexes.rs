@@ -1,9 +1,9 @@
 //! Creates, describes and deletes indexes.
 
-use super::{OF_CHANGES, OF_READS, reach};
+use super::{OF_CHANGES, OF_READS, access};
 use crate::{
     error::SearchError,
-    handle::Reach,
+    handle::IndexAccess,
     scopes::{READS, WRITES},
 };
 use holdfast_api::{
@@ -67,8 +67,8 @@ impl IndexReply {
         }
     }
 
-    async fn named(reach: Reach<'_>, name: &str) -> Result<IndexReply, SearchError> {
-        match &reach.describe(name, Absent::Refused).await?[..] {
+    async fn named(access: IndexAccess<'_>, name: &str) -> Result<IndexReply, SearchError> {
+        match &access.describe(name, Absent::Refused).await?[..] {
             [] => Err(Error::no_index(name).into()),
             [info] => Ok(IndexReply::of(info)),
             _ => Err(format!("[{name}] resolves to more than one index").into()),
@@ -136,7 +136,7 @@ async fn handle_show(
     context: RequestContext<'_>,
     request: IndexRequest,
 ) -> HandlerResult<IndexReply> {
-    Ok(IndexReply::named(reach(&context)?, &request.index)
+    Ok(IndexReply::named(access(&context)?, &request.index)
         .await?
         .into())
 }
@@ -173,7 +173,7 @@ pub struct ListReply {
 }
 
 async fn list(context: RequestContext<'_>, _: ListRequest) -> HandlerResult<ListReply> {
-    let all = reach(&context)?.describe("*", Absent::Skipped).await?;
+    let all = access(&context)?.describe("*", Absent::Skipped).await?;
     Ok(ListReply {
         indexes: all.iter().map(IndexReply::of).collect(),
     }
@@ -211,13 +211,13 @@ async fn create(context: RequestContext<'_>, request: CreateRequest) -> HandlerR
     {
         settings["analysis.analyzer.default.type"] = language.to_lowercase().into();
     }
-    let reach = reach(&context)?;
-    reach.create(&request.index, definition).await?;
-    Ok(IndexReply::named(reach, &request.index).await?.into())
+    let access = access(&context)?;
+    access.create(&request.index, definition).await?;
+    Ok(IndexReply::named(access, &request.index).await?.into())
 }
 
 async fn handle_drop(context: RequestContext<'_>, request: IndexRequest) -> HandlerResult<()> {
-    reach(&context)?
+    access(&context)?
         .propose(Command::Drop(vec![request.index]))
         .await?;
     Ok(().into())

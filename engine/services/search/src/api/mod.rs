@@ -8,7 +8,7 @@ mod query;
 mod ranking;
 mod words;
 
-use crate::handle::Reach;
+use crate::handle::IndexAccess;
 pub use documents::{
     Delete, DocumentReply, DocumentRequest, Get, GetRequest, Put, Refused, Writes, WritesReply,
     WritesRequest,
@@ -53,16 +53,16 @@ const OF_CHANGES: &[&[P]] = &[
     READ,
 ];
 
-fn reach<'a>(context: &'a RequestContext<'_>) -> Result<Reach<'a>, Problem> {
-    let reach = Reach::new(
+fn access<'a>(context: &'a RequestContext<'_>) -> Result<IndexAccess<'a>, Problem> {
+    let access = IndexAccess::new(
         context.backend,
         context.parts,
         Some(&context.identity),
         context.scope(),
     )?;
-    Ok(Reach {
+    Ok(IndexAccess {
         memory: Some(context.memory()),
-        ..reach
+        ..access
     })
 }
 

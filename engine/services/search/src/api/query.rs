@@ -1,16 +1,16 @@
 //! Searches an index with a query in Lucene's syntax.
 
 use super::{
-    OF_READS,
+    OF_READS, access,
     documents::raw,
     fuzzy, listed,
     ranking::{self, QueryVector, Ranking},
-    reach, words,
+    words,
 };
 use crate::{
     budget::Budget,
     elastic::{MAX_HITS, key_text},
-    handle::Reach,
+    handle::IndexAccess,
     scopes::READS,
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
@@ -18,8 +18,8 @@ use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind, RequestContext, operations, table::Operation,
 };
 use holdfast_fulltext::{
-    Asking, By, Clause, Definition, Error, Explanation, Field, Fragments, Highlighter, Hit, Key,
-    Kind, Missing, Page, Search, Sort, View,
+    By, Clause, Definition, Error, Explanation, Field, Fragments, Highlighter, Hit, Key, Kind,
+    Missing, Page, QueryBuilder, Search, Sort, View,
     lucene::{Operator, ParseError, Parsed, Query, Syntax},
     options::excerpt,
 };
@@ -189,9 +189,9 @@ pub(super) async fn search(
     request: FindRequest,
     detail: Detail,
 ) -> Result<Searched, Problem> {
-    let reach = Reach {
+    let access = IndexAccess {
         consistency: request.consistency,
-        ..reach(context)?
+        ..access(context)?
     };
     let foreign = || {
         Problem::new(
@@ -204,7 +204,7 @@ pub(super) async fn search(
         .as_ref()
         .map(|text| After::decode(text).ok_or_else(foreign))
         .transpose()?;
-    let view = reach
+    let view = access
         .view(
             &request.index,
             after
@@ -216,7 +216,7 @@ pub(super) async fn search(
     let mut after = after.unwrap_or(After {
         index: view.id,
         version: view.version,
-        now: reach.now(),
+        now: access.now(),
         keys: Vec::new(),
         vector: Vec::new(),
     });
@@ -234,7 +234,7 @@ pub(super) async fn search(
         && request.fields.is_none()
         && ranking::is_plain(request.text())
     {
-        match reach
+        match access
             .handle
             .embed(&embedding.model, vec![request.text().to_owned()])
             .await
@@ -248,7 +248,7 @@ pub(super) async fn search(
             }
         }
     }
-    let found = reach.render(
+    let found = access.render(
         move |budget| match request.parse(&view.definition, after.now) {
             Ok(parsed) => request
                 .execute(
@@ -379,7 +379,7 @@ impl FindRequest {
         now: i64,
         text: &str,
     ) -> Result<Parsed, ParseError> {
-        let mut resolver = Asking::new(definition, now);
+        let mut resolver = QueryBuilder::new(definition, now);
         if self.fields.is_some() {
             resolver.fields = listed(self.fields.as_deref()).map(str::to_owned).collect();
         }

@@ -1,6 +1,6 @@
 //! Autocompletion and spelling correction for queries.
 
-use super::{Facet, OF_READS, listed, reach};
+use super::{Facet, OF_READS, access, listed};
 use crate::scopes::READS;
 use holdfast_api::{HandlerResult, RequestContext, operations, table::Operation};
 use holdfast_fulltext::{
@@ -54,10 +54,10 @@ async fn complete(
     context: RequestContext<'_>,
     request: CompleteRequest,
 ) -> HandlerResult<CompleteReply> {
-    let reach = reach(&context)?;
-    let view = reach.view(&request.index, None).await?;
+    let access = access(&context)?;
+    let view = access.view(&request.index, None).await?;
     Ok(CompleteReply {
-        completions: reach.search(move || request.execute(&view)).await?,
+        completions: access.search(move || request.execute(&view)).await?,
     }
     .into())
 }

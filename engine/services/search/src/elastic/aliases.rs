@@ -134,13 +134,13 @@ fn read_actions(body: &Value) -> Result<Vec<Action>, Error> {
 impl Action {
     /// Checks the filter, or that the alias exists.
     async fn validate(&self, request: &Request<'_>) -> Result<(), SearchError> {
-        let reach = request.reach;
+        let access = request.access;
         match self {
             Action::Add(indexes, _, options) if options.contains_key("filter") => {
-                let indexes = reach.describe(indexes, Absent::Refused).await?;
+                let indexes = access.describe(indexes, Absent::Refused).await?;
                 let options = Value::from(options.clone());
-                let now = reach.now();
-                reach
+                let now = access.now();
+                access
                     .search(move || {
                         indexes.into_iter().try_for_each(|index| {
                             check_alias_filters(index.definition, [&options].into_iter(), now)
@@ -149,7 +149,7 @@ impl Action {
                     .await
             }
             Action::Remove(indexes, alias, true) => {
-                let indexes = reach.describe(indexes, Absent::Refused).await?;
+                let indexes = access.describe(indexes, Absent::Refused).await?;
                 let exists = indexes
                     .iter()
                     .flat_map(|index| index.aliases.keys())
@@ -204,10 +204,10 @@ async fn apply(request: &Request<'_>, body: &Value) -> HandlerResult {
         action.validate(request).await?;
     }
     match actions.iter().map(Action::original).collect() {
-        Some(changes) => drop(request.reach.propose(Command::Alias(changes)).await?),
+        Some(changes) => drop(request.access.propose(Command::Alias(changes)).await?),
         None => {
             request
-                .reach
+                .access
                 .propose_upgraded(ExtendedCommand::Alias(
                     actions.into_iter().map(Action::extended).collect(),
                 ))
@@ -306,7 +306,7 @@ fn move_alias(alias: &str, old: &IndexInfo, new: &str) -> Vec<AliasAction> {
 
 /// Creates the next index for an alias or a data stream, and makes it the write index.
 pub(super) async fn rollover(request: &Request<'_>, name: Option<&str>) -> HandlerResult {
-    let reach = request.reach;
+    let access = request.access;
     let alias = request.names();
     let is_dry_run = request.flag("dry_run");
     let mut definition = request.json()?;
@@ -314,7 +314,7 @@ pub(super) async fn rollover(request: &Request<'_>, name: Option<&str>) -> Handl
         .as_object_mut()
         .and_then(|members| members.remove("conditions"))
         .unwrap_or_default();
-    let indexes = reach.describe(alias, Absent::Refused).await?;
+    let indexes = access.describe(alias, Absent::Refused).await?;
     let takes_writes = |index: &&IndexInfo| {
         index
             .aliases
@@ -326,7 +326,7 @@ pub(super) async fn rollover(request: &Request<'_>, name: Option<&str>) -> Handl
             "rollover target [{alias}] is not an alias with a write index"
         ))
     })?;
-    let results = check_conditions(old, &conditions, reach.now())?;
+    let results = check_conditions(old, &conditions, access.now())?;
     let rolls_over =
         !is_dry_run && (results.is_empty() || results.values().any(|is_met| *is_met == true));
 
@@ -338,19 +338,19 @@ pub(super) async fn rollover(request: &Request<'_>, name: Option<&str>) -> Handl
         }
         if rolls_over {
             let command = ExtendedCommand::RollOverDataStream(alias.to_owned(), old.name.clone());
-            reach.propose_version_29(command).await?;
+            access.propose_version_29(command).await?;
         }
         format!(".ds-{alias}-{:06}", generation(old) + 1)
     } else {
         let new = name.map_or_else(|| next_name(&old.name), |name| Ok(name.to_owned()))?;
-        reach.validate_creation(&new, &definition).await?;
+        access.validate_creation(&new, &definition).await?;
         if rolls_over {
             let actions = move_alias(alias, old, &new);
             let command = ExtendedCommand::Rollover(new.clone(), definition.to_string(), actions);
-            reach
+            access
                 .require_current_analysis(vec![(new.clone(), definition)])
                 .await?;
-            reach.propose_upgraded(command).await?;
+            access.propose_upgraded(command).await?;
         }
         new
     };

@@ -97,7 +97,7 @@ fn read(
     let mut writes = Vec::new();
     while let Some((line, mut text)) = lines.next() {
         let (mut item, change) = read_action(text, line, index, defaults)
-            .map_err(|fault| format!("Malformed action/metadata line [{line}]: {fault}"))?;
+            .map_err(|error| format!("Malformed action/metadata line [{line}]: {error}"))?;
         if item.verb != "delete" {
             (item.line, text) = lines.next().ok_or_else(|| {
                 format!("the action on line [{line}] is not followed by a document")
@@ -151,7 +151,7 @@ fn build_response(items: Vec<Item>, results: Vec<Result<Written, SearchError>>) 
 
 pub(super) async fn bulk(request: &Request<'_>) -> HandlerResult {
     // Parsing a large body inline would stall the cluster's own tasks.
-    let host = &request.reach.backend.host;
+    let host = &request.access.backend.host;
     let body = request.body().to_owned();
     let index = request.indexes.clone();
     let defaults = request.parameters_as_json(&["routing", "require_alias"]);
@@ -160,7 +160,7 @@ pub(super) async fn bulk(request: &Request<'_>) -> HandlerResult {
     let (items, writes) = host
         .blocking(move |_| read(&body, index.as_deref(), &defaults))
         .await?;
-    let results = writes::apply(request.reach, writes).await;
+    let results = writes::apply(request.access, writes).await;
     if let Some(Err(rejection @ SearchError::Node(_))) = results.first() {
         return Err(rejection.clone());
     }

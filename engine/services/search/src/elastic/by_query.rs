@@ -10,7 +10,7 @@ use super::{
     tasks::{TASK, Task},
     writes::{Versioning, read_versioning},
 };
-use crate::{error::SearchError, handle::Reach};
+use crate::{error::SearchError, handle::IndexAccess};
 use holdfast_fulltext::{
     Action, Address, ConditionalWrite, Error, ErrorKind, Search, View, Write,
     options::{Options, text_of},
@@ -75,12 +75,12 @@ impl Job {
     }
 
     async fn start(mut self, request: &Request<'_>) -> HandlerResult {
-        let reach = request.reach;
-        let now = request.reach.now();
-        lookups::resolve(reach, &mut self.query).await?;
-        let views = reach.views(&self.names, request.absent()).await?;
+        let access = request.access;
+        let now = request.access.now();
+        lookups::resolve(access, &mut self.query).await?;
+        let views = access.views(&self.names, request.absent()).await?;
         request.parameters.finish()?;
-        let work = reach.search(move || {
+        let work = access.search(move || {
             let mut matches = Search(&views)
                 .matching(&query::read_all(&views, &self.query, now)?)
                 .addresses()?;
@@ -95,9 +95,9 @@ impl Job {
 
         let work = work.await?;
         if work.job.is_in_background {
-            return spawn(reach, &work.job.names.clone(), work).await;
+            return spawn(access, &work.job.names.clone(), work).await;
         }
-        let tally = work.run(reach, None).await?;
+        let tally = work.run(access, None).await?;
         Ok(Reply {
             status: tally.status.max(200),
             ..tally.describe().into()
@@ -170,17 +170,17 @@ impl Work {
 
     async fn run(
         self: Arc<Work>,
-        reach: Reach<'_>,
+        access: IndexAccess<'_>,
         task: Option<&Task>,
     ) -> Result<Tally, SearchError> {
         let mut tally = Tally::new(self.matches.len(), self.job.continues_after_conflicts);
         while tally.done < tally.total && tally.failures.is_empty() {
             if let Some(task) = task {
-                task.report(reach, &tally).await?;
+                task.report(access, &tally).await?;
             }
             let work = self.clone();
             let first = tally.done;
-            let writes = reach.search(move || work.writes(first)).await?;
+            let writes = access.search(move || work.writes(first)).await?;
             tally.done += writes.len();
             tally.noops += writes.iter().filter(|write| write.is_none()).count();
 
@@ -191,32 +191,32 @@ impl Work {
                     .with("id", &conditional.write.id)
             });
             let named: Vec<Object> = named.collect();
-            for (result, named) in reach.write_with(writes).await.into_iter().zip(named) {
+            for (result, named) in access.write_with(writes).await.into_iter().zip(named) {
                 tally.add(result.map(|written| written.effect), named);
             }
             tally.batches += 1;
         }
-        tally.elapsed_ms = (reach.now() - self.now).max(0);
+        tally.elapsed_ms = (access.now() - self.now).max(0);
         Ok(tally)
     }
 }
 
 /// Runs work in the background, and responds with the id of its task.
-async fn spawn(reach: Reach<'_>, names: &str, work: Arc<Work>) -> HandlerResult {
-    let backend = reach
+async fn spawn(access: IndexAccess<'_>, names: &str, work: Arc<Work>) -> HandlerResult {
+    let backend = access
         .handle
         .backend
         .clone()
         .ok_or_else(|| "[wait_for_completion] must be true on this node".to_owned())?;
-    let task = Task::start(reach, names).await?;
+    let task = Task::start(access, names).await?;
     let id = task.id();
 
-    let handle = reach.handle.clone();
-    let identity = reach.identity.cloned();
-    let consistency = reach.consistency;
-    let scope = reach.scope;
-    reach.backend.host.spawn(TASK, async move {
-        let reach = Reach {
+    let handle = access.handle.clone();
+    let identity = access.identity.cloned();
+    let consistency = access.consistency;
+    let scope = access.scope;
+    access.backend.host.spawn(TASK, async move {
+        let access = IndexAccess {
             handle: &handle,
             backend: &backend,
             consistency,
@@ -225,8 +225,8 @@ async fn spawn(reach: Reach<'_>, names: &str, work: Arc<Work>) -> HandlerResult 
             scope,
             memory: None,
         };
-        let outcome = work.run(reach, Some(&task)).await;
-        task.finish(reach, outcome).await;
+        let outcome = work.run(access, Some(&task)).await;
+        task.finish(access, outcome).await;
     });
     Ok(json!({"task": id}).into())
 }

@@ -24,7 +24,7 @@ pub(super) fn info() -> Reply {
 
 /// Reports green if a quorum responds, and fails otherwise.
 pub(super) async fn health(request: &Request<'_>, names: &str) -> HandlerResult {
-    let shards = request.reach.describe(names, Absent::Refused).await?.len();
+    let shards = request.access.describe(names, Absent::Refused).await?.len();
     Ok(Reply::from(json!({
         "cluster_name": "holdfast", "status": "green", "timed_out": false, "number_of_nodes": 1, "number_of_data_nodes": 1,
         "active_primary_shards": shards, "active_shards": shards, "relocating_shards": 0, "initializing_shards": 0,
@@ -35,7 +35,7 @@ pub(super) async fn health(request: &Request<'_>, names: &str) -> HandlerResult 
 
 /// Reports whether indexes are open, which clients check before they change settings.
 pub(super) async fn state(request: &Request<'_>, names: &str) -> HandlerResult {
-    let indexes = request.reach.describe(names, request.absent()).await?;
+    let indexes = request.access.describe(names, request.absent()).await?;
     let states: Value = indexes
         .iter()
         .map(|index| (&index.name, json!({"state": status(index)})))
@@ -68,7 +68,7 @@ pub(super) async fn statistics(request: &Request<'_>) -> HandlerResult {
         json!({"primaries": sums, "total": sums})
     };
     let indexes = request
-        .reach
+        .access
         .describe(request.names(), request.absent())
         .await?;
     let per_index: Value = indexes
@@ -83,7 +83,7 @@ pub(super) async fn statistics(request: &Request<'_>) -> HandlerResult {
 }
 
 pub(super) async fn cat(request: &Request<'_>, table: &str, names: &str) -> HandlerResult {
-    let indexes = request.reach.describe(names, request.absent()).await?;
+    let indexes = request.access.describe(names, request.absent()).await?;
     let unit = match request.parameter("bytes") {
         None => "b",
         Some("b") => "",

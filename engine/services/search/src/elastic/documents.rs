@@ -70,22 +70,24 @@ pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -
         None | Some(Value::Null) => change.source.clone(),
         Some(source) => source,
     };
-    let shown = Shown::read(&source, &[])?;
+    let projection = Projection::read(&source, &[])?;
     let is_refreshed = matches!(request.parameter("refresh"), Some("" | "true"));
 
-    let written = writes::apply(request.reach, vec![change]).await.remove(0)?;
+    let written = writes::apply(request.access, vec![change])
+        .await
+        .remove(0)?;
     let (status, mut response) = describe(&written);
     response = response.maybe("forced_refresh", is_refreshed.then_some(true));
-    if shown.source.is_some() && !source.is_null() {
+    if projection.source.is_some() && !source.is_null() {
         let view = request
-            .reach
+            .access
             .view(
                 &written.index,
                 (written.effect != Effect::Unchanged).then_some(written.version),
             )
             .await?;
-        let got = request.reach.search(move || {
-            shown.describe(
+        let got = request.access.search(move || {
+            projection.describe(
                 &view.name,
                 &view.definition,
                 &written.id,
@@ -101,19 +103,19 @@ pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -
 }
 
 /// The parts of a document that a read returns.
-struct Shown {
+struct Projection {
     source: Option<SourceFilter>,
     fields: Fields,
 }
 
-impl Shown {
-    fn read(source: &Value, stored_fields: &[Value]) -> Result<Shown, Error> {
+impl Projection {
+    fn read(source: &Value, stored_fields: &[Value]) -> Result<Projection, Error> {
         let mut fields = Fields::default();
         fields.add(stored_fields)?;
         let has_source = stored_fields.is_empty()
             || !source.is_null()
             || stored_fields.contains(&"_source".into());
-        Ok(Shown {
+        Ok(Projection {
             source: SourceFilter::read(source)?.filter(|_| has_source),
             fields,
         })
@@ -148,12 +150,12 @@ struct Fetched {
 }
 
 async fn fetch(request: &Request<'_>, id: &str) -> Result<Fetched, SearchError> {
-    let reach = request.reach;
-    let name = reach.searchable(request.names())?;
+    let access = request.access;
+    let name = access.searchable(request.names())?;
     let attempt = move |budget: Arc<Budget>| {
         let name = name.clone();
         let id = id.to_owned();
-        reach.with_store(move |store, disk| {
+        access.with_store(move |store, disk| {
             let (index, document) = store.get(disk, &name, &id)?;
             budget.spend_bytes(document.as_ref().map_or(0, |found| found.source.len()))?;
             Ok(Fetched {
@@ -164,8 +166,8 @@ async fn fetch(request: &Request<'_>, id: &str) -> Result<Fetched, SearchError> 
             })
         })
     };
-    let fetched = Budget::new(reach.memory)
-        .run(&reach.backend.host, attempt)
+    let fetched = Budget::new(access.memory)
+        .run(&access.backend.host, attempt)
         .await?
         .ok_or_else(|| Error::no_index(request.names()))?;
 
@@ -201,7 +203,7 @@ pub(super) async fn get(request: &Request<'_>, id: &str) -> HandlerResult {
         document,
         routing,
     } = fetch(request, id).await?;
-    let response = Shown::read(&request.source(), &stored_fields(request))?.describe(
+    let response = Projection::read(&request.source(), &stored_fields(request))?.describe(
         &index,
         &definition,
         id,
@@ -232,7 +234,7 @@ pub(super) async fn source(request: &Request<'_>, id: &str) -> HandlerResult {
 fn read_requested(
     request: &Request<'_>,
     body: &Value,
-) -> Result<Vec<(String, String, Shown)>, Error> {
+) -> Result<Vec<(String, String, Projection)>, Error> {
     let body = Options::of("mget", body)?;
     let source = request.source();
     let stored = stored_fields(request);
@@ -253,7 +255,7 @@ fn read_requested(
         let requested = (
             index,
             entry.required("_id")?,
-            Shown::read(entry.get("_source").unwrap_or(&source), stored)?,
+            Projection::read(entry.get("_source").unwrap_or(&source), stored)?,
         );
         // Routing is ignored, because there is only one shard.
         entry.ignore(&["routing"]);
@@ -279,14 +281,14 @@ pub(super) async fn get_many(request: &Request<'_>) -> HandlerResult {
     let mut views = BTreeMap::new();
     for (index, ..) in &requested {
         if !views.contains_key(index) {
-            views.insert(index.clone(), request.reach.view(index, None).await);
+            views.insert(index.clone(), request.access.view(index, None).await);
         }
     }
-    let documents = request.reach.render(move |budget| {
+    let documents = request.access.render(move |budget| {
         let responses = requested
             .iter()
-            .map(|(index, id, shown)| match &views[index] {
-                Ok(view) => budget.spend(shown.describe(
+            .map(|(index, id, projection)| match &views[index] {
+                Ok(view) => budget.spend(projection.describe(
                     &view.name,
                     &view.definition,
                     id,

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 pub(super) async fn create(request: &Request<'_>) -> HandlerResult {
     request
-        .reach
+        .access
         .create(request.names(), request.json()?)
         .await?;
     Ok(json!({"acknowledged": true, "shards_acknowledged": true, "index": request.names()}).into())
@@ -32,7 +32,7 @@ pub(super) async fn delete(request: &Request<'_>) -> HandlerResult {
         );
     }
     request
-        .reach
+        .access
         .propose(Command::Drop(
             indexes.into_iter().map(|index| index.name).collect(),
         ))
@@ -51,7 +51,7 @@ pub(super) async fn define(request: &Request<'_>, part: &str) -> HandlerResult {
         body = body[part].take();
     }
     let names = request.names_in("all").await?;
-    request.reach.define(&names, json!({part: body})).await?;
+    request.access.define(&names, json!({part: body})).await?;
     acknowledged()
 }
 
@@ -60,7 +60,7 @@ pub(super) async fn set_open(
     command: fn(String) -> ExtendedCommand,
 ) -> HandlerResult {
     request
-        .reach
+        .access
         .propose_upgraded(command(request.names_in("all").await?))
         .await?;
     Ok(json!({"acknowledged": true, "shards_acknowledged": true}).into())

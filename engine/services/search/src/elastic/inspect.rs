@@ -15,13 +15,13 @@ use serde_json::{Value, json};
 
 pub(super) async fn count(request: &Request<'_>) -> HandlerResult {
     let query = request.query().await?;
-    let now = request.reach.now();
+    let now = request.access.now();
     let views = request
-        .reach
+        .access
         .views(request.names(), request.absent())
         .await?;
     let count = request
-        .reach
+        .access
         .search(move || {
             Search(&views)
                 .matching(&query::read_all(&views, &query, now)?)
@@ -36,12 +36,12 @@ pub(super) async fn count(request: &Request<'_>) -> HandlerResult {
 
 pub(super) async fn explain(request: &Request<'_>, id: &str) -> HandlerResult {
     let query = request.query().await?;
-    let now = request.reach.now();
+    let now = request.access.now();
     let id = id.to_owned();
-    let view = request.reach.view(request.names(), None).await?;
+    let view = request.access.view(request.names(), None).await?;
     let source = request.source();
     let filter = SourceFilter::read(&source)?.filter(|_| !source.is_null());
-    let reply = request.reach.search(move || {
+    let reply = request.access.search(move || {
         let explanation = view.explain_clause(&query::read(&view, &query, now)?, &id)?;
         let mut response = Object::naming(&view.name, &id).with("matched", explanation.is_some());
 if let Some(document) = view.get(&id)?.filter(|_| filter.is_some()) {
@@ -58,9 +58,9 @@ if let Some(document) = view.get(&id)?.filter(|_| filter.is_some()) {
 
 pub(super) async fn validate(request: &Request<'_>) -> HandlerResult {
     let query = request.query().await?;
-    let now = request.reach.now();
+    let now = request.access.now();
     let views = request
-        .reach
+        .access
         .views(request.names(), request.absent())
         .await?;
     let explanations = views
@@ -71,7 +71,7 @@ pub(super) async fn validate(request: &Request<'_>) -> HandlerResult {
             }
             Err(error) => json!({"index": view.name, "valid": false, "error": error.message}),
         });
-    let explanations: Vec<Value> = request.reach.search(|| Ok(explanations.collect())).await?;
+    let explanations: Vec<Value> = request.access.search(|| Ok(explanations.collect())).await?;
     let response = Object::default().raw("_shards", SHARDS).with(
         "valid",
         explanations
@@ -91,10 +91,10 @@ pub(super) async fn validate(request: &Request<'_>) -> HandlerResult {
 pub(super) async fn analyze(request: &Request<'_>) -> HandlerResult {
     let definition = match &request.indexes {
         Some(name) => {
-            let name = request.reach.readable(name)?;
+            let name = request.access.readable(name)?;
             let missing = Error::no_index(&name);
             request
-                .reach
+                .access
                 .with_store(move |store, _| store.definition(&name))
                 .await?
                 .ok_or(missing)?
@@ -103,14 +103,14 @@ pub(super) async fn analyze(request: &Request<'_>) -> HandlerResult {
     };
     let body = request.json()?;
     Ok(request
-        .reach
+        .access
         .search(move || analysis(&definition, &body))
         .await?
         .into())
 }
 
 /// Returns the length in UTF-16 code units, as in Java and JavaScript.
-pub(super) fn units(text: &str) -> usize {
+pub(super) fn utf16_len(text: &str) -> usize {
     if text.is_ascii() {
         text.len()
     } else {
@@ -200,8 +200,8 @@ fn tokens(analyzer: &Analyzer, text: &str, limit: usize) -> Result<Vec<Value>, E
         ).into());
     }
     let described = tokens.iter().map(|(term, token)| {
-        let start = units(&text[..token.bytes().start]);
-let end = units(&text[..token.bytes().end]);
+        let start = utf16_len(&text[..token.bytes().start]);
+let end = utf16_len(&text[..token.bytes().end]);
         json!({"token": term, "start_offset": start, "end_offset": end, "type": "word", "position": token.position})
     });
     Ok(described.collect())

@@ -1,6 +1,6 @@
 //! Replaces the references to other documents in a request by their contents, before its queries are parsed.
 
-use crate::{error::SearchError, handle::Reach};
+use crate::{error::SearchError, handle::IndexAccess};
 use holdfast_fulltext::{
     Error,
     options::{Options, listed},
@@ -62,10 +62,10 @@ fn find<'a>(value: &'a mut Value, found: &mut Vec<Lookup<'a>>) {
     }
 }
 
-async fn source(reach: Reach<'_>, index: String, id: String) -> Result<Value, SearchError> {
-    let index = reach.searchable(&index)?;
+async fn source(access: IndexAccess<'_>, index: String, id: String) -> Result<Value, SearchError> {
+    let index = access.searchable(&index)?;
     let missing = holdfast_fulltext::Error::no_index(&index);
-    let (_, document) = reach
+    let (_, document) = access
         .with_store(move |store, disk| store.get(disk, &index, &id))
         .await?
         .ok_or(missing)?;
@@ -106,7 +106,7 @@ fn values_at(value: &Value, path: &str) -> Vec<Value> {
     values
 }
 
-pub(super) async fn resolve(reach: Reach<'_>, body: &mut Value) -> Result<(), SearchError> {
+pub(super) async fn resolve(access: IndexAccess<'_>, body: &mut Value) -> Result<(), SearchError> {
     let mut lookups = Vec::new();
     find(body, &mut lookups);
     if lookups.len() > MAX_LOOKUPS {
@@ -116,13 +116,13 @@ pub(super) async fn resolve(reach: Reach<'_>, body: &mut Value) -> Result<(), Se
         match lookup {
             Lookup::Terms(values) => {
                 let (index, id, path) = read_terms(values)?;
-                *values = values_at(&source(reach, index, id).await?, &path).into();
+                *values = values_at(&source(access, index, id).await?, &path).into();
             }
             Lookup::Example(example) => {
                 let (index, id) = Options::of("like", example).and_then(|options| {
                     Ok((options.required("_index")?, options.required("_id")?))
                 })?;
-                example["doc"] = source(reach, index, id).await?;
+                example["doc"] = source(access, index, id).await?;
             }
         }
     }

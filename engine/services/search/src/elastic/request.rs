@@ -1,7 +1,7 @@
 //! Reads the path, the parameters and the body of a request.
 
 use super::{ROOT, lookups, parameters::Parameters};
-use crate::{error::SearchError, handle::Reach, scopes::WRITES};
+use crate::{error::SearchError, handle::IndexAccess, scopes::WRITES};
 use bytes::Bytes;
 use holdfast_api::{
     Problem, ProblemKind,
@@ -47,7 +47,7 @@ const BULK_LINE_BYTES: u64 = 400;
 const USUAL_RATIO: usize = 16;
 
 pub(super) struct Request<'a> {
-    pub reach: Reach<'a>,
+    pub access: IndexAccess<'a>,
     /// The index names at the start of the path.
     pub indexes: Option<String>,
     /// The rest of the path.
@@ -179,7 +179,7 @@ impl<'a> Request<'a> {
         identity: Option<&'a Identity>,
         memory: &'a Reservation,
     ) -> Result<Request<'a>, SearchError> {
-        let reach = Reach::new(call.backend, call.parts, identity, call.operation.scope())?;
+        let access = IndexAccess::new(call.backend, call.parts, identity, call.operation.scope())?;
         let uri = &call.head.uri;
         let text = |bytes: Bytes| String::from_utf8_lossy(&bytes).into_owned();
         let segments = uri.path()[ROOT.len()..]
@@ -193,9 +193,9 @@ impl<'a> Request<'a> {
             .is_some_and(|first| !first.starts_with('_') || first == "_all")
             .then(|| path.remove(0));
         let limit = if path == ["_bulk"] {
-            reach.handle.limits.bulk_bytes
+            access.handle.limits.bulk_bytes
         } else {
-            reach.backend.limits.body_bytes as usize
+            access.backend.limits.body_bytes as usize
         };
         let body = read_body(call, limit).await?;
         // A bulk request's documents stay text.
@@ -206,17 +206,17 @@ impl<'a> Request<'a> {
         };
         call.reserve(parsed_bytes).await?;
         Ok(Request {
-            reach: Reach {
+            access: IndexAccess {
                 parameters: Some(parameters),
                 memory: Some(memory),
-                ..reach
+                ..access
             },
             indexes,
             path,
             parameters,
             body,
             may_write: identity.map_or(Ok(()), |identity| identity.check(WRITES)),
-            began: reach.backend.host.now(),
+            began: access.backend.host.now(),
         })
     }
 
@@ -232,7 +232,7 @@ impl<'a> Request<'a> {
         }
         if self.parameters.flag("allow_no_indices") == Some(false)
             && self
-                .reach
+                .access
                 .describe(self.names(), Absent::Skipped)
                 .await?
                 .iter()
@@ -257,7 +257,7 @@ impl<'a> Request<'a> {
         {
             return Err(format!("[expand_wildcards] cannot be [{unknown}]").into());
         }
-        let mut indexes = self.reach.describe(self.names(), self.absent()).await?;
+        let mut indexes = self.access.describe(self.names(), self.absent()).await?;
         indexes.retain(|index| {
             let is_named = self
                 .names()
@@ -298,7 +298,7 @@ impl<'a> Request<'a> {
         if self.absent() == Absent::Refused {
             return Ok(self.names().to_owned());
         }
-        let indexes = self.reach.describe(self.names(), Absent::Skipped).await?;
+        let indexes = self.access.describe(self.names(), Absent::Skipped).await?;
         let is_available = |name: &str| {
             let mut named = indexes
                 .iter()
@@ -339,7 +339,7 @@ impl<'a> Request<'a> {
 
     /// Returns the milliseconds since the request was read.
     pub fn elapsed_ms(&self) -> u64 {
-        self.reach.backend.host.now().since(self.began).as_millis() as u64
+        self.access.backend.host.now().since(self.began).as_millis() as u64
     }
 
     pub fn body(&self) -> &str {
@@ -401,7 +401,7 @@ impl<'a> Request<'a> {
             options.finish()?;
             query
         };
-        lookups::resolve(self.reach, &mut query)
+        lookups::resolve(self.access, &mut query)
             .await
             .map(|()| query)
     }

@@ -52,7 +52,7 @@ impl Progress {
         let is_total_bare = request.flag("rest_total_hits_as_int");
         Progress {
             body,
-            now: request.reach.now(),
+            now: request.access.now(),
             is_typed,
             is_total_bare,
             after: Vec::new(),
@@ -147,7 +147,7 @@ impl Progress {
         })
     }
 
-    async fn go_on(
+    async fn resume(
         self,
         request: &Request<'_>,
         views: Vec<Arc<View>>,
@@ -155,7 +155,7 @@ impl Progress {
         let progress = Arc::new(self);
         let shared = progress.clone();
         let render = move |budget: &Budget| shared.next_page(&views, budget);
-        let page = request.reach.render(render).await?;
+        let page = request.access.render(render).await?;
 
         let mut progress = Arc::unwrap_or_clone(progress);
         progress.after = page.after.unwrap_or(progress.after);
@@ -210,23 +210,27 @@ pub(super) fn pin_named(id: &str) -> Result<u64, Error> {
 
 async fn pin(request: &Request<'_>, keep: i64) -> Result<u64, SearchError> {
     let names = request.present_names().await?;
-    Ok(request.reach.propose(Command::Pin(names, keep)).await?.pins[0])
+    Ok(request
+        .access
+        .propose(Command::Pin(names, keep))
+        .await?
+        .pins[0])
 }
 
 async fn pinned(request: &Request<'_>, pin: u64) -> Result<(Vec<Arc<View>>, String), SearchError> {
     let found = request
-        .reach
+        .access
         .with_store(move |store, disk| store.pinned(disk, pin))
         .await?;
     let (views, note) = found.ok_or_else(|| ErrorKind::NoPin.because("No search context found"))?;
     for view in &views {
         // The pin may have been opened through an alias.
         let mut aliases = view.aliases().iter();
-        if !aliases.any(|alias| request.reach.searchable(alias).is_ok()) {
-            request.reach.searchable(&view.name)?;
+        if !aliases.any(|alias| request.access.searchable(alias).is_ok()) {
+            request.access.searchable(&view.name)?;
         }
     }
-    Ok((request.reach.filtered(views).await?, note))
+    Ok((request.access.filtered(views).await?, note))
 }
 
 /// The indexes of one search.
@@ -283,7 +287,7 @@ async fn once(
     target: &Target,
     mut body: Value,
 ) -> Result<Object, SearchError> {
-    lookups::resolve(request.reach, &mut body).await?;
+    lookups::resolve(request.access, &mut body).await?;
     let progress = Progress::new(request, body);
     let point = progress.body["pit"].clone();
     if point.is_null() {
@@ -293,8 +297,8 @@ async fn once(
                 .into());
         }
         let names = target.names.as_deref().unwrap_or("*");
-        let views = request.reach.views(names, target.absent).await?;
-        return Ok(progress.go_on(request, views).await?.0);
+        let views = request.access.views(names, target.absent).await?;
+        return Ok(progress.resume(request, views).await?.0);
     }
     if let Some(names) = target
         .names
@@ -312,11 +316,11 @@ async fn once(
     let (views, note) = pinned(request, pin).await?;
     if let Some(time) = keep_alive {
         request
-            .reach
+            .access
             .propose(Command::Renew(pin, keep(&time)?, note))
             .await?;
     }
-    Ok(progress.go_on(request, views).await?.0.with("pit_id", id))
+    Ok(progress.resume(request, views).await?.0.with("pit_id", id))
 }
 
 /// Returns `id` and `keep_alive`.
@@ -348,19 +352,22 @@ pub(super) async fn run(request: &Request<'_>, mut body: Value) -> HandlerResult
     {
         return Err(format!("cannot use `{name}` in a scroll context").into());
     }
-    lookups::resolve(request.reach, &mut body).await?;
+    lookups::resolve(request.access, &mut body).await?;
     body["track_total_hits"] = true.into();
     let progress = Progress::new(request, body);
     let pin = pin(request, keep).await?;
-    let response = turn_page(request, pin, keep, Some(progress)).await;
+    let response = fetch_page(request, pin, keep, Some(progress)).await;
     if response.is_err() {
         // Best effort: the pin expires anyway.
-        let _ = request.reach.propose(Command::Unpin(Some(vec![pin]))).await;
+        let _ = request
+            .access
+            .propose(Command::Unpin(Some(vec![pin])))
+            .await;
     }
     response
 }
 
-async fn turn_page(
+async fn fetch_page(
     request: &Request<'_>,
     pin: u64,
     keep: i64,
@@ -373,9 +380,9 @@ async fn turn_page(
     let flag = |name, first| request.parameters.flag(name).unwrap_or(first);
     progress.is_total_bare = flag("rest_total_hits_as_int", progress.is_total_bare);
     progress.is_typed = flag("typed_keys", progress.is_typed);
-    let (response, progress) = progress.go_on(request, views).await?;
+    let (response, progress) = progress.resume(request, views).await?;
     request
-        .reach
+        .access
         .propose(Command::Renew(
             pin,
             keep,
@@ -387,7 +394,7 @@ async fn turn_page(
 
 pub(super) async fn scroll(request: &Request<'_>, id: Option<&str>) -> HandlerResult {
     let (pin, keep) = read_scroll(request, id)?;
-    turn_page(request, pin, keep, None).await
+    fetch_page(request, pin, keep, None).await
 }
 
 /// Returns the pin and its keep-alive. The body overrides the URL.
@@ -446,7 +453,7 @@ pub(super) async fn close(request: &Request<'_>, ids: Option<&str>) -> HandlerRe
         request.may_write.clone()?;
     }
     let freed = request
-        .reach
+        .access
         .propose(Command::Unpin(pins))
         .await?
         .pins
@@ -464,7 +471,7 @@ pub(super) async fn close(request: &Request<'_>, ids: Option<&str>) -> HandlerRe
 pub(super) async fn multi_search(request: &Request<'_>) -> HandlerResult {
     let lines = request.body().trim_end().lines().collect::<Vec<_>>();
     let mut responses = Vec::new();
-    let budget = Budget::new(request.reach.memory);
+    let budget = Budget::new(request.access.memory);
     let (pairs, []) = lines.as_chunks() else {
         return Err("each search requires two lines: a header and a body"
             .to_owned()
@@ -480,7 +487,7 @@ pub(super) async fn multi_search(request: &Request<'_>) -> HandlerResult {
             |rejection| Object::default().failing(&rejection),
             |response| response.with("status", 200),
         );
-        let host = &request.reach.backend.host;
+        let host = &request.access.backend.host;
         budget.retain(host, response.json().len()).await?;
         responses.push(response);
     }

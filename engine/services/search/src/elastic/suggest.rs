@@ -1,6 +1,8 @@
 //! The suggesters `term`, `phrase` and `completion`.
 
-use super::{fields::SourceFilter, inspect::units, query::fuzziness, reply::Object, scope::Scope};
+use super::{
+    fields::SourceFilter, inspect::utf16_len, query::fuzziness, reply::Object, scope::Scope,
+};
 use holdfast_fulltext::{
     Error, Field, Kind, Similar, View,
     lucene::{Fuzziness, Fuzzy},
@@ -99,7 +101,7 @@ pub(super) fn of(
 impl Suggester<'_> {
     fn entry(&self, bytes: Range<usize>, options: Vec<Value>) -> Value {
         let text = &self.text[bytes.clone()];
-        json!({"text": text, "offset": units(&self.text[..bytes.start]), "length": units(text), "options": options})
+        json!({"text": text, "offset": utf16_len(&self.text[..bytes.start]), "length": utf16_len(text), "options": options})
     }
 
     fn terms(&self) -> Result<Vec<Value>, Error> {

@@ -7,7 +7,7 @@ use super::{
     search::pin_named,
     tally::Tally,
 };
-use crate::{error::SearchError, handle::Reach};
+use crate::{error::SearchError, handle::IndexAccess};
 use holdfast_fulltext::{Command, ErrorKind, date::duration};
 use serde_json::Value;
 use std::time::Duration;
@@ -28,16 +28,16 @@ pub(super) struct Task {
 
 impl Task {
     /// Registers a task that reads these indexes.
-    pub async fn start(reach: Reach<'_>, names: &str) -> Result<Task, SearchError> {
+    pub async fn start(access: IndexAccess<'_>, names: &str) -> Result<Task, SearchError> {
         // The work holds its views, so the pin needs no index.
         let task = Task {
-            pin: reach
+            pin: access
                 .propose(Command::Pin("-*".to_owned(), KEEP_RUNNING))
                 .await?
                 .pins[0],
             names: names.to_owned(),
         };
-        task.save(reach, KEEP_RUNNING, task.describe(false, None))
+        task.save(access, KEEP_RUNNING, task.describe(false, None))
             .await?;
         Ok(task)
     }
@@ -60,20 +60,25 @@ impl Task {
             .raw("task", task.json())
     }
 
-    async fn save(&self, reach: Reach<'_>, keep: i64, state: Object) -> Result<(), SearchError> {
-        reach
+    async fn save(
+        &self,
+        access: IndexAccess<'_>,
+        keep: i64,
+        state: Object,
+    ) -> Result<(), SearchError> {
+        access
             .propose(Command::Renew(self.pin, keep, state.json().to_owned()))
             .await
             .map(drop)
     }
 
-    pub async fn report(&self, reach: Reach<'_>, tally: &Tally) -> Result<(), SearchError> {
-        self.save(reach, KEEP_RUNNING, self.describe(false, Some(tally)))
+    pub async fn report(&self, access: IndexAccess<'_>, tally: &Tally) -> Result<(), SearchError> {
+        self.save(access, KEEP_RUNNING, self.describe(false, Some(tally)))
             .await
     }
 
     /// Records the result, or logs a warning if that fails.
-    pub async fn finish(&self, reach: Reach<'_>, outcome: Result<Tally, SearchError>) {
+    pub async fn finish(&self, access: IndexAccess<'_>, outcome: Result<Tally, SearchError>) {
         let state = match outcome {
             Ok(tally) => self
                 .describe(true, Some(&tally))
@@ -82,35 +87,35 @@ impl Task {
                 .describe(true, None)
                 .with("error", describe(&rejection).1),
         };
-        if let Err(error) = self.save(reach, KEEP_COMPLETED, state).await {
+        if let Err(error) = self.save(access, KEEP_COMPLETED, state).await {
             tracing::warn!(?error, "cannot record the result of a change by query");
         }
     }
 }
 
 pub(super) async fn get(request: &Request<'_>, id: &str) -> HandlerResult {
-    let reach = request.reach;
+    let access = request.access;
     let pin = pin_named(
         id.strip_prefix(NODE)
             .and_then(|id| id.strip_prefix(':'))
             .unwrap_or(id),
     )?;
     let waits = request.flag("wait_for_completion");
-    let deadline = reach.now() + duration(request.parameter("timeout").unwrap_or("30s"))?;
+    let deadline = access.now() + duration(request.parameter("timeout").unwrap_or("30s"))?;
     let missing = || {
         ErrorKind::NoDocument.because(format!(
             "task [{id}] is not running, and its result is no longer stored"
         ))
     };
     loop {
-        let found = reach
+        let found = access
             .with_store(move |store, disk| Ok(store.pinned(disk, pin).ok().map(|(_, note)| note)));
         let note = found.await?.flatten().ok_or_else(missing)?;
         let state: Value = note.parse().unwrap_or_default();
-        reach.searchable(state["task"]["description"].as_str().ok_or_else(missing)?)?;
-        if !waits || state["completed"] == true || reach.now() >= deadline {
+        access.searchable(state["task"]["description"].as_str().ok_or_else(missing)?)?;
+        if !waits || state["completed"] == true || access.now() >= deadline {
             return Ok(Reply::ok(note));
         }
-        reach.backend.host.sleep(POLL_INTERVAL).await;
+        access.backend.host.sleep(POLL_INTERVAL).await;
     }
 }

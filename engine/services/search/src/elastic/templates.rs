@@ -87,7 +87,7 @@ fn normalized(kind: TemplateKind, body: &Value) -> Result<Value, Error> {
 }
 
 pub(super) async fn put(request: &Request<'_>, kind: TemplateKind, name: &str) -> HandlerResult {
-    let reach = request.reach;
+    let access = request.access;
     let body = request.json_with(if kind == TemplateKind::Legacy {
         &["order"]
     } else {
@@ -106,7 +106,7 @@ pub(super) async fn put(request: &Request<'_>, kind: TemplateKind, name: &str) -
         }
         TemplateKind::Index => {
             let own = template.clone();
-            reach
+            access
                 .with_store(move |store, _| store.composed(&own))
                 .await?
                 .unwrap_or_else(|| template["template"].clone())
@@ -124,11 +124,11 @@ pub(super) async fn put(request: &Request<'_>, kind: TemplateKind, name: &str) -
             .to_owned()
             .into());
     }
-    reach.search(move || validate_new(&definition)).await?;
+    access.search(move || validate_new(&definition)).await?;
     if has_data_stream {
-        reach.require(Level::Version29).await?;
+        access.require(Level::Version29).await?;
     }
-    reach
+    access
         .propose_upgraded(command(kind, name.to_owned(), template.to_string()))
         .await?;
     acknowledged()
@@ -140,7 +140,7 @@ pub(super) async fn delete(
     pattern: &str,
 ) -> HandlerResult {
     request
-        .reach
+        .access
         .propose_upgraded(ExtendedCommand::DeleteTemplates(kind, pattern.to_owned()))
         .await?;
     acknowledged()
@@ -152,7 +152,7 @@ async fn find(
     patterns: &str,
 ) -> Result<Vec<(String, Value)>, SearchError> {
     let patterns = patterns.to_owned();
-    let found = request.reach.with_store(move |store, _| {
+    let found = request.access.with_store(move |store, _| {
         let matching = store
             .templates(kind)
             .filter(|(name, _)| patterns.split(',').any(|pattern| fits(pattern, name)));
@@ -188,7 +188,7 @@ pub(super) async fn get(
     kind: TemplateKind,
     patterns: Option<&str>,
 ) -> HandlerResult {
-    request.reach.check_names(request.reach.scope, "*")?;
+    request.access.check_names(request.access.scope, "*")?;
     request.flag("flat_settings");
     let mut found = find(request, kind, patterns.unwrap_or("*")).await?;
     for (_, template) in &mut found {
@@ -264,7 +264,7 @@ async fn rendered(request: &Request<'_>) -> Result<Value, SearchError> {
         }
     };
     request
-        .reach
+        .access
         .search(move || search_body(&mustache::render(&source, &parameters)?))
         .await
 }

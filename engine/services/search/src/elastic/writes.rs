@@ -4,7 +4,7 @@
 //! changed. It is retried if it has.
 
 use super::script::{self, Script};
-use crate::{error::SearchError, handle::Reach};
+use crate::{error::SearchError, handle::IndexAccess};
 use holdfast_fulltext::{
     Action, ConditionalWrite, Document, Effect, Error, ErrorKind, ExternalVersion, Store, Write,
     Written, options::Options, source,
@@ -151,7 +151,7 @@ impl Change {
         let mut documents = BTreeMap::new();
         let mut others = json!({});
         for (name, json) in
-            source::members(body).map_err(|fault| format!("failed to parse the update: {fault}"))?
+            source::members(body).map_err(|error| format!("failed to parse the update: {error}"))?
         {
             match &*name {
                 "doc" | "upsert" => drop(documents.insert(name, json.to_owned())),
@@ -288,11 +288,11 @@ impl Scripted {
 
 /// Runs the scripts of updates on the current documents.
 async fn run_scripts(
-    reach: Reach<'_>,
+    access: IndexAccess<'_>,
     updates: Vec<(ConditionalWrite, Scripted)>,
 ) -> Result<Vec<Step>, SearchError> {
     let target = |(ConditionalWrite { write, .. }, _): &(ConditionalWrite, Scripted)| {
-        reach
+        access
             .searchable(&write.index)
             .map(|index| (index, write.id.clone().unwrap_or_default()))
     };
@@ -301,7 +301,7 @@ async fn run_scripts(
         .iter()
         .map(|(index, _)| Ok((index.clone(), None)))
         .collect();
-    let found = reach
+    let found = access
         .with_store(move |store, disk| {
             Ok(Vec::from_iter(
                 targets
@@ -310,7 +310,7 @@ async fn run_scripts(
             ))
         })
         .await?;
-    let now = reach.now();
+    let now = access.now();
     let mut added_bytes = 0;
     let steps = updates.into_iter().zip(found.unwrap_or(absent)).map(
         move |((write, scripted), current)| {
@@ -319,12 +319,12 @@ async fn run_scripts(
                 .unwrap_or_else(|error| Step::Done(Err(error.into())))
         },
     );
-    reach.search(move || Ok(steps.collect())).await
+    access.search(move || Ok(steps.collect())).await
 }
 
 /// Applies scripted updates of different documents.
 async fn apply_scripted(
-    reach: Reach<'_>,
+    access: IndexAccess<'_>,
     updates: &[(ConditionalWrite, Scripted)],
 ) -> Vec<Result<Written, SearchError>> {
     let conflict = ErrorKind::Conflict.because(format!(
@@ -334,7 +334,7 @@ async fn apply_scripted(
     let mut pending: Vec<usize> = (0..updates.len()).collect();
     for _ in 0..MAX_ATTEMPTS {
         let steps = match run_scripts(
-            reach,
+            access,
             pending
                 .iter()
                 .map(|position| updates[*position].clone())
@@ -359,7 +359,7 @@ async fn apply_scripted(
                 }
             }
         }
-        for (position, result) in positions.into_iter().zip(reach.write_with(writes).await) {
+        for (position, result) in positions.into_iter().zip(access.write_with(writes).await) {
             match result {
                 Err(SearchError::Index(error)) if error.kind == ErrorKind::Conflict => {
                     pending.push(position)
@@ -376,7 +376,7 @@ async fn apply_scripted(
 
 /// Applies changes in order. After a failure of the node, the remaining ones are not attempted.
 pub(super) async fn apply(
-    reach: Reach<'_>,
+    access: IndexAccess<'_>,
     changes: Vec<Change>,
 ) -> Vec<Result<Written, SearchError>> {
     let count = changes.len();
@@ -402,9 +402,9 @@ pub(super) async fn apply(
             let plain = std::iter::from_fn(|| changes.next_if(|change| change.scripted.is_none()))
                 .map(|change| change.write)
                 .collect();
-            results.extend(reach.write_with(plain).await);
+            results.extend(access.write_with(plain).await);
         } else {
-            results.extend(apply_scripted(reach, &updates).await);
+            results.extend(apply_scripted(access, &updates).await);
         }
         if let Some(failure @ Err(SearchError::Node(_))) = results.last().cloned() {
             results.resize(count, failure);

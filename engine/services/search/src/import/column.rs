@@ -56,7 +56,7 @@ impl Reading {
         }
     }
 
-    fn suits(&self, kind: &str) -> bool {
+    fn is_compatible_with(&self, kind: &str) -> bool {
         match self {
             Reading::Boolean => kind == "boolean",
             Reading::Number(_) => kind == "double" || super::INTEGER_TYPES.contains(&kind),
@@ -85,7 +85,7 @@ pub(super) struct Column {
     /// Whether two interpretations give different values for some cell.
     is_ambiguous: bool,
     /// The cell that fit none of the remaining interpretations.
-    misfit: String,
+    mismatched_cell: String,
     /// The number of cells that are mostly digits, minus the number of other cells.
     digits: i64,
     /// The first cell with a currency sign.
@@ -120,7 +120,7 @@ impl Column {
                 known
                     .fields
                     .get(&name)
-                    .is_none_or(|kind| reading.suits(kind))
+                    .is_none_or(|kind| reading.is_compatible_with(kind))
             })
             .collect();
         Column {
@@ -130,7 +130,7 @@ impl Column {
             has_values: false,
             marks: String::new(),
             is_ambiguous: false,
-            misfit: String::new(),
+            mismatched_cell: String::new(),
             digits: 0,
             first_amount: None,
         }
@@ -163,7 +163,7 @@ impl Column {
         let mut values = read.iter().flatten();
         match values.next() {
             None if self.is_known => return,
-            None => self.misfit = excerpt(cell),
+            None => self.mismatched_cell = excerpt(cell),
             first => self.is_ambiguous |= values.any(|other| Some(other) != first),
         }
         let mut read = read.iter();
@@ -186,11 +186,11 @@ impl Column {
         }
     }
 
-    pub fn doubt(&self) -> Option<String> {
-        let doubt = match &self.readings[..] {
+    pub fn warning(&self) -> Option<String> {
+        let warning = match &self.readings[..] {
             [] if self.digits > 0 && !self.is_known => format!(
                 "`{}` is not a number or date like the other values, so all are indexed as text; use --type to override",
-                self.misfit
+                self.mismatched_cell
             ),
             [Reading::Date { .. }, _, ..] if self.is_ambiguous => {
                 "the day/month order is ambiguous, so the dates are indexed as text; pass --dates dmy or --dates mdy"
@@ -210,7 +210,7 @@ impl Column {
             }
             _ => return None,
         };
-        Some(format!("column {}: {doubt}", self.name))
+        Some(format!("column {}: {warning}", self.name))
     }
 
     pub fn mapping(&self) -> Option<Value> {

@@ -72,7 +72,7 @@ pub(super) fn read<'a>(text: &'a str, known: &Known, options: &Options) -> Recor
         .iter()
         .map(|line| format!("skipped line {line}: treated as a title above the header"));
     let warnings = titles
-        .chain(columns.iter().filter_map(Column::doubt))
+        .chain(columns.iter().filter_map(Column::warning))
         .collect();
     let records = body(header).map(move |row| {
         let members = columns

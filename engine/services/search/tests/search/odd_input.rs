@@ -5,13 +5,13 @@ use holdfast_fixtures::Engine;
 use serde_json::{Value, json};
 
 /// Returns a value with one of its parts replaced, renamed or left out.
-fn spoilt(value: &Value, odd: &[Value], random: &mut Random) -> Value {
+fn mutated(value: &Value, odd: &[Value], random: &mut Random) -> Value {
     let mut value = value.clone();
     match &mut value {
         _ if random.below(12) == 0 => return random.pick(odd),
         Value::Array(items) if !items.is_empty() => {
             let index = random.below(items.len());
-            items[index] = spoilt(&items[index], odd, random);
+            items[index] = mutated(&items[index], odd, random);
         }
         Value::Object(members) if !members.is_empty() => {
             let name = random.pick(&members.keys().cloned().collect::<Vec<_>>());
@@ -21,7 +21,7 @@ fn spoilt(value: &Value, odd: &[Value], random: &mut Random) -> Value {
                     .pick(odd)
                     .as_str()
                     .map(|name| (name.to_owned(), member)),
-                _ => Some((name, spoilt(&member, odd, random))),
+                _ => Some((name, mutated(&member, odd, random))),
             });
         }
         _ => return random.pick(odd),
@@ -49,7 +49,7 @@ fn odd_requests_are_served_or_rejected() {
     let mut accepted = 0;
     for round in 0..150 {
         let mut send = |method, path: &str, good: &Value| {
-            let body = spoilt(good, items(&samples["odd"]), &mut random).to_string();
+            let body = mutated(good, items(&samples["odd"]), &mut random).to_string();
             let (status, response) = call(
                 &node,
                 method,

@@ -4,7 +4,7 @@ use super::{
     Planner,
     arguments::{arguments_of, wrong_count},
     arrays::{element_text, enclosed},
-    build::planned,
+    build::function_call,
     invalid,
     json::{flavor, json_key},
     numbers::{numbers, quotient},
@@ -13,7 +13,7 @@ use super::{
 use crate::{
     Error, Result, Subtype, Type, Value,
     expr::{Arithmetic, Expr, Op},
-    functions::Takes,
+    functions::ParameterType,
     plan::{Aggregate, Fold, SortKey, Window, WindowFunction},
 };
 use sqlparser::ast::{self, FunctionArgumentClause, FunctionArguments};
@@ -38,7 +38,7 @@ fn aggregate_name(name: &str) -> Option<(&str, bool)> {
 }
 
 /// The clauses that select and order the input rows of an aggregate.
-pub(super) struct Over {
+pub(super) struct AggregateClauses {
     /// The window, or `None` for a grouped aggregate.
     window: Option<Window>,
     distinct: bool,
@@ -105,8 +105,8 @@ impl<'a> Planner<'a> {
         &mut self,
         function: &'a ast::Function,
         window: Option<Window>,
-    ) -> Result<(Over, Vec<Expr>)> {
-        let mut over = Over {
+    ) -> Result<(AggregateClauses, Vec<Expr>)> {
+        let mut over = AggregateClauses {
             window,
             distinct: false,
             condition: Vec::new(),
@@ -155,7 +155,7 @@ impl<'a> Planner<'a> {
         &mut self,
         name: &str,
         mut arguments: Vec<Expr>,
-        over: &mut Over,
+        over: &mut AggregateClauses,
     ) -> Result<Expr> {
         let float = |planner: &mut Self, argument| {
             planner
@@ -244,7 +244,7 @@ impl<'a> Planner<'a> {
                 Ok(if name.starts_with("var") {
                     variance
                 } else {
-                    planned("sqrt", Type::Float64, vec![variance])
+                    function_call("sqrt", Type::Float64, vec![variance])
                 })
             }
             ("corr" | "covar_pop" | "covar_samp", 2) => {
@@ -302,7 +302,7 @@ impl<'a> Planner<'a> {
         &mut self,
         name: &str,
         mut arguments: Vec<Expr>,
-        over: &mut Over,
+        over: &mut AggregateClauses,
     ) -> Result<Expr> {
         let value = arguments.pop().expect("the arguments were counted");
         over.distinct |= name == "groupuniqarray";
@@ -316,7 +316,7 @@ impl<'a> Planner<'a> {
             if let Some(key) = arguments.pop() {
                 let key = json_key(self.convert(key, Type::Text)?);
                 (text, brackets) = (
-                    planned("concat", Type::Text, vec![key, Expr::text(" : "), text]),
+                    function_call("concat", Type::Text, vec![key, Expr::text(" : "), text]),
                     ["{ ", " }"],
                 );
             }
@@ -345,12 +345,12 @@ impl<'a> Planner<'a> {
     }
 
     /// Binds a sum. `integer_type` is the result type for integer arguments.
-    fn sum(&mut self, argument: Expr, integer_type: Type, over: &Over) -> Result<Expr> {
+    fn sum(&mut self, argument: Expr, integer_type: Type, over: &AggregateClauses) -> Result<Expr> {
         let argument = match argument.ty {
             Type::Interval => argument,
             Type::Bool if self.is_clickhouse() => argument.cast(Type::Int64),
             _ => self
-                .argument(argument, Takes::Number)
+                .argument(argument, ParameterType::Number)
                 .map_err(|error| error.at("sum or avg"))?,
         };
         let ty = match argument.ty {
@@ -362,7 +362,7 @@ impl<'a> Planner<'a> {
         self.folded(Fold::Sum, argument, ty, over)
     }
 
-    fn average(&mut self, argument: Expr, over: &Over) -> Result<Expr> {
+    fn average(&mut self, argument: Expr, over: &AggregateClauses) -> Result<Expr> {
         let digits = argument.ty.digits();
         let mut sum = self.sum(argument.clone(), WHOLE_SUM, over)?;
         let count = self.folded(Fold::Count, argument, Type::Int64, over)?;
@@ -380,7 +380,13 @@ impl<'a> Planner<'a> {
     }
 
     /// Binds a property of the least-squares line through the rows where both values are present.
-    fn regression(&mut self, name: &str, y: Expr, x: Expr, over: &mut Over) -> Result<Expr> {
+    fn regression(
+        &mut self,
+        name: &str,
+        y: Expr,
+        x: Expr,
+        over: &mut AggregateClauses,
+    ) -> Result<Expr> {
         use Arithmetic::{Divide, Multiply, Subtract};
         let covariance = self.covariance("covar_pop", [y.clone(), x.clone()], 0, over)?;
         let mut variance =
@@ -424,7 +430,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Binds PostgreSQL's percentile of one fraction, or of each in an array.
-    fn percentiles(&mut self, name: &str, shares: Expr, over: &Over) -> Result<Expr> {
+    fn percentiles(&mut self, name: &str, shares: Expr, over: &AggregateClauses) -> Result<Expr> {
         let values = over.order[0].expr.clone();
         if let Some(element) = shares.sql_type().element() {
             let Some(text @ Value::Text(_)) = shares.value() else {
@@ -465,7 +471,13 @@ impl<'a> Planner<'a> {
         }
     }
 
-    fn percentile(&mut self, name: &str, values: Expr, share: Expr, over: &Over) -> Result<Expr> {
+    fn percentile(
+        &mut self,
+        name: &str,
+        values: Expr,
+        share: Expr,
+        over: &AggregateClauses,
+    ) -> Result<Expr> {
         let share = self.fraction(name, share)?;
         match name {
             "percentile_disc" | "quantile_disc" => self.folded(
@@ -496,7 +508,7 @@ impl<'a> Planner<'a> {
         name: &str,
         [this, other]: [Expr; 2],
         fewer: u8,
-        over: &mut Over,
+        over: &mut AggregateClauses,
     ) -> Result<Expr> {
         let [sum, difference] = [Arithmetic::Add, Arithmetic::Subtract]
             .map(|op| numbers(op, this.clone(), other.clone()));
@@ -510,7 +522,7 @@ impl<'a> Planner<'a> {
         if name != "corr" {
             return Ok(covariance);
         }
-        let spread = planned(
+        let spread = function_call(
             "sqrt",
             Type::Float64,
             vec![numbers(
@@ -527,7 +539,13 @@ impl<'a> Planner<'a> {
     }
 
     /// Adds a fold to the query and returns its result column.
-    fn folded(&mut self, fold: Fold, mut argument: Expr, ty: Type, over: &Over) -> Result<Expr> {
+    fn folded(
+        &mut self,
+        fold: Fold,
+        mut argument: Expr,
+        ty: Type,
+        over: &AggregateClauses,
+    ) -> Result<Expr> {
         if !over.condition.is_empty() {
             argument = argument.only_if(Expr::joined(Op::And, over.condition.clone()));
         }

@@ -3,8 +3,8 @@
 use super::{
     Planner,
     arguments::wrong_count,
-    build::{planned, typed},
-    coerce::is_open,
+    build::{function_call, typed},
+    coerce::is_untyped,
     invalid,
 };
 use crate::{
@@ -31,7 +31,7 @@ pub(super) fn is_array(expr: &Expr) -> bool {
 
 /// Encloses text in brackets.
 pub(super) fn enclosed([open, close]: [&str; 2], text: Expr) -> Expr {
-    let joined = |this, other| planned(":concatenation", Type::Text, vec![this, other]);
+    let joined = |this, other| function_call(":concatenation", Type::Text, vec![this, other]);
     joined(joined(Expr::text(open), text), Expr::text(close))
 }
 
@@ -44,7 +44,7 @@ pub(super) fn element_text(value: Expr) -> Result<(Expr, SqlType)> {
         )));
     }
     let ty = value.sql_type().array();
-    Ok((planned(":element_text", Type::Text, vec![value]), ty))
+    Ok((function_call(":element_text", Type::Text, vec![value]), ty))
 }
 
 impl<'a> Planner<'a> {
@@ -132,7 +132,7 @@ impl<'a> Planner<'a> {
                 {
                     let member = self
                         .json_member(value.refined(Subtype::None), Expr::text(&self.fold(field)))?;
-                    planned(":json_text", Type::Text, vec![member]).cast(Type::Int32)
+                    function_call(":json_text", Type::Text, vec![member]).cast(Type::Int32)
                 }
                 other => {
                     return Err(Error::unsupported(format!(
@@ -178,7 +178,7 @@ impl<'a> Planner<'a> {
         array: Expr,
         values: Vec<Expr>,
     ) -> Result<Vec<Expr>> {
-        let element = if is_open(&array) {
+        let element = if is_untyped(&array) {
             Type::Text.into()
         } else {
             element_of(&array)?
@@ -188,7 +188,11 @@ impl<'a> Planner<'a> {
             kind: Kind::Operand(0),
             ..Expr::null(element.ty).refined(element.subtype)
         };
-        let ty = self.common_type(values.iter().chain((!is_open(&array)).then_some(&sample)))?;
+        let ty = self.common_type(
+            values
+                .iter()
+                .chain((!is_untyped(&array)).then_some(&sample)),
+        )?;
         if ty.subtype.is_composite() {
             return Err(Error::unsupported(format!("an array of {ty}")));
         }
@@ -214,8 +218,8 @@ impl<'a> Planner<'a> {
         let right = right.clone();
         let name = match symbol {
             _ if !is_array(&left) && !is_array(&right) => return Ok(None),
-            "||" if !is_array(&right) && !is_open(&right) => "array_append",
-            "||" if !is_array(&left) && !is_open(&left) => "array_prepend",
+            "||" if !is_array(&right) && !is_untyped(&right) => "array_append",
+            "||" if !is_array(&left) && !is_untyped(&left) => "array_prepend",
             "||" => "array_cat",
             "@>" => "hasall",
             "<@" => return self.array_operator("@>", &right, &left),
@@ -239,8 +243,8 @@ impl<'a> Planner<'a> {
                 let arrays = self.unify(arguments.to_vec())?;
                 element_of(&arrays[0])?;
                 match name {
-                    "hasall" => planned(":array_contains", Type::Bool, arrays),
-                    "hasany" => planned(":array_overlaps", Type::Bool, arrays),
+                    "hasall" => function_call(":array_contains", Type::Bool, arrays),
+                    "hasany" => function_call(":array_overlaps", Type::Bool, arrays),
                     _ => like_first(":array_cat", arrays)?,
                 }
             }
@@ -277,7 +281,7 @@ impl<'a> Planner<'a> {
                 if name == "array_positions" {
                     positions
                 } else {
-                    planned(":array_element", Type::Int32, vec![positions, Expr::int(1)])
+                    function_call(":array_element", Type::Int32, vec![positions, Expr::int(1)])
                 }
             }
             _ => return Ok(None),
@@ -309,7 +313,7 @@ impl<'a> Planner<'a> {
             .sum();
         let mut arguments = self.with_element_type(array, vec![value])?;
         arguments.push(Expr::int(bits));
-        Ok(planned(":array_any", Type::Bool, arguments))
+        Ok(function_call(":array_any", Type::Bool, arguments))
     }
 
     /// Builds a test for each pattern of a constant array, as in `LIKE ANY (...)`.
@@ -342,7 +346,7 @@ impl<'a> Planner<'a> {
         let Some(text @ Value::Text(_)) = array.value() else {
             return Ok(None);
         };
-        let element = if is_open(array) {
+        let element = if is_untyped(array) {
             Type::Text.into()
         } else {
             element_of(array)?

@@ -9,7 +9,7 @@ use crate::{
 use std::sync::{Arc, atomic::AtomicU64};
 
 /// Builds a function call from arguments that already have the right types.
-pub(super) fn planned(name: &str, ty: Type, arguments: Vec<Expr>) -> Expr {
+pub(super) fn function_call(name: &str, ty: Type, arguments: Vec<Expr>) -> Expr {
     Expr::call(
         Op::Function(Function::find(name).expect("the planner names functions that exist")),
         ty,
@@ -19,7 +19,7 @@ pub(super) fn planned(name: &str, ty: Type, arguments: Vec<Expr>) -> Expr {
 
 /// Calls a function whose result has a refined type.
 pub(super) fn typed(name: &str, ty: SqlType, arguments: Vec<Expr>) -> Expr {
-    planned(name, ty.ty, arguments).refined(ty.subtype)
+    function_call(name, ty.ty, arguments).refined(ty.subtype)
 }
 
 /// Returns one unit of time as a literal.

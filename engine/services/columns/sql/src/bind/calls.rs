@@ -3,14 +3,14 @@
 use super::{
     Planner,
     arguments::{arguments_of, name_of, wrong_count},
-    build::{planned, random_from, unit_interval},
+    build::{function_call, random_from, unit_interval},
     clauses::{check_function, has_aggregate_clauses},
-    coerce::{is_open, narrowest},
+    coerce::{is_untyped, narrowest},
 };
 use crate::{
     Error, ErrorKind, ExternalFunction, Result, SqlType, Subtype, Type, Value,
     expr::{Arithmetic, Comparison, Expr, Op},
-    functions::{Function, Takes},
+    functions::{Function, ParameterType},
     statement::suggestion,
     time::Interval,
 };
@@ -184,7 +184,7 @@ impl<'a> Planner<'a> {
                 .unify(arguments)
                 .and_then(|arguments| self.listed(name, arguments)),
             ("random" | "randcanonical", 0) => Ok(self.random()),
-            ("gen_random_uuid", 0) => Ok(planned(
+            ("gen_random_uuid", 0) => Ok(function_call(
                 ":uuid",
                 Type::Uuid,
                 vec![self.random(), self.random(), self.random()],
@@ -354,7 +354,7 @@ impl<'a> Planner<'a> {
     }
 
     pub(super) fn extract(&mut self, unit: &str, time: Expr) -> Result<Expr> {
-        let time = if is_open(&time) {
+        let time = if is_untyped(&time) {
             self.convert(time, Type::Timestamp)?
         } else {
             time
@@ -437,19 +437,19 @@ impl<'a> Planner<'a> {
         Ok(Expr::call(Op::Function(function), ty, arguments))
     }
 
-    pub(super) fn argument(&mut self, argument: Expr, takes: Takes) -> Result<Expr> {
+    pub(super) fn argument(&mut self, argument: Expr, takes: ParameterType) -> Result<Expr> {
         match takes {
             // An interval keeps its subtype, which `:times` passes on.
-            Takes::Type(Type::Interval) if argument.ty == Type::Interval => Ok(argument),
-            Takes::Type(ty) => self.coerce(argument, ty),
-            Takes::Number if argument.ty.is_number() => Ok(argument),
-            Takes::Number => self.coerce(argument, Type::Float64),
-            Takes::Moment if argument.ty.is_timestamp() => Ok(argument),
-            Takes::Moment => self.coerce(argument, Type::Timestamp),
-            Takes::Shown => self.convert(argument, Type::Text),
-            Takes::Any => Ok(argument),
-            Takes::Array => super::arrays::element_of(&argument).map(|_| argument),
-            Takes::Texts => self.coerce(argument, SqlType::TEXTS),
+            ParameterType::Type(Type::Interval) if argument.ty == Type::Interval => Ok(argument),
+            ParameterType::Type(ty) => self.coerce(argument, ty),
+            ParameterType::Number if argument.ty.is_number() => Ok(argument),
+            ParameterType::Number => self.coerce(argument, Type::Float64),
+            ParameterType::Moment if argument.ty.is_timestamp() => Ok(argument),
+            ParameterType::Moment => self.coerce(argument, Type::Timestamp),
+            ParameterType::Shown => self.convert(argument, Type::Text),
+            ParameterType::Any => Ok(argument),
+            ParameterType::Array => super::arrays::element_of(&argument).map(|_| argument),
+            ParameterType::Texts => self.coerce(argument, SqlType::TEXTS),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Explicit type conversions, and the conversion of results for output.
 
-use super::{Planner, build::planned, coerce::is_open};
+use super::{Planner, build::function_call, coerce::is_untyped};
 use crate::{
     Error, ErrorKind, Result, SqlType, Subtype, Type, Value,
     eval::{can_cast, cast_value},
@@ -42,7 +42,7 @@ impl Planner<'_> {
                 && !self.is_clickhouse() =>
             {
                 let unit = Expr::int(10i64.pow(6 - *precision as u32));
-                Ok(planned(
+                Ok(function_call(
                     ":round_time",
                     ty,
                     vec![self.convert(expr, to)?, unit],
@@ -58,7 +58,7 @@ impl Planner<'_> {
             }
             _ if !self.is_clickhouse() => self.cast_to_numeric(expr),
             // A cast to `numeric` without a precision keeps the digits of the value.
-            Some(text @ Value::Text(_)) if is_open(&expr) => Type::read_number(&text.text())
+            Some(text @ Value::Text(_)) if is_untyped(&expr) => Type::read_number(&text.text())
                 .and_then(|(ty, value)| self.cast(Expr::literal(ty, value), written)),
             _ => self.convert(
                 expr,
@@ -83,7 +83,8 @@ impl Planner<'_> {
             _ if expr.ty.is_float() => {
                 let is_constant = expr.value().is_some();
                 checked(
-                    planned(":float_numeric", FLOAT_DIGITS, vec![expr]).refined(Subtype::Numeric),
+                    function_call(":float_numeric", FLOAT_DIGITS, vec![expr])
+                        .refined(Subtype::Numeric),
                     is_constant,
                 )
             }
@@ -96,7 +97,7 @@ impl Planner<'_> {
         let from = expr.sql_type();
         let to = to.into();
         match &expr.kind {
-            Kind::Parameter(number) if is_open(&expr) => {
+            Kind::Parameter(number) if is_untyped(&expr) => {
                 // The name of an object is sent as text.
                 let sent = if to.subtype.is_object_name() {
                     from
@@ -133,7 +134,7 @@ impl Planner<'_> {
         }
         if expr.ty == Type::Text && has_own_syntax(ty) && !self.is_clickhouse() {
             let is_hours = ty == Type::Interval
-                && is_open(&expr)
+                && is_untyped(&expr)
                 && expr
                     .value()
                     .is_some_and(|text| interval::is_in_hours(&text.text()));
@@ -157,7 +158,7 @@ impl Planner<'_> {
         };
         let subtype = match ty {
             Type::Int64 if expr.fits_integer() => Subtype::Widened,
-            Type::Interval if is_open(&expr) && Interval::is_in_hours(&value.text()) => {
+            Type::Interval if is_untyped(&expr) && Interval::is_in_hours(&value.text()) => {
                 Subtype::Hours
             }
             _ => Subtype::None,
@@ -178,21 +179,21 @@ impl Planner<'_> {
                 return Err(Error::unsupported("a row value outside a JSON function"));
             }
             Subtype::Array(_) | Subtype::Map(..) if is_text && self.is_clickhouse() => {
-                planned(":clickhouse_text", Type::Text, vec![expr])
+                function_call(":clickhouse_text", Type::Text, vec![expr])
             }
             Subtype::Array(_) | Subtype::OidArray | Subtype::Map(..) | Subtype::Vector
                 if !is_text =>
             {
                 return cannot_cast(from, to);
             }
-            Subtype::Hours if is_text => planned(":hours_text", Type::Text, vec![expr]),
+            Subtype::Hours if is_text => function_call(":hours_text", Type::Text, vec![expr]),
             Subtype::Numeric if is_text && !self.is_clickhouse() => {
-                planned(":numeric_text", Type::Text, vec![expr])
+                function_call(":numeric_text", Type::Text, vec![expr])
             }
             // The column itself still has its tags, so this cast must not be optimized away.
             Subtype::Numeric => Expr::call(Op::Cast, from.ty, vec![expr]),
             Subtype::Jsonb if to.ty.is_number() || to.ty == Type::Bool => {
-                let text = planned(":json_scalar", Type::Text, vec![expr]);
+                let text = function_call(":json_scalar", Type::Text, vec![expr]);
                 if to.ty.is_integer() {
                     text.cast(Type::NUMERIC)
                 } else {
@@ -227,12 +228,12 @@ impl Planner<'_> {
                     return cannot_cast(from, to);
                 }
                 let expr = if to.subtype == Subtype::Array(Type::NUMERIC) && !self.is_clickhouse() {
-                    planned(":numeric_elements", expr.ty, vec![expr])
+                    function_call(":numeric_elements", expr.ty, vec![expr])
                 } else {
                     expr
                 };
                 checked(
-                    planned(
+                    function_call(
                         ":array_cast",
                         Type::Text,
                         vec![expr, Expr::text("{}").refined(to.subtype)],
@@ -241,17 +242,17 @@ impl Planner<'_> {
                 )
             }
             Subtype::Jsonb => checked(
-                planned(":jsonb", Type::Json, vec![self.convert(expr, Type::Json)?]),
+                function_call(":jsonb", Type::Json, vec![self.convert(expr, Type::Json)?]),
                 is_constant,
             ),
             Subtype::Varchar(length) | Subtype::Char(length) => {
                 let mut text = self.convert(expr, Type::Text)?;
                 if length > 0 {
-                    text = planned("left", Type::Text, vec![text, Expr::int(length.into())]);
+                    text = function_call("left", Type::Text, vec![text, Expr::int(length.into())]);
                 }
                 let is_trimmed = matches!(from.subtype, Subtype::Char(_)) && length == 0;
                 Ok(if matches!(to.subtype, Subtype::Char(_)) && !is_trimmed {
-                    planned("rtrim", Type::Text, vec![text])
+                    function_call("rtrim", Type::Text, vec![text])
                 } else {
                     text
                 })
@@ -266,7 +267,7 @@ impl Planner<'_> {
                     || plain.ty.is_float()
                     || plain.ty.scale() > to.ty.scale();
                 if may_round {
-                    checked(planned(":numeric", to.ty, vec![plain]), is_constant)
+                    checked(function_call(":numeric", to.ty, vec![plain]), is_constant)
                 } else if plain.ty.digits().is_some() {
                     checked(plain.rescaled(to.ty), is_constant)
                 } else {
@@ -275,7 +276,7 @@ impl Planner<'_> {
             }
             Subtype::UInt64 => {
                 let number = self.convert(expr, to.ty)?;
-                checked(planned(":unsigned", to.ty, vec![number]), is_constant)
+                checked(function_call(":unsigned", to.ty, vec![number]), is_constant)
             }
             subtype if subtype.is_object_name() && is_text => {
                 checked(self.object_id_of(expr, subtype)?, is_constant)
@@ -291,7 +292,7 @@ impl Planner<'_> {
             Subtype::Char(length @ 1..) if !self.is_clickhouse() => {
                 let subtype = expr.subtype;
                 Ok(
-                    planned("rpad", Type::Text, vec![expr, Expr::int(length.into())])
+                    function_call("rpad", Type::Text, vec![expr, Expr::int(length.into())])
                         .refined(subtype),
                 )
             }

@@ -1,6 +1,6 @@
 //! Implicit type conversions.
 
-use super::{Planner, build::planned};
+use super::{Planner, build::function_call};
 use crate::{
     ErrorKind, Field, Result, SqlType, Subtype, Type, Value,
     eval::cast_value,
@@ -9,7 +9,7 @@ use crate::{
 };
 
 /// Returns whether an expression is a null, string literal or parameter, whose type is inferred from context.
-pub(super) fn is_open(expr: &Expr) -> bool {
+pub(super) fn is_untyped(expr: &Expr) -> bool {
     expr.sql_type() == Type::Text.into()
         && matches!(expr.kind, Kind::Literal(_) | Kind::Parameter(_))
 }
@@ -54,10 +54,10 @@ impl Planner<'_> {
         let ty = to.ty;
         // Functions such as `floor` and `date_part` return whole numbers as floats.
         if expr.ty.is_float() && ty == Type::Int64 {
-            return Ok(planned(":whole", ty, vec![expr]));
+            return Ok(function_call(":whole", ty, vec![expr]));
         }
         let is_whole = expr.ty.digits().is_some_and(|(_, scale)| scale == 0);
-        let is_allowed = is_open(&expr)
+        let is_allowed = is_untyped(&expr)
             || common(from, to).is_some() && (!ty.is_integer() || is_whole)
             || expr.value().is_some_and(Value::is_null);
         if is_allowed {
@@ -76,7 +76,7 @@ impl Planner<'_> {
             // Unlike a cast, an assignment does not truncate.
             Subtype::Varchar(length @ 1..) | Subtype::Char(length @ 1..) => {
                 self.convert(expr, Type::Text).map(|text| {
-                    planned(
+                    function_call(
                         ":fit",
                         Type::Text,
                         vec![text, Expr::int(length.into()), Expr::text(&to.to_string())],
@@ -96,7 +96,7 @@ impl Planner<'_> {
         &self,
         values: impl Iterator<Item = &'e Expr> + Clone,
     ) -> Result<SqlType> {
-        let typed = || values.clone().filter(|value| !is_open(value));
+        let typed = || values.clone().filter(|value| !is_untyped(value));
         let has_fractions = typed().any(|value| matches!(value.ty, Type::Decimal(..)));
         let mut types = typed().map(|value| match value.subtype {
             Subtype::None | Subtype::Widened if has_fractions => narrowest(value).into(),
@@ -117,12 +117,12 @@ impl Planner<'_> {
         {
             all.subtype = length;
         }
-        if all.subtype == Subtype::Hours && values.clone().any(is_open) {
+        if all.subtype == Subtype::Hours && values.clone().any(is_untyped) {
             all.subtype = Subtype::None;
         }
         // A number in a string literal must not be rounded to the scale of the other values.
         let written = values
-            .filter(|value| has_fractions && is_open(value))
+            .filter(|value| has_fractions && is_untyped(value))
             .filter_map(|value| {
                 let text = value.value()?.text();
                 let exact = Type::read_decimal(&text)
@@ -186,11 +186,11 @@ impl Planner<'_> {
         let is_ordering = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
         let by_value = |side: Expr| match side.ty {
             Type::Json if side.subtype == Subtype::Jsonb && is_ordering => {
-                planned(":jsonb_key", Type::Bytes, vec![side])
+                function_call(":jsonb_key", Type::Bytes, vec![side])
             }
-            Type::Json => planned(":canonical_json", Type::Text, vec![side]),
+            Type::Json => function_call(":canonical_json", Type::Text, vec![side]),
             _ if side.sql_type().element().is_some() => {
-                planned(":array_key", Type::Bytes, vec![side])
+                function_call(":array_key", Type::Bytes, vec![side])
             }
             _ => side,
         };

@@ -3,7 +3,7 @@
 use super::{
     Planner,
     arguments::{arguments_of, name_of},
-    build::{planned, unit_interval},
+    build::{function_call, unit_interval},
     coerce::narrowest,
     invalid,
     operators::comparison_of,
@@ -25,12 +25,15 @@ const MAX_PARAMETERS: usize = 65_535;
 type Compare<'a, 'c> = dyn Fn(&mut Planner<'a>, Comparison, &'a ast::Expr) -> Result<Expr> + 'c;
 
 /// Returns the operands of a chain such as `a AND b AND c`.
-pub(super) fn operands<'a>(chain: &'a ast::Expr, joint: &BinaryOperator) -> Vec<&'a ast::Expr> {
+pub(super) fn operands<'a>(
+    chain: &'a ast::Expr,
+    connective: &BinaryOperator,
+) -> Vec<&'a ast::Expr> {
     let mut open = vec![chain];
     let mut operands = Vec::new();
     while let Some(next) = open.pop() {
         match next {
-            ast::Expr::BinaryOp { left, op, right } if op == joint => {
+            ast::Expr::BinaryOp { left, op, right } if op == connective => {
                 open.extend([&**right, &**left])
             }
             ast::Expr::Nested(inner) => open.push(inner),
@@ -305,7 +308,7 @@ impl<'a> Planner<'a> {
                 compare_op: op,
                 right,
             } if let BinaryOperator::PGRegexMatch | BinaryOperator::PGRegexNotMatch = op => {
-                let joint = if matches!(written, AnyOp { .. }) {
+                let connective = if matches!(written, AnyOp { .. }) {
                     Op::Or
                 } else {
                     Op::And
@@ -315,7 +318,7 @@ impl<'a> Planner<'a> {
                     right,
                     Syntax::Regex,
                     &(*op == BinaryOperator::PGRegexNotMatch),
-                    joint,
+                    connective,
                 )?
             }
             Like {
@@ -646,7 +649,7 @@ impl<'a> Planner<'a> {
         if all[0].ty == Type::Json {
             all = all
                 .into_iter()
-                .map(|json| planned(":canonical_json", Type::Text, vec![json]))
+                .map(|json| function_call(":canonical_json", Type::Text, vec![json]))
                 .collect();
         }
         let value = all.remove(0);
@@ -689,20 +692,20 @@ impl<'a> Planner<'a> {
         self.any_element(value, comparison, array)
     }
 
-    /// Binds a pattern match with `ANY` or `ALL`, whose tests `joint` combines.
+    /// Binds a pattern match with `ANY` or `ALL`, whose tests `connective` combines.
     fn quantified_match(
         &mut self,
         text: &'a ast::Expr,
         patterns: &'a ast::Expr,
         syntax: Syntax,
         is_negated: &bool,
-        joint: Op,
+        connective: Op,
     ) -> Result<Expr> {
         let text = self.expr(text)?;
         let patterns = self.expr(patterns)?;
         let tests = self.match_each(text, patterns, syntax)?.into_iter();
         Ok(Expr::joined(
-            joint,
+            connective,
             tests.map(|test| negated_if(is_negated, test)).collect(),
         ))
     }

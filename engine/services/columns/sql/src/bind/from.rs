@@ -6,8 +6,8 @@ use super::{
     build::random_from,
     clauses::{check_alias, check_function_name},
     invalid, reject_unsupported,
-    scope::{Entry, Reach, lookup},
-    subquery::untie,
+    scope::{Entry, Visibility, lookup},
+    subquery::decorrelate,
 };
 use crate::{
     Error, ErrorKind, Name, Result, Type, Value,
@@ -72,7 +72,7 @@ impl From {
             {
                 unnest_each(self.plan, right.plan, kind == JoinKind::Left).filter(on)
             }
-            JoinKind::Inner | JoinKind::Left => match untie(right.plan.clone(), &outer) {
+            JoinKind::Inner | JoinKind::Left => match decorrelate(right.plan.clone(), &outer) {
                 Some((plan, conditions)) => self.plan.join(kind, plan, [conditions, on].concat()),
                 None => Plan::Lateral(Box::new(Lateral {
                     left: self.plan,
@@ -198,7 +198,7 @@ impl<'a> Planner<'a> {
                 }
                 JoinConstraint::Natural => {
                     let shared = left.entries.iter().filter(|entry| {
-                        entry.reach == Reach::Usual
+                        entry.visibility == Visibility::Usual
                             && !lookup(&right.entries, None, &entry.name).is_empty()
                     });
                     let names: Vec<String> = shared.map(|entry| entry.name.clone()).collect();
@@ -259,7 +259,7 @@ impl<'a> Planner<'a> {
                         quote(name)
                     )));
                 };
-                side.entries[only].reach = Reach::Qualified;
+                side.entries[only].visibility = Visibility::Qualified;
                 Ok(side.entries[only].clone())
             };
             let this = side(&mut left)?;
@@ -277,7 +277,7 @@ impl<'a> Planner<'a> {
                 table: Name::new("", ""),
                 name: this.name,
                 expr,
-                reach: Reach::Usual,
+                visibility: Visibility::Usual,
             });
         }
         reject_unsupported([(kind.1 == Strictness::AsOf, "ASOF JOIN with USING")])?;
@@ -402,7 +402,7 @@ impl<'a> Planner<'a> {
             .iter_mut()
             .rev()
             .take(hidden)
-            .for_each(|entry| entry.reach = Reach::Hidden);
+            .for_each(|entry| entry.visibility = Visibility::Hidden);
         Ok(From {
             plan: bound.plan,
             entries,
@@ -444,7 +444,7 @@ impl<'a> Planner<'a> {
         {
             entries.push(Entry {
                 name,
-                reach: Reach::Hidden,
+                visibility: Visibility::Hidden,
                 ..only.clone()
             });
         }

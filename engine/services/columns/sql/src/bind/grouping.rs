@@ -110,7 +110,7 @@ impl<'a> Planner<'a> {
             return Ok(grouped(plan, only));
         }
         let plan = if sets.len() > 1 {
-            drawn_once(plan)
+            share_if_random(plan)
         } else {
             plan
         };
@@ -265,7 +265,7 @@ impl Grouping {
 }
 
 /// Makes all copies of a random plan give the same rows.
-fn drawn_once(mut plan: Plan) -> Plan {
+fn share_if_random(mut plan: Plan) -> Plan {
     if !is_random(&mut plan) || !plan.outer_columns().is_empty() {
         return plan;
     }

@@ -3,10 +3,10 @@
 use super::{
     Planner,
     arrays::is_array,
-    build::{planned, typed},
-    coerce::is_open,
+    build::{function_call, typed},
+    coerce::is_untyped,
     invalid,
-    scope::Reach,
+    scope::Visibility,
 };
 use crate::{Name, Result, SqlType, Subtype, Type, expr::Expr};
 
@@ -15,12 +15,12 @@ fn object(separators: [&str; 2], members: Vec<Expr>) -> Expr {
     let arguments = separators.map(Expr::text).into_iter().chain(members);
     Expr {
         nullable: false,
-        ..planned(":json_object", Type::Json, arguments.collect())
+        ..function_call(":json_object", Type::Json, arguments.collect())
     }
 }
 
 pub(super) fn json_key(key: Expr) -> Expr {
-    planned(":json_key", Type::Text, vec![key])
+    function_call(":json_key", Type::Text, vec![key])
 }
 
 impl Planner<'_> {
@@ -35,7 +35,7 @@ impl Planner<'_> {
         };
         Ok(Expr {
             nullable: false,
-            ..planned(":to_json", Type::Json, vec![value])
+            ..function_call(":to_json", Type::Json, vec![value])
         })
     }
 
@@ -62,10 +62,9 @@ impl Planner<'_> {
     pub(super) fn whole_row(&mut self, table: &str) -> Result<Option<Expr>> {
         let table = Name::new("", table);
         let fields = self.scopes.iter().rev().map(|scope| {
-            let own = scope
-                .entries
-                .iter()
-                .filter(|entry| entry.reach != Reach::Hidden && entry.belongs_to(&table, str::eq));
+            let own = scope.entries.iter().filter(|entry| {
+                entry.visibility != Visibility::Hidden && entry.belongs_to(&table, str::eq)
+            });
             own.map(|entry| (entry.name.clone(), entry.expr.clone()))
                 .collect::<Vec<_>>()
         });
@@ -91,7 +90,7 @@ impl Planner<'_> {
     fn json_operand(&mut self, json: Expr) -> Result<Expr> {
         match json.subtype {
             Subtype::Jsonb => Ok(json),
-            _ if is_open(&json) => self.convert(json, SqlType::JSONB),
+            _ if is_untyped(&json) => self.convert(json, SqlType::JSONB),
             _ => self.convert(json, Type::Json),
         }
     }
@@ -128,11 +127,11 @@ impl Planner<'_> {
         let is_json = left.ty == Type::Json;
         let is_jsonb_pair = [left, right]
             .iter()
-            .all(|side| side.ty == Type::Json || is_open(side))
+            .all(|side| side.ty == Type::Json || is_untyped(side))
             && [left, right]
                 .iter()
                 .any(|side| side.subtype == Subtype::Jsonb);
-        let text = |json| planned(":json_text", Type::Text, vec![json]);
+        let text = |json| function_call(":json_text", Type::Text, vec![json]);
         Ok(Some(match symbol {
             "->" => self.json_member(json, other)?,
             "->>" => text(self.json_member(json, other)?),
@@ -186,7 +185,7 @@ impl Planner<'_> {
                     .into_iter()
                     .map(|value| self.json_of(value))
                     .collect::<Result<_>>()?;
-                planned(":json_build_array", Type::Json, elements)
+                function_call(":json_build_array", Type::Json, elements)
             }
             ("json_build_object", _) if arguments.len() % 2 == 1 => {
                 return invalid(format!("{name} requires pairs of keys and values"));

@@ -255,7 +255,7 @@ impl<'a> Planner<'a> {
                 .and_then(|count| count.parse().ok())
                 .filter(|count| *count > 0)
         };
-        let ending = query::Ending {
+        let ending = query::OrderAndLimit {
             skipped: count("clickhouse.offset").unwrap_or(0),
             limit: count("clickhouse.limit"),
             ..Default::default()

@@ -1,6 +1,6 @@
 //! The result types of numeric operations.
 
-use super::{build::planned, coerce::narrowest};
+use super::{build::function_call, coerce::narrowest};
 use crate::{
     Subtype, Type,
     expr::{Arithmetic, Expr, Op},
@@ -25,7 +25,7 @@ fn rounded_type(integer_digits: u8, operands: [&Expr; 2]) -> Type {
 /// Builds a decimal division whose result has up to `integer_digits` digits before the point.
 pub(super) fn quotient(integer_digits: u8, dividend: Expr, divisor: Expr) -> Expr {
     let ty = rounded_type(integer_digits, [&dividend, &divisor]);
-    planned(":quotient", ty, vec![dividend, divisor])
+    function_call(":quotient", ty, vec![dividend, divisor])
 }
 
 /// Builds a numeric operation. Integers yield a `bigint`, decimals a decimal, and floats a `double precision`.
@@ -47,7 +47,7 @@ pub(super) fn numbers(op: Arithmetic, left: Expr, right: Expr) -> Expr {
             if scale <= rounded.scale() || scale <= MAX_PRODUCT_SCALE && !has_quotient {
                 call(Type::decimal(integer_digits, scale), left, right)
             } else {
-                planned(":product", rounded, vec![left, right])
+                function_call(":product", rounded, vec![left, right])
             }
         }
         Arithmetic::Divide => quotient(left_whole + right_scale, left, right),

@@ -1,6 +1,6 @@
 //! Operators, and the types of their results.
 
-use super::{Planner, build::planned, coerce::is_open, numbers::numbers};
+use super::{Planner, build::function_call, coerce::is_untyped, numbers::numbers};
 use crate::{
     Error, ErrorKind, Result, Subtype, Type, Value,
     eval::{Pattern, Syntax},
@@ -68,9 +68,9 @@ impl Planner<'_> {
                 && [&left, &right].iter().any(|side| side.ty == Type::Bytes)
                 && [&left, &right]
                     .iter()
-                    .all(|side| side.ty == Type::Bytes || is_open(side)) =>
+                    .all(|side| side.ty == Type::Bytes || is_untyped(side)) =>
             {
-                Ok(planned(
+                Ok(function_call(
                     ":concatenation",
                     Type::Bytes,
                     self.unify(vec![left, right])?,
@@ -148,7 +148,7 @@ impl Planner<'_> {
             (_, Syntax::Regex | Syntax::Posix) => "regexp_like",
             (_, Syntax::Like(Some('\\'))) => ":like",
             (_, Syntax::LikeIgnoringCase(Some('\\'))) => ":ilike",
-            _ if is_open(&pattern) => return Ok(Expr::null(Type::Bool)),
+            _ if is_untyped(&pattern) => return Ok(Expr::null(Type::Bool)),
             _ => {
                 return Err(Error::unsupported(
                     "ESCAPE or SIMILAR TO with a non-constant pattern",
@@ -165,7 +165,7 @@ impl Planner<'_> {
             .filter(|value| !value.is_null())
             .map(|value| value.text().into_owned());
         let ty = match (other, op, &text) {
-            _ if !is_open(&operand) => return Ok(operand),
+            _ if !is_untyped(&operand) => return Ok(operand),
             (Type::Decimal(..) | Type::Text, _, Some(text))
                 if let Ok((ty, _)) = Type::read_number(text) =>
             {
@@ -214,10 +214,10 @@ impl Planner<'_> {
             }
             (Interval, Add | Subtract, Interval) => plain(Interval, left, right),
             (Time, Subtract, Time) => {
-                planned(":since", Interval, vec![left, right]).refined(Subtype::Hours)
+                function_call(":since", Interval, vec![left, right]).refined(Subtype::Hours)
             }
             (this, Subtract, other) if is_moment(this) && is_moment(other) => {
-                planned(":since", Interval, self.unify(vec![left, right])?)
+                function_call(":since", Interval, self.unify(vec![left, right])?)
             }
             (Date, Add, Time) => self.call(":after", vec![left, right.cast(Interval)])?,
             (this, Add, Interval) if is_moment(this) || this == Time => self.call(

@@ -4,8 +4,8 @@ use super::{
     Planner,
     arguments::unnamed,
     arrays::element_of,
-    build::{planned, typed},
-    coerce::is_open,
+    build::{function_call, typed},
+    coerce::is_untyped,
     invalid,
 };
 use crate::{
@@ -27,7 +27,7 @@ fn for_rounding(number: &Expr, decimals: i128) -> Option<Expr> {
     };
     let is_cast = matches!(cast.name(), "numeric" | "float_numeric");
     (is_cast && decimals < i128::from(number.ty.scale()))
-        .then(|| planned(":truncated_numeric", number.ty, arguments.clone()))
+        .then(|| function_call(":truncated_numeric", number.ty, arguments.clone()))
 }
 
 impl<'a> Planner<'a> {
@@ -68,7 +68,7 @@ impl<'a> Planner<'a> {
             }
             ("trim_scale", [number]) if number.ty.digits().is_some() => {
                 let ty = Type::Decimal(Type::MAX_DIGITS, number.ty.scale());
-                planned(":trim_scale", ty, all)
+                function_call(":trim_scale", ty, all)
             }
             ("regexp_replace", [_, _, _, start, ..]) if start.ty.is_integer() => {
                 self.listed(":regexp_replace", all)?
@@ -89,7 +89,7 @@ impl<'a> Planner<'a> {
             }
             ("width_bucket", [value, bounds]) => {
                 let arguments = self.with_element_type(bounds.clone(), vec![value.clone()])?;
-                planned(":array_bucket", Type::Int32, arguments)
+                function_call(":array_bucket", Type::Int32, arguments)
             }
             (
                 "substring" | "substr" | "btrim" | "ltrim" | "rtrim" | "strpos" | "overlay",
@@ -216,7 +216,7 @@ impl<'a> Planner<'a> {
         if value.ty != Type::Bool {
             return self.padded(value);
         }
-        Ok(planned(
+        Ok(function_call(
             "left",
             Type::Text,
             vec![value.cast(Type::Text), Expr::int(1)],
@@ -231,7 +231,7 @@ impl<'a> Planner<'a> {
             _ => Type::Int64,
         };
         let arguments = vec![self.coerce(left, ty)?, self.coerce(right, Type::Int64)?];
-        Ok(planned(
+        Ok(function_call(
             if symbol == "<<" {
                 ":shift_left"
             } else {
@@ -262,7 +262,7 @@ impl<'a> Planner<'a> {
         let bounds = self.unify(bounds)?;
         match bounds[0].ty {
             Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz => {
-                Ok(planned(":overlaps", Type::Bool, bounds))
+                Ok(function_call(":overlaps", Type::Bool, bounds))
             }
             other => {
                 Err(ErrorKind::Type
@@ -346,7 +346,7 @@ impl<'a> Planner<'a> {
 
         let mut arguments = self.exprs(unnamed(leading)?)?;
         let array = self.expr(array)?;
-        let element = if is_open(&array) {
+        let element = if is_untyped(&array) {
             Type::Text.into()
         } else {
             element_of(&array)?

@@ -5,7 +5,7 @@ use super::{
     clauses::check_query,
     invalid, reject_unsupported,
     rules::Target,
-    scope::{Entry, Reach},
+    scope::{Entry, Visibility},
 };
 use crate::{
     Error, Field, Name, Result, Subtype, Table, Type, Value,
@@ -20,7 +20,7 @@ impl Bound {
             table: table.clone(),
             name: name.clone(),
             expr: (*var).into(),
-            reach: Reach::Usual,
+            visibility: Visibility::Usual,
         };
         self.columns.iter().map(entry).collect()
     }
@@ -44,7 +44,7 @@ impl Bound {
 
 /// The `ORDER BY`, `OFFSET` and `LIMIT` of a query.
 #[derive(Default)]
-pub(super) struct Ending<'a> {
+pub(super) struct OrderAndLimit<'a> {
     pub order: Option<&'a ast::OrderBy>,
     pub skipped: usize,
     pub limit: Option<usize>,
@@ -52,7 +52,7 @@ pub(super) struct Ending<'a> {
     pub per_group: Option<(&'a [ast::Expr], usize, usize)>,
 }
 
-impl Ending<'_> {
+impl OrderAndLimit<'_> {
     pub fn apply(&self, mut plan: Plan, keys: Vec<SortKey>) -> Plan {
         if !keys.is_empty() {
             plan = Plan::Sort(
@@ -103,7 +103,7 @@ impl<'a> Planner<'a> {
         bound
     }
 
-    fn ending(&mut self, query: &'a ast::Query) -> Result<Ending<'a>> {
+    fn ending(&mut self, query: &'a ast::Query) -> Result<OrderAndLimit<'a>> {
         let (limit, offset) = match &query.limit_clause {
             None => (None, None),
             Some(ast::LimitClause::OffsetCommaLimit { offset, limit }) => {
@@ -127,10 +127,10 @@ impl<'a> Planner<'a> {
                         skipped,
                         self.count(limit.as_ref())?.unwrap_or(0),
                     ));
-                    return Ok(Ending {
+                    return Ok(OrderAndLimit {
                         order: query.order_by.as_ref(),
                         per_group,
-                        ..Ending::default()
+                        ..OrderAndLimit::default()
                     });
                 }
                 (limit.as_ref(), offset.as_ref().map(|offset| &offset.value))
@@ -140,7 +140,7 @@ impl<'a> Planner<'a> {
         if let Some(fetch) = &query.fetch {
             max_rows = self.count(fetch.quantity.as_ref())?.or(Some(1));
         }
-        Ok(Ending {
+        Ok(OrderAndLimit {
             order: query.order_by.as_ref(),
             skipped: self.count(offset)?.unwrap_or(0),
             limit: max_rows,
@@ -179,7 +179,7 @@ impl<'a> Planner<'a> {
 
     pub(super) fn body(&mut self, body: &'a SetExpr) -> Result<Bound> {
         match body {
-            SetExpr::Select(select) => self.select(select, &Ending::default()),
+            SetExpr::Select(select) => self.select(select, &OrderAndLimit::default()),
             SetExpr::Query(query) => self.bind_query(query),
             SetExpr::Values(values) => self.values(values, None),
             SetExpr::SetOperation {

@@ -3,11 +3,11 @@
 use super::{
     Bound, Planner,
     arguments::{name_of, wrong_count},
-    build::{planned, typed},
+    build::{function_call, typed},
     invalid,
     json::flavor,
     reject_unsupported,
-    scope::Reach,
+    scope::Visibility,
 };
 use crate::{Error, Name, Result, SqlType, Type, expr::Expr, parse::type_of};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
@@ -35,9 +35,9 @@ impl<'a> Planner<'a> {
                 .iter()
                 .filter(|entry| entry.belongs_to(table, str::eq))
         };
-        let marker = own()
-            .find(|entry| !entry.expr.nullable)
-            .or_else(|| own().find(|entry| entry.reach == Reach::Hidden && entry.name == "_row"));
+        let marker = own().find(|entry| !entry.expr.nullable).or_else(|| {
+            own().find(|entry| entry.visibility == Visibility::Hidden && entry.name == "_row")
+        });
         marker.map(|entry| entry.expr.clone())
     }
 
@@ -121,7 +121,7 @@ impl<'a> Planner<'a> {
         let value = if ty.ty == Type::Json {
             member
         } else {
-            planned(":json_text", Type::Text, vec![member])
+            function_call(":json_text", Type::Text, vec![member])
         };
         self.assign(value, &crate::Field::new(name, ty.ty), ty.subtype)
     }

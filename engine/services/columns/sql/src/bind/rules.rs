@@ -2,13 +2,13 @@
 
 use super::{
     Planner, invalid,
-    scope::{Entry, Reach},
+    scope::{Entry, Visibility},
 };
 use crate::{
     Array, Batch, ErrorKind, Field, Name, Result, Subtype, Value,
     expr::{Expr, Var},
     quote,
-    run::placed,
+    run::resolve_columns,
     statement::{find_name, suggestion},
 };
 use sqlparser::ast;
@@ -148,7 +148,7 @@ impl Checks {
             )));
         }
         for (name, is_violated) in &self.conditions {
-            if is_violated.truths(batch)?.set_bits() > 0 {
+            if is_violated.true_mask(batch)?.set_bits() > 0 {
                 return Err(ErrorKind::NotNull.because(format!(
                     "new row for relation {} violates check constraint \"{name}\"",
                     self.table
@@ -237,7 +237,7 @@ impl<'a> Planner<'a> {
                 Some(index) => self.assign(inputs[index].into(), &column.field, column.subtype)?,
                 None => self.default_of(column)?,
             };
-            values.push(placed(value, &inputs));
+            values.push(resolve_columns(value, &inputs));
         }
         Ok(Completion(values))
     }
@@ -259,14 +259,14 @@ impl<'a> Planner<'a> {
                 table: rules.name.clone(),
                 name: field.name.clone(),
                 expr: var.into(),
-                reach: Reach::Usual,
+                visibility: Visibility::Usual,
             });
         }
         for (name, sql) in &rules.checks {
             let holds = self
                 .stored_expr(sql, entries.clone())
                 .and_then(|condition| self.coerce_to_bool(condition))?;
-            conditions.push((name.clone(), placed(holds.not(), &inputs)));
+            conditions.push((name.clone(), resolve_columns(holds.not(), &inputs)));
         }
         Ok(Checks {
             table: rules.name.clone(),

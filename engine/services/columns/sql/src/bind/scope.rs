@@ -16,7 +16,7 @@ pub(super) struct Entry {
     pub table: Name,
     pub name: String,
     pub expr: Expr,
-    pub reach: Reach,
+    pub visibility: Visibility,
 }
 
 impl Entry {
@@ -29,7 +29,7 @@ impl Entry {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reach {
+pub(super) enum Visibility {
     Usual,
     /// Excluded from `*`.
     Hidden,
@@ -83,7 +83,7 @@ pub(super) fn lookup(entries: &[Entry], table: Option<&Name>, name: &str) -> Vec
     let matching = |alike: &dyn Fn(&str, &str) -> bool| -> Vec<usize> {
         let fits = |entry: &Entry| {
             alike(&entry.name, name)
-                && table.map_or(entry.reach != Reach::Qualified, |table| {
+                && table.map_or(entry.visibility != Visibility::Qualified, |table| {
                     entry.belongs_to(table, alike)
                 })
         };

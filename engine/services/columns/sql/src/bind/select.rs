@@ -5,9 +5,9 @@ use super::{
     arguments::name_of,
     clauses::{check_select, check_wildcard},
     invalid,
-    query::Ending,
+    query::OrderAndLimit,
     reject_unsupported,
-    scope::{Entry, Reach},
+    scope::{Entry, Visibility},
 };
 use crate::{
     Error, ErrorKind, Name, Result, Type,
@@ -23,7 +23,7 @@ use std::{collections::BTreeSet, ops::Range};
 const MAX_COLUMNS: usize = 1664;
 
 /// The expressions that are evaluated after grouping.
-struct Late {
+struct PostAggregation {
     items: Vec<(String, Expr)>,
     having: Vec<Expr>,
     qualify: Vec<Expr>,
@@ -34,7 +34,11 @@ struct Late {
 }
 
 impl<'a> Planner<'a> {
-    pub(super) fn select(&mut self, select: &'a ast::Select, ending: &Ending<'a>) -> Result<Bound> {
+    pub(super) fn select(
+        &mut self,
+        select: &'a ast::Select,
+        ending: &OrderAndLimit<'a>,
+    ) -> Result<Bound> {
         check_select(select)?;
 
         let from = self.from(&select.from)?;
@@ -49,7 +53,7 @@ impl<'a> Planner<'a> {
         &mut self,
         plan: Plan,
         select: &'a ast::Select,
-        ending: &Ending<'a>,
+        ending: &OrderAndLimit<'a>,
     ) -> Result<Bound> {
         let alias = |item: &'a SelectItem| match item {
             SelectItem::ExprWithAlias { expr, alias } => Some((self.fold(alias), expr)),
@@ -137,7 +141,7 @@ impl<'a> Planner<'a> {
                 .for_each(&mut regroup);
             subqueries
                 .iter_mut()
-                .for_each(|subquery| subquery.plan.each_expr(&mut regroup));
+                .for_each(|subquery| subquery.plan.for_each_expr(&mut regroup));
             if let Some(id) = stray {
                 return invalid(format!(
                     "column {} must appear in the GROUP BY clause or be used in an aggregate function",
@@ -234,9 +238,9 @@ impl<'a> Planner<'a> {
     fn ended(
         &mut self,
         mut plan: Plan,
-        mut late: Late,
+        mut late: PostAggregation,
         select: &ast::Select,
-        ending: &Ending<'a>,
+        ending: &OrderAndLimit<'a>,
     ) -> Result<Bound> {
         if !late.distinct_on.is_empty() {
             plan = self.first_of_each(plan, late.distinct_on, late.order.clone(), 0..1);
@@ -336,7 +340,11 @@ impl<'a> Planner<'a> {
         Ok(items)
     }
 
-    fn late(&mut self, select: &'a ast::Select, ending: &Ending<'a>) -> Result<Late> {
+    fn late(
+        &mut self,
+        select: &'a ast::Select,
+        ending: &OrderAndLimit<'a>,
+    ) -> Result<PostAggregation> {
         let items = self.items(&select.projection)?;
         let limit_by = ending.per_group.iter().flat_map(|(keys, ..)| *keys);
         let limit_by = limit_by
@@ -355,7 +363,7 @@ impl<'a> Planner<'a> {
                 .map(|condition| self.condition(condition))
                 .collect::<Result<Vec<_>>>()
         });
-        Ok(Late {
+        Ok(PostAggregation {
             order: self.order(ending.order, &items)?,
             items,
             having: having?,
@@ -420,8 +428,9 @@ impl<'a> Planner<'a> {
         check_wildcard(options)?;
         let entries = self.scope().entries.iter();
         let entries = entries.filter(|entry| {
-            table.map_or(entry.reach == Reach::Usual, |table| {
-                entry.reach != Reach::Hidden && entry.belongs_to(table, str::eq_ignore_ascii_case)
+            table.map_or(entry.visibility == Visibility::Usual, |table| {
+                entry.visibility != Visibility::Hidden
+                    && entry.belongs_to(table, str::eq_ignore_ascii_case)
             })
         });
         let mut entries: Vec<Entry> = entries.cloned().collect();
@@ -553,7 +562,7 @@ impl<'a> Planner<'a> {
     }
 }
 
-impl Late {
+impl PostAggregation {
     fn exprs(&mut self) -> impl Iterator<Item = &mut Expr> {
         let named = self
             .items

@@ -3,7 +3,7 @@
 use super::{
     Bound, Planner,
     arrays::element_of,
-    build::{planned, typed},
+    build::{function_call, typed},
     invalid,
     json::flavor,
     scope::PendingSet,
@@ -38,7 +38,7 @@ impl SetColumn {
 
     fn value(&self, element: Var) -> Expr {
         if self.is_unquoted {
-            planned(":json_text", Type::Text, vec![element.into()])
+            function_call(":json_text", Type::Text, vec![element.into()])
         } else {
             element.into()
         }

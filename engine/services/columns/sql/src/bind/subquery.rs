@@ -21,13 +21,13 @@ pub(super) struct Subquery {
 
 /// Decorrelates a plan by extracting the conditions that use `outer` columns. Returns `None` if other parts of the plan
 /// use them too.
-pub(super) fn untie(mut plan: Plan, outer: &BTreeSet<Id>) -> Option<(Plan, Vec<Expr>)> {
+pub(super) fn decorrelate(mut plan: Plan, outer: &BTreeSet<Id>) -> Option<(Plan, Vec<Expr>)> {
     if plan.outer_columns().is_empty() {
         return Some((plan, Vec::new()));
     }
     match plan {
         Plan::Filter(input, conditions) => {
-            let (input, mut tied) = untie(*input, outer)?;
+            let (input, mut tied) = decorrelate(*input, outer)?;
             let mut parts = Vec::new();
             conditions
                 .into_iter()
@@ -36,7 +36,7 @@ pub(super) fn untie(mut plan: Plan, outer: &BTreeSet<Id>) -> Option<(Plan, Vec<E
             Some((input.filter(parts), tied))
         }
         Plan::Project(input, mut columns) if !columns.iter().any(|(_, expr)| expr.uses(outer)) => {
-            let (input, tied) = untie(*input, outer)?;
+            let (input, tied) = decorrelate(*input, outer)?;
             let is_missing = |var: &Var| {
                 !columns.iter().any(|(own, _)| own.id == var.id)
                     && tied
@@ -227,7 +227,7 @@ impl<'a> Planner<'a> {
             let outer = plan.outer_columns();
             let join = match is_test {
                 _ if outer.is_empty() => None,
-                true => untie(plan.clone(), &outer)
+                true => decorrelate(plan.clone(), &outer)
                     .map(|(plan, tied)| (JoinKind::Mark(result), plan, tied, None)),
                 false => self
                     .lookup(plan.clone(), &outer)
@@ -271,7 +271,7 @@ impl<'a> Planner<'a> {
         };
         let (column, mut value) = columns[0].clone();
         let Plan::Aggregate(rows, no_keys, calls) = &**input else {
-            return untie(plan, outer).map(|(plan, tied)| (plan, tied, column.into()));
+            return decorrelate(plan, outer).map(|(plan, tied)| (plan, tied, column.into()));
         };
         let is_tied = |call: &crate::plan::Aggregate| {
             call.argument.uses(outer) || call.order.iter().any(|key| key.expr.uses(outer))
@@ -279,7 +279,7 @@ impl<'a> Planner<'a> {
         if !no_keys.is_empty() || calls.iter().any(|(_, call)| is_tied(call)) {
             return None;
         }
-        let (rows, tied) = untie((**rows).clone(), outer)?;
+        let (rows, tied) = decorrelate((**rows).clone(), outer)?;
         let mut keys = Vec::new();
         let mut on = Vec::new();
         for condition in tied {

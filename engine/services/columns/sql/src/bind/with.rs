@@ -179,7 +179,7 @@ impl<'a> Planner<'a> {
         let start = self.body(start)?;
         let start = self.renamed(start, Some(alias))?;
         let column = |(name, var): &(String, Var)| {
-            let column = self.var_for(name, &Expr::from(*var).cast(roomy(var.ty)));
+            let column = self.var_for(name, &Expr::from(*var).cast(with_headroom(var.ty)));
             Var {
                 nullable: true,
                 subtype: column.ty.with(column.subtype).unbounded().subtype,
@@ -261,8 +261,8 @@ impl<'a> Planner<'a> {
     }
 }
 
-/// Returns a type in which a number has room to grow.
-fn roomy(ty: Type) -> Type {
+/// Returns a wider type, so that a number can grow.
+fn with_headroom(ty: Type) -> Type {
     match ty {
         Type::Decimal(_, scale) => Type::Decimal(Type::MAX_DIGITS, scale),
         _ if ty.is_integer() => Type::Int64,

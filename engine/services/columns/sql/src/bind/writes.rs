@@ -5,7 +5,7 @@ use super::{
     from::From,
     invalid,
     rules::{TableRules, Target},
-    scope::{Entry, Reach},
+    scope::{Entry, Visibility},
 };
 use crate::{
     Array, Batch, Field, Name, Result, SqlType, Type,
@@ -52,7 +52,7 @@ impl WritePlan {
             .columns
             .pop()
             .expect("the plan has this column")
-            .truths();
+            .true_mask();
         let Some(Array::Int(ids)) = batch.columns.pop() else {
             unreachable!("row ids are integers")
         };
@@ -179,7 +179,7 @@ impl<'a> Planner<'a> {
             table: table.clone(),
             name: column.field.name.clone(),
             expr: (*var).into(),
-            reach: Reach::Usual,
+            visibility: Visibility::Usual,
         };
         let own: Vec<Entry> = values.iter().zip(&rules.columns).map(entry).collect();
 
@@ -226,7 +226,7 @@ impl<'a> Planner<'a> {
         let bound = self.scan(table);
         let mut entries =
             bound.entries(&alias.map_or(rules.name.clone(), |alias| Name::new("", alias)));
-        entries[visible].reach = Reach::Hidden;
+        entries[visible].visibility = Visibility::Hidden;
         Ok(Changed {
             from: From::new(bound.plan, entries),
             rules,
@@ -401,7 +401,7 @@ impl<'a> Planner<'a> {
                 table: Name::new("", "excluded"),
                 name: target.column.field.name.clone(),
                 expr: value.clone(),
-                reach: Reach::Qualified,
+                visibility: Visibility::Qualified,
             });
         let (update, scope) = self.within(
             table.from.entries.into_iter().chain(excluded).collect(),

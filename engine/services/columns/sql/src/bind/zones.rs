@@ -1,6 +1,6 @@
 //! Applies the session's time zone to operations on `timestamptz`.
 
-use super::{Planner, build::planned};
+use super::{Planner, build::function_call};
 use crate::{Type, expr::Expr};
 
 impl Planner<'_> {
@@ -12,7 +12,7 @@ impl Planner<'_> {
     /// Calls a function that takes the session's time zone before these arguments.
     pub(super) fn in_zone(&self, name: &str, ty: Type, mut arguments: Vec<Expr>) -> Expr {
         arguments.insert(0, Expr::text(self.zone.name()));
-        planned(name, ty, arguments)
+        function_call(name, ty, arguments)
     }
 
     /// Converts a `timestamptz` to local time. Other types are unchanged.

@@ -42,8 +42,8 @@ impl Expr {
     }
 
     /// Returns the rows for which a condition is true.
-    pub fn truths(&self, batch: &Batch) -> Result<Bitmap> {
-        Ok(self.eval(batch)?.truths())
+    pub fn true_mask(&self, batch: &Batch) -> Result<Bitmap> {
+        Ok(self.eval(batch)?.true_mask())
     }
 
     fn compute(&self, batch: &Batch) -> Result<Array> {
@@ -130,7 +130,7 @@ impl Expr {
         let first = || arguments[0].compute(batch);
         match op {
             Op::And | Op::Or => logic(op, arguments, batch),
-            Op::Not => first().map(|array| tested(&array, !&array.truths())),
+            Op::Not => first().map(|array| tested(&array, !&array.true_mask())),
             Op::IsNull => first().map(|array| {
                 Array::bools(
                     array
@@ -248,9 +248,9 @@ fn logic(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
                 .map(|array| array.take(&indexes))
         })?;
         let decides = if *op == Op::Or {
-            array.truths()
+            array.true_mask()
         } else {
-            tested(&array, !&array.truths()).truths()
+            tested(&array, !&array.true_mask()).true_mask()
         };
         decided = &decided | &decides;
         if let Some(valid) = array.validity() {
@@ -272,7 +272,7 @@ fn choose(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
     for (number, branch) in branches.enumerate() {
         let first = branch[0].eval_at(batch, &open)?;
         let selected = match branch {
-            [_, _] => Some(first.truths()),
+            [_, _] => Some(first.true_mask()),
             _ => first.validity().filter(|_| number < last).cloned(),
         };
         let chosen = match &selected {
@@ -351,9 +351,9 @@ fn compare(comparison: Comparison, this: &Array, other: &Array) -> Array {
 fn among(array: &Array, ty: Type, values: &[Value]) -> Bitmap {
     match array {
         _ if values.len() <= SHORT_LIST => {
-            let equal = values
-                .iter()
-                .map(|value| compare(Comparison::Equal, array, &Array::of(ty, [value])).truths());
+            let equal = values.iter().map(|value| {
+                compare(Comparison::Equal, array, &Array::of(ty, [value])).true_mask()
+            });
             equal.fold(Bitmap::new_zeroed(array.len()), |any, bitmap| {
                 &any | &bitmap
             })

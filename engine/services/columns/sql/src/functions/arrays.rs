@@ -1,7 +1,8 @@
 //! Array and map functions. The planner gives their arguments a common element type, and refines their results.
 
 use super::{
-    ANY, ARRAY, Call, Function, INT, TEXT, Takes, bounded, function, invalid, texts::flagged,
+    ANY, ARRAY, Call, Function, INT, ParameterType, TEXT, bounded, function, invalid,
+    texts::flagged,
 };
 use crate::{
     Result, Subtype,
@@ -196,7 +197,7 @@ pub(super) const ALL: &[Function] = &[
             .step_by(2);
         list::write(types[part], &values.collect::<Vec<_>>())
     }),
-    function(":clickhouse_text", &[Takes::Any], Text, |c| {
+    function(":clickhouse_text", &[ParameterType::Any], Text, |c| {
         list::in_clickhouse(c.sql_type(0), &c.values[0]).map(Value::from)
     }),
 ];

@@ -1,6 +1,6 @@
 //! Date and time functions.
 
-use super::{Call, FLOAT, Function, INT, INTERVAL, TEXT, Takes, function, invalid};
+use super::{Call, FLOAT, Function, INT, INTERVAL, ParameterType, TEXT, function, invalid};
 use crate::{
     Error, Result, Subtype,
     Type::{self, Date, Int64, Text, Timestamp, TimestampTz},
@@ -8,15 +8,15 @@ use crate::{
     time::{self, DAY, HOUR, Interval, MINUTE, MONTHS, SECOND, WEEKDAYS, civil, first_of},
 };
 
-const MOMENT: Takes = Takes::Moment;
+const MOMENT: ParameterType = ParameterType::Moment;
 
 pub(super) const ALL: &[Function] = &[
-    function(":extract", &[TEXT, Takes::Any], Int64, |c| {
+    function(":extract", &[TEXT, ParameterType::Any], Int64, |c| {
         whole_part(c).map(Value::from)
     }),
     function(
         ":extract_seconds",
-        &[TEXT, Takes::Any],
+        &[TEXT, ParameterType::Any],
         Type::Decimal(20, 6),
         seconds,
     ),
@@ -78,20 +78,30 @@ pub(super) const ALL: &[Function] = &[
         ))
     })
     .typed_as(0),
-    function(":time_after", &[Takes::Any, INTERVAL], Type::Time, |c| {
-        Ok(
-            (c.int(0) + Interval::unpack(c.values[1].int()).micros % DAY)
-                .rem_euclid(DAY)
-                .into(),
-        )
-    }),
-    function(":since", &[Takes::Any, Takes::Any], Type::Interval, |c| {
-        Ok(Interval {
-            months: 0,
-            micros: c.int(0) - c.int(1),
-        }
-        .into())
-    }),
+    function(
+        ":time_after",
+        &[ParameterType::Any, INTERVAL],
+        Type::Time,
+        |c| {
+            Ok(
+                (c.int(0) + Interval::unpack(c.values[1].int()).micros % DAY)
+                    .rem_euclid(DAY)
+                    .into(),
+            )
+        },
+    ),
+    function(
+        ":since",
+        &[ParameterType::Any, ParameterType::Any],
+        Type::Interval,
+        |c| {
+            Ok(Interval {
+                months: 0,
+                micros: c.int(0) - c.int(1),
+            }
+            .into())
+        },
+    ),
     function(":times", &[INTERVAL, FLOAT], Type::Interval, |c| {
         Ok(Value::Int(
             Interval::unpack(c.values[0].int())

@@ -1,6 +1,6 @@
 //! Decimal quotients and products that need rounding. They are computed in 256 bits.
 
-use super::{Call, Function, Takes, function};
+use super::{Call, Function, ParameterType, function};
 use crate::{
     Result, Subtype, Type, Value, eval::division_by_zero, numeric::scales, scale::untagged,
     types::power,
@@ -8,54 +8,63 @@ use crate::{
 use ethnum::I256;
 
 const SIGNIFICANT_DIGITS: i32 = 16;
-const OPERANDS: &[Takes] = &[Takes::Number, Takes::Number];
+const OPERANDS: &[ParameterType] = &[ParameterType::Number, ParameterType::Number];
 
 // The planner chooses the precision and scale of the results.
-pub(super) const ALL: &[Function] =
-    &[
-        function(":quotient", OPERANDS, Type::NUMERIC, quotient).keeping_scale(),
-        function(":product", OPERANDS, Type::NUMERIC, product).keeping_scale(),
-        function(":numeric", &[Takes::Any], Type::NUMERIC, exact)
-            .keeping_scale()
-            .refined(Subtype::Numeric),
-        function(":float_numeric", &[Takes::Any], Type::NUMERIC, |c| match c
-            .result
-            .read(&digits(c))?
-        {
+pub(super) const ALL: &[Function] = &[
+    function(":quotient", OPERANDS, Type::NUMERIC, quotient).keeping_scale(),
+    function(":product", OPERANDS, Type::NUMERIC, product).keeping_scale(),
+    function(":numeric", &[ParameterType::Any], Type::NUMERIC, exact)
+        .keeping_scale()
+        .refined(Subtype::Numeric),
+    function(
+        ":float_numeric",
+        &[ParameterType::Any],
+        Type::NUMERIC,
+        |c| match c.result.read(&digits(c))? {
             Value::Int(0) => exact(c),
             rounded => Ok(rounded),
-        }),
-        // Returns an array unchanged, unless `numeric[]` would round an element.
-        function(":numeric_elements", &[Takes::Any], Type::Text, |c| {
+        },
+    ),
+    // Returns an array unchanged, unless `numeric[]` would round an element.
+    function(
+        ":numeric_elements",
+        &[ParameterType::Any],
+        Type::Text,
+        |c| {
             for element in crate::list::split(&c.text(0))?.into_iter().flatten() {
                 Type::NUMERIC.read_exactly(&element)?;
             }
             Ok(c.values[0].clone())
-        })
-        .typed_as(0),
-        function(
-            ":truncated_numeric",
-            &[Takes::Any],
-            Type::NUMERIC,
-            truncated,
-        ),
-        function(":numeric_text", &[Takes::Number], Type::Text, |c| {
-            Ok(c.sql_type(0).show(&c.values[0]).into())
-        })
-        .keeping_scale(),
-        // The argument has no tag, and so no trailing zeros.
-        function(":trim_scale", &[Takes::Number], Type::NUMERIC, |c| {
-            Ok(c.values[0].clone())
-        })
-        .refined(Subtype::Numeric),
-        function("pg:scale", &[Takes::Number], Type::Int32, |c| {
-            Ok(scales(&digits(c)).0.into())
-        })
-        .keeping_scale(),
-        function("pg:min_scale", &[Takes::Number], Type::Int32, |c| {
-            Ok(scales(&digits(c)).1.into())
-        }),
-    ];
+        },
+    )
+    .typed_as(0),
+    function(
+        ":truncated_numeric",
+        &[ParameterType::Any],
+        Type::NUMERIC,
+        truncated,
+    ),
+    function(":numeric_text", &[ParameterType::Number], Type::Text, |c| {
+        Ok(c.sql_type(0).show(&c.values[0]).into())
+    })
+    .keeping_scale(),
+    // The argument has no tag, and so no trailing zeros.
+    function(
+        ":trim_scale",
+        &[ParameterType::Number],
+        Type::NUMERIC,
+        |c| Ok(c.values[0].clone()),
+    )
+    .refined(Subtype::Numeric),
+    function("pg:scale", &[ParameterType::Number], Type::Int32, |c| {
+        Ok(scales(&digits(c)).0.into())
+    })
+    .keeping_scale(),
+    function("pg:min_scale", &[ParameterType::Number], Type::Int32, |c| {
+        Ok(scales(&digits(c)).1.into())
+    }),
+];
 
 /// Converts the argument without rounding it. A float has no scale to keep.
 fn exact(call: &mut Call) -> Result<Value> {

@@ -1,6 +1,6 @@
 //! Hashes and encodings of bytes.
 
-use super::{Call, FLOAT, Function, TEXT, Takes, function, invalid, texts::bounded};
+use super::{Call, FLOAT, Function, ParameterType, TEXT, function, invalid, texts::bounded};
 use crate::{
     Error, ErrorKind, Result,
     Type::{Bytes, Text, Uuid},
@@ -9,12 +9,12 @@ use crate::{
 use data_encoding::{BASE64, Encoding, HEXLOWER_PERMISSIVE};
 use sha2::{Digest, Sha256};
 
-const BYTES: Takes = Takes::Type(Bytes);
+const BYTES: ParameterType = ParameterType::Type(Bytes);
 /// The length of a line of base64.
 const LINE_BYTES: usize = 76;
 
 pub(super) const ALL: &[Function] = &[
-    function("md5", &[Takes::Any], Text, |c| {
+    function("md5", &[ParameterType::Any], Text, |c| {
         if !c.types[0].is_string() {
             let message = format!("md5 requires text or bytea, not {}", c.types[0]);
             return Err(ErrorKind::Type.because(message));

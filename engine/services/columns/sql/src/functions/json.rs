@@ -1,6 +1,6 @@
 //! JSON functions. They read and return `json`; the planner normalizes the results of the `jsonb` variants.
 
-use super::{ANY, Call, Function, TEXT, TEXTS, Takes, bounded, function, invalid};
+use super::{ANY, Call, Function, ParameterType, TEXT, TEXTS, bounded, function, invalid};
 use crate::{
     Result, SqlType,
     Type::{self, Bool, Int32, Text},
@@ -9,7 +9,7 @@ use crate::{
     list,
 };
 
-const JSON: Takes = Takes::Type(Type::Json);
+const JSON: ParameterType = ParameterType::Type(Type::Json);
 
 pub(super) const ALL: &[Function] = &[
     function(":jsonb", &[JSON], Type::Json, |c| {
@@ -56,7 +56,7 @@ pub(super) const ALL: &[Function] = &[
     .making_nulls(),
     function(
         "pg:jsonb_insert",
-        &[JSON, TEXTS, JSON, Takes::Type(Bool)],
+        &[JSON, TEXTS, JSON, ParameterType::Type(Bool)],
         Type::Json,
         |c| {
             let offset = usize::from(c.values.get(3) == Some(&true.into()));
@@ -109,7 +109,7 @@ pub(super) const ALL: &[Function] = &[
     function(":json_object", &[TEXT], Type::Json, build_object)
         .repeating()
         .taking_nulls(),
-    function(":json_key", &[Takes::Shown], Text, |c| {
+    function(":json_key", &[ParameterType::Shown], Text, |c| {
         if c.values[0].is_null() {
             invalid("the key of a JSON object must not be null")
         } else {
@@ -140,7 +140,7 @@ pub(super) const ALL: &[Function] = &[
     }),
     function(
         ":json_set",
-        &[JSON, TEXTS, JSON, Takes::Type(Bool)],
+        &[JSON, TEXTS, JSON, ParameterType::Type(Bool)],
         Type::Json,
         |c| {
             let value = parsed(c, 2)?;

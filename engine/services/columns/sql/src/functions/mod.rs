@@ -27,7 +27,7 @@ pub(crate) use texts::bounded;
 
 /// The type that a function accepts for one parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Takes {
+pub(crate) enum ParameterType {
     /// This type, or one that converts to it implicitly.
     Type(Type),
     /// Any array.
@@ -44,20 +44,20 @@ pub(crate) enum Takes {
     Any,
 }
 
-const TEXT: Takes = Takes::Type(Type::Text);
-const ANY: Takes = Takes::Any;
-const ARRAY: Takes = Takes::Array;
-const TEXTS: Takes = Takes::Texts;
-const INT: Takes = Takes::Type(Type::Int64);
-const FLOAT: Takes = Takes::Type(Type::Float64);
-const INTERVAL: Takes = Takes::Type(Type::Interval);
+const TEXT: ParameterType = ParameterType::Type(Type::Text);
+const ANY: ParameterType = ParameterType::Any;
+const ARRAY: ParameterType = ParameterType::Array;
+const TEXTS: ParameterType = ParameterType::Texts;
+const INT: ParameterType = ParameterType::Type(Type::Int64);
+const FLOAT: ParameterType = ParameterType::Type(Type::Float64);
+const INTERVAL: ParameterType = ParameterType::Type(Type::Interval);
 
 #[derive(Debug)]
 pub(crate) struct Function {
     /// The name and its aliases, separated by spaces. Names that start with a colon are internal to the planner.
     /// With the prefix `pg:`, it exists only in PostgreSQL's dialect, where it replaces a function of the same name.
     names: &'static str,
-    pub takes: &'static [Takes],
+    pub takes: &'static [ParameterType],
     /// The number of optional trailing arguments.
     pub optional: usize,
     /// Whether the last argument may be repeated.
@@ -85,7 +85,7 @@ impl PartialEq for Function {
 
 const fn function(
     names: &'static str,
-    takes: &'static [Takes],
+    takes: &'static [ParameterType],
     result: Type,
     run: Run,
 ) -> Function {

@@ -1,6 +1,6 @@
 //! Numeric functions.
 
-use super::{Call, FLOAT, Function, INT, Takes, function, invalid};
+use super::{Call, FLOAT, Function, INT, ParameterType, function, invalid};
 use crate::{
     Result,
     Type::{self, Bool, Float64, Int32, Int64},
@@ -11,7 +11,7 @@ use crate::{
 };
 use std::cmp::Ordering;
 
-const NUMBER: Takes = Takes::Number;
+const NUMBER: ParameterType = ParameterType::Number;
 
 pub(super) const ALL: &[Function] = &[
     function("abs", &[NUMBER], Float64, |c| {
@@ -137,14 +137,14 @@ pub(super) const ALL: &[Function] = &[
         }
     }),
     // The planner converts their arguments to a common type.
-    function("greatest", &[Takes::Any], Float64, |c| {
+    function("greatest", &[ParameterType::Any], Float64, |c| {
         Ok(extreme(c, Ordering::Greater))
     })
     .keeping_scale()
     .repeating()
     .taking_nulls()
     .typed_as(0),
-    function("least", &[Takes::Any], Float64, |c| {
+    function("least", &[ParameterType::Any], Float64, |c| {
         Ok(extreme(c, Ordering::Less))
     })
     .keeping_scale()

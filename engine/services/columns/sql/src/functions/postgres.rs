@@ -1,8 +1,8 @@
 //! The functions that only PostgreSQL's dialect has, or that differ in it.
 
 use super::{
-    ANY, ARRAY, Call, FLOAT, Function, INT, TEXT, TEXTS, Takes, bounded, dates, function, invalid,
-    numbers::defined,
+    ANY, ARRAY, Call, FLOAT, Function, INT, ParameterType, TEXT, TEXTS, bounded, dates, function,
+    invalid, numbers::defined,
 };
 use crate::{
     Error, Result,
@@ -15,8 +15,8 @@ use crate::{
 };
 use sha2::{Digest, Sha224, Sha384, Sha512};
 
-const BYTES: Takes = Takes::Type(Bytes);
-const MOMENT: Takes = Takes::Moment;
+const BYTES: ParameterType = ParameterType::Type(Bytes);
+const MOMENT: ParameterType = ParameterType::Moment;
 
 pub(super) const ALL: &[Function] = &[
     // The planner chooses the type of the result.
@@ -126,9 +126,12 @@ pub(super) const ALL: &[Function] = &[
     function(":shift_right", &[ANY, INT], Int64, |c| {
         Ok(shifted(c, i64::wrapping_shr))
     }),
-    function("pg:float4send", &[Takes::Type(Type::Float32)], Bytes, |c| {
-        Ok(Value::Text((c.float(0) as f32).to_be_bytes().into()))
-    }),
+    function(
+        "pg:float4send",
+        &[ParameterType::Type(Type::Float32)],
+        Bytes,
+        |c| Ok(Value::Text((c.float(0) as f32).to_be_bytes().into())),
+    ),
     function("pg:float8send", &[FLOAT], Bytes, |c| {
         Ok(Value::Text(c.float(0).to_be_bytes().into()))
     }),

@@ -1,6 +1,6 @@
 //! Formats numbers, and parses dates, according to a template.
 
-use super::{Call, Function, INT, TEXT, Takes, function, invalid};
+use super::{Call, Function, INT, ParameterType, TEXT, function, invalid};
 use crate::{
     Error, Result,
     Type::{self, Text, Timestamp},
@@ -11,7 +11,12 @@ use crate::{
 };
 
 pub(super) const ALL: &[Function] = &[
-    function(":to_char", &[Takes::Number, TEXT], Text, number_to_char),
+    function(
+        ":to_char",
+        &[ParameterType::Number, TEXT],
+        Text,
+        number_to_char,
+    ),
     function(":to_timestamp", &[TEXT, TEXT], Timestamp, |c| {
         let text = c.text(0);
         let template = c.text(1);

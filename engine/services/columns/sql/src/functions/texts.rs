@@ -1,6 +1,6 @@
 //! String functions. Positions count characters, starting at 1.
 
-use super::{Call, Function, INT, TEXT, Takes, function, invalid};
+use super::{Call, Function, INT, ParameterType, TEXT, function, invalid};
 use crate::{
     ErrorKind, Result, SqlType,
     Type::{self, Bool, Int32, Text},
@@ -27,7 +27,7 @@ pub(super) const ALL: &[Function] = &[
         Int32,
         |c| Ok(count(&c.text(0)).into()),
     ),
-    function("octet_length", &[Takes::Any], Int32, octet_length),
+    function("octet_length", &[ParameterType::Any], Int32, octet_length),
     function(
         "substring substr substringutf8",
         &[TEXT, INT, INT],
@@ -91,13 +91,18 @@ pub(super) const ALL: &[Function] = &[
         Ok(c.text(0).contains(&*c.text(1)).into())
     }),
     function("split_part", &[TEXT, TEXT, INT], Text, split_part),
-    function(":concatenation", &[Takes::Shown, Takes::Shown], Text, |c| {
+    function(
+        ":concatenation",
+        &[ParameterType::Shown, ParameterType::Shown],
+        Text,
+        |c| joined(&c.values, b""),
+    ),
+    function("concat", &[ParameterType::Shown], Text, |c| {
         joined(&c.values, b"")
-    }),
-    function("concat", &[Takes::Shown], Text, |c| joined(&c.values, b""))
-        .repeating()
-        .taking_nulls(),
-    function("concat_ws", &[TEXT, Takes::Shown], Text, |c| {
+    })
+    .repeating()
+    .taking_nulls(),
+    function("concat_ws", &[TEXT, ParameterType::Shown], Text, |c| {
         if c.values[0].is_null() {
             Ok(Value::Null)
         } else {
@@ -149,7 +154,7 @@ pub(super) const ALL: &[Function] = &[
         let (regex, values) = c.regex(&flagged(c, 2)?)?;
         Ok((regex.find_iter(values[0].bytes()).count() as i64).into())
     }),
-    function("quote_literal", &[Takes::Shown], Text, |c| {
+    function("quote_literal", &[ParameterType::Shown], Text, |c| {
         Ok(quote_literal(&c.text(0)).into())
     }),
     function("to_hex", &[INT], Text, |c| match c.int(0) {

@@ -1,13 +1,13 @@
 //! Operations on `timestamptz` in the session's time zone, whose name is the first argument.
 
-use super::{Function, INTERVAL, TEXT, Takes, dates::truncate, function};
+use super::{Function, INTERVAL, ParameterType, TEXT, dates::truncate, function};
 use crate::{
     Type::{Text, Timestamp, TimestampTz},
     Value,
     time::{DAY, Interval},
 };
 
-const MOMENT: Takes = Takes::Moment;
+const MOMENT: ParameterType = ParameterType::Moment;
 
 pub(super) const ALL: &[Function] = &[
     function(":local", &[TEXT, MOMENT], Timestamp, |c| {

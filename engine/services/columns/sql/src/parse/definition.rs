@@ -32,7 +32,7 @@ impl Reader<'_> {
         }
     }
 
-    pub(super) fn skip_the_rest(&mut self) {
+    pub(super) fn skip_to_end(&mut self) {
         while !self.is_at_end() {
             self.parser.advance_token();
         }
@@ -56,7 +56,7 @@ impl Reader<'_> {
             return self.create_schema().map(Command::Basic);
         }
         if self.takes("INDEX") {
-            self.skip_the_rest();
+            self.skip_to_end();
             let notice =
                 "no index was created: queries skip rows using the table's ORDER BY and zone maps";
             return Ok(Command::Basic(Statement::Nothing(

@@ -26,7 +26,7 @@ impl Reader<'_> {
                 Statement::Optimize(table)
             }
             "ANALYZE" | "UNLISTEN" => {
-                self.skip_the_rest();
+                self.skip_to_end();
                 Statement::Nothing(
                     if first == "ANALYZE" {
                         "ANALYZE"

@@ -8,7 +8,7 @@ use super::{
     groups::{Grouping, Groups},
     keys::ABSENT,
     parallel::{Part, Pool, drain},
-    placed, placed_keys,
+    resolve_columns, resolve_keys,
     spill::{Partitions, SpillFile},
 };
 use crate::{
@@ -34,15 +34,15 @@ pub(super) fn build(
 ) -> Input {
     let (mut columns, keys): (Vec<Var>, _) = keys
         .into_iter()
-        .map(|(var, key)| (var, placed(key, &input.columns)))
+        .map(|(var, key)| (var, resolve_columns(key, &input.columns)))
         .unzip();
     columns.extend(calls.iter().map(|(var, _)| *var));
     let call = |(var, call): (Var, plan::Aggregate)| {
         (
             var.ty,
             plan::Aggregate {
-                argument: placed(call.argument, &input.columns),
-                order: placed_keys(call.order, &input.columns),
+                argument: resolve_columns(call.argument, &input.columns),
+                order: resolve_keys(call.order, &input.columns),
                 ..call
             },
         )

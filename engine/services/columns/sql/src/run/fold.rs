@@ -34,9 +34,9 @@ pub(super) struct Directory {
 enum State {
     Count,
     Sum(Vec<i128>),
-    FloatSum(Vec<Precise>),
+    FloatSum(Vec<CompensatedSum>),
     /// The sums of values and of their squares.
-    Moments(Vec<[Precise; 2]>),
+    Moments(Vec<[CompensatedSum; 2]>),
     Values(Vec<Value>),
     /// The group, argument and sort keys of each row.
     Rows(Vec<Batch>),
@@ -45,25 +45,25 @@ enum State {
 /// A compensated sum: a value and its rounding error. With 106 bits of precision, row order almost never affects the
 /// 53-bit result.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Precise(f64, f64);
+pub(super) struct CompensatedSum(f64, f64);
 
-impl Precise {
-    pub fn of(number: f64) -> Precise {
-        Precise(number, 0.0)
+impl CompensatedSum {
+    pub fn of(number: f64) -> CompensatedSum {
+        CompensatedSum(number, 0.0)
     }
 
-    pub fn plus(self, other: Precise) -> Precise {
+    pub fn plus(self, other: CompensatedSum) -> CompensatedSum {
         let sum = self.0 + other.0;
         let addend = sum - self.0;
-        Precise(
+        CompensatedSum(
             sum,
             self.1 + other.1 + ((self.0 - (sum - addend)) + (other.0 - addend)),
         )
     }
 
-    pub fn times(self, other: Precise) -> Precise {
+    pub fn times(self, other: CompensatedSum) -> CompensatedSum {
         let product = self.0 * other.0;
-        Precise(
+        CompensatedSum(
             product,
             self.0.mul_add(other.0, -product) + self.0 * other.1 + self.1 * other.0,
         )
@@ -213,7 +213,7 @@ impl Directory {
         match &mut self.state {
             State::Count | State::Rows(_) => {}
             State::Sum(sums) => sums.resize(count, 0),
-            State::FloatSum(sums) => sums.resize(count, Precise::default()),
+            State::FloatSum(sums) => sums.resize(count, CompensatedSum::default()),
             State::Moments(sums) => sums.resize(count, Default::default()),
             State::Values(values) => values.resize(count, Value::Null),
         }
@@ -247,9 +247,13 @@ impl Directory {
             }
             (State::FloatSum(sums), Array::Float(values)) => groups
                 .zip(values.values().iter())
-                .for_each(|(group, value)| sums[group] = sums[group].plus(Precise::of(*value))),
+                .for_each(|(group, value)| {
+                    sums[group] = sums[group].plus(CompensatedSum::of(*value))
+                }),
             (State::Moments(sums), Array::Float(values)) => {
-                for (group, value) in groups.zip(values.values().iter().copied().map(Precise::of)) {
+                for (group, value) in
+                    groups.zip(values.values().iter().copied().map(CompensatedSum::of))
+                {
                     sums[group] = [
                         sums[group][0].plus(value),
                         sums[group][1].plus(value.times(value)),
@@ -441,14 +445,14 @@ impl Directory {
 }
 
 /// Computes a variance from the sums of the values and of their squares. The divisor is `count - fewer`.
-pub(super) fn variance([sum, squares]: [Precise; 2], count: u64, fewer: u8) -> Value {
+pub(super) fn variance([sum, squares]: [CompensatedSum; 2], count: u64, fewer: u8) -> Value {
     if count <= u64::from(fewer) {
         return Value::Null;
     }
     let count = count as f64;
     let spread = squares
-        .times(Precise::of(count))
-        .plus(sum.times(sum).times(Precise::of(-1.0)))
+        .times(CompensatedSum::of(count))
+        .plus(sum.times(sum).times(CompensatedSum::of(-1.0)))
         .value();
     Value::Float(if spread < 0.0 {
         0.0

@@ -5,9 +5,9 @@
 use super::{
     BATCH_ROWS, Context, Input, KeySet, Reservation, Step, eval_all,
     parallel::Part,
-    placed,
     probe::{BuildSide, Prober, Spec, paired},
     ranges::Inequalities,
+    resolve_columns,
     spill::{MAX_LEVELS, Partitions},
 };
 use crate::{
@@ -58,8 +58,8 @@ pub(super) fn build(join: plan::Join, needed: &BTreeSet<Id>, used: &BTreeSet<Id>
     for condition in join.on {
         match condition.comparison_between(&of_left, &of_right) {
             Some((operand, Comparison::Equal, other)) => {
-                left_keys.push(placed(operand.clone(), &left.columns));
-                right_keys.push(placed(other.clone(), &right.columns));
+                left_keys.push(resolve_columns(operand.clone(), &left.columns));
+                right_keys.push(resolve_columns(other.clone(), &right.columns));
             }
             _ => others.push(condition),
         }
@@ -76,7 +76,7 @@ pub(super) fn build(join: plan::Join, needed: &BTreeSet<Id>, used: &BTreeSet<Id>
         .then(|| Expr::joined(Op::And, others))
         .map(|condition| {
             let (indexes, columns) = among(&condition.columns());
-            (placed(condition, &columns), indexes)
+            (resolve_columns(condition, &columns), indexes)
         });
     let shown = [
         (join.kind.shows_left(), of_left),
@@ -155,7 +155,7 @@ impl Join {
                 memory,
                 context,
             )?);
-            if spec.drops_lone_rows() {
+            if spec.drops_unmatched_rows() {
                 restrict_left(spec, &build_side, &mut left)?;
             }
             let step = Box::new(Prober::new(spec.clone(), build_side.clone(), left.step));
@@ -191,9 +191,9 @@ fn is_grouped(plan: &Plan) -> bool {
 }
 
 /// Rows that have been read ahead, followed by the rest of their input.
-struct Previewed(VecDeque<Batch>, Option<Input>, Reservation);
+struct Prefetched(VecDeque<Batch>, Option<Input>, Reservation);
 
-impl Step for Previewed {
+impl Step for Prefetched {
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
         if let Some(batch) = self.0.pop_front() {
             return Ok(Some(batch));
@@ -220,7 +220,7 @@ fn restrict_right(
         memory.resize(context.budget, bytes)?;
         if bytes > MAX_PREVIEW_BYTES || memory.should_spill(context.budget) {
             return Ok(Input {
-                step: Box::new(Previewed(batches, Some(left), memory)),
+                step: Box::new(Prefetched(batches, Some(left), memory)),
                 columns,
             });
         }
@@ -242,7 +242,7 @@ fn restrict_right(
         }
     }
     Ok(Input {
-        step: Box::new(Previewed(batches, None, memory)),
+        step: Box::new(Prefetched(batches, None, memory)),
         columns,
     })
 }

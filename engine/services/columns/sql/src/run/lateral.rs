@@ -55,7 +55,7 @@ impl Lateral {
         };
         let constants: Vec<(Var, Expr)> = self.referenced.iter().map(constant).collect();
         let mut plan = self.right.clone();
-        plan.each_expr(&mut |expr| expr.substitute(&constants));
+        plan.for_each_expr(&mut |expr| expr.substitute(&constants));
         Cursor::new(plan, &self.right_columns)
     }
 

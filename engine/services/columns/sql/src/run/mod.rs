@@ -189,7 +189,7 @@ fn eval_outputs(exprs: &[Expr], batch: &Batch) -> Result<Vec<Array>> {
 }
 
 /// Replaces the column ids in an expression with column indexes.
-pub(crate) fn placed(mut expr: Expr, columns: &[Var]) -> Expr {
+pub(crate) fn resolve_columns(mut expr: Expr, columns: &[Var]) -> Expr {
     expr.replace(&mut |part| {
         Some(Expr {
             kind: Kind::Column(column_index(part.column()?, columns)),
@@ -206,10 +206,10 @@ fn column_index(id: Id, columns: &[Var]) -> usize {
         .expect("the input has each column that is needed")
 }
 
-fn placed_keys(keys: Vec<SortKey>, columns: &[Var]) -> Vec<SortKey> {
+fn resolve_keys(keys: Vec<SortKey>, columns: &[Var]) -> Vec<SortKey> {
     keys.into_iter()
         .map(|key| SortKey {
-            expr: placed(key.expr, columns),
+            expr: resolve_columns(key.expr, columns),
             ..key
         })
         .collect()

@@ -75,7 +75,7 @@ impl<T> Shared<T> {
     }
 
     /// Runs the first waiting slot. If there is none, returns the lock.
-    fn run_one<'q>(
+    fn run_next<'q>(
         &'q self,
         mut queue: MutexGuard<'q, Queue<T>>,
         files: &mut dyn Files,
@@ -163,7 +163,7 @@ impl<T: Send + 'static> Pool<T> {
             let budget = context.budget.clone();
             context.files.spawn(Box::new(move |files| {
                 loop {
-                    if let Some(mut queue) = shared.run_one(shared.lock(), files, &budget) {
+                    if let Some(mut queue) = shared.run_next(shared.lock(), files, &budget) {
                         return queue.workers -= 1;
                     }
                 }
@@ -188,7 +188,7 @@ impl<T: Send + 'static> Pool<T> {
             if queue.slots.is_empty() {
                 return Ok(None);
             }
-            if let Some(queue) = self.shared.run_one(queue, context.files, context.budget) {
+            if let Some(queue) = self.shared.run_next(queue, context.files, context.budget) {
                 drop(self.shared.has_result.wait(queue));
             }
         }

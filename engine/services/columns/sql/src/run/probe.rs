@@ -28,7 +28,7 @@ pub(super) struct Spec {
 
 impl Spec {
     /// Returns whether unmatched left rows have no effect on the result.
-    pub fn drops_lone_rows(&self) -> bool {
+    pub fn drops_unmatched_rows(&self) -> bool {
         use JoinKind::*;
         matches!(self.kind, Inner | Right | Semi | RightSemi | RightAnti)
     }
@@ -215,7 +215,7 @@ impl Prober {
         let build_side = &*self.build_side;
         let (mut lefts, mut rights) = self.candidates(probe);
         if let Some((condition, indexes)) = &spec.residue {
-            let holds = condition.truths(&paired(
+            let holds = condition.true_mask(&paired(
                 (&probe.batch, &lefts),
                 (&build_side.rows, &rights),
                 indexes,

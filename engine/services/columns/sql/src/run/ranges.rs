@@ -3,7 +3,7 @@
 //! The right rows of each key are sorted by `start`, so the rows that start early enough are a prefix. Those before the
 //! running maximum of `end` reaches `time` all end too early. The residual filter tests the rows in between.
 
-use super::{keys::ABSENT, placed, sorted_order};
+use super::{keys::ABSENT, resolve_columns, sorted_order};
 use crate::{
     Array, Batch,
     expr::{Comparison, Expr, Op, Var},
@@ -55,7 +55,10 @@ impl Inequalities {
                 _ => continue,
             };
             slot.get_or_insert_with(|| {
-                (placed(operand.clone(), left), placed(other.clone(), right))
+                (
+                    resolve_columns(operand.clone(), left),
+                    resolve_columns(other.clone(), right),
+                )
             });
         }
         found

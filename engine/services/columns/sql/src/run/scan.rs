@@ -1,6 +1,8 @@
 //! Table scans. Zone maps prune row groups, and each condition reduces the rows for which further columns are decoded.
 
-use super::{Context, Input, KeySet, Reservation, Slices, Step, parallel::Part, placed, sort};
+use super::{
+    Context, Input, KeySet, Reservation, Slices, Step, parallel::Part, resolve_columns, sort,
+};
 use crate::{
     Array, Batch, Bitmap, Result, Table, Type, Value, Zone,
     expr::{Comparison, Expr, Id, Kind, Op, Var},
@@ -35,7 +37,7 @@ pub(super) fn build(
 ) -> Input {
     let mut conditions: Vec<Expr> = conditions
         .into_iter()
-        .map(|condition| placed(condition, columns))
+        .map(|condition| resolve_columns(condition, columns))
         .collect();
     // Test numbers first, since they are cheaper to read than strings. Fallible conditions go last, after those that
     // may guard them.
@@ -105,7 +107,7 @@ fn may_hold(condition: &Expr, zone: &dyn Fn(usize) -> Option<Zone>) -> bool {
 }
 
 /// Narrows a mask. `stays` has one bit for each set bit of `mask`, which indicates whether that row is kept.
-fn thinned(mask: &Bitmap, stays: &Bitmap) -> Bitmap {
+fn narrow_mask(mask: &Bitmap, stays: &Bitmap) -> Bitmap {
     let words = |bitmap: &Bitmap| {
         let chunks = bitmap.chunks::<u64>();
         let rest = chunks.remainder() & !(u64::MAX << (bitmap.len() % 64));
@@ -154,7 +156,7 @@ impl RowGroupReader<'_> {
         self.batch.rows = passed.set_bits();
         self.mask = Some(match &self.mask {
             None => passed,
-            Some(mask) => thinned(mask, &passed),
+            Some(mask) => narrow_mask(mask, &passed),
         });
     }
 
@@ -213,12 +215,12 @@ impl Scan {
                 return Ok(Batch::default());
             }
             reader.read(used[at].iter().copied(), context)?;
-            let truths = condition.truths(&reader.batch)?;
+            let true_mask = condition.true_mask(&reader.batch)?;
             reader.passed = Some(
                 reader
                     .passed
                     .as_ref()
-                    .map_or(truths.clone(), |passed| passed & &truths),
+                    .map_or(true_mask.clone(), |passed| passed & &true_mask),
             );
         }
         reader.narrow(&|index| self.outputs.contains(&index));

@@ -3,7 +3,7 @@
 use super::{
     BATCH_ROWS, Context, Input, Reservation, Step,
     memory::check_rows,
-    placed_keys,
+    resolve_keys,
     spill::{Run, SpillFile},
 };
 use crate::{
@@ -155,7 +155,7 @@ enum Output {
 }
 
 pub(super) fn build(mut input: Input, keys: Vec<SortKey>, limit: Option<usize>) -> Input {
-    let keys = placed_keys(keys, &input.columns);
+    let keys = resolve_keys(keys, &input.columns);
     let columns = input.columns.clone();
     if let Some(rows) = limit {
         input.step.keep_first(keys.clone(), rows);
@@ -210,7 +210,7 @@ impl Sort {
         let mut runs = Vec::new();
         while let Some(mut batch) = self.input.next(context)? {
             if let Some(is_too_late) = &is_too_late {
-                batch = batch.filter(&!&is_too_late.truths(&batch)?);
+                batch = batch.filter(&!&is_too_late.true_mask(&batch)?);
             }
             rows += batch.rows;
             self.memory.grow(

@@ -2,7 +2,7 @@
 
 use super::{
     Context, Cursor, Input, KeySet, Reservation, Step, build, column_index, eval_outputs,
-    parallel::Part, placed,
+    parallel::Part, resolve_columns,
 };
 use crate::{
     Array, Batch, Builder, ErrorKind, Result, Value,
@@ -19,7 +19,7 @@ struct Filter(Part, Arc<[Expr]>);
 pub(super) fn filter(input: Input, conditions: Vec<Expr>) -> Input {
     let conditions = conditions
         .into_iter()
-        .map(|condition| placed(condition, &input.columns))
+        .map(|condition| resolve_columns(condition, &input.columns))
         .collect();
     Input {
         step: Box::new(Filter(input.step, conditions)),
@@ -31,7 +31,7 @@ impl Step for Filter {
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
         let keep = |batch: Batch, condition: &Expr| match batch.rows {
             0 => Ok(batch),
-            _ => Ok(batch.filter(&condition.truths(&batch)?)),
+            _ => Ok(batch.filter(&condition.true_mask(&batch)?)),
         };
         self.0
             .next(context)?
@@ -57,7 +57,7 @@ struct Project(Part, Arc<[Expr]>);
 pub(super) fn project(input: Input, columns: Vec<(Var, Expr)>) -> Input {
     let (columns, exprs): (_, Vec<Expr>) = columns
         .into_iter()
-        .map(|(var, expr)| (var, placed(expr, &input.columns)))
+        .map(|(var, expr)| (var, resolve_columns(expr, &input.columns)))
         .unzip();
     Input {
         step: Box::new(Project(input.step, exprs.into())),
@@ -220,7 +220,7 @@ impl Apply {
                 .map(|(var, value)| (var, Expr::literal(var.ty, value.clone())))
                 .collect();
             let mut plan = self.subquery.clone();
-            plan.each_expr(&mut |expr| expr.substitute(&constants));
+            plan.for_each_expr(&mut |expr| expr.substitute(&constants));
             let outputs = plan.outputs();
             let mut cursor = Cursor::new(plan, &outputs);
             let mut result = None;

@@ -1,6 +1,6 @@
 //! Turns the elements of arrays into rows.
 
-use super::{BATCH_ROWS, Context, Input, Step, placed};
+use super::{BATCH_ROWS, Context, Input, Step, resolve_columns};
 use crate::{
     Array, Batch, Builder, Result, Type, Value,
     expr::{Expr, Id, Var},
@@ -31,7 +31,7 @@ pub(super) fn build(unnest: plan::Unnest, needed: &BTreeSet<Id>, used: &BTreeSet
     let arrays = unnest
         .arrays
         .into_iter()
-        .map(|(var, array)| (var.ty, placed(array, &input.columns)))
+        .map(|(var, array)| (var.ty, resolve_columns(array, &input.columns)))
         .collect();
     let step = Unnest {
         input,

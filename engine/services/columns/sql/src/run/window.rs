@@ -2,8 +2,8 @@
 
 use super::{
     Context, Input, Reservation, Slices, Step,
-    fold::{Precise, variance},
-    placed,
+    fold::{CompensatedSum, variance},
+    resolve_columns,
     sort::Order,
     spill::{MAX_LEVELS, Partitions},
 };
@@ -28,7 +28,7 @@ struct Windowed {
 pub(super) fn build(input: Input, result: Var, mut window: Window) -> Input {
     window
         .exprs()
-        .for_each(|expr| *expr = placed(expr.clone(), &input.columns));
+        .for_each(|expr| *expr = resolve_columns(expr.clone(), &input.columns));
     let columns = [&input.columns[..], &[result]].concat();
     let memory = Reservation::new("a window function");
     Input {
@@ -291,14 +291,14 @@ struct Partial {
     value: Value,
     /// The scale of `value`, if it is a `numeric` without a precision.
     scale: u8,
-    sum: Precise,
-    squares: Precise,
+    sum: CompensatedSum,
+    squares: CompensatedSum,
     count: i64,
 }
 
 impl Partial {
     fn of(value: Value, ty: SqlType) -> Partial {
-        let sum = Precise::of(value.float());
+        let sum = CompensatedSum::of(value.float());
         Partial {
             sum,
             squares: sum.times(sum),

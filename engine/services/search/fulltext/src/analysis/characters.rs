@@ -171,7 +171,7 @@ fn cut_within(
         at += length;
     }
     let mut tokens = cut_within(others, tokenizer, &changed, limit);
-    tokens.has_overflown |= at < text.len();
+    tokens.has_overflowed |= at < text.len();
     for token in &mut tokens.list {
         let origins = &origins[token.bytes()];
         token.written = origins

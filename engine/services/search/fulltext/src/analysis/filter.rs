@@ -368,7 +368,7 @@ impl Tokens {
         }
 
         for word in later.iter().take_while(|word| word.position == position) {
-            if self.has_overflown {
+            if self.has_overflowed {
                 return;
             }
             let written = (token.written.0, token.written.1.max(word.written.1));

@@ -66,7 +66,7 @@ impl Token {
 pub struct Tokens {
     terms: String,
     list: Vec<Token>,
-    has_overflown: bool,
+    has_overflowed: bool,
 }
 
 impl Tokens {
@@ -77,7 +77,7 @@ impl Tokens {
 
     /// Fails if the text exceeded the token limit.
     pub fn check(&self) -> Result<(), String> {
-        if self.has_overflown {
+        if self.has_overflowed {
             Err(format!("the text exceeds the limit of {MAX_TOKENS} tokens"))
         } else {
             Ok(())
@@ -90,7 +90,7 @@ impl Tokens {
 
     fn push(&mut self, term: &str, token: Token) {
         if self.list.len() == MAX_TOKENS || self.terms.len() > 32 * MAX_TOKENS {
-            self.has_overflown = true;
+            self.has_overflowed = true;
             return;
         }
         let begin = self.terms.len() as u32;
@@ -106,7 +106,7 @@ impl Tokens {
         let empty = Tokens {
             terms: String::with_capacity(self.terms.len()),
             list: Vec::with_capacity(self.list.len()),
-            has_overflown: self.has_overflown,
+            has_overflowed: self.has_overflowed,
         };
         std::mem::replace(self, empty)
     }
@@ -155,7 +155,7 @@ impl Analysis for Analyzer {
     fn places(&self, text: &str) -> Vec<TermSlot> {
         let tokens = self.run(text);
         let begin = |token: &Token| token.position - token.step;
-        let goes_on = |previous: &Token, next: &Token| {
+        let continues = |previous: &Token, next: &Token| {
             previous.wording == next.wording && previous.step < next.step
         };
         let wording = |run: &[Token]| Wording {
@@ -171,7 +171,7 @@ impl Analysis for Analyzer {
         groups
             .map(|group| TermSlot {
                 position: begin(&group[0]),
-                wordings: group.chunk_by(goes_on).map(wording).collect(),
+                wordings: group.chunk_by(continues).map(wording).collect(),
             })
             .collect()
     }

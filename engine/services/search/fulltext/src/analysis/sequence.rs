@@ -216,7 +216,7 @@ impl Shingles {
                     },
                 );
             }
-            if tokens.has_overflown {
+            if tokens.has_overflowed {
                 return;
             }
         }

@@ -38,9 +38,9 @@ impl Tokens {
         }
     }
 
-    pub(super) fn retain(&mut self, mut stays: impl FnMut(&str) -> bool) {
+    pub(super) fn retain(&mut self, mut keep: impl FnMut(&str) -> bool) {
         let mut list = std::mem::take(&mut self.list);
-        list.retain(|token| stays(self.term(token)));
+        list.retain(|token| keep(self.term(token)));
         self.list = list;
     }
 
@@ -59,7 +59,7 @@ impl Tokens {
             if is_missing {
                 self.push(term, *token);
             }
-            if self.has_overflown {
+            if self.has_overflowed {
                 return;
             }
         }

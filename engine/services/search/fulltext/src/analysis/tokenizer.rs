@@ -209,7 +209,7 @@ impl Tokenizer {
         let mut tokens = Tokens {
             terms: text.to_owned(),
             list: Vec::with_capacity(text.len() / 5 + 1),
-            has_overflown: false,
+            has_overflowed: false,
         };
         match self {
             Tokenizer::Standard(emoji) => words(text, 0..text.len(), *emoji, &mut tokens),
@@ -372,7 +372,7 @@ impl Tokens {
         let written = (bytes.start as u32, bytes.end as u32);
         let position = self.list.len() as u32;
         match self.list.len() {
-            super::MAX_TOKENS => self.has_overflown = true,
+            super::MAX_TOKENS => self.has_overflowed = true,
             _ => self.list.push(Token {
                 term: written,
                 written,

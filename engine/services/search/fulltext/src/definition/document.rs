@@ -255,7 +255,7 @@ fn add_text(
     gap: u32,
     document: &mut Prepared,
 ) -> Result<(), ValueError> {
-    let mut terms = Terms::with_room(values[0].text.len());
+    let mut terms = Terms::with_capacity(values[0].text.len());
     let mut begin = 0_u32;
     let mut seen = BTreeSet::new();
     for Entry { text, .. } in values {

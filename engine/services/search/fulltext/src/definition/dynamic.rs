@@ -3,7 +3,7 @@
 use super::error::{DocumentError, MappingError, ValueError};
 use super::{
     Definition, Encoding, Kind, check_name,
-    nested::{field_type, outwards},
+    nested::{ancestors, field_type},
 };
 use crate::{
     date::{DateFormat, Rounding, Zone},
@@ -86,7 +86,7 @@ impl Definition {
 
     /// Returns a setting from the innermost enclosing object that defines it.
     fn inherited(&self, path: &str, key: &str) -> Option<String> {
-        outwards(path).find_map(|outer| text_of(&self.mappings.get(outer)?[key]))
+        ancestors(path).find_map(|outer| text_of(&self.mappings.get(outer)?[key]))
     }
 
     fn guess(&self, path: &str, scalar: &Scalar<'_>) -> Result<Value, ValueError> {
@@ -158,8 +158,8 @@ fn cover(
         return Ok(());
     }
     check_name(path)?;
-    let known =
-        outwards(path).find_map(|outer| Some((outer, field_type(definition.mappings.get(outer)?))));
+    let known = ancestors(path)
+        .find_map(|outer| Some((outer, field_type(definition.mappings.get(outer)?))));
     match known {
         Some((outer, Some("alias"))) => {
             return Err(DocumentError::WriteToAlias {

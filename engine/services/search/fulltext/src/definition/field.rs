@@ -91,7 +91,7 @@ pub enum Encoding {
 }
 
 /// The mapping types that data version 22 added.
-pub(super) const TYPES: [(&str, Kind, Encoding); 12] = [
+pub(super) const ENCODED_TYPES: [(&str, Kind, Encoding); 12] = [
     ("ip", Kind::Keyword, Encoding::Ip),
     ("unsigned_long", Kind::Whole(64), Encoding::Unsigned),
     ("date_nanos", Kind::Date, Encoding::Nanos),
@@ -182,7 +182,7 @@ impl Field {
         let options = Options::of(name, mapping)?;
         let has_all_options = analyzers.edition.has_all_options();
         let type_name = options.required("type")?;
-        let encoded = TYPES.iter().filter(|_| has_all_options).copied();
+        let encoded = ENCODED_TYPES.iter().filter(|_| has_all_options).copied();
         let mut types = KINDS
             .iter()
             .map(|(name, kind)| (*name, *kind, Encoding::Plain))

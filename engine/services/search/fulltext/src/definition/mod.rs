@@ -29,7 +29,7 @@ pub(crate) use error::{DocumentError, MappingError};
 pub use field::{Encoding, Field, Kind};
 pub(crate) use metadata::{METADATA, ROUTING};
 use nested::field_type;
-pub use query_builder::{Asking, Context, Mismatch, Spread};
+pub use query_builder::{Context, FieldStrategy, Mismatch, QueryBuilder};
 use serde_json::{Map, Value, json};
 use state::State;
 use std::{collections::BTreeMap, sync::Arc};

@@ -20,7 +20,7 @@ pub(super) fn field_type(mapping: &Value) -> Option<&str> {
 }
 
 /// Returns the path itself, then the paths of its enclosing objects.
-pub(super) fn outwards(path: &str) -> impl Iterator<Item = &str> {
+pub(super) fn ancestors(path: &str) -> impl Iterator<Item = &str> {
     [path]
         .into_iter()
         .chain(path.rmatch_indices('.').map(|(dot, _)| &path[..dot]))
@@ -70,7 +70,7 @@ impl Definition {
 
     /// Returns the innermost nested path that is or contains a path.
     pub fn nested_path<'a>(&self, path: &'a str) -> Option<&'a str> {
-        outwards(path).find(|outer| {
+        ancestors(path).find(|outer| {
             self.mappings
                 .get(*outer)
                 .is_some_and(|mapping| mapping["type"] == "nested")

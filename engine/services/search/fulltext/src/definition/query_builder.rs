@@ -49,7 +49,7 @@ impl Context {
 
 /// The strategy for searching several fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Spread {
+pub enum FieldStrategy {
     /// Field-centric: all terms in one field, then all in the next.
     ByField,
     /// Term-centric: each term in all fields that have the same analyzer.
@@ -68,7 +68,7 @@ pub enum Mismatch {
 }
 
 /// Resolves the leaves of a query.
-pub struct Asking<'a> {
+pub struct QueryBuilder<'a> {
     /// The index definition.
     pub definition: &'a Definition,
     /// The parsing context.
@@ -76,7 +76,7 @@ pub struct Asking<'a> {
     /// The default fields, for leaves that name none. They may contain `*` and a boost, as in `title^2`.
     pub fields: Vec<String>,
     /// The strategy for searching several fields.
-    pub spread: Spread,
+    pub spread: FieldStrategy,
     /// The tie breaker: the fraction of their score that fields other than the best one contribute.
     pub others: f32,
     /// The handling of queries that do not match the mapping.
@@ -91,10 +91,10 @@ struct Target<'a> {
     is_lenient: bool,
 }
 
-impl<'a> Asking<'a> {
+impl<'a> QueryBuilder<'a> {
     /// Creates a resolver that searches each term in the default fields, or in all text and keyword fields, and rejects
     /// unknown fields.
-    pub fn new(definition: &'a Definition, now: i64) -> Asking<'a> {
+    pub fn new(definition: &'a Definition, now: i64) -> QueryBuilder<'a> {
         let mut fields = definition.default_fields();
         if fields.is_empty() {
             let is_read = |field: &&Field| {
@@ -110,11 +110,11 @@ impl<'a> Asking<'a> {
                     .map(|field| field.name.clone()),
             );
         }
-        Asking {
+        QueryBuilder {
             definition,
             context: Context::at(now),
             fields,
-            spread: Spread::ByWord,
+            spread: FieldStrategy::ByWord,
             others: 0.3,
             mismatch: Mismatch::Refused,
         }
@@ -180,7 +180,9 @@ impl<'a> Asking<'a> {
             };
             let query = match leaf {
                 Leaf::Words(text)
-                    if self.spread == Spread::ByWord && is_text && first.field.is_indexed =>
+                    if self.spread == FieldStrategy::ByWord
+                        && is_text
+                        && first.field.is_indexed =>
                 {
                     self.by_word(&targets.extract_if(.., is_alike).collect::<Vec<_>>(), text)?
                         .map(adjust)
@@ -207,7 +209,7 @@ impl<'a> Asking<'a> {
             queries.extend(query);
         }
         // Otherwise a stop word would be required to match a keyword field.
-        if is_dropped && !has_text && (queries.is_empty() || self.spread == Spread::ByWord) {
+        if is_dropped && !has_text && (queries.is_empty() || self.spread == FieldStrategy::ByWord) {
             return Ok(None);
         }
         Ok(Query::best(queries, self.others).or(Some(Query::Nothing)))

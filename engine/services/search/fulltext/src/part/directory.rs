@@ -55,7 +55,7 @@ impl Directory for PartDirectory {
     fn open_write(&self, path: &Path) -> Result<WritePtr, OpenWriteError> {
         let unknown =
             || OpenWriteError::wrap_io_error(io::ErrorKind::Unsupported.into(), path.into());
-        Ok(BufWriter::new(Box::new(Writing {
+        Ok(BufWriter::new(Box::new(FileWriter {
             directory: self.clone(),
             index: component_index(path).ok_or_else(unknown)?,
             bytes: Vec::new(),
@@ -88,13 +88,13 @@ impl Directory for PartDirectory {
     }
 }
 
-struct Writing {
+struct FileWriter {
     directory: PartDirectory,
     index: usize,
     bytes: Vec<u8>,
 }
 
-impl Write for Writing {
+impl Write for FileWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.bytes.write(bytes)
     }
@@ -104,7 +104,7 @@ impl Write for Writing {
     }
 }
 
-impl TerminatingWrite for Writing {
+impl TerminatingWrite for FileWriter {
     fn terminate_ref(&mut self, _: AntiCallToken) -> io::Result<()> {
         self.bytes.shrink_to_fit();
         self.directory.0.lock().expect("no panic under this lock")[self.index] =

@@ -85,7 +85,7 @@ pub(crate) struct Terms {
 }
 
 impl Terms {
-    pub fn with_room(text_bytes: usize) -> Terms {
+    pub fn with_capacity(text_bytes: usize) -> Terms {
         Terms {
             packed: String::with_capacity(text_bytes * 5 / 4),
             count: 0,

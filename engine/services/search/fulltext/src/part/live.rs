@@ -103,7 +103,7 @@ impl Live {
         }
         let mut count = 0;
         part.field(slot)
-            .each_with(term, |doc| count += u32::from(!self.hidden.has(doc)))?;
+            .for_each_document(term, |doc| count += u32::from(!self.hidden.has(doc)))?;
         if term.doc_freq > COMMON {
             counted().insert(key, count);
         }

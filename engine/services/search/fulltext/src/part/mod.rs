@@ -169,7 +169,7 @@ impl Part {
     pub fn find(&self, id: &str, live: &Live) -> Result<Option<u32>, Error> {
         let mut found = None;
         if let Some(term) = self.field(0).term(id)? {
-            self.field(0).each_with(&term, |doc| {
+            self.field(0).for_each_document(&term, |doc| {
                 found = found.or((!live.hidden.has(doc)).then_some(doc))
             })?;
         }
@@ -250,7 +250,11 @@ impl PartField {
     }
 
     /// Visits all documents that contain a term, including hidden ones.
-    pub fn each_with(&self, term: &TermInfo, mut visit: impl FnMut(u32)) -> Result<(), Error> {
+    pub fn for_each_document(
+        &self,
+        term: &TermInfo,
+        mut visit: impl FnMut(u32),
+    ) -> Result<(), Error> {
         let mut blocks = self
             .postings()
             .read_block_postings_from_terminfo(term, IndexRecordOption::Basic)?;

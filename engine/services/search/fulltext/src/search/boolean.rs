@@ -17,7 +17,7 @@ fn sum_of_bounds<'a, 'b: 'a>(cursors: impl IntoIterator<Item = &'a Boxed<'b>>) -
 }
 
 /// Matches the documents that all required cursors match and no excluded cursor matches.
-pub(super) struct Every<'a> {
+pub(super) struct Conjunction<'a> {
     /// The required cursor with the fewest matches.
     lead: Boxed<'a>,
     others: Vec<Boxed<'a>>,
@@ -26,7 +26,7 @@ pub(super) struct Every<'a> {
     excluded: Vec<Boxed<'a>>,
 }
 
-impl<'a> Every<'a> {
+impl<'a> Conjunction<'a> {
     pub fn of(
         mut required: Vec<Boxed<'a>>,
         optional: Option<Boxed<'a>>,
@@ -37,7 +37,7 @@ impl<'a> Every<'a> {
         if required.is_empty() && optional.is_none() && excluded.is_empty() {
             return lead;
         }
-        let mut every = Every {
+        let mut every = Conjunction {
             lead,
             others: required,
             optional,
@@ -74,7 +74,7 @@ impl<'a> Every<'a> {
     }
 }
 
-impl Cursor for Every<'_> {
+impl Cursor for Conjunction<'_> {
     fn doc(&self) -> u32 {
         self.lead.doc()
     }
@@ -122,7 +122,7 @@ impl Cursor for Every<'_> {
 ///
 /// Cursors whose combined bounds are below the score threshold are non-essential: they produce no candidates, and only
 /// score those of the other cursors (MaxScore).
-pub(super) struct Any<'a> {
+pub(super) struct Disjunction<'a> {
     /// The cursors, in ascending order of bound.
     cursors: Vec<Boxed<'a>>,
     /// The current document of each cursor.
@@ -139,7 +139,7 @@ pub(super) struct Any<'a> {
     score: f32,
 }
 
-impl<'a> Any<'a> {
+impl<'a> Disjunction<'a> {
     pub fn of(mut cursors: Vec<Boxed<'a>>, minimum: usize, others: f32) -> Option<Boxed<'a>> {
         if cursors.len() < minimum.max(2) {
             return cursors.pop().filter(|_| minimum <= 1);
@@ -150,7 +150,7 @@ impl<'a> Any<'a> {
             before.push(before[index] + f64::from(cursor.bound()));
         }
         let docs = cursors.iter().map(|cursor| cursor.doc()).collect();
-        let mut any = Any {
+        let mut any = Disjunction {
             cursors,
             docs,
             before,
@@ -228,7 +228,7 @@ impl<'a> Any<'a> {
     }
 }
 
-impl Cursor for Any<'_> {
+impl Cursor for Disjunction<'_> {
     fn doc(&self) -> u32 {
         self.doc
     }

@@ -52,7 +52,7 @@ pub(super) fn drain_singly(cursor: &mut (impl Cursor + ?Sized), found: &mut Bits
 }
 
 /// A precomputed set of documents with a constant score.
-struct Listed<S> {
+struct SetCursor<S> {
     set: S,
     doc: u32,
     count: u32,
@@ -61,7 +61,7 @@ struct Listed<S> {
 
 /// Returns a cursor over a set, or `None` if it is empty.
 pub(super) fn of_set<'a>(set: impl Borrow<Bits> + 'a, score: f32) -> Option<Boxed<'a>> {
-    Some(Box::new(Listed {
+    Some(Box::new(SetCursor {
         doc: set.borrow().from(0)?,
         count: set.borrow().count(),
         set,
@@ -73,7 +73,7 @@ pub(super) fn of_set<'a>(set: impl Borrow<Bits> + 'a, score: f32) -> Option<Boxe
 pub(super) fn of_all(count: u32, score: f32) -> Boxed<'static> {
     let mut set = Bits::below(count);
     set.insert_range(0..count);
-    Box::new(Listed {
+    Box::new(SetCursor {
         set,
         doc: 0,
         count,
@@ -81,7 +81,7 @@ pub(super) fn of_all(count: u32, score: f32) -> Boxed<'static> {
     })
 }
 
-impl<S: Borrow<Bits>> Cursor for Listed<S> {
+impl<S: Borrow<Bits>> Cursor for SetCursor<S> {
     fn doc(&self) -> u32 {
         self.doc
     }

@@ -2,7 +2,7 @@
 
 use super::{
     Address, Clause, Restriction, Search, View,
-    boolean::Every,
+    boolean::Conjunction,
     cursor::{Boxed, END, of_set},
     plan::Plan,
 };
@@ -86,7 +86,7 @@ impl<'a> Matching<'a> {
     }
 
     /// Visits the matches in each part, including hidden ones.
-    pub(super) fn each_part(
+    pub(super) fn for_each_part(
         self,
         scoring: Scoring,
         visit: &mut dyn FnMut(Matches<'_>) -> Result<(), Error>,
@@ -142,7 +142,7 @@ impl<'a> Matching<'a> {
                         part,
                         live,
                         first,
-                        cursor: Every::of(required, None, Vec::new()),
+                        cursor: Conjunction::of(required, None, Vec::new()),
                     })?;
                 }
             }
@@ -151,8 +151,8 @@ impl<'a> Matching<'a> {
     }
 
     /// Visits the visible matches in each part, with the address of its first document.
-    pub(super) fn each_set(self, mut visit: impl FnMut(Address, Bits)) -> Result<(), Error> {
-        self.each_part(Scoring::Off, &mut |mut matches| {
+    pub(super) fn for_each_set(self, mut visit: impl FnMut(Address, Bits)) -> Result<(), Error> {
+        self.for_each_part(Scoring::Off, &mut |mut matches| {
             let mut found = Bits::below(matches.part.documents());
             matches.cursor.drain(&mut found);
             found.remove_all(&matches.live.hidden);
@@ -164,14 +164,14 @@ impl<'a> Matching<'a> {
     /// Counts the matches.
     pub fn count(self) -> Result<u64, Error> {
         let mut count = 0;
-        self.each_set(|_, found| count += u64::from(found.count()))?;
+        self.for_each_set(|_, found| count += u64::from(found.count()))?;
         Ok(count)
     }
 
     /// Returns all matches, in order.
     pub fn addresses(self) -> Result<Vec<Address>, Error> {
         let mut all = Vec::new();
-        self.each_set(|first, found| {
+        self.for_each_set(|first, found| {
             all.reserve(found.count() as usize);
             all.extend(found.iter().map(|doc| Address { doc, ..first }));
         })?;
@@ -181,7 +181,7 @@ impl<'a> Matching<'a> {
     /// Returns all matches with their scores, in order.
     pub fn scored(self) -> Result<Vec<(Address, f32)>, Error> {
         let mut all = Vec::new();
-        self.each_part(
+        self.for_each_part(
             Scoring::On,
             &mut |Matches {
                       mut cursor,

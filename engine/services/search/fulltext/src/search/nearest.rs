@@ -200,7 +200,7 @@ impl Matching<'_> {
         // The highest lower bounds, at most one for each document.
         let mut lower_bounds = BinaryHeap::new();
         let mut candidates = Vec::new();
-        self.each_set(|first, allowed| {
+        self.for_each_set(|first, allowed| {
             let part = self.search.part(first);
             let Some(vectors) = part.vectors.get(&field.slot) else {
                 return;

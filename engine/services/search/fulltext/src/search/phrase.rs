@@ -24,7 +24,7 @@ pub(super) struct Word {
     /// The word's position in the phrase.
     offset: u32,
     /// The next word with the same term. The two must not match the same position.
-    twin: Option<usize>,
+    duplicate: Option<usize>,
 }
 
 impl Word {
@@ -48,7 +48,7 @@ impl Matcher {
     pub fn new(phrase: &Phrase) -> Matcher {
         let slots = &phrase.places;
         let words = slots.iter().enumerate().map(|(index, (offset, terms))| {
-            let is_twin = |other: &usize| {
+            let is_duplicate = |other: &usize| {
                 slots[*other].0 != *offset
                     && slots[*other].1.iter().any(|term| terms.contains(term))
             };
@@ -56,7 +56,7 @@ impl Matcher {
                 positions: Vec::new(),
                 at: 0,
                 offset: *offset,
-                twin: (index + 1..slots.len()).find(is_twin),
+                duplicate: (index + 1..slots.len()).find(is_duplicate),
             }
         });
         Matcher {
@@ -72,9 +72,9 @@ impl Matcher {
             word.at = word.positions.first().map(|_| 0)?;
         }
         if self.slop == 0 {
-            return self.each_exact(found);
+            return self.for_each_exact(found);
         }
-        (0..self.words.len()).try_for_each(|word| self.push_twins(word))?;
+        (0..self.words.len()).try_for_each(|word| self.advance_duplicates(word))?;
         loop {
             // Advance the earliest word up to the second earliest. This gives the closest match while the other words
             // stay fixed.
@@ -88,8 +88,8 @@ impl Matcher {
             let second = others.clone().min()?;
             let first = others.max()?;
             let occupied = self.words[last]
-                .twin
-                .map(|twin| self.words[twin].position());
+                .duplicate
+                .map(|duplicate| self.words[duplicate].position());
             let word = &mut self.words[last];
             let is_behind = |next: &&u32| {
                 i64::from(**next) - i64::from(word.offset) <= second && Some(**next) != occupied
@@ -104,24 +104,24 @@ impl Matcher {
             }
             let word = &mut self.words[last];
             word.at = Some(word.at + 1).filter(|next| *next < word.positions.len())?;
-            self.push_twins(last)?;
+            self.advance_duplicates(last)?;
         }
     }
 
     /// Advances the later repeats of a word past its position.
-    fn push_twins(&mut self, mut word: usize) -> Option<()> {
-        while let Some(twin) = self.words[word].twin {
+    fn advance_duplicates(&mut self, mut word: usize) -> Option<()> {
+        while let Some(duplicate) = self.words[word].duplicate {
             let occupied = self.words[word].position();
-            let next = &mut self.words[twin];
+            let next = &mut self.words[duplicate];
             next.at += next.positions[next.at..]
                 .iter()
                 .position(|position| *position > occupied)?;
-            word = twin;
+            word = duplicate;
         }
         Some(())
     }
 
-    fn each_exact(&mut self, mut found: impl FnMut(&[Word], i64)) -> Option<()> {
+    fn for_each_exact(&mut self, mut found: impl FnMut(&[Word], i64)) -> Option<()> {
         let mut begin = self.words[0].begin();
         loop {
             let tried = begin;
@@ -227,7 +227,7 @@ impl<'a> PhraseCursor<'a> {
             let mut candidates = Bits::below(documents);
             terms[order[0]]
                 .iter()
-                .try_for_each(|term| field.each_with(term, |doc| candidates.insert(doc)))?;
+                .try_for_each(|term| field.for_each_document(term, |doc| candidates.insert(doc)))?;
             sources.push((
                 *word,
                 Source::from_terms(field, &terms[*word], &candidates)?,

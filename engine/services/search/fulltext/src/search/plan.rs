@@ -2,7 +2,7 @@
 
 use super::{
     Clause, Scored, View,
-    boolean::{Any, Every},
+    boolean::{Conjunction, Disjunction},
     cursor::{Boxed, Computed, Constant, of_all, of_set},
     phrase::PhraseCursor,
     selector::{Selector, Term},
@@ -372,7 +372,7 @@ impl<'a> Plan<'a> {
             Plan::Scored(scored, boost) => Computed::of(&scored.matches, part_index, *boost),
             Plan::Set(slot, condition, score) => of_set(condition.documents(part, *slot)?, *score),
             Plan::Bool(clauses, minimum) => combined(clauses, *minimum, part_index, part)?,
-            Plan::Best(plans, others) => Any::of(
+            Plan::Best(plans, others) => Disjunction::of(
                 plans
                     .iter()
                     .filter_map(|plan| plan.cursor(part_index, part).transpose())
@@ -404,14 +404,14 @@ fn combined<'a>(
             (Occur::MustNot, cursor) => excluded.extend(cursor),
         }
     }
-    let mut optional = Any::of(optional, minimum, 1.0);
+    let mut optional = Disjunction::of(optional, minimum, 1.0);
     if minimum > 0 || required.is_empty() {
         let Some(any) = optional.take() else {
             return Ok(None);
         };
         required.push(any);
     }
-    Ok(Some(Every::of(required, optional, excluded)))
+    Ok(Some(Conjunction::of(required, optional, excluded)))
 }
 
 impl Condition {
@@ -420,7 +420,7 @@ impl Condition {
         let mut found = Bits::below(part.documents());
         match (self, &field.column) {
             (Condition::Terms(selector), _) => selector.for_each_term(field, &mut |_, term| {
-                field.each_with(term, |doc| found.insert(doc))
+                field.for_each_document(term, |doc| found.insert(doc))
             })?,
             (Condition::Codes(ranges), Some(column)) => {
                 if let (Some(first), Some(last)) = (ranges.first(), ranges.last()) {
@@ -449,7 +449,7 @@ impl Condition {
             (Condition::Related(relation, bounds), _) => {
                 Selector::prefix("").for_each_term(field, &mut |text, term| {
                     if relation.holds(text, *bounds) {
-                        field.each_with(term, |doc| found.insert(doc))?;
+                        field.for_each_document(term, |doc| found.insert(doc))?;
                     }
                     Ok(())
                 })?

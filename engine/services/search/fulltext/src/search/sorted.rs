@@ -118,7 +118,10 @@ fn ranks_of(levels: &[Level<'_>], keys: &[Key]) -> Result<Vec<i128>, Error> {
 impl Matching<'_> {
     /// Counts the matches, and finds those that can be on a first page that is sorted by a numeric field. Returns `None` for
     /// other pages.
-    pub(super) fn contenders(self, page: &Page<'_>) -> Result<Option<(u64, Vec<Address>)>, Error> {
+    pub(super) fn sort_candidates(
+        self,
+        page: &Page<'_>,
+    ) -> Result<Option<(u64, Vec<Address>)>, Error> {
         let Some((sort, name)) = page
             .sort
             .first()
@@ -135,7 +138,7 @@ impl Matching<'_> {
         }
 
         let mut parts = Vec::new();
-        self.each_set(|first, found| {
+        self.for_each_set(|first, found| {
             parts.push((
                 first,
                 found,
@@ -161,7 +164,7 @@ impl Matching<'_> {
 
         let mut best_ranks = BinaryHeap::new();
         let mut worst = i128::MAX;
-        let mut contenders = Vec::new();
+        let mut candidates = Vec::new();
         for (best, docs, (first, found, level)) in blocks {
             if best > worst {
                 break;
@@ -169,7 +172,7 @@ impl Matching<'_> {
             for doc in docs.filter(|doc| found.has(*doc)) {
                 let rank = rank(level.code(doc));
                 if rank <= worst {
-                    contenders.push((rank, Address { doc, ..*first }));
+                    candidates.push((rank, Address { doc, ..*first }));
                     best_ranks.push(rank);
                     if best_ranks.len() > page.size {
                         best_ranks.pop();
@@ -178,19 +181,19 @@ impl Matching<'_> {
                 }
             }
         }
-        let mut contenders = Vec::from_iter(
-            contenders
+        let mut candidates = Vec::from_iter(
+            candidates
                 .into_iter()
                 .filter(|(rank, _)| *rank <= worst)
                 .map(|(_, address)| address),
         );
-        contenders.sort_unstable();
+        candidates.sort_unstable();
         Ok(Some((
             parts
                 .iter()
                 .map(|(_, found, _)| u64::from(found.count()))
                 .sum(),
-            contenders,
+            candidates,
         )))
     }
 }

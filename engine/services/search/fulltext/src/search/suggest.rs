@@ -65,7 +65,7 @@ impl View {
                 continue;
             };
             let mut docs = Vec::new();
-            part.field(field.slot).each_with(&found, |doc| {
+            part.field(field.slot).for_each_document(&found, |doc| {
                 docs.extend((docs.len() < left && !live.hidden.has(doc)).then_some(doc))
             })?;
             left -= docs.len();
@@ -167,7 +167,7 @@ impl View {
             .filter(|end| *end >= 3.max(word.len() / 2));
         self.counted(
             field.slot,
-            &Selector::Listed(ends.map(|end| word[..end].to_owned()).collect()),
+            &Selector::SetCursor(ends.map(|end| word[..end].to_owned()).collect()),
         )
     }
 
@@ -245,7 +245,7 @@ impl View {
                     .and_then(|weight| weight.parse().ok())
                     .unwrap_or(1);
                 let text = parts.next().unwrap_or_default();
-                part.field(field.slot).each_with(term, |doc| {
+                part.field(field.slot).for_each_document(term, |doc| {
                     found.extend(
                         (!live.hidden.has(doc))
                             .then(|| (Reverse(weight), text.to_owned(), part_index, doc)),

@@ -51,8 +51,8 @@ impl Matching<'_> {
                     is_descending: true,
                 },
             ] => {
-                let mut best = Best::new(page)?;
-                matching.each_part(Scoring::On, &mut |matches| {
+                let mut best = TopScores::new(page)?;
+                matching.for_each_part(Scoring::On, &mut |matches| {
                     best.collect(matches);
                     Ok(())
                 })?;
@@ -60,13 +60,13 @@ impl Matching<'_> {
             }
             _ => {
                 let mut sorted = Sorted::new(self.search, page)?;
-                let contenders = matching.contenders(page)?;
-                let among = contenders
+                let candidates = matching.sort_candidates(page)?;
+                let among = candidates
                     .as_ref()
                     .map_or(matching, |(_, addresses)| matching.within(addresses));
-                among.each_part(Scoring::On, &mut |matches| sorted.collect(matches))?;
+                among.for_each_part(Scoring::On, &mut |matches| sorted.collect(matches))?;
                 (
-                    contenders.map_or(sorted.total, |(total, _)| total),
+                    candidates.map_or(sorted.total, |(total, _)| total),
                     sorted.hits,
                 )
             }
@@ -79,7 +79,7 @@ impl Matching<'_> {
 }
 
 /// The hits with the highest scores so far.
-struct Best<'a> {
+struct TopScores<'a> {
     page: &'a Page<'a>,
     /// The score and the key of [`By::Written`] after which to resume.
     after: Option<(f32, i64)>,
@@ -90,14 +90,14 @@ struct Best<'a> {
     total: u64,
 }
 
-impl<'a> Best<'a> {
-    fn new(page: &'a Page<'a>) -> Result<Best<'a>, Error> {
+impl<'a> TopScores<'a> {
+    fn new(page: &'a Page<'a>) -> Result<TopScores<'a>, Error> {
         let after = match &page.after[..] {
             [] => None,
             [score, Key::Whole(written)] => Some((score.score()?, *written)),
             [score, ..] => Some((score.score()?, i64::MAX)),
         };
-        Ok(Best {
+        Ok(TopScores {
             page,
             after,
             heap: BinaryHeap::with_capacity(page.size.min(1000)),

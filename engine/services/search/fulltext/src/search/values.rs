@@ -70,7 +70,7 @@ impl Key {
                 .collect());
         };
         let mut keys = Vec::with_capacity(codes.len());
-        each_keyword(keywords, codes, |text| {
+        for_each_keyword(keywords, codes, |text| {
             keys.push(Key::Text(String::from_utf8_lossy(text).into_owned()))
         })?;
         Ok(keys)
@@ -78,7 +78,7 @@ impl Key {
 }
 
 /// Visits the keywords with these ordinals, which must be in ascending order.
-fn each_keyword(
+fn for_each_keyword(
     keywords: &StrColumn,
     ordinals: &[u64],
     visit: impl FnMut(&[u8]),
@@ -160,7 +160,7 @@ impl<'a> Search<'a> {
             }
             return Ok(None);
         };
-        let fault = match first.kind {
+        let reason = match first.kind {
             _ if !first.is_comparable() || first.encoding() == Encoding::Range => {
                 format!("is of type [{}]", first.type_name())
             }
@@ -180,7 +180,7 @@ impl<'a> Search<'a> {
             }
             _ => return Ok(Some(first)),
         };
-        Err(format!("field [{name}] cannot be sorted or aggregated because it {fault}").into())
+        Err(format!("field [{name}] cannot be sorted or aggregated because it {reason}").into())
     }
 
     /// Returns the document id or a text field with `fielddata`, whose terms can be grouped although it has no column.
@@ -243,7 +243,7 @@ impl<'a> Search<'a> {
         }
         for (field, run) in self.by_part(name, documents) {
             super::stop::check()?;
-            each_code(
+            for_each_code(
                 field.map(|(_, part_field)| part_field),
                 run,
                 |address, code| {
@@ -270,7 +270,7 @@ impl<'a> Search<'a> {
         let mut points = Vec::new();
         for (field, run) in self.by_part(name, documents) {
             super::stop::check()?;
-            each_code(
+            for_each_code(
                 field.map(|(_, part_field)| part_field),
                 run,
                 |address, code| {
@@ -317,7 +317,7 @@ impl<'a> Search<'a> {
             super::stop::check()?;
             let mut codes = Vec::with_capacity(run.len());
             let missing =
-                each_distinct_code(field.map(|(_, part_field)| part_field), run, |_, code| {
+                for_each_distinct_code(field.map(|(_, part_field)| part_field), run, |_, code| {
                     codes.push(code)
                 });
             counts.extend((!missing.is_empty()).then_some((Key::Missing, missing.len() as u64)));
@@ -331,11 +331,11 @@ impl<'a> Search<'a> {
                     .zip(numbers),
             );
             if counts.len() > MAX_GROUPS {
-                add_up(&mut counts, Key::cmp);
+                merge_counts(&mut counts, Key::cmp);
                 check_groups(name, counts.len())?;
             }
         }
-        add_up(&mut counts, Key::cmp);
+        merge_counts(&mut counts, Key::cmp);
         Ok(counts)
     }
 
@@ -368,10 +368,10 @@ impl<'a> Search<'a> {
                 continue;
             };
             let mut codes = Vec::with_capacity(run.len());
-            each_distinct_code(Some(part_field), run, |_, code| codes.push(code));
+            for_each_distinct_code(Some(part_field), run, |_, code| codes.push(code));
             let (codes, numbers): (Vec<u64>, Vec<u64>) = tally(codes).into_iter().unzip();
             let mut numbers = numbers.into_iter();
-            each_keyword(keywords, &codes, |text| {
+            for_each_keyword(keywords, &codes, |text| {
                 counts.extend(
                     numbers
                         .next()
@@ -380,13 +380,13 @@ impl<'a> Search<'a> {
                 texts.extend_from_slice(text);
             })?;
             if counts.len() > MAX_GROUPS {
-                add_up(&mut counts, |left, other| {
+                merge_counts(&mut counts, |left, other| {
                     texts[left.clone()].cmp(&texts[other.clone()])
                 });
                 check_groups(name, counts.len())?;
             }
         }
-        add_up(&mut counts, |left, other| {
+        merge_counts(&mut counts, |left, other| {
             texts[left.clone()].cmp(&texts[other.clone()])
         });
         let (top, total) = keep_top_counts(counts, size);
@@ -449,7 +449,7 @@ impl<'a> Search<'a> {
                             .zip(&requested)
                             .for_each(|(index, code)| indexes[*code as usize] = index);
                         found.extend(requested.into_iter().map(|code| (code, Vec::new())));
-                        missing.extend(each_distinct_code(
+                        missing.extend(for_each_distinct_code(
                             Some(part_field),
                             run,
                             |address, code| {
@@ -464,7 +464,7 @@ impl<'a> Search<'a> {
                         found.retain(|(_, group)| !group.is_empty());
                     } else {
                         let mut indexes = FnvHashMap::default();
-                        missing.extend(each_distinct_code(
+                        missing.extend(for_each_distinct_code(
                             Some(part_field),
                             run,
                             |address, code| {
@@ -504,7 +504,7 @@ fn check_groups(name: &str, count: usize) -> Result<(), Error> {
 }
 
 /// Sorts counts by key, and adds those of equal keys. The sort takes advantage of each part's sorted run.
-fn add_up<K>(counts: &mut Vec<(K, u64)>, compare: impl Fn(&K, &K) -> Ordering) {
+fn merge_counts<K>(counts: &mut Vec<(K, u64)>, compare: impl Fn(&K, &K) -> Ordering) {
     counts.sort_by(|(left, _), (other, _)| compare(left, other));
     counts.dedup_by(|(key, count), (previous, sum)| {
         let is_same = compare(key, previous).is_eq();
@@ -558,7 +558,7 @@ fn group_by_terms(
     let mut has_terms = vec![false; run.len()];
     Selector::prefix("").for_each_term(field, &mut |text, term| {
         let mut group = Vec::new();
-        field.each_with(term, |doc| {
+        field.for_each_document(term, |doc| {
             if let Ok(index) = run.binary_search_by_key(&doc, |address| address.doc) {
                 has_terms[index] = true;
                 group.push(run[index]);
@@ -581,7 +581,7 @@ fn group_by_terms(
 }
 
 /// Visits each code of each document once. Returns the documents without codes.
-fn each_distinct_code(
+fn for_each_distinct_code(
     field: Option<&PartField>,
     documents: &[Address],
     mut visit: impl FnMut(Address, u64),
@@ -591,7 +591,7 @@ fn each_distinct_code(
         .and_then(|field| field.column.as_ref())
         .filter(|column| column.get_cardinality().is_multivalue())
     else {
-        each_code(field, documents, |address, code| match code {
+        for_each_code(field, documents, |address, code| match code {
             Some(code) => visit(address, code),
             None => missing.push(address),
         });
@@ -608,7 +608,7 @@ fn each_distinct_code(
     missing
 }
 
-fn each_code(
+fn for_each_code(
     field: Option<&PartField>,
     documents: &[Address],
     mut visit: impl FnMut(Address, Option<u64>),

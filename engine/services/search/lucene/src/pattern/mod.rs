@@ -114,7 +114,7 @@ impl Pattern {
         let mut pattern = Pattern::new(text, case)?;
         let start = read::expression(&mut pattern, text);
         pattern.start =
-            start.map_err(|fault| format!("invalid regular expression /{text}/: {fault}"))?;
+            start.map_err(|error| format!("invalid regular expression /{text}/: {error}"))?;
         pattern.check().map(|()| pattern)
     }
 
@@ -176,23 +176,23 @@ impl Pattern {
             Node::Empty | Node::Letters(..) => NEVER,
             Node::Then(first, second) => {
                 let within = self.step(first, letter);
-                let mut ways = vec![self.then(within, second)];
+                let mut branches = vec![self.then(within, second)];
                 if self.accepts(first) {
-                    ways.push(self.step(second, letter));
+                    branches.push(self.step(second, letter));
                 }
-                self.either(ways)
+                self.either(branches)
             }
             Node::Repeat(inner, min, max) => {
                 let within = self.step(inner, letter);
                 let rest = self.repeat(inner, min.saturating_sub(1), max.map(|max| max - 1));
                 self.then(within, rest)
             }
-            Node::Either(ways) => {
-                let ways = ways
+            Node::Either(branches) => {
+                let branches = branches
                     .into_iter()
                     .map(|branch| self.step(branch, letter))
                     .collect();
-                self.either(ways)
+                self.either(branches)
             }
             Node::Not(inner) => {
                 let inner = self.step(inner, letter);
@@ -223,9 +223,9 @@ impl Pattern {
             }
             Node::Then(first, _) => (false, vec![first]),
             Node::Repeat(inner, min, _) => (min == 0 || self.accepts(inner), vec![inner]),
-            Node::Either(ref ways) => (
-                ways.iter().any(|branch| self.accepts(*branch)),
-                ways.clone(),
+            Node::Either(ref branches) => (
+                branches.iter().any(|branch| self.accepts(*branch)),
+                branches.clone(),
             ),
             Node::Not(inner) => (!self.accepts(inner), vec![inner]),
         };
@@ -278,9 +278,9 @@ impl Pattern {
     }
 
     /// Flattens and sorts the alternatives, so that the number of states is finite.
-    fn either(&mut self, ways: Vec<Id>) -> Id {
+    fn either(&mut self, branches: Vec<Id>) -> Id {
         let mut flat = Vec::new();
-        for branch in ways {
+        for branch in branches {
             match &self.states[branch.0 as usize].node {
                 _ if branch == ANYTHING => return ANYTHING,
                 Node::Either(inner) => flat.extend(inner),

@@ -16,7 +16,7 @@ pub(super) enum RegexpError {
     ReversedRange { from: char, to: char },
 }
 
-type Read = Result<Id, RegexpError>;
+type ParseResult = Result<Id, RegexpError>;
 
 struct Reader<'a> {
     pattern: &'a mut Pattern,
@@ -24,7 +24,7 @@ struct Reader<'a> {
     depth: usize,
 }
 
-pub(super) fn expression(pattern: &mut Pattern, text: &str) -> Read {
+pub(super) fn expression(pattern: &mut Pattern, text: &str) -> ParseResult {
     if text.is_empty() {
         return Ok(EMPTY);
     }
@@ -76,20 +76,20 @@ impl<'a> Reader<'a> {
         text
     }
 
-    fn alternatives(&mut self) -> Read {
-        let mut ways = Vec::new();
-        while ways.is_empty() || self.take('|') {
+    fn alternatives(&mut self) -> ParseResult {
+        let mut branches = Vec::new();
+        while branches.is_empty() || self.take('|') {
             let mut branch = self.sequence()?;
             while self.take('&') {
                 let other = self.sequence()?;
                 branch = self.pattern.both(branch, other);
             }
-            ways.push(branch);
+            branches.push(branch);
         }
-        Ok(self.pattern.either(ways))
+        Ok(self.pattern.either(branches))
     }
 
-    fn sequence(&mut self) -> Read {
+    fn sequence(&mut self) -> ParseResult {
         let mut parts = vec![self.repeated()?];
         while !self.rest.is_empty() && !self.rest.starts_with([')', '|', '&']) {
             parts.push(self.repeated()?);
@@ -97,7 +97,7 @@ impl<'a> Reader<'a> {
         Ok(self.pattern.sequence(parts))
     }
 
-    fn repeated(&mut self) -> Read {
+    fn repeated(&mut self) -> ParseResult {
         let is_negated = self.until(|letter| letter != '~').len() % 2 == 1;
         let mut part = self.single()?;
         if is_negated {
@@ -131,7 +131,7 @@ impl<'a> Reader<'a> {
             .map_err(|_| self.expected("a number"))
     }
 
-    fn single(&mut self) -> Read {
+    fn single(&mut self) -> ParseResult {
         match ".#@\"([<".chars().find(|mark| self.take(*mark)) {
             Some('.') => Ok(ANY_LETTER),
             Some('#') => Ok(NEVER),
@@ -154,7 +154,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn group(&mut self) -> Read {
+    fn group(&mut self) -> ParseResult {
         if self.take(')') {
             return Ok(EMPTY);
         }
@@ -191,11 +191,11 @@ impl<'a> Reader<'a> {
             _ => return Ok(None),
         };
         self.rest = &self.rest[2..];
-        let ways = ranges
+        let branches = ranges
             .iter()
             .map(|(from, to)| self.pattern.add(Node::Letters(*from, *to)))
             .collect();
-        let class = self.pattern.either(ways);
+        let class = self.pattern.either(branches);
         Ok(Some(if name.is_ascii_uppercase() {
             self.other_letters(class)
         } else {
@@ -208,12 +208,12 @@ impl<'a> Reader<'a> {
         self.pattern.both(ANY_LETTER, others)
     }
 
-    fn class(&mut self) -> Read {
+    fn class(&mut self) -> ParseResult {
         let is_negated = self.take('^');
-        let mut ways = Vec::new();
-        while ways.is_empty() || !self.rest.is_empty() && !self.rest.starts_with(']') {
+        let mut branches = Vec::new();
+        while branches.is_empty() || !self.rest.is_empty() && !self.rest.starts_with(']') {
             if let Some(class) = self.named_class()? {
-                ways.push(class);
+                branches.push(class);
                 continue;
             }
             let from = self.letter()?;
@@ -221,10 +221,10 @@ impl<'a> Reader<'a> {
             if from > to {
                 return Err(RegexpError::ReversedRange { from, to });
             }
-            ways.push(self.pattern.add(Node::Letters(from, to)));
+            branches.push(self.pattern.add(Node::Letters(from, to)));
         }
         self.expect(']')?;
-        let class = self.pattern.either(ways);
+        let class = self.pattern.either(branches);
         Ok(if is_negated {
             self.other_letters(class)
         } else {
@@ -234,7 +234,7 @@ impl<'a> Reader<'a> {
 
     /// Parses `<1-100>`. If both bounds have the same number of digits, a match must have that many. Otherwise it may
     /// have leading zeros.
-    fn interval(&mut self) -> Read {
+    fn interval(&mut self) -> ParseResult {
         let (first, other) = self
             .until(|letter| letter == '>')
             .split_once('-')
@@ -252,11 +252,11 @@ impl<'a> Reader<'a> {
             (1, None)
         };
         let zeros = self.pattern.repeat(zero, zeros.unwrap_or(0), zeros);
-        let ways = (min_digits..=digits)
+        let branches = (min_digits..=digits)
             .map(|digits| self.numbers(from, to, digits))
             .collect();
-        let ways = self.pattern.either(ways);
-        Ok(self.pattern.then(zeros, ways))
+        let branches = self.pattern.either(branches);
+        Ok(self.pattern.then(zeros, branches))
     }
 
     /// Matches the numbers of a range that fit in `digits` digits, padded with zeros.
@@ -266,7 +266,7 @@ impl<'a> Reader<'a> {
             return self.pattern.repeat(digit, digits, Some(digits));
         }
         let unit = 10_u64.pow(digits - 1);
-        let ways = (from / unit..=(to / unit).min(9)).map(|first| {
+        let branches = (from / unit..=(to / unit).min(9)).map(|first| {
             let rest = self.numbers(
                 from.saturating_sub(first * unit),
                 to - first * unit,
@@ -275,7 +275,7 @@ impl<'a> Reader<'a> {
             let first = self.pattern.letter(char::from(b'0' + first as u8));
             self.pattern.then(first, rest)
         });
-        let ways = ways.collect();
-        self.pattern.either(ways)
+        let branches = branches.collect();
+        self.pattern.either(branches)
     }
 }

@@ -56,7 +56,7 @@ const DOC_COUNT: &str = "_doc_count";
 
 /// One aggregation of a request.
 #[derive(Clone, Copy)]
-struct Named<'a> {
+struct NamedAggregation<'a> {
     name: &'a str,
     kind: &'a str,
     body: &'a Value,
@@ -65,7 +65,7 @@ struct Named<'a> {
     meta: Option<&'a Value>,
 }
 
-fn read_named(all: &Value) -> Result<Vec<Named<'_>>, Error> {
+fn read_named(all: &Value) -> Result<Vec<NamedAggregation<'_>>, Error> {
     let read = |(name, entry)| {
         let entry = Options::of(name, entry)?;
         let inner = entry.either("aggs", "aggregations")?;
@@ -87,7 +87,7 @@ fn read_named(all: &Value) -> Result<Vec<Named<'_>>, Error> {
             Some(2..) if !inner.is_null() => {
                 Err(format!("[{kind}] has no buckets and does not accept sub-aggregations").into())
             }
-            Some(_) => Ok(Named {
+            Some(_) => Ok(NamedAggregation {
                 name,
                 kind,
                 body,
@@ -106,7 +106,7 @@ fn read_named(all: &Value) -> Result<Vec<Named<'_>>, Error> {
 /// Checks that each aggregation has a parent that it can be used with.
 fn check_parents(all: &Value, parent: Option<&str>) -> Result<(), Error> {
     let has_buckets = parent.is_some_and(|parent| MULTI_BUCKET.contains(&parent));
-    for Named {
+    for NamedAggregation {
         name, kind, inner, ..
     } in read_named(all)?
     {
@@ -167,7 +167,7 @@ fn of(scope: Scope<'_>, all: &Value, documents: &[Address]) -> Result<Value, Err
     Ok(outputs)
 }
 
-impl Named<'_> {
+impl NamedAggregation<'_> {
     fn with_meta(&self, mut output: Value) -> Value {
         if let Some(meta) = self.meta {
             output["meta"] = meta.clone();

@@ -1,6 +1,6 @@
 //! Pipeline aggregations, which compute from the results of other aggregations.
 
-use super::Named;
+use super::NamedAggregation;
 use crate::elastic::{fields::key_of, scope::Scope, script::Script};
 use holdfast_fulltext::{
     Error, ErrorKind,
@@ -116,23 +116,23 @@ fn key_text(bucket: &Value) -> String {
 
 /// The treatment of buckets without documents, or without a value.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Gaps {
+enum GapPolicy {
     Skip,
     Zero,
     KeepValues,
 }
 
 struct Pipeline<'a> {
-    named: Named<'a>,
+    named: NamedAggregation<'a>,
     options: Options<'a>,
-    gaps: Gaps,
+    gaps: GapPolicy,
     /// The names of the pipelines beside this one, whose values some buckets lack.
     others: Vec<&'a str>,
 }
 
 /// Returns the pipelines of some kinds, each after those whose results it reads.
-fn in_order<'a>(all: &[Named<'a>], kinds: &[&str]) -> Result<Vec<Pipeline<'a>>, Error> {
-    let mut pending: Vec<&Named<'a>> = all
+fn in_order<'a>(all: &[NamedAggregation<'a>], kinds: &[&str]) -> Result<Vec<Pipeline<'a>>, Error> {
+    let mut pending: Vec<&NamedAggregation<'a>> = all
         .iter()
         .filter(|named| kinds.contains(&named.kind))
         .collect();
@@ -147,7 +147,7 @@ fn in_order<'a>(all: &[Named<'a>], kinds: &[&str]) -> Result<Vec<Pipeline<'a>>, 
                 })
                 .is_some()
         };
-        let is_ready = |named: &&Named<'_>| match &named.body["buckets_path"] {
+        let is_ready = |named: &&NamedAggregation<'_>| match &named.body["buckets_path"] {
             Value::Object(paths) => !paths.values().any(is_pending),
             path => !is_pending(path),
         };
@@ -160,15 +160,15 @@ fn in_order<'a>(all: &[Named<'a>], kinds: &[&str]) -> Result<Vec<Pipeline<'a>>, 
         let gaps = options.choice(
             "gap_policy",
             &[
-                ("skip", Gaps::Skip),
-                ("insert_zeros", Gaps::Zero),
-                ("keep_values", Gaps::KeepValues),
+                ("skip", GapPolicy::Skip),
+                ("insert_zeros", GapPolicy::Zero),
+                ("keep_values", GapPolicy::KeepValues),
             ],
         )?;
         ordered.push(Pipeline {
             named,
             options,
-            gaps: gaps.unwrap_or(Gaps::Skip),
+            gaps: gaps.unwrap_or(GapPolicy::Skip),
             others: others.clone(),
         });
     }
@@ -179,11 +179,11 @@ fn in_order<'a>(all: &[Named<'a>], kinds: &[&str]) -> Result<Vec<Pipeline<'a>>, 
 pub(super) fn apply_to_buckets(
     scope: Scope<'_>,
     parent: &str,
-    inner: &[Named<'_>],
+    inner: &[NamedAggregation<'_>],
     buckets: &mut Vec<Value>,
 ) -> Result<(), Error> {
     for pipeline in in_order(inner, &PARENT)? {
-        let Named { name, kind, .. } = pipeline.named;
+        let NamedAggregation { name, kind, .. } = pipeline.named;
         let values = match kind {
             "bucket_sort" => pipeline.sort(buckets).map(|()| Vec::new())?,
             "bucket_script" | "bucket_selector" => pipeline.script(buckets)?,
@@ -218,11 +218,11 @@ pub(super) fn apply_to_buckets(
 /// Adds the results of the pipelines among aggregations to those of the others.
 pub(super) fn add_siblings(
     scope: Scope<'_>,
-    all: &[Named<'_>],
+    all: &[NamedAggregation<'_>],
     outputs: &mut Value,
 ) -> Result<(), Error> {
     for pipeline in in_order(all, &SIBLING)? {
-        let Named { name, kind, .. } = pipeline.named;
+        let NamedAggregation { name, kind, .. } = pipeline.named;
         let output = pipeline.summary(outputs)?;
         pipeline.options.finish()?;
         let type_name = match kind {
@@ -250,11 +250,11 @@ impl Pipeline<'_> {
                 Err(error) => return Err(format!("[buckets_path]: {error}").into()),
             };
             let is_gap = bucket["doc_count"] == 0
-                && self.gaps != Gaps::KeepValues
+                && self.gaps != GapPolicy::KeepValues
                 && !matches!(path, "_count" | "_key");
             Ok(number
                 .filter(|_| !is_gap)
-                .or((self.gaps == Gaps::Zero).then_some(0.0)))
+                .or((self.gaps == GapPolicy::Zero).then_some(0.0)))
         };
         buckets.iter().map(number).collect()
     }

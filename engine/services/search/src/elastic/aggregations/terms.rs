@@ -413,6 +413,6 @@ impl Aggregation<'_> {
         let first = pipelines::first_name(path, |name| self.inner.get(name).is_some());
         let only = first.map_or(Value::Null, |name| json!({name: self.inner[name]}));
         let bucket = super::of(self.scope, &only, documents)?;
-        Ok(pipelines::number_at(&bucket, path).map_err(|fault| format!("[order]: {fault}"))?)
+        Ok(pipelines::number_at(&bucket, path).map_err(|error| format!("[order]: {error}"))?)
     }
 }

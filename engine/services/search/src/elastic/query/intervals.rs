@@ -1,6 +1,6 @@
 //! Parses the `intervals` query.
 
-use super::{Reader, text::Slips};
+use super::{Reader, text::FuzzyOptions};
 use holdfast_fulltext::{
     Clause, Error, Field, IntervalFilter, IntervalOrder, Intervals,
     lucene::{Analysis, Case, Test},
@@ -101,7 +101,7 @@ impl Reader<'_> {
                 Intervals::Term(Test::Regexp(options.required("pattern")?, case))
             }
             "fuzzy" => {
-                let slips = Slips::read(
+                let fuzzy_options = FuzzyOptions::read(
                     &options,
                     [
                         "prefix_length",
@@ -110,7 +110,7 @@ impl Reader<'_> {
                         "rewrite",
                     ],
                 )?;
-                Intervals::Term(Test::Fuzzy(slips.of(normalized("term")?)))
+                Intervals::Term(Test::Fuzzy(fuzzy_options.of(normalized("term")?)))
             }
             _ => return Err(format!("[intervals] does not support the rule [{kind}]").into()),
         };

@@ -416,9 +416,9 @@ impl Reader<'_> {
         };
         let value = options.required(key)?;
         let mut case = Case::Exact;
-        let mut slips = None;
+        let mut fuzzy_options = None;
         if kind == "fuzzy" {
-            slips = Some(text::Slips::read(
+            fuzzy_options = Some(text::FuzzyOptions::read(
                 options,
                 [
                     "prefix_length",
@@ -459,8 +459,8 @@ impl Reader<'_> {
             value
         };
         let literal = || holdfast_fulltext::lucene::escape(&value);
-        if let Some(slips) = slips {
-            return Ok(slips.rewrite(field.test(Test::Fuzzy(slips.of(value)))));
+        if let Some(fuzzy_options) = fuzzy_options {
+            return Ok(fuzzy_options.rewrite(field.test(Test::Fuzzy(fuzzy_options.of(value)))));
         }
         Ok(field.test(match (kind, case) {
             ("term", Case::Exact) => Test::Term(value),

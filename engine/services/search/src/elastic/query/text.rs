@@ -2,7 +2,7 @@
 
 use super::{Reader, read_context};
 use holdfast_fulltext::{
-    Asking, Error, ErrorKind, Kind, Mismatch, Spread,
+    Error, ErrorKind, FieldStrategy, Kind, Mismatch, QueryBuilder,
     lucene::{Fuzziness, Fuzzy, Leaf, Occur, Operator, Query, Syntax, Test},
     options::{Options, excerpt},
 };
@@ -48,7 +48,7 @@ pub(super) fn check_rewrite(options: &Options<'_>) -> Result<(), Error> {
 }
 
 /// The fuzzy matching options of a query.
-pub(super) struct Slips {
+pub(super) struct FuzzyOptions {
     fuzziness: Option<Fuzziness>,
     prefix: usize,
     closest: Option<usize>,
@@ -56,13 +56,13 @@ pub(super) struct Slips {
     is_constant: bool,
 }
 
-impl Slips {
+impl FuzzyOptions {
     pub fn read(
         options: &Options<'_>,
         [prefix, closest, swaps, rewrite]: [&'static str; 4],
-    ) -> Result<Slips, Error> {
+    ) -> Result<FuzzyOptions, Error> {
         options.choice(swaps, &[("true", ())])?;
-        Ok(Slips {
+        Ok(FuzzyOptions {
             fuzziness: fuzziness(options)?,
             prefix: options.count(prefix)?.unwrap_or(0),
             closest: options.count(closest)?,
@@ -220,7 +220,11 @@ fn open_end(query: &mut Query) {
 }
 
 /// Applies `analyze_wildcard`: a prefix in a text field is tokenized like other words.
-fn analyze_prefix(resolver: &Asking<'_>, syntax: Syntax, query: &mut Query) -> Result<(), Error> {
+fn analyze_prefix(
+    resolver: &QueryBuilder<'_>,
+    syntax: Syntax,
+    query: &mut Query,
+) -> Result<(), Error> {
     let Query::Field(name, Test::Prefix(prefix)) = query else {
         return Ok(());
     };
@@ -321,7 +325,7 @@ impl Reader<'_> {
         fields: Vec<String>,
         match_type: MatchType,
         operator: &'static str,
-    ) -> Result<Asking<'_>, Error> {
+    ) -> Result<QueryBuilder<'_>, Error> {
         let mut context = read_context(options, self.now)?;
         context.operator = options
             .choice(operator, &[("or", Operator::Or), ("and", Operator::And)])?
@@ -331,7 +335,7 @@ impl Reader<'_> {
             .map(|name| self.definition.analyzer(&name.into()))
             .transpose()?;
         options.choice("auto_generate_synonyms_phrase_query", &[("true", ())])?;
-        Ok(Asking {
+        Ok(QueryBuilder {
             definition: self.definition,
             context,
             fields: [fields, self.definition.default_fields()]
@@ -339,9 +343,9 @@ impl Reader<'_> {
                 .find(|fields| !fields.is_empty())
                 .unwrap_or(vec!["*".to_owned()]),
             spread: if match_type == MatchType::CrossFields {
-                Spread::ByWord
+                FieldStrategy::ByWord
             } else {
-                Spread::ByField
+                FieldStrategy::ByField
             },
             others: options.number("tie_breaker")?.unwrap_or(
                 matches!(match_type, MatchType::MostFields | MatchType::BoolPrefix).into(),
@@ -375,7 +379,7 @@ impl Reader<'_> {
         let slop = options.count("slop")?.unwrap_or(0);
         let is_phrase = matches!(match_type, MatchType::Phrase | MatchType::PhrasePrefix);
         let minimum = Minimum::read(options)?;
-        let slips = Slips::read(
+        let fuzzy_options = FuzzyOptions::read(
             options,
             [
                 "prefix_length",
@@ -387,7 +391,7 @@ impl Reader<'_> {
         if match_type == MatchType::BoolPrefix && slop > 0 {
             return Err(ErrorKind::Invalid.because("[slop] not allowed for type [bool_prefix]"));
         }
-        if is_phrase && slips.fuzziness.is_some() {
+        if is_phrase && fuzzy_options.fuzziness.is_some() {
             return Err(ErrorKind::Invalid.because("[fuzziness] is not allowed for phrases"));
         }
         let adjust = |mut query: Query| {
@@ -397,16 +401,16 @@ impl Reader<'_> {
                 _ => {}
             }
             query.change(&mut |query| {
-                if let (Query::Field(_, test), Some(_)) = (query, slips.fuzziness)
+                if let (Query::Field(_, test), Some(_)) = (query, fuzzy_options.fuzziness)
                     && let Test::Term(term) = test
                 {
-                    *test = Test::Fuzzy(slips.of(std::mem::take(term)));
+                    *test = Test::Fuzzy(fuzzy_options.of(std::mem::take(term)));
                 }
             });
             if is_phrase {
                 query
             } else {
-                minimum.apply(slips.rewrite(query))
+                minimum.apply(fuzzy_options.rewrite(query))
             }
         };
         let leaf = if is_phrase {
@@ -439,7 +443,7 @@ impl Reader<'_> {
         let fields = [options.texts("fields")?, options.texts("default_field")?].concat();
         let resolver = self.resolver(options, fields, match_type, "default_operator")?;
         let text = options.required("query")?;
-        let slips = Slips::read(
+        let fuzzy_options = FuzzyOptions::read(
             options,
             [
                 "fuzzy_prefix_length",
@@ -476,9 +480,9 @@ impl Reader<'_> {
             }
             Query::Field(_, Test::Phrase(phrase)) if phrase.slop == 0 => phrase.slop = slop,
             Query::Field(_, Test::Fuzzy(fuzzy)) => {
-                let allowed = slips.of(std::mem::take(&mut fuzzy.text));
+                let allowed = fuzzy_options.of(std::mem::take(&mut fuzzy.text));
                 *fuzzy = Fuzzy {
-                    edits: slips
+                    edits: fuzzy_options
                         .fuzziness
                         .map_or(fuzzy.edits, |_| fuzzy.edits.min(allowed.edits)),
                     ..allowed
@@ -487,6 +491,6 @@ impl Reader<'_> {
             _ => {}
         });
         analyzed?;
-        Ok(minimum.apply(slips.rewrite(query)))
+        Ok(minimum.apply(fuzzy_options.rewrite(query)))
     }
 }

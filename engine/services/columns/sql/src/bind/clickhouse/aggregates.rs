@@ -4,9 +4,9 @@
 use super::{
     super::{
         Planner,
-        aggregates::Over,
+        aggregates::AggregateClauses,
         arguments::arguments_of,
-        build::{planned, typed},
+        build::{function_call, typed},
         scope::Entry,
     },
     expr::{is_decimal, is_not_nan, nan, sortable},
@@ -70,7 +70,7 @@ fn or_default(value: Expr) -> Expr {
             ty.ty,
             vec![value, Expr::literal(ty.ty, default)],
         ),
-        None => planned(":without_default", ty.ty, vec![value]),
+        None => function_call(":without_default", ty.ty, vec![value]),
     };
     result.nullable = false;
     result.refined(ty.subtype)
@@ -81,7 +81,7 @@ impl<'a> Planner<'a> {
         &mut self,
         name: &str,
         arguments: Vec<Expr>,
-        over: &mut Over,
+        over: &mut AggregateClauses,
     ) -> Result<Expr> {
         let is_nullable = arguments
             .iter()
@@ -138,7 +138,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Tests whether there is a row in which no argument is null.
-    fn has_rows(&mut self, arguments: &[Expr], over: &mut Over) -> Result<Expr> {
+    fn has_rows(&mut self, arguments: &[Expr], over: &mut AggregateClauses) -> Result<Expr> {
         let known = arguments[1..]
             .iter()
             .map(|value| value.clone().is_null().not());
@@ -154,7 +154,7 @@ impl<'a> Planner<'a> {
         &mut self,
         name: &str,
         arguments: &[Expr],
-        over: &mut Over,
+        over: &mut AggregateClauses,
     ) -> Result<Expr> {
         let mut all = arguments.to_vec();
         let is_quantile = matches!(name, "median" | "quantile" | "quantiles" | "quantileexact");

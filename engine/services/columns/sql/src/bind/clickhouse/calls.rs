@@ -5,7 +5,7 @@ use super::{
         Planner,
         arguments::{arguments_of, name_of, wrong_count},
         arrays::is_array,
-        build::{planned, unit_interval},
+        build::{function_call, unit_interval},
         clauses::{check_function, has_aggregate_clauses},
     },
     aggregates::{is_aggregate, negated},
@@ -222,13 +222,13 @@ impl<'a> Planner<'a> {
                 let mut text = self.convert_to_text(first.clone())?;
                 for next in rest {
                     let next = self.convert_to_text(next.clone())?;
-                    text = planned(":concatenation", Type::Text, vec![text, next]);
+                    text = function_call(":concatenation", Type::Text, vec![text, next]);
                 }
                 text
             }
             ("concat_ws", [_, _, ..]) => {
                 let texts = all.into_iter().map(|value| self.convert_to_text(value));
-                planned(
+                function_call(
                     ":joined_strictly",
                     Type::Text,
                     texts.collect::<Result<_>>()?,
@@ -242,7 +242,7 @@ impl<'a> Planner<'a> {
                 let texts = all
                     .into_iter()
                     .map(|text| self.call(":ascii_lower", vec![text]));
-                planned(":byte_position", Type::Int64, texts.collect::<Result<_>>()?)
+                function_call(":byte_position", Type::Int64, texts.collect::<Result<_>>()?)
             }
             ("left", [text, length]) => self.call(
                 ":byte_substring",
@@ -259,7 +259,9 @@ impl<'a> Planner<'a> {
             // ClickHouse applies these to bytes, which agrees only for ASCII.
             ("ascii" | "initcap" | "lpad" | "rpad" | "reverse" | "translate", _) => {
                 let checked = all.into_iter().map(|value| match value.ty {
-                    Type::Text => planned(":ascii_only", Type::Text, vec![value, Expr::text(name)]),
+                    Type::Text => {
+                        function_call(":ascii_only", Type::Text, vec![value, Expr::text(name)])
+                    }
                     _ => value,
                 });
                 self.call(name, checked.collect())?
@@ -358,7 +360,7 @@ impl<'a> Planner<'a> {
                 } else {
                     ":has_any"
                 };
-                planned(function, Type::Bool, self.unify(all)?)
+                function_call(function, Type::Bool, self.unify(all)?)
             }
             ("arraystringconcat" | "array_to_string", [array, ..]) => {
                 let element = array.sql_type().element().map(|element| element.ty);
@@ -382,7 +384,7 @@ impl<'a> Planner<'a> {
                     _ => (":json_number", crate::SqlType::UINT64),
                 };
                 let found = self.call(":json_find", all)?;
-                let value = planned(function, ty.ty, vec![found]).refined(ty.subtype);
+                let value = function_call(function, ty.ty, vec![found]).refined(ty.subtype);
                 null_with_any(self.or_zero(value)?)
             }
             _ => return Ok(None),

@@ -1,7 +1,7 @@
 //! ClickHouse's conversions, which truncate and wrap around where PostgreSQL's round or fail.
 
 use super::{
-    super::{Planner, build::planned, coerce::is_open},
+    super::{Planner, build::function_call, coerce::is_untyped},
     expr::{flag, null_with, number_text},
 };
 use crate::{
@@ -43,7 +43,7 @@ fn with_range(function: &str, value: Expr, range: &RangeInclusive<i128>) -> Expr
     };
     let [min, max] =
         [range.start(), range.end()].map(|bound| Expr::literal(ty.ty, Value::Int(*bound)));
-    planned(function, ty.ty, vec![value, min, max]).refined(ty.subtype)
+    function_call(function, ty.ty, vec![value, min, max]).refined(ty.subtype)
 }
 
 impl<'a> Planner<'a> {
@@ -61,7 +61,7 @@ impl<'a> Planner<'a> {
         if self.is_clickhouse() && column == Type::Timestamp {
             return self.in_utc(value);
         }
-        let is_number = value.ty.is_number() || is_open(&value) && column.scale() > 0;
+        let is_number = value.ty.is_number() || is_untyped(&value) && column.scale() > 0;
         if !self.is_clickhouse() || !is_number || column.digits().is_none() {
             return Ok(value);
         }
@@ -70,7 +70,7 @@ impl<'a> Planner<'a> {
 
     /// Converts a string literal to a time. PostgreSQL would ignore its offset from UTC.
     pub(super) fn in_utc(&mut self, value: Expr) -> Result<Expr> {
-        if !is_open(&value) {
+        if !is_untyped(&value) {
             return Ok(value);
         }
         Ok(self
@@ -92,7 +92,7 @@ impl<'a> Planner<'a> {
             _ => value,
         };
         if value.ty.is_float() {
-            Ok(planned(":truncated_float", to, vec![value]))
+            Ok(function_call(":truncated_float", to, vec![value]))
         } else if value.ty.scale() > to.scale() {
             self.call("trunc", vec![value, Expr::int(to.scale().into())])
         } else {
@@ -208,7 +208,7 @@ impl<'a> Planner<'a> {
             _ => return Ok(None),
         };
         let text = self.coerce(text, Type::Text)?;
-        Ok(Some(planned(function, ty, vec![text])))
+        Ok(Some(function_call(function, ty, vec![text])))
     }
 
     fn check_not_enum(&self, value: &Expr) -> Result<()> {
@@ -227,7 +227,7 @@ impl<'a> Planner<'a> {
             Type::Date => {
                 self.arithmetic(Arithmetic::Subtract, value, Expr::literal(Type::Date, 0))?
             }
-            Type::Text => planned(
+            Type::Text => function_call(
                 ":read_integer",
                 Type::Decimal(Type::MAX_DIGITS, 0),
                 vec![value],
@@ -274,7 +274,7 @@ impl<'a> Planner<'a> {
     pub(super) fn convert_to_text(&mut self, value: Expr) -> Result<Expr> {
         match value.ty {
             Type::Float32 | Type::Float64 | Type::Decimal(..) => {
-                Ok(planned(":number_text", Type::Text, vec![value]))
+                Ok(function_call(":number_text", Type::Text, vec![value]))
             }
             Type::TimestampTz => self.convert(value.cast(Type::Timestamp), Type::Text),
             _ => self.convert(value, Type::Text),

@@ -2,8 +2,8 @@
 
 use super::super::{
     Planner,
-    build::planned,
-    coerce::{is_open, narrowest},
+    build::function_call,
+    coerce::{is_untyped, narrowest},
     expr::operands,
     invalid,
     operators::comparison_of,
@@ -60,7 +60,7 @@ pub(super) fn is_decimal(value: &Expr) -> bool {
 /// Returns a value that sorts as this one does in ClickHouse, which compares the second half of a UUID first.
 pub(super) fn sortable(value: Expr) -> Expr {
     if value.ty == Type::Uuid {
-        planned(":uuid_order", Type::Text, vec![value])
+        function_call(":uuid_order", Type::Text, vec![value])
     } else {
         value
     }
@@ -196,7 +196,7 @@ impl<'a> Planner<'a> {
             return values;
         }
         let has = |ty| values.iter().any(|value| value.ty == ty);
-        let first = values.iter().find(|value| !is_open(value));
+        let first = values.iter().find(|value| !is_untyped(value));
 
         // Between `Bool` and the result of a predicate, the first value decides.
         let convert: fn(Expr) -> Expr = match first.map(|first| first.ty) {
@@ -383,14 +383,14 @@ impl<'a> Planner<'a> {
                 let value = self.expr(expr)?;
                 self.reusing(value, |planner, value| {
                     // A negated comparison differs from the opposite one for NaN.
-                    let (joint, with_low, with_high) = if *negated {
+                    let (connective, with_low, with_high) = if *negated {
                         (Op::Or, Comparison::Less, Comparison::Greater)
                     } else {
                         (Op::And, Comparison::GreaterOrEqual, Comparison::LessOrEqual)
                     };
                     let low = planner.compare_with(with_low, value.clone(), low)?;
                     let high = planner.compare_with(with_high, value, high)?;
-                    Ok(Expr::test(joint, vec![low, high]))
+                    Ok(Expr::test(connective, vec![low, high]))
                 })
             }
             ast::Expr::InList {
@@ -539,7 +539,7 @@ impl<'a> Planner<'a> {
                     .digits()
                     .map_or(0, |(integer_digits, _)| integer_digits);
                 let ty = Type::decimal(integer_digits + right.ty.scale(), scale);
-                Ok(planned(":truncated_quotient", ty, vec![left, right]))
+                Ok(function_call(":truncated_quotient", ty, vec![left, right]))
             }
             Arithmetic::Divide => {
                 let dividend = left.cast(Type::Float64);
@@ -550,7 +550,7 @@ impl<'a> Planner<'a> {
                 {
                     return self.arithmetic(op, dividend, divisor);
                 }
-                Ok(planned(
+                Ok(function_call(
                     ":float_quotient",
                     Type::Float64,
                     vec![dividend, divisor],
@@ -569,7 +569,11 @@ impl<'a> Planner<'a> {
                 if has_unsigned && !has_float && !has_decimal =>
             {
                 let result = self.arithmetic(op, left, right)?;
-                Ok(planned(":within_64_bits", SqlType::UINT64.ty, vec![result]))
+                Ok(function_call(
+                    ":within_64_bits",
+                    SqlType::UINT64.ty,
+                    vec![result],
+                ))
             }
             _ => self.arithmetic(op, left, right),
         }

@@ -8,10 +8,10 @@ mod expr;
 use super::{
     Planner,
     arrays::{element_of, is_array},
-    build::{planned, typed},
+    build::{function_call, typed},
     from::From,
     invalid,
-    scope::{Entry, Reach, lookup},
+    scope::{Entry, Visibility, lookup},
 };
 use crate::{
     Error, Name, Result, SqlType, Subtype, Type,
@@ -224,7 +224,7 @@ impl<'a> Planner<'a> {
                 table: Name::new("", ""),
                 name: self.fold(&alias.name),
                 expr,
-                reach: Reach::Hidden,
+                visibility: Visibility::Hidden,
             }),
             None => left.entries[at].expr = expr,
         }
@@ -241,10 +241,10 @@ impl<'a> Planner<'a> {
     pub(super) fn element_or_zero(&mut self, array: Expr, index: Expr) -> Result<Expr> {
         let ty = element_of(&array)?;
         let index = self.coerce(index, Type::Int64)?;
-        let slice = planned("arrayslice", Type::Text, vec![array, index, Expr::int(1)]);
+        let slice = function_call("arrayslice", Type::Text, vec![array, index, Expr::int(1)]);
         let is_missing = self.compare(
             Comparison::Equal,
-            planned("cardinality", Type::Int32, vec![slice.clone()]),
+            function_call("cardinality", Type::Int32, vec![slice.clone()]),
             Expr::int(0),
         )?;
         let zero = self.convert(Expr::literal(Type::Text, zero(ty)), ty)?;
@@ -431,10 +431,10 @@ impl<'a> Planner<'a> {
 
     fn json_extract(&mut self, kind: &str, arguments: Vec<Expr>) -> Result<Option<Expr>> {
         let json = self.call(":json_find", arguments)?;
-        let text = planned(":json_text", Type::Text, vec![json.clone()]);
+        let text = function_call(":json_text", Type::Text, vec![json.clone()]);
         let value = match kind {
             "raw" => json,
-            "string" => text.only_if(planned(
+            "string" => text.only_if(function_call(
                 "starts_with",
                 Type::Bool,
                 vec![json, Expr::text("\"")],

@@ -3,7 +3,9 @@
 pub(crate) mod patterns;
 mod values;
 
-use super::{ANY, ARRAY, Call, FLOAT, Function, INT, TEXT, Takes, bounded, dates::field, function};
+use super::{
+    ANY, ARRAY, Call, FLOAT, Function, INT, ParameterType, TEXT, bounded, dates::field, function,
+};
 use crate::{
     Error, Result,
     Type::{Bool, Float64, Int16, Int64, Text, Timestamp},
@@ -15,13 +17,13 @@ use std::{collections::BTreeSet, ops::Range};
 pub(super) const ALL: &[Function] = &[
     function(
         "formatdatetime",
-        &[Takes::Moment, TEXT],
+        &[ParameterType::Moment, TEXT],
         Text,
         format_date_time,
     ),
     function(
         ":start_of_interval",
-        &[Takes::Moment, super::INTERVAL, super::INTERVAL],
+        &[ParameterType::Moment, super::INTERVAL, super::INTERVAL],
         Timestamp,
         start_of_interval,
     )
@@ -66,8 +68,8 @@ pub(super) const ALL: &[Function] = &[
         let (first, second) = c.values[0].bytes().split_at_checked(19).unwrap_or_default();
         Ok(Value::Text([second, first].concat()))
     }),
-    function(":round_scaled", &[Takes::Number, INT], Float64, |c| Ok(values::scaled(c, f64::round_ties_even))).typed_as(0),
-    function(":trunc_scaled", &[Takes::Number, INT], Float64, |c| Ok(values::scaled(c, f64::trunc))).typed_as(0),
+    function(":round_scaled", &[ParameterType::Number, INT], Float64, |c| Ok(values::scaled(c, f64::round_ties_even))).typed_as(0),
+    function(":trunc_scaled", &[ParameterType::Number, INT], Float64, |c| Ok(values::scaled(c, f64::trunc))).typed_as(0),
     // The planner chooses the result types of these ten.
     function(":truncated_quotient", &[ANY, ANY], Int64, values::truncated_quotient),
     function(":truncated_float", &[ANY], Int64, values::truncated_float),

@@ -5,7 +5,7 @@ mod parse;
 mod time;
 
 use super::{
-    ANY, Call, Function, TEXT, Takes, bounded, function, invalid,
+    ANY, Call, Function, ParameterType, TEXT, bounded, function, invalid,
     texts::{quote_ident, quote_literal},
 };
 use crate::{
@@ -17,7 +17,12 @@ use crate::{
 };
 
 pub(super) const ALL: &[Function] = &[
-    function("pg::to_char", &[Takes::Number, TEXT], Text, number::to_char),
+    function(
+        "pg::to_char",
+        &[ParameterType::Number, TEXT],
+        Text,
+        number::to_char,
+    ),
     // The first argument of these three is the session's time zone.
     function(":format_time", &[TEXT, ANY, TEXT], Text, time::to_char)
         .taking_nulls()
@@ -37,7 +42,7 @@ pub(super) const ALL: &[Function] = &[
         }
         .into())
     }),
-    function("pg:format", &[TEXT, Takes::Shown], Text, format)
+    function("pg:format", &[TEXT, ParameterType::Shown], Text, format)
         .optional(1)
         .repeating()
         .taking_nulls(),
