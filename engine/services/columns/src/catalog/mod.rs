@@ -17,7 +17,6 @@ use crate::{
     error::error_of,
     settings::Settings,
 };
-use definitions::listed;
 use holdfast_api::{Scope, auth::Identity};
 use holdfast_columnar::{
     self as columnar, Temporary,
@@ -361,7 +360,7 @@ impl sql::Catalog for StatementContext {
     }
 
     fn listed(&self) -> Vec<(Name, i64, u64)> {
-        let mut listed: Vec<_> = listed()
+        let mut listed: Vec<_> = definitions::listed()
             .map(|table| (table.name.clone(), table.oid, 0))
             .collect();
         for relation in self.relations() {

@@ -2,7 +2,7 @@
 
 use super::{
     StatementContext,
-    definitions::{Row, listed, row},
+    definitions::{self, Row, row},
     qualified,
     relations::Relation,
 };
@@ -145,13 +145,13 @@ pub(super) fn rows(context: &StatementContext, table: &str) -> Vec<Row> {
         "pg_settings" => context.environment.settings.iter().map(|(name, value)| row![name: &**name, setting: &**value]).collect(),
         "pg_get_keywords()" => keywords().map(|word| row![catcode: if quote(&word) == word { "U" } else { "R" }, word: word]).collect(),
         "pg_stat_activity" => activities(context),
-        "pg_class" => Vec::from_iter(listed().map(|table| {
+        "pg_class" => Vec::from_iter(definitions::listed().map(|table| {
             row![
                 oid: table.oid, relname: &*table.name.table, relnamespace: schema_oid(&table.name.schema),
                 relkind: if table.is_view { "v" } else { "r" }, relnatts: table.columns.len() as i64,
             ]
         })),
-        "pg_attribute" => Vec::from_iter(listed().flat_map(|table| (1..).zip(&table.columns).map(|(position, (name, ty, _))| attribute(table.oid, position, name, *ty)))),
+        "pg_attribute" => Vec::from_iter(definitions::listed().flat_map(|table| (1..).zip(&table.columns).map(|(position, (name, ty, _))| attribute(table.oid, position, name, *ty)))),
         _ => Vec::new(),
     };
     for relation in context.relations() {

@@ -23,7 +23,7 @@ use holdfast_api::{
 };
 use holdfast_columnar::{
     Key,
-    sql::{Command, Dialect, Error, ErrorKind, Result, Statement, Type},
+    sql::{Command, Dialect, Error, ErrorKind, Result, Statement},
 };
 use holdfast_host::BoxFuture;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};

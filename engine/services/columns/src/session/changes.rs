@@ -6,9 +6,7 @@
 use super::{
     Reply, Request, Session, alter, define, drop,
     effects::{Changes, Effect, Followup},
-    followups, inline,
-    load::load,
-    optimize, rows, views,
+    followups, inline, load, optimize, rows, views,
 };
 use crate::{
     access::WRITES,
@@ -72,7 +70,7 @@ fn of_request(job: &Job<'_, '_>, context: &StatementContext, request: &Request) 
             })
         }
         Command::Basic(Statement::CopyIn(target, _)) if let Some(input) = &request.input => {
-            load(job, context, target, input)
+            load::load(job, context, target, input)
         }
         _ => Err(ErrorKind::Unsupported.because(
             "this statement requires a client that streams rows; use engine columns import",

@@ -125,7 +125,7 @@ impl<'a> Planner<'a> {
             }
             distance => distance,
         };
-        let visibility = self.arithmetic(
+        let reach = self.arithmetic(
             if (sign < 0) == key.descending {
                 Arithmetic::Add
             } else {
@@ -134,7 +134,7 @@ impl<'a> Planner<'a> {
             key.expr.clone(),
             distance,
         )?;
-        window.arguments.push(visibility);
+        window.arguments.push(reach);
         let mut all = self.unify(
             [key.expr.clone()]
                 .into_iter()
@@ -143,7 +143,7 @@ impl<'a> Planner<'a> {
         )?;
         key.expr = all.remove(0);
         window.arguments = all;
-        Ok(Edge::Visibility(window.arguments.len() - 1))
+        Ok(Edge::Reach(window.arguments.len() - 1))
     }
 
     pub(super) fn window_function(
@@ -248,7 +248,7 @@ impl Window {
     /// Sets the window function, and inserts its arguments before those of the frame.
     pub(super) fn with(mut self, function: WindowFunction, arguments: Vec<Expr>) -> Window {
         for edge in &mut self.frame {
-            if let Edge::Visibility(index) = edge {
+            if let Edge::Reach(index) = edge {
                 *index += arguments.len();
             }
         }

@@ -15,7 +15,7 @@ pub enum Intervals {
     /// One occurrence of a term that passes a test.
     Term(Test),
     /// An interval of any of the rules.
-    Disjunction(Vec<Intervals>),
+    Any(Vec<Intervals>),
     /// An interval of each rule, with at most this many other positions between them.
     All(Vec<Intervals>, IntervalOrder, Option<u32>),
     /// The intervals of the first rule that have a relation to those of the second.
@@ -169,7 +169,7 @@ impl Intervals {
         };
         match self {
             Intervals::Term(test) => field.test(test.clone()),
-            Intervals::Disjunction(rules) => all(Occur::Should, rules),
+            Intervals::Any(rules) => all(Occur::Should, rules),
             Intervals::All(rules, ..) => all(Occur::Must, rules),
             Intervals::Filtered(rule, ..) => rule.terms(field),
         }
@@ -179,7 +179,7 @@ impl Intervals {
     fn extent(&self) -> u32 {
         match self {
             Intervals::Term(_) => 1,
-            Intervals::Disjunction(rules) => rules.iter().map(Intervals::extent).min().unwrap_or(0),
+            Intervals::Any(rules) => rules.iter().map(Intervals::extent).min().unwrap_or(0),
             Intervals::All(rules, ..) => rules.iter().map(Intervals::extent).sum(),
             Intervals::Filtered(rule, ..) => rule.extent(),
         }
@@ -224,7 +224,7 @@ impl Search<'_> {
         let mut found = Found::new();
         match rule {
             Intervals::Term(test) => found = self.occurrences(field, test, run)?,
-            Intervals::Disjunction(rules) => {
+            Intervals::Any(rules) => {
                 for rule in rules {
                     find(rule)?.into_iter().for_each(|(address, intervals)| {
                         found.entry(address).or_default().extend(intervals)

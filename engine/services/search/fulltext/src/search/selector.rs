@@ -21,7 +21,7 @@ type Between = (Bound<Vec<u8>>, Bound<Vec<u8>>);
 type Visit<'a> = &'a mut dyn FnMut(&str, &TermInfo) -> Result<(), Error>;
 
 pub(super) enum Selector {
-    SetCursor(BTreeSet<String>),
+    Listed(BTreeSet<String>),
     Between(Between),
     Pattern(RefCell<Pattern>),
     Near(DFA, Between),
@@ -50,9 +50,9 @@ impl Selector {
             Some(text) => Bound::Excluded(text.into_bytes()),
         };
         Ok(Some(match test {
-            Test::Term(text) => Selector::SetCursor([text.clone()].into()),
+            Test::Term(text) => Selector::Listed([text.clone()].into()),
             Test::Synonyms(texts) | Test::AnyOf(texts) => {
-                Selector::SetCursor(texts.iter().cloned().collect())
+                Selector::Listed(texts.iter().cloned().collect())
             }
             Test::Prefix(prefix) => Selector::prefix(prefix),
             Test::Range(lower, upper) => Selector::Between((bound(lower), bound(upper))),
@@ -88,7 +88,7 @@ impl Selector {
 
     pub fn has(&self, term: &str) -> bool {
         match self {
-            Selector::SetCursor(terms) => terms.contains(term),
+            Selector::Listed(terms) => terms.contains(term),
             Selector::Between(between) => between.contains(&Vec::from(term)),
             Selector::Pattern(pattern) => pattern.borrow_mut().matches(term),
             Selector::Near(near, between) => {
@@ -102,7 +102,7 @@ impl Selector {
         super::stop::check()?;
         let (lower, upper) = match self {
             _ if field.terms.is_none() => return Ok(()),
-            Selector::SetCursor(texts) => {
+            Selector::Listed(texts) => {
                 return texts.iter().try_for_each(|text| {
                     field.term(text)?.map_or(Ok(()), |term| visit(text, &term))
                 });
@@ -134,7 +134,7 @@ impl Selector {
 
 #[derive(Clone, Copy)]
 pub(super) enum State {
-    Disjunction,
+    Any,
     Near(u32),
     /// The pattern state, the bits of a partly decoded character, and the number of its remaining bytes.
     Pattern(PatternState, u32, u32),
@@ -147,7 +147,7 @@ impl Automaton for Selector {
         match self {
             Selector::Pattern(pattern) => State::Pattern(pattern.borrow().start(), 0, 0),
             Selector::Near(near, _) => State::Near(near.initial_state()),
-            _ => State::Disjunction,
+            _ => State::Any,
         }
     }
 
@@ -190,7 +190,7 @@ impl Automaton for Selector {
             (Selector::Near(near, _), State::Near(state)) => {
                 State::Near(near.transition(state, byte))
             }
-            _ => State::Disjunction,
+            _ => State::Any,
         }
     }
 }

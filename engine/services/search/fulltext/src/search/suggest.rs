@@ -167,7 +167,7 @@ impl View {
             .filter(|end| *end >= 3.max(word.len() / 2));
         self.counted(
             field.slot,
-            &Selector::SetCursor(ends.map(|end| word[..end].to_owned()).collect()),
+            &Selector::Listed(ends.map(|end| word[..end].to_owned()).collect()),
         )
     }
 
