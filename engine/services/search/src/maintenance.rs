@@ -1,6 +1,6 @@
 //! The background work of a replica: merges and the expiry of old versions.
 
-use crate::machine::{encode, with_store};
+use crate::machine::{Due, encode, with_store};
 use holdfast_fulltext::{Command, Store};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_replica::{
@@ -13,24 +13,7 @@ use tokio::sync::watch;
 /// The retry delay after a failed merge, and the interval between expiry checks.
 const PAUSE: Duration = Duration::from_secs(10);
 /// After a merge, the store is saved if that frees at least this many bytes.
-const WORTH_SAVING: u64 = 1 << 20;
-
-/// The pending maintenance work.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Due {
-    merge: bool,
-    /// The time at which a pin or an old version expires.
-    expiry: Option<i64>,
-}
-
-impl Due {
-    pub(crate) fn of(store: &Store) -> Due {
-        Due {
-            merge: store.wants_merge(),
-            expiry: store.next_expiry(),
-        }
-    }
-}
+const MIN_FREED_BYTES: u64 = 1 << 20;
 
 /// Returns the wall clock, in milliseconds since 1970.
 pub(crate) fn now(host: &Host) -> i64 {
@@ -38,7 +21,7 @@ pub(crate) fn now(host: &Host) -> i64 {
 }
 
 /// Runs maintenance until the indexes are closed.
-pub fn keep_up(
+pub fn run_maintenance(
     host: Host,
     replica: DiskHandle,
     due: watch::Receiver<Due>,
@@ -94,7 +77,7 @@ async fn merge(host: &Host, replica: &DiskHandle) -> Result<(), TaskError> {
     let merged = host.blocking(|disk| merge.run(disk)).await;
     let finished = with_store(replica.clone(), Consistency::Stale, |store, disk| {
         store.finish_merge(disk, merged)?;
-        if store.obsolete_bytes() >= WORTH_SAVING {
+        if store.obsolete_bytes() >= MIN_FREED_BYTES {
             store.save(disk)
         } else {
             Ok(())

@@ -1,11 +1,14 @@
 //! The Parquet files that store tables.
 
-use crate::{Mutant, arrow::unreadable, differences};
+use crate::{
+    Mutant, differences,
+    error::{encode_error, unreadable},
+};
 use data_encoding::BASE64;
 use holdfast_host::Disk;
 use holdfast_planted::planted;
 use holdfast_segments::{Segment, SegmentReader, SegmentsError};
-use holdfast_sql::{Array, Batch, Bitmap, Error, ErrorKind, FileName, Files, Result, Value, Zone};
+use holdfast_sql::{Array, Batch, Bitmap, ErrorKind, FileName, Files, Result, Value, Zone};
 use polars_arrow::{
     array::Array as Arrow,
     datatypes::{ArrowDataType, ArrowSchema, Field},
@@ -196,8 +199,8 @@ pub(crate) fn encode(
         compression: CompressionOptions::Uncompressed,
         data_page_size: Some(GROUP_BYTES),
     };
-    let mut writer =
-        FileWriter::try_new(Vec::new(), ArrowSchema::from_iter(fields), options).map_err(failed)?;
+    let mut writer = FileWriter::try_new(Vec::new(), ArrowSchema::from_iter(fields), options)
+        .map_err(encode_error)?;
     let types = writer.parquet_schema().fields().to_vec();
     let groups = batch
         .rows
@@ -230,7 +233,7 @@ pub(crate) fn encode(
                 },
                 &[encoding],
             )
-            .map_err(failed)?
+            .map_err(encode_error)?
             .remove(0);
             let pages = DynIter::new(
                 pages.map(|page| page.map_err(|error| ParquetError::OutOfSpec(error.to_string()))),
@@ -241,7 +244,7 @@ pub(crate) fn encode(
         }
         writer
             .write(group.rows as u64, DynIter::new(chunks.into_iter()))
-            .map_err(failed)?;
+            .map_err(encode_error)?;
         note.zones.push(zones);
     }
     let note = BASE64.encode(&postcard::to_stdvec(&note).expect("a note encodes"));
@@ -250,12 +253,8 @@ pub(crate) fn encode(
             key: NOTE.into(),
             value: Some(note),
         }]))
-        .map_err(failed)?;
+        .map_err(encode_error)?;
     Ok(writer.into_inner())
-}
-
-pub(crate) fn failed(error: impl std::fmt::Display) -> Error {
-    ErrorKind::Internal.because(format!("cannot encode rows: {error}"))
 }
 
 pub(crate) fn pages(bytes: Buffer<u8>, chunk: PageMetaData) -> BasicDecompressor {

@@ -1,7 +1,9 @@
 //! The relations visible to a statement: those of users, tables of other services, and system catalogues.
 
+mod definitions;
 mod functions;
 mod postgres;
+mod relations;
 mod sequences;
 mod show;
 mod standard;
@@ -10,10 +12,10 @@ mod views;
 
 use crate::{
     Columns,
-    access::{check_table, visible},
+    access::{READS, check_table, visible},
     activity::Activity,
-    handle::{READS, error_of},
-    session::Settings,
+    error::error_of,
+    settings::Settings,
 };
 use holdfast_api::{Scope, auth::Identity};
 use holdfast_columnar::{
@@ -23,21 +25,22 @@ use holdfast_columnar::{
         Reservation, Result, Table, View, command::RelationKind,
     },
 };
+pub(crate) use relations::{MAX_CHECKS, MAX_KEYS};
 pub(crate) use sequences::{Sequences, UsedValues};
 use std::{
     cell::Cell,
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, atomic::Ordering},
 };
-pub(crate) use system::{MAX_CHECKS, MAX_KEYS, column_ids};
+pub(crate) use system::column_ids;
 pub(crate) use views::{Fixed, Recorder, Sources, plan};
 
 /// The schema that exposes the data of other services.
-const OWN: &str = "holdfast";
+const SERVICE_SCHEMA: &str = "holdfast";
 
 /// Returns whether this is a system schema, in which tables cannot be created.
 pub(crate) fn is_system(schema: &str) -> bool {
-    [OWN, "pg_catalog", "information_schema", "system"]
+    [SERVICE_SCHEMA, "pg_catalog", "information_schema", "system"]
         .iter()
         .any(|system| system.eq_ignore_ascii_case(schema))
 }
@@ -144,7 +147,7 @@ pub(crate) enum Dependency {
 pub(crate) type ConfigCall = (String, String, bool);
 
 /// The context of one statement.
-pub(crate) struct Scene {
+pub(crate) struct StatementContext {
     pub columns: Columns,
     /// The relations that the statement may read and write.
     pub names: Arc<Names>,
@@ -158,11 +161,11 @@ pub(crate) struct Scene {
     pub settings: Settings,
     pub activity: Arc<Activity>,
     pub sequences: Arc<Sequences>,
-    pub state: SceneState,
+    pub state: StatementState,
 }
 
 #[derive(Default)]
-pub(crate) struct SceneState {
+pub(crate) struct StatementState {
     /// Whether the statement has a call of `set_config`, and the calls that have run.
     pub sets_config: Cell<bool>,
     pub config_calls: Arc<Mutex<Vec<ConfigCall>>>,
@@ -173,7 +176,7 @@ pub(crate) struct SceneState {
     stores_scales: Option<bool>,
 }
 
-impl Scene {
+impl StatementContext {
     pub fn planner(&self) -> Planner<'_> {
         Planner::new(self, &self.environment)
     }
@@ -206,7 +209,7 @@ impl Scene {
         self.state
             .is_upgraded
             .or_else(|| has_details().then_some(true))
-            .ok_or_else(|| self.want(Dependency::Upgrade))
+            .ok_or_else(|| self.request_dependency(Dependency::Upgrade))
     }
 
     /// Returns whether a `numeric` without a precision may be stored with its scale. Earlier members would misread it.
@@ -214,11 +217,11 @@ impl Scene {
         let is_known = self.columns.stores_scales.load(Ordering::Relaxed);
         (is_known.then_some(true))
             .or(self.state.stores_scales)
-            .ok_or_else(|| self.want(Dependency::Scales))
+            .ok_or_else(|| self.request_dependency(Dependency::Scales))
     }
 
     /// Ends the attempt, so that the session can fetch something and try again.
-    fn want(&self, dependency: Dependency) -> sql::Error {
+    fn request_dependency(&self, dependency: Dependency) -> sql::Error {
         self.state.missing.set(Some(dependency));
         ErrorKind::Unavailable.because("the statement needs data that has not been loaded yet")
     }
@@ -253,7 +256,11 @@ impl Scene {
             if last.is_none() {
                 self.state.own.insert(
                     dependency,
-                    Table::in_memory(format!("{OWN}.{}", own.name), own.fields.clone(), batches),
+                    Table::in_memory(
+                        format!("{SERVICE_SCHEMA}.{}", own.name),
+                        own.fields.clone(),
+                        batches,
+                    ),
                 );
                 return Ok(());
             }
@@ -273,7 +280,7 @@ impl Scene {
     }
 
     /// Returns the name of a schema in the statement's dialect.
-    fn spelt<'a>(&self, schema: &'a str) -> &'a str {
+    fn schema_in_dialect<'a>(&self, schema: &'a str) -> &'a str {
         if schema == Name::PUBLIC && self.environment.dialect == Dialect::ClickHouse {
             "default"
         } else {
@@ -295,7 +302,7 @@ impl Scene {
     }
 }
 
-impl sql::Catalog for Scene {
+impl sql::Catalog for StatementContext {
     fn table(&self, name: &Name, moment: Option<Moment>) -> Result<Table> {
         let Some(full) = self.system_name(name).filter(|_| moment.is_none()) else {
             let (name, table) = self.storage(name)?;
@@ -312,14 +319,14 @@ impl sql::Catalog for Scene {
             .columns
             .own
             .iter()
-            .position(|own| full.schema == OWN && own.name == full.table)
+            .position(|own| full.schema == SERVICE_SCHEMA && own.name == full.table)
         {
             Some(at) => self
                 .state
                 .own
                 .get(&at)
                 .cloned()
-                .ok_or_else(|| self.want(Dependency::Table(at))),
+                .ok_or_else(|| self.request_dependency(Dependency::Table(at))),
             None => system::table(self, &full)
                 .ok_or_else(|| ErrorKind::NoTable.because(format!("table {name} does not exist"))),
         }
@@ -353,7 +360,7 @@ impl sql::Catalog for Scene {
     }
 
     fn listed(&self) -> Vec<(Name, i64, u64)> {
-        let mut listed: Vec<_> = system::listed()
+        let mut listed: Vec<_> = definitions::listed()
             .map(|table| (table.name.clone(), table.oid, 0))
             .collect();
         for relation in self.relations() {

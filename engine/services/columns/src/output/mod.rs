@@ -1,11 +1,13 @@
 //! The output formats for query results.
 
+pub(crate) mod encode;
 mod json;
 mod spreadsheet;
 mod table;
 mod text;
 
-use crate::clickhouse::{native::NativeWriter, type_name};
+use crate::clickhouse::{native::NativeWriter, types::type_name};
+use encode::Encode;
 use holdfast_columnar::{
     Exchange, Exporter,
     sql::{
@@ -14,16 +16,7 @@ use holdfast_columnar::{
     },
 };
 use spreadsheet::Spreadsheet;
-pub(crate) use text::{Separated, Spelling};
-
-/// A streaming encoder for a query result.
-pub(crate) trait Encode: Send {
-    fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()>;
-
-    fn end(&mut self, _out: &mut Vec<u8>) -> Result<()> {
-        Ok(())
-    }
-}
+pub(crate) use text::{Separated, ValueStyle};
 
 impl Encode for Exporter {
     fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()> {
@@ -47,7 +40,7 @@ impl FileEncoder {
                 encoder(format, Dialect::Postgres, fields, &types)?.0,
             ));
         }
-        let mut lines = Separated::csv(fields, Spelling::Usual, true);
+        let mut lines = Separated::csv(fields, ValueStyle::Usual, true);
         lines.delimiter = b'\t';
         Ok(FileEncoder(Box::new(lines)))
     }
@@ -161,9 +154,9 @@ pub(crate) fn encoder(
     let lower = format.to_lowercase();
     let is_ours = dialect == Dialect::Postgres;
     let spelling = if is_ours {
-        Spelling::Usual
+        ValueStyle::Usual
     } else {
-        Spelling::ClickHouse
+        ValueStyle::ClickHouse
     };
     let (bare, headers) = [("withnamesandtypes", 2), ("withnames", 1)]
         .into_iter()

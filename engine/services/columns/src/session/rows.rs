@@ -1,29 +1,23 @@
 //! Statements that change rows.
 
 use super::{
-    changes::Changes,
-    define, drop,
+    effects::Changes,
     sink::{Destination, Sink},
 };
-use crate::{
-    catalog::Scene,
-    input::{Input, Report, Source, Targets},
-    job::Job,
-    response::Returned,
-};
+use crate::{catalog::StatementContext, job::Job, response::Returned};
 use holdfast_columnar::{
-    Ids, Schema, Step,
+    Ids, Step,
     sql::{
-        ErrorKind, Field, Name, Reservation, Result, Subtype, TableRules, WritePlan,
-        command::{Lifetime, RelationKind, Write},
+        ErrorKind, Field, Name, Reservation, Result, WritePlan,
+        command::{RelationKind, Write},
         statement::Target,
     },
 };
 use std::ops::Range;
 
 /// Finds the table that a statement may write.
-pub(super) fn writable(scene: &Scene, name: &Name) -> Result<Destination> {
-    let (name, table) = scene.storage(name)?;
+pub(super) fn writable(context: &StatementContext, name: &Name) -> Result<Destination> {
+    let (name, table) = context.storage(name)?;
     let view = table.schema().details.view.as_ref();
     if table.schema().kind() == RelationKind::Table
         || view.is_some_and(|view| view.trigger().is_some())
@@ -37,8 +31,8 @@ pub(super) fn writable(scene: &Scene, name: &Name) -> Result<Destination> {
 }
 
 /// Returns the columns that a client sends for `COPY`.
-pub(super) fn copied_fields(scene: &Scene, target: &Target) -> Result<Vec<Field>> {
-    let table = writable(scene, &target.table)?;
+pub(super) fn copied_fields(context: &StatementContext, target: &Target) -> Result<Vec<Field>> {
+    let table = writable(context, &target.table)?;
     let indexes = table
         .schema
         .rules(&table.name)
@@ -49,27 +43,31 @@ pub(super) fn copied_fields(scene: &Scene, target: &Target) -> Result<Vec<Field>
         .collect())
 }
 
-pub(super) fn write(job: &Job<'_, '_>, scene: &Scene, write: &Write) -> Result<Changes> {
-    let mut table = writable(scene, &write.table)?;
+pub(super) fn write(
+    job: &Job<'_, '_>,
+    context: &StatementContext,
+    write: &Write,
+) -> Result<Changes> {
+    let mut table = writable(context, &write.table)?;
     let mut changes = Changes::new(write.tag());
     table.updates_views = write.tag().starts_with("INSERT");
-    let plan = scene
+    let plan = context
         .planner()
         .write(write, &table.schema.rules(&table.name))?;
-    run(job, scene, &plan, table, &mut changes).map(|()| changes)
+    run(job, context, &plan, table, &mut changes).map(|()| changes)
 }
 
 /// Runs the plan of a write. An update deletes the old rows and inserts new ones.
 pub(super) fn run(
     job: &Job<'_, '_>,
-    scene: &Scene,
+    context: &StatementContext,
     plan: &WritePlan,
     table: Destination,
     changes: &mut Changes,
 ) -> Result<()> {
     let name = table.name.clone();
     let mut cursor = plan.query.clone().run();
-    let mut sink = Sink::new(job, scene, table)?;
+    let mut sink = Sink::new(job, context, table)?;
     let mut deleted = Deleted::new();
     let mut returned =
         (!plan.returned.is_empty()).then(|| Returned::new(plan.returned.iter().cloned().unzip()));
@@ -140,129 +138,4 @@ impl Deleted {
         }
         Ok(())
     }
-}
-
-/// Returns the named columns, or all, with their constant default values.
-fn targets(scene: &Scene, rules: &TableRules, names: &[String]) -> Result<Targets> {
-    let target = |at: usize| {
-        Ok((
-            rules.columns[at].field.clone(),
-            scene
-                .planner()
-                .default_value(&rules.columns[at])?
-                .unwrap_or_default(),
-        ))
-    };
-    rules
-        .column_indexes(names)?
-        .into_iter()
-        .map(target)
-        .collect()
-}
-
-/// Returns the names of the `numeric` columns that have no precision.
-pub(super) fn unconstrained_columns(schema: &Schema) -> Vec<String> {
-    let columns = schema
-        .columns
-        .iter()
-        .filter(|column| schema.type_of(column).subtype == Subtype::Numeric);
-    columns.map(|column| column.field.name.clone()).collect()
-}
-
-/// Inserts the rows of a file. An import creates the table if it does not exist.
-pub(super) fn load(
-    job: &Job<'_, '_>,
-    scene: &Scene,
-    target: &Target,
-    input: &Input,
-) -> Result<Changes> {
-    let mut changes = Changes::new("COPY");
-    let import = input.import.as_ref();
-    let found = match writable(scene, &target.table) {
-        Err(error) if error.kind == ErrorKind::NoTable && import.is_some() => None,
-        found => Some(found?),
-    };
-    let (known, replaced) = match found {
-        Some(table) if import.is_some_and(|import| import.replaces) => (None, Some(table.name)),
-        found => (found, None),
-    };
-    let targets = known
-        .as_ref()
-        .map(|table| targets(scene, &table.schema.rules(&table.name), &target.columns));
-    let unpacked = input.unpack(job)?;
-    let mut source = input.open(
-        job,
-        unpacked.as_ref(),
-        targets.transpose()?,
-        known
-            .as_ref()
-            .map(|table| unconstrained_columns(&table.schema))
-            .unwrap_or_default(),
-        &mut changes.report,
-    )?;
-
-    let table = match known {
-        _ if import.is_some_and(|import| import.only_infers) => {
-            if known.is_none() {
-                changes.report.untyped = empty_columns(job, &mut source)?;
-                changes.report.created = source.fields;
-            }
-            return Ok(changes);
-        }
-        Some(table) => Destination {
-            updates_views: true,
-            ..table
-        },
-        None => {
-            replaced
-                .iter()
-                .try_for_each(|name| drop::relation(scene, name, &mut changes))?;
-            let name = replaced.map_or_else(
-                || define::new_name(scene, &target.table, Lifetime::Permanent),
-                Ok,
-            )?;
-            let columns = source
-                .fields
-                .iter()
-                .map(|field| (Field::new(&field.name, field.ty), field.ty.into()));
-            let mut schema = define::schema_of(scene, columns)?;
-            schema.sort_by = define::ids_of(&schema, import.map_or(&[], |import| &import.sort_by))?;
-            changes.step(Step::Create(name.clone(), schema.clone()));
-            changes.report.created = schema.fields();
-            Destination::new(name, schema)
-        }
-    };
-    let rules = table.schema.rules(&table.name);
-    let provided = if source.fields.is_empty() {
-        Vec::new()
-    } else {
-        rules.column_indexes(source.fields.iter().map(|field| &field.name))?
-    };
-    let completion = scene.planner().completion(&rules, &provided)?;
-    let mut sink = Sink::new(job, scene, table)?;
-    while let Some(batch) = source.next(&mut changes.report)? {
-        job.check()?;
-        sink.push(&completion.complete(&batch)?)?;
-    }
-    sink.finish(&mut changes).map(|()| changes)
-}
-
-/// Returns the columns of a file that are entirely null.
-fn empty_columns(job: &Job<'_, '_>, source: &mut Source<'_>) -> Result<Vec<String>> {
-    let mut has_value = vec![false; source.fields.len()];
-    while has_value.contains(&false)
-        && let Some(batch) = source.next(&mut Report::default())?
-    {
-        job.check()?;
-        for (has_value, column) in has_value.iter_mut().zip(&batch.columns) {
-            *has_value |= (0..batch.rows).any(|row| !column.is_null(row));
-        }
-    }
-    Ok(source
-        .fields
-        .iter()
-        .zip(has_value)
-        .filter(|(_, has_value)| !has_value)
-        .map(|(field, _)| field.name.clone())
-        .collect())
 }

@@ -71,7 +71,7 @@ pub struct Unit(char);
 #[derive(Clone, Debug)]
 pub struct DateFormat {
     text: String,
-    ways: Vec<Layout>,
+    layouts: Vec<Layout>,
     /// Whether the format has a name or a letter that data version 22 added.
     is_later: bool,
 }
@@ -102,6 +102,24 @@ pub enum Rounding {
     Down,
     /// The last millisecond of the period.
     Up,
+}
+
+/// The reason why a date or a date format cannot be parsed.
+#[derive(Debug, thiserror::Error)]
+enum DateError {
+    #[error("[{text}] is not a valid date in format [{format}]")]
+    Invalid { text: String, format: String },
+    #[error(
+        "date format [{pattern}] is not supported; patterns may use y, M, d, E, e, H, h, a, m, s, S, X, Z and [optional sections]"
+    )]
+    UnsupportedFormat { pattern: String },
+}
+
+/// For the released functions, which return the message.
+impl From<DateError> for String {
+    fn from(error: DateError) -> String {
+        error.to_string()
+    }
 }
 
 impl Unit {
@@ -287,7 +305,7 @@ impl DateFormat {
             },
         };
         let names = text.split("||").map(str::trim);
-        let ways: Vec<Layout> = names.clone().map(layout).collect::<Result<_, _>>()?;
+        let layouts: Vec<Layout> = names.clone().map(layout).collect::<Result<_, _>>()?;
         let has_later_name = names.clone().any(|name| {
             LATER_NAMES
                 .iter()
@@ -298,12 +316,12 @@ impl DateFormat {
             Item::SectionStart | Item::SectionEnd => true,
             Item::Literal(_) => false,
         };
-        let has_later_part = ways.iter().any(
+        let has_later_part = layouts.iter().any(
             |layout| matches!(layout, Layout::Pattern(items) if items.iter().any(is_later_part)),
         );
         Ok(DateFormat {
             text: text.to_owned(),
-            ways,
+            layouts,
             is_later: has_later_name || has_later_part,
         })
     }
@@ -316,15 +334,14 @@ impl DateFormat {
     /// Returns whether the format has an optional section, which needs data version 29.
     pub(crate) fn has_sections(&self) -> bool {
         let is_start = |item: &Item| matches!(item, Item::SectionStart);
-        self.ways
+        self.layouts
             .iter()
             .any(|layout| matches!(layout, Layout::Pattern(items) if items.iter().any(is_start)))
     }
 
     /// Parses a date. `zone` applies unless the date has an offset.
     pub fn read(&self, text: &str, zone: &Zone, rounding: Rounding) -> Result<i64, String> {
-        self.read_exactly(text, zone, rounding)
-            .map(|(date, _)| date)
+        Ok(self.read_exactly(text, zone, rounding)?.0)
     }
 
     /// Returns the milliseconds of a date, and the nanoseconds beyond them.
@@ -333,17 +350,14 @@ impl DateFormat {
         text: &str,
         zone: &Zone,
         rounding: Rounding,
-    ) -> Result<(i64, i64), String> {
+    ) -> Result<(i64, i64), DateError> {
         let date = self
-            .ways
+            .layouts
             .iter()
             .find_map(|layout| layout.read(text, zone, rounding, self));
-        date.ok_or_else(|| {
-            format!(
-                "[{}] is not a valid date in format [{}]",
-                crate::options::excerpt(text),
-                self.text
-            )
+        date.ok_or_else(|| DateError::Invalid {
+            text: crate::options::excerpt(text),
+            format: self.text.clone(),
         })
     }
 
@@ -396,7 +410,7 @@ impl DateFormat {
         let needed = format!("{:09}", nanos.rem_euclid(1000 * NANOS_PER_MILLI))
             .trim_end_matches('0')
             .len();
-        match (&self.ways[0], time) {
+        match (&self.layouts[0], time) {
             (Layout::Iso(items), Ok(time)) if needed > 3 => {
                 let widened = |item: &Item| match item {
                     Item::Part('S', _) => Item::Part('S', needed),
@@ -416,7 +430,7 @@ impl DateFormat {
 
     /// Formats a date.
     pub fn print(&self, date: i64, zone: &Zone) -> String {
-        match (&self.ways[0], zone.at(date)) {
+        match (&self.layouts[0], zone.at(date)) {
             (Layout::Epoch(unit), _) => date.div_euclid(*unit).to_string(),
             (Layout::Iso(items) | Layout::Pattern(items), Some(time)) => {
                 let omits_millis = self
@@ -434,7 +448,7 @@ impl DateFormat {
     }
 }
 
-fn parse_pattern(pattern: &str) -> Result<Vec<Item>, String> {
+fn parse_pattern(pattern: &str) -> Result<Vec<Item>, DateError> {
     let mut items = Vec::new();
     let mut is_quoted = false;
     let mut open_sections = 0_usize;
@@ -459,9 +473,9 @@ fn parse_pattern(pattern: &str) -> Result<Vec<Item>, String> {
                 items.push(Item::Part(letter, 1))
             }
             _ => {
-                return Err(format!(
-                    "date format [{pattern}] is not supported; patterns may use y, M, d, E, e, H, h, a, m, s, S, X, Z and [optional sections]"
-                ));
+                return Err(DateError::UnsupportedFormat {
+                    pattern: pattern.to_owned(),
+                });
             }
         }
     }

@@ -8,14 +8,14 @@ mod query;
 mod ranking;
 mod words;
 
-use crate::handle::Reach;
+use crate::handle::IndexAccess;
 pub use documents::{
     Delete, DocumentReply, DocumentRequest, Get, GetRequest, Put, Refused, Writes, WritesReply,
     WritesRequest,
 };
 use explain::Explain;
 use holdfast_api::{
-    Problem, ProblemKind as P, RequestContext, Scope, backend::READ, table::Service, typed_paths,
+    Problem, ProblemKind as P, RequestContext, backend::READ, table::Service, typed_paths,
 };
 pub use indexes::{
     Create, CreateRequest, Drop, IndexReply, IndexRequest, List, ListReply, ListRequest, Show,
@@ -42,8 +42,6 @@ const DEFINITION: Service = Service {
     ..Service::BARE
 };
 
-pub(crate) const READS: Scope = Scope::new("search:read");
-pub(crate) const WRITES: Scope = Scope::new("search:write");
 const OF_READS: &[&[P]] = &[&[P::NotFound, P::Compacted, P::InvalidCursor], READ];
 const OF_CHANGES: &[&[P]] = &[
     &[
@@ -55,16 +53,16 @@ const OF_CHANGES: &[&[P]] = &[
     READ,
 ];
 
-fn reach<'a>(context: &'a RequestContext<'_>) -> Result<Reach<'a>, Problem> {
-    let reach = Reach::new(
+fn access<'a>(context: &'a RequestContext<'_>) -> Result<IndexAccess<'a>, Problem> {
+    let access = IndexAccess::new(
         context.backend,
         context.parts,
         Some(&context.identity),
         context.scope(),
     )?;
-    Ok(Reach {
+    Ok(IndexAccess {
         memory: Some(context.memory()),
-        ..reach
+        ..access
     })
 }
 

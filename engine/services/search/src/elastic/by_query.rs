@@ -6,12 +6,13 @@ use super::{
     lookups, query,
     reply::Object,
     script::{self, Script},
-    tasks::{self, Task},
+    tally::Tally,
+    tasks::{TASK, Task},
     writes::{Versioning, read_versioning},
 };
-use crate::handle::{Reach, SearchError};
+use crate::{error::SearchError, handle::IndexAccess};
 use holdfast_fulltext::{
-    Action, Address, ConditionalWrite, Effect, Error, ErrorKind, Search, View, Write,
+    Action, Address, ConditionalWrite, Error, ErrorKind, Search, View, Write,
     options::{Options, text_of},
 };
 use serde_json::{Value, json};
@@ -46,7 +47,7 @@ struct Job {
 }
 
 /// A job whose matches have been found.
-pub(super) struct Work {
+struct Work {
     job: Job,
     views: Vec<Arc<View>>,
     matches: Vec<Address>,
@@ -74,12 +75,12 @@ impl Job {
     }
 
     async fn start(mut self, request: &Request<'_>) -> HandlerResult {
-        let reach = request.reach;
-        let now = request.reach.now();
-        lookups::resolve(reach, &mut self.query).await?;
-        let views = reach.views(&self.names, request.absent()).await?;
+        let access = request.access;
+        let now = request.access.now();
+        lookups::resolve(access, &mut self.query).await?;
+        let views = access.views(&self.names, request.absent()).await?;
         request.parameters.finish()?;
-        let work = reach.search(move || {
+        let work = access.search(move || {
             let mut matches = Search(&views)
                 .matching(&query::read_all(&views, &self.query, now)?)
                 .addresses()?;
@@ -94,9 +95,9 @@ impl Job {
 
         let work = work.await?;
         if work.job.is_in_background {
-            return tasks::spawn(reach, &work.job.names.clone(), work).await;
+            return spawn(access, &work.job.names.clone(), work).await;
         }
-        let tally = work.run(reach, None).await?;
+        let tally = work.run(access, None).await?;
         Ok(Reply {
             status: tally.status.max(200),
             ..tally.describe().into()
@@ -167,22 +168,19 @@ impl Work {
         Ok(writes)
     }
 
-    pub async fn run(
+    async fn run(
         self: Arc<Work>,
-        reach: Reach<'_>,
+        access: IndexAccess<'_>,
         task: Option<&Task>,
     ) -> Result<Tally, SearchError> {
-        let mut tally = Tally {
-            total: self.matches.len(),
-            ..Tally::default()
-        };
+        let mut tally = Tally::new(self.matches.len(), self.job.continues_after_conflicts);
         while tally.done < tally.total && tally.failures.is_empty() {
             if let Some(task) = task {
-                task.report(reach, &tally).await?;
+                task.report(access, &tally).await?;
             }
             let work = self.clone();
             let first = tally.done;
-            let writes = reach.search(move || work.writes(first)).await?;
+            let writes = access.search(move || work.writes(first)).await?;
             tally.done += writes.len();
             tally.noops += writes.iter().filter(|write| write.is_none()).count();
 
@@ -193,74 +191,44 @@ impl Work {
                     .with("id", &conditional.write.id)
             });
             let named: Vec<Object> = named.collect();
-            for (result, named) in reach.write_with(writes).await.into_iter().zip(named) {
-                tally.add(&self.job, result.map(|written| written.effect), named);
+            for (result, named) in access.write_with(writes).await.into_iter().zip(named) {
+                tally.add(result.map(|written| written.effect), named);
             }
             tally.batches += 1;
         }
-        tally.elapsed_ms = (reach.now() - self.now).max(0);
+        tally.elapsed_ms = (access.now() - self.now).max(0);
         Ok(tally)
     }
 }
 
-#[derive(Default)]
-pub(super) struct Tally {
-    total: usize,
-    done: usize,
-    noops: usize,
-    batches: u64,
-    created: u64,
-    updated: u64,
-    deleted: u64,
-    conflicts: u64,
-    failures: Vec<Object>,
-    status: u16,
-    elapsed_ms: i64,
-}
+/// Runs work in the background, and responds with the id of its task.
+async fn spawn(access: IndexAccess<'_>, names: &str, work: Arc<Work>) -> HandlerResult {
+    let backend = access
+        .handle
+        .backend
+        .clone()
+        .ok_or_else(|| "[wait_for_completion] must be true on this node".to_owned())?;
+    let task = Task::start(access, names).await?;
+    let id = task.id();
 
-impl Tally {
-    fn add(&mut self, job: &Job, result: Result<Effect, SearchError>, named: Object) {
-        let is_conflict = matches!(
-            result,
-            Err(SearchError::Index(Error {
-                kind: ErrorKind::Conflict,
-                ..
-            }))
-        );
-        self.conflicts += u64::from(is_conflict);
-        match result {
-            Ok(Effect::Created) => self.created += 1,
-            Ok(Effect::Deleted) => self.deleted += 1,
-            Ok(Effect::NotFound) => self.noops += 1,
-            Ok(_) => self.updated += 1,
-            Err(_) if is_conflict && job.continues_after_conflicts => {}
-            Err(rejection) => {
-                let (status, cause) = super::reply::describe(&rejection);
-                self.status = self.status.max(status);
-                self.failures
-                    .push(named.with("cause", cause).with("status", status));
-            }
-        }
-    }
-
-    pub fn counts(&self) -> Object {
-        Object::default()
-            .with("total", self.total)
-            .with("created", self.created)
-            .with("updated", self.updated)
-            .with("deleted", self.deleted)
-            .with("batches", self.batches)
-            .with("version_conflicts", self.conflicts)
-            .with("noops", self.noops)
-            .with("retries", json!({"bulk": 0, "search": 0}))
-    }
-
-    pub fn describe(&self) -> Object {
-        self.counts()
-            .with("took", self.elapsed_ms)
-            .with("timed_out", false)
-            .list("failures", &self.failures)
-    }
+    let handle = access.handle.clone();
+    let identity = access.identity.cloned();
+    let consistency = access.consistency;
+    let scope = access.scope;
+    access.backend.host.spawn(TASK, async move {
+        let access = IndexAccess {
+            handle: &handle,
+            backend: &backend,
+            consistency,
+            parameters: None,
+            identity: identity.as_ref(),
+            scope,
+            memory: None,
+        };
+        let outcome = work.run(access, Some(&task)).await;
+        task.finish(access, outcome).await;
+    });
+    Ok(json!({"task": id}).into())
 }
 
 /// Returns the body, merged with the equivalent URL parameters.

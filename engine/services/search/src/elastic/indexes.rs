@@ -3,7 +3,7 @@
 use super::{
     HandlerResult, Request,
     aliases::aliases,
-    reply::{Object, SHARDS},
+    reply::{Object, SHARDS, acknowledged},
 };
 use holdfast_fulltext::{
     Command, Error, ExtendedCommand, IndexInfo, change_settings,
@@ -11,13 +11,9 @@ use holdfast_fulltext::{
 };
 use serde_json::{Value, json};
 
-pub(super) fn acknowledged() -> HandlerResult {
-    Ok(json!({"acknowledged": true}).into())
-}
-
 pub(super) async fn create(request: &Request<'_>) -> HandlerResult {
     request
-        .reach
+        .access
         .create(request.names(), request.json()?)
         .await?;
     Ok(json!({"acknowledged": true, "shards_acknowledged": true, "index": request.names()}).into())
@@ -36,7 +32,7 @@ pub(super) async fn delete(request: &Request<'_>) -> HandlerResult {
         );
     }
     request
-        .reach
+        .access
         .propose(Command::Drop(
             indexes.into_iter().map(|index| index.name).collect(),
         ))
@@ -55,7 +51,7 @@ pub(super) async fn define(request: &Request<'_>, part: &str) -> HandlerResult {
         body = body[part].take();
     }
     let names = request.names_in("all").await?;
-    request.reach.define(&names, json!({part: body})).await?;
+    request.access.define(&names, json!({part: body})).await?;
     acknowledged()
 }
 
@@ -64,7 +60,7 @@ pub(super) async fn set_open(
     command: fn(String) -> ExtendedCommand,
 ) -> HandlerResult {
     request
-        .reach
+        .access
         .propose_upgraded(command(request.names_in("all").await?))
         .await?;
     Ok(json!({"acknowledged": true, "shards_acknowledged": true}).into())

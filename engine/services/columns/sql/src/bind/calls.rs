@@ -2,82 +2,20 @@
 
 use super::{
     Planner,
+    arguments::{arguments_of, name_of, wrong_count},
+    build::{function_call, random_from, unit_interval},
     clauses::{check_function, has_aggregate_clauses},
-    coerce::{is_open, narrowest},
+    coerce::{is_untyped, narrowest},
 };
 use crate::{
     Error, ErrorKind, ExternalFunction, Result, SqlType, Subtype, Type, Value,
-    expr::{Arithmetic, Comparison, Counter, Expr, Op},
-    functions::{Function, Takes},
+    expr::{Arithmetic, Comparison, Expr, Op},
+    functions::{Function, ParameterType},
     statement::suggestion,
     time::Interval,
 };
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
-use std::sync::{Arc, atomic::AtomicU64};
-
-/// Returns the lowercase name of a function, without its schema.
-pub(super) fn name_of(function: &ast::Function) -> String {
-    function
-        .name
-        .0
-        .last()
-        .and_then(|part| part.as_ident())
-        .map_or(String::new(), |name| name.value.to_lowercase())
-}
-
-/// Returns the arguments of a call. `*` counts as no arguments.
-pub(super) fn unnamed(arguments: &[FunctionArg]) -> Result<Vec<&ast::Expr>> {
-    let argument = |argument| match argument {
-        &FunctionArg::Unnamed(FunctionArgExpr::Expr(ref expr)) => Ok(expr),
-        other => Err(Error::unsupported(format!("argument {other}"))),
-    };
-    match arguments {
-        [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)] => Ok(Vec::new()),
-        _ => arguments.iter().map(argument).collect(),
-    }
-}
-
-pub(super) fn arguments_of(arguments: &FunctionArguments) -> Result<Vec<&ast::Expr>> {
-    match arguments {
-        FunctionArguments::None => Ok(Vec::new()),
-        FunctionArguments::List(list) => unnamed(&list.args),
-        FunctionArguments::Subquery(_) => {
-            Err(Error::unsupported("a subquery as the argument list"))
-        }
-    }
-}
-
-/// Builds a function call from arguments that already have the right types.
-pub(super) fn planned(name: &str, ty: Type, arguments: Vec<Expr>) -> Expr {
-    Expr::call(
-        Op::Function(Function::find(name).expect("the planner names functions that exist")),
-        ty,
-        arguments,
-    )
-}
-
-/// Returns one unit of time as a literal.
-pub(super) fn unit_interval(unit: Interval) -> Expr {
-    let is_hours = (1..crate::time::DAY).contains(&unit.micros);
-    Expr::literal(Type::Interval, unit).refined(if is_hours {
-        Subtype::Hours
-    } else {
-        Subtype::None
-    })
-}
-
-/// Builds `random()` with this seed.
-pub(super) fn random_from(seed: u64) -> Expr {
-    Expr::call(
-        Op::Random(Counter(Arc::new(AtomicU64::new(seed)))),
-        Type::Float64,
-        Vec::new(),
-    )
-}
-
-pub(super) fn wrong_count(name: &str, count: usize) -> Error {
-    ErrorKind::NoFunction.because(format!("function {name} does not take {count} arguments"))
-}
+use std::sync::Arc;
 
 impl<'a> Planner<'a> {
     pub(super) fn function(&mut self, function: &'a ast::Function) -> Result<Expr> {
@@ -246,7 +184,7 @@ impl<'a> Planner<'a> {
                 .unify(arguments)
                 .and_then(|arguments| self.listed(name, arguments)),
             ("random" | "randcanonical", 0) => Ok(self.random()),
-            ("gen_random_uuid", 0) => Ok(planned(
+            ("gen_random_uuid", 0) => Ok(function_call(
                 ":uuid",
                 Type::Uuid,
                 vec![self.random(), self.random(), self.random()],
@@ -416,7 +354,7 @@ impl<'a> Planner<'a> {
     }
 
     pub(super) fn extract(&mut self, unit: &str, time: Expr) -> Result<Expr> {
-        let time = if is_open(&time) {
+        let time = if is_untyped(&time) {
             self.convert(time, Type::Timestamp)?
         } else {
             time
@@ -499,19 +437,19 @@ impl<'a> Planner<'a> {
         Ok(Expr::call(Op::Function(function), ty, arguments))
     }
 
-    pub(super) fn argument(&mut self, argument: Expr, takes: Takes) -> Result<Expr> {
+    pub(super) fn argument(&mut self, argument: Expr, takes: ParameterType) -> Result<Expr> {
         match takes {
             // An interval keeps its subtype, which `:times` passes on.
-            Takes::Type(Type::Interval) if argument.ty == Type::Interval => Ok(argument),
-            Takes::Type(ty) => self.coerce(argument, ty),
-            Takes::Number if argument.ty.is_number() => Ok(argument),
-            Takes::Number => self.coerce(argument, Type::Float64),
-            Takes::Moment if argument.ty.is_timestamp() => Ok(argument),
-            Takes::Moment => self.coerce(argument, Type::Timestamp),
-            Takes::Shown => self.convert(argument, Type::Text),
-            Takes::Any => Ok(argument),
-            Takes::Array => super::arrays::element_of(&argument).map(|_| argument),
-            Takes::Texts => self.coerce(argument, SqlType::TEXTS),
+            ParameterType::Type(Type::Interval) if argument.ty == Type::Interval => Ok(argument),
+            ParameterType::Type(ty) => self.coerce(argument, ty),
+            ParameterType::Number if argument.ty.is_number() => Ok(argument),
+            ParameterType::Number => self.coerce(argument, Type::Float64),
+            ParameterType::Moment if argument.ty.is_timestamp() => Ok(argument),
+            ParameterType::Moment => self.coerce(argument, Type::Timestamp),
+            ParameterType::Shown => self.convert(argument, Type::Text),
+            ParameterType::Any => Ok(argument),
+            ParameterType::Array => super::arrays::element_of(&argument).map(|_| argument),
+            ParameterType::Texts => self.coerce(argument, SqlType::TEXTS),
         }
     }
 }

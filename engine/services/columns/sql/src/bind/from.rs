@@ -2,11 +2,12 @@
 
 use super::{
     Bound, Moment, Planner,
-    calls::unnamed,
+    arguments::unnamed,
+    build::random_from,
     clauses::{check_alias, check_function_name},
     invalid, reject_unsupported,
-    scope::{Entry, Reach, lookup},
-    subquery::untie,
+    scope::{Entry, Visibility, lookup},
+    subquery::decorrelate,
 };
 use crate::{
     Error, ErrorKind, Name, Result, Type, Value,
@@ -71,7 +72,7 @@ impl From {
             {
                 unnest_each(self.plan, right.plan, kind == JoinKind::Left).filter(on)
             }
-            JoinKind::Inner | JoinKind::Left => match untie(right.plan.clone(), &outer) {
+            JoinKind::Inner | JoinKind::Left => match decorrelate(right.plan.clone(), &outer) {
                 Some((plan, conditions)) => self.plan.join(kind, plan, [conditions, on].concat()),
                 None => Plan::Lateral(Box::new(Lateral {
                     left: self.plan,
@@ -197,7 +198,7 @@ impl<'a> Planner<'a> {
                 }
                 JoinConstraint::Natural => {
                     let shared = left.entries.iter().filter(|entry| {
-                        entry.reach == Reach::Usual
+                        entry.visibility == Visibility::Usual
                             && !lookup(&right.entries, None, &entry.name).is_empty()
                     });
                     let names: Vec<String> = shared.map(|entry| entry.name.clone()).collect();
@@ -258,7 +259,7 @@ impl<'a> Planner<'a> {
                         quote(name)
                     )));
                 };
-                side.entries[only].reach = Reach::Qualified;
+                side.entries[only].visibility = Visibility::Qualified;
                 Ok(side.entries[only].clone())
             };
             let this = side(&mut left)?;
@@ -276,7 +277,7 @@ impl<'a> Planner<'a> {
                 table: Name::new("", ""),
                 name: this.name,
                 expr,
-                reach: Reach::Usual,
+                visibility: Visibility::Usual,
             });
         }
         reject_unsupported([(kind.1 == Strictness::AsOf, "ASOF JOIN with USING")])?;
@@ -401,7 +402,7 @@ impl<'a> Planner<'a> {
             .iter_mut()
             .rev()
             .take(hidden)
-            .for_each(|entry| entry.reach = Reach::Hidden);
+            .for_each(|entry| entry.visibility = Visibility::Hidden);
         Ok(From {
             plan: bound.plan,
             entries,
@@ -443,7 +444,7 @@ impl<'a> Planner<'a> {
         {
             entries.push(Entry {
                 name,
-                reach: Reach::Hidden,
+                visibility: Visibility::Hidden,
                 ..only.clone()
             });
         }
@@ -472,7 +473,7 @@ impl<'a> Planner<'a> {
             return invalid("the sample percentage must be between 0 and 100");
         }
         let draw = match seed {
-            Some(seed) => super::calls::random_from(xxhash_rust::xxh3::xxh3_64(
+            Some(seed) => random_from(xxhash_rust::xxh3::xxh3_64(
                 seed.value.to_string().as_bytes(),
             )),
             None => self.call("random", Vec::new())?,

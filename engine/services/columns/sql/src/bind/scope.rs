@@ -1,6 +1,6 @@
 //! Name resolution for the expressions of a query.
 
-use super::{Planner, invalid, sets::PendingSet, subquery::Subquery};
+use super::{Planner, invalid, subquery::Subquery};
 use crate::{
     ErrorKind, Name, Result, excerpt,
     expr::{Expr, Var},
@@ -16,7 +16,7 @@ pub(super) struct Entry {
     pub table: Name,
     pub name: String,
     pub expr: Expr,
-    pub reach: Reach,
+    pub visibility: Visibility,
 }
 
 impl Entry {
@@ -29,12 +29,33 @@ impl Entry {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reach {
+pub(super) enum Visibility {
     Usual,
     /// Excluded from `*`.
     Hidden,
     /// Merged with another column by `USING`, so it must be qualified with its table name.
     Qualified,
+}
+
+/// A set-returning call in a select list, with its result column.
+pub(super) enum PendingSet {
+    Array(Var, Expr),
+    /// `generate_series`, with its arguments.
+    Series(Var, Vec<Expr>),
+}
+
+impl PendingSet {
+    pub fn result(&self) -> Var {
+        let (PendingSet::Array(var, _) | PendingSet::Series(var, _)) = self;
+        *var
+    }
+
+    pub fn exprs(&mut self) -> &mut [Expr] {
+        match self {
+            PendingSet::Array(_, array) => std::slice::from_mut(array),
+            PendingSet::Series(_, arguments) => arguments,
+        }
+    }
 }
 
 #[derive(Default)]
@@ -62,7 +83,7 @@ pub(super) fn lookup(entries: &[Entry], table: Option<&Name>, name: &str) -> Vec
     let matching = |alike: &dyn Fn(&str, &str) -> bool| -> Vec<usize> {
         let fits = |entry: &Entry| {
             alike(&entry.name, name)
-                && table.map_or(entry.reach != Reach::Qualified, |table| {
+                && table.map_or(entry.visibility != Visibility::Qualified, |table| {
                     entry.belongs_to(table, alike)
                 })
         };

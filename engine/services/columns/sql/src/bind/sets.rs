@@ -2,10 +2,11 @@
 
 use super::{
     Bound, Planner,
-    arrays::{element_of, typed},
-    calls::planned,
+    arrays::element_of,
+    build::{function_call, typed},
     invalid,
     json::flavor,
+    scope::PendingSet,
 };
 use crate::{
     Error, Result, SqlType, Subtype, Type,
@@ -25,27 +26,6 @@ pub(super) struct SetColumn {
     is_unquoted: bool,
 }
 
-/// A set-returning call in a select list, with its result column.
-pub(super) enum PendingSet {
-    Array(Var, Expr),
-    /// `generate_series`, with its arguments.
-    Series(Var, Vec<Expr>),
-}
-
-impl PendingSet {
-    pub fn result(&self) -> Var {
-        let (PendingSet::Array(var, _) | PendingSet::Series(var, _)) = self;
-        *var
-    }
-
-    pub fn exprs(&mut self) -> &mut [Expr] {
-        match self {
-            PendingSet::Array(_, array) => std::slice::from_mut(array),
-            PendingSet::Series(_, arguments) => arguments,
-        }
-    }
-}
-
 impl SetColumn {
     fn of(array: Expr) -> Result<SetColumn> {
         Ok(SetColumn {
@@ -58,7 +38,7 @@ impl SetColumn {
 
     fn value(&self, element: Var) -> Expr {
         if self.is_unquoted {
-            planned(":json_text", Type::Text, vec![element.into()])
+            function_call(":json_text", Type::Text, vec![element.into()])
         } else {
             element.into()
         }

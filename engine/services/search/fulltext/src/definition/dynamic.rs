@@ -1,7 +1,10 @@
 //! Dynamic mapping: adds fields for unmapped values, following Elasticsearch's rules.
 
 use super::error::{DocumentError, MappingError, ValueError};
-use super::{Definition, Encoding, Kind, check_name, nested::field_type};
+use super::{
+    Definition, Encoding, Kind, check_name,
+    nested::{ancestors, field_type},
+};
 use crate::{
     date::{DateFormat, Rounding, Zone},
     edition::Edition,
@@ -47,14 +50,6 @@ pub(super) fn check(options: &Options<'_>, edition: Edition) -> Result<(), Mappi
     Ok(options.finish()?)
 }
 
-/// Returns the path itself, then the paths of its enclosing objects.
-pub(super) fn outwards(path: &str) -> impl Iterator<Item = &str> {
-    [path]
-        .into_iter()
-        .chain(path.rmatch_indices('.').map(|(dot, _)| &path[..dot]))
-        .chain([""])
-}
-
 impl Definition {
     /// Returns the definition with fields for all values of a document.
     pub(crate) fn covering(
@@ -91,7 +86,7 @@ impl Definition {
 
     /// Returns a setting from the innermost enclosing object that defines it.
     fn inherited(&self, path: &str, key: &str) -> Option<String> {
-        outwards(path).find_map(|outer| text_of(&self.mappings.get(outer)?[key]))
+        ancestors(path).find_map(|outer| text_of(&self.mappings.get(outer)?[key]))
     }
 
     fn guess(&self, path: &str, scalar: &Scalar<'_>) -> Result<Value, ValueError> {
@@ -163,8 +158,8 @@ fn cover(
         return Ok(());
     }
     check_name(path)?;
-    let known =
-        outwards(path).find_map(|outer| Some((outer, field_type(definition.mappings.get(outer)?))));
+    let known = ancestors(path)
+        .find_map(|outer| Some((outer, field_type(definition.mappings.get(outer)?))));
     match known {
         Some((outer, Some("alias"))) => {
             return Err(DocumentError::WriteToAlias {

@@ -49,7 +49,7 @@ impl Context {
 
 /// The strategy for searching several fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Spread {
+pub enum FieldStrategy {
     /// Field-centric: all terms in one field, then all in the next.
     ByField,
     /// Term-centric: each term in all fields that have the same analyzer.
@@ -68,7 +68,7 @@ pub enum Mismatch {
 }
 
 /// Resolves the leaves of a query.
-pub struct Asking<'a> {
+pub struct QueryBuilder<'a> {
     /// The index definition.
     pub definition: &'a Definition,
     /// The parsing context.
@@ -76,7 +76,7 @@ pub struct Asking<'a> {
     /// The default fields, for leaves that name none. They may contain `*` and a boost, as in `title^2`.
     pub fields: Vec<String>,
     /// The strategy for searching several fields.
-    pub spread: Spread,
+    pub spread: FieldStrategy,
     /// The tie breaker: the fraction of their score that fields other than the best one contribute.
     pub others: f32,
     /// The handling of queries that do not match the mapping.
@@ -91,10 +91,10 @@ struct Target<'a> {
     is_lenient: bool,
 }
 
-impl<'a> Asking<'a> {
+impl<'a> QueryBuilder<'a> {
     /// Creates a resolver that searches each term in the default fields, or in all text and keyword fields, and rejects
     /// unknown fields.
-    pub fn new(definition: &'a Definition, now: i64) -> Asking<'a> {
+    pub fn new(definition: &'a Definition, now: i64) -> QueryBuilder<'a> {
         let mut fields = definition.default_fields();
         if fields.is_empty() {
             let is_read = |field: &&Field| {
@@ -110,11 +110,11 @@ impl<'a> Asking<'a> {
                     .map(|field| field.name.clone()),
             );
         }
-        Asking {
+        QueryBuilder {
             definition,
             context: Context::at(now),
             fields,
-            spread: Spread::ByWord,
+            spread: FieldStrategy::ByWord,
             others: 0.3,
             mismatch: Mismatch::Refused,
         }
@@ -143,7 +143,7 @@ impl<'a> Asking<'a> {
                     queries.collect::<Result<_, _>>()?,
                 ))
             }
-            (Some(name), _) => self.among(&[name], leaf, &|query| query),
+            (Some(name), _) => Ok(self.among(&[name], leaf, &|query| query)?),
             (None, _) => self.leaf(leaf, &|query| query),
         })?;
         parsed.query.exclude_from_all();
@@ -157,7 +157,7 @@ impl<'a> Asking<'a> {
         leaf: &Leaf,
         adjust: &dyn Fn(Query) -> Query,
     ) -> Result<Option<Query>, String> {
-        self.among(&self.fields, leaf, adjust)
+        Ok(self.among(&self.fields, leaf, adjust)?)
     }
 
     fn among(
@@ -165,7 +165,7 @@ impl<'a> Asking<'a> {
         names: &[impl AsRef<str>],
         leaf: &Leaf,
         adjust: &dyn Fn(Query) -> Query,
-    ) -> Result<Option<Query>, String> {
+    ) -> Result<Option<Query>, ValueError> {
         let mut targets = self.targets(names)?;
         let mut queries = Vec::new();
         let mut clauses = 0;
@@ -180,7 +180,9 @@ impl<'a> Asking<'a> {
             };
             let query = match leaf {
                 Leaf::Words(text)
-                    if self.spread == Spread::ByWord && is_text && first.field.is_indexed =>
+                    if self.spread == FieldStrategy::ByWord
+                        && is_text
+                        && first.field.is_indexed =>
                 {
                     self.by_word(&targets.extract_if(.., is_alike).collect::<Vec<_>>(), text)?
                         .map(adjust)
@@ -207,13 +209,13 @@ impl<'a> Asking<'a> {
             queries.extend(query);
         }
         // Otherwise a stop word would be required to match a keyword field.
-        if is_dropped && !has_text && (queries.is_empty() || self.spread == Spread::ByWord) {
+        if is_dropped && !has_text && (queries.is_empty() || self.spread == FieldStrategy::ByWord) {
             return Ok(None);
         }
         Ok(Query::best(queries, self.others).or(Some(Query::Nothing)))
     }
 
-    fn by_word(&self, targets: &[Target<'_>], text: &str) -> Result<Option<Query>, String> {
+    fn by_word(&self, targets: &[Target<'_>], text: &str) -> Result<Option<Query>, ValueError> {
         let slots = self.context.analyzer(targets[0].field).places(text);
         Query::check_clauses(slots.len() * targets.len())?;
         let words = slots.iter().filter_map(|slot| {
@@ -231,7 +233,7 @@ impl<'a> Asking<'a> {
         ))
     }
 
-    fn targets(&self, names: &[impl AsRef<str>]) -> Result<Vec<Target<'a>>, String> {
+    fn targets(&self, names: &[impl AsRef<str>]) -> Result<Vec<Target<'a>>, ValueError> {
         let mut targets: Vec<Target<'a>> = Vec::new();
         for pattern in names.iter().map(AsRef::as_ref) {
             let (name, boost) = match pattern
@@ -313,7 +315,7 @@ impl Field {
 
     /// Builds the query for a leaf in this field. Returns `None` if analysis leaves no term.
     pub fn query(&self, leaf: &Leaf, context: &Context) -> Result<Option<Query>, String> {
-        self.check_searchable()?;
+        self.check_searchable().map_err(|error| error.message)?;
         let ranges = match leaf {
             _ if !self.is_comparable() => {
                 return Err(self.rejects("this query requires text, numbers or dates"));

@@ -1,16 +1,19 @@
 //! Runs clauses over the parts of views.
 
 use super::{
-    Address, Clause, Restriction, Search,
-    boolean::Every,
-    cursor::{END, of_set},
+    Address, Clause, Restriction, Search, View,
+    boolean::Conjunction,
+    cursor::{Boxed, END, of_set},
     plan::Plan,
-    top::Matches,
 };
 use crate::{
     Error,
-    part::{Bits, Members},
+    part::{Bits, Live, Members, Part},
 };
+
+/// The number of version bits in the key of [`By::Written`](super::By::Written). Together with the view number, the key stays exact in
+/// JavaScript.
+const VERSION_BITS: u32 = 43;
 
 /// The matches of one clause for each view of a [`Search`].
 #[derive(Clone, Copy)]
@@ -27,6 +30,31 @@ pub struct Matching<'a> {
 pub(super) enum Scoring {
     On,
     Off,
+}
+
+/// The matches in one part.
+pub(super) struct Matches<'a> {
+    pub view: &'a View,
+    pub part: &'a Part,
+    pub live: &'a Live,
+    /// The address of the part's first document.
+    pub first: Address,
+    pub cursor: Boxed<'a>,
+}
+
+/// Returns the key of [`By::Written`](super::By::Written).
+pub(super) fn written(part: &Part, address: Address) -> i64 {
+    i64::from(address.view) << VERSION_BITS | part.version(address.doc) as i64
+}
+
+impl Matches<'_> {
+    /// Returns the first document that was written after the one with this key.
+    pub fn written_after(&self, key: i64) -> u32 {
+        self.part.written_until(
+            key.saturating_sub(i64::from(self.first.view) << VERSION_BITS)
+                .max(0) as u64,
+        )
+    }
 }
 
 impl<'a> Search<'a> {
@@ -58,7 +86,7 @@ impl<'a> Matching<'a> {
     }
 
     /// Visits the matches in each part, including hidden ones.
-    pub(super) fn each_part(
+    pub(super) fn for_each_part(
         self,
         scoring: Scoring,
         visit: &mut dyn FnMut(Matches<'_>) -> Result<(), Error>,
@@ -114,7 +142,7 @@ impl<'a> Matching<'a> {
                         part,
                         live,
                         first,
-                        cursor: Every::of(required, None, Vec::new()),
+                        cursor: Conjunction::of(required, None, Vec::new()),
                     })?;
                 }
             }
@@ -123,8 +151,8 @@ impl<'a> Matching<'a> {
     }
 
     /// Visits the visible matches in each part, with the address of its first document.
-    pub(super) fn each_set(self, mut visit: impl FnMut(Address, Bits)) -> Result<(), Error> {
-        self.each_part(Scoring::Off, &mut |mut matches| {
+    pub(super) fn for_each_set(self, mut visit: impl FnMut(Address, Bits)) -> Result<(), Error> {
+        self.for_each_part(Scoring::Off, &mut |mut matches| {
             let mut found = Bits::below(matches.part.documents());
             matches.cursor.drain(&mut found);
             found.remove_all(&matches.live.hidden);
@@ -136,14 +164,14 @@ impl<'a> Matching<'a> {
     /// Counts the matches.
     pub fn count(self) -> Result<u64, Error> {
         let mut count = 0;
-        self.each_set(|_, found| count += u64::from(found.count()))?;
+        self.for_each_set(|_, found| count += u64::from(found.count()))?;
         Ok(count)
     }
 
     /// Returns all matches, in order.
     pub fn addresses(self) -> Result<Vec<Address>, Error> {
         let mut all = Vec::new();
-        self.each_set(|first, found| {
+        self.for_each_set(|first, found| {
             all.reserve(found.count() as usize);
             all.extend(found.iter().map(|doc| Address { doc, ..first }));
         })?;
@@ -153,7 +181,7 @@ impl<'a> Matching<'a> {
     /// Returns all matches with their scores, in order.
     pub fn scored(self) -> Result<Vec<(Address, f32)>, Error> {
         let mut all = Vec::new();
-        self.each_part(
+        self.for_each_part(
             Scoring::On,
             &mut |Matches {
                       mut cursor,

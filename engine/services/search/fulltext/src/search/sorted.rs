@@ -3,7 +3,8 @@
 use super::{
     Address, Hit, Key, Matching, Page, Search, View,
     cursor::END,
-    top::{Matches, written},
+    matching::{Matches, written},
+    page::{By, Sort},
 };
 use crate::{
     Error, Field, Kind,
@@ -12,62 +13,6 @@ use crate::{
 use holdfast_lucene::Number;
 use std::{cmp::Ordering, collections::BinaryHeap};
 use tantivy::columnar::TermOrdHit;
-
-/// One sort key.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sort {
-    /// The value to sort by.
-    pub by: By,
-    /// Whether the order is descending.
-    pub is_descending: bool,
-}
-
-/// A value to sort by.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum By {
-    /// The score.
-    Score,
-    /// The order in which documents were last written.
-    Written,
-    /// The minimum value of a field.
-    Least(String, Missing),
-    /// The maximum value of a field.
-    Greatest(String, Missing),
-}
-
-/// The position of documents without a value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Missing {
-    /// Before all others.
-    First,
-    /// After all others.
-    Last,
-}
-
-impl Sort {
-    /// Returns the name of the sort field, if any.
-    pub fn field(&self) -> Option<&str> {
-        match &self.by {
-            By::Least(name, _) | By::Greatest(name, _) => Some(name),
-            By::Score | By::Written => None,
-        }
-    }
-
-    /// Maps a value so that the first hit has the lowest rank.
-    fn rank(&self, value: Option<i128>) -> i128 {
-        match (value, &self.by) {
-            (Some(value), _) if self.is_descending => -value,
-            (Some(value), _) => value,
-            (None, By::Least(_, Missing::First) | By::Greatest(_, Missing::First)) => i128::MIN,
-            (None, _) => i128::MAX,
-        }
-    }
-
-    fn compare(&self, left: &Key, other: &Key) -> Ordering {
-        let rank = |key: &Key, value| self.rank((*key != Key::Missing).then_some(value));
-        rank(left, left.cmp(other) as i128).cmp(&rank(other, 0))
-    }
-}
 
 /// A sort key resolved within one part.
 struct Level<'a> {
@@ -173,7 +118,10 @@ fn ranks_of(levels: &[Level<'_>], keys: &[Key]) -> Result<Vec<i128>, Error> {
 impl Matching<'_> {
     /// Counts the matches, and finds those that can be on a first page that is sorted by a numeric field. Returns `None` for
     /// other pages.
-    pub(super) fn contenders(self, page: &Page<'_>) -> Result<Option<(u64, Vec<Address>)>, Error> {
+    pub(super) fn sort_candidates(
+        self,
+        page: &Page<'_>,
+    ) -> Result<Option<(u64, Vec<Address>)>, Error> {
         let Some((sort, name)) = page
             .sort
             .first()
@@ -190,7 +138,7 @@ impl Matching<'_> {
         }
 
         let mut parts = Vec::new();
-        self.each_set(|first, found| {
+        self.for_each_set(|first, found| {
             parts.push((
                 first,
                 found,
@@ -216,7 +164,7 @@ impl Matching<'_> {
 
         let mut best_ranks = BinaryHeap::new();
         let mut worst = i128::MAX;
-        let mut contenders = Vec::new();
+        let mut candidates = Vec::new();
         for (best, docs, (first, found, level)) in blocks {
             if best > worst {
                 break;
@@ -224,7 +172,7 @@ impl Matching<'_> {
             for doc in docs.filter(|doc| found.has(*doc)) {
                 let rank = rank(level.code(doc));
                 if rank <= worst {
-                    contenders.push((rank, Address { doc, ..*first }));
+                    candidates.push((rank, Address { doc, ..*first }));
                     best_ranks.push(rank);
                     if best_ranks.len() > page.size {
                         best_ranks.pop();
@@ -233,19 +181,19 @@ impl Matching<'_> {
                 }
             }
         }
-        let mut contenders = Vec::from_iter(
-            contenders
+        let mut candidates = Vec::from_iter(
+            candidates
                 .into_iter()
                 .filter(|(rank, _)| *rank <= worst)
                 .map(|(_, address)| address),
         );
-        contenders.sort_unstable();
+        candidates.sort_unstable();
         Ok(Some((
             parts
                 .iter()
                 .map(|(_, found, _)| u64::from(found.count()))
                 .sum(),
-            contenders,
+            candidates,
         )))
     }
 }

@@ -1,84 +1,16 @@
 //! Finds a page of hits.
 
 use super::{
-    Address, By, Key, Matching, Search, Sort, View,
-    cursor::{Boxed, END},
-    matching::Scoring,
+    Address, By, Key, Matching, Search, Sort,
+    cursor::END,
+    matching::{Matches, Scoring, written},
+    page::{Hit, Hits, Page},
     sorted::Sorted,
 };
-use crate::{
-    Error, Mutant,
-    part::{Live, Part},
-};
+use crate::{Error, Mutant};
 
 use holdfast_planted::planted;
 use std::{cmp::Reverse, collections::BinaryHeap};
-
-/// The number of version bits in the key of [`By::Written`]. Together with the view number, the key stays exact in
-/// JavaScript.
-const VERSION_BITS: u32 = 43;
-
-/// A request for a page of hits.
-#[derive(Clone, Debug, Default)]
-pub struct Page<'a> {
-    /// The page size.
-    pub size: usize,
-    /// The sort order; by score if empty. Ties are broken by write order.
-    pub sort: Vec<Sort>,
-    /// The [keys](Hit::keys) of the last hit of the previous page, or a prefix of them.
-    pub after: Vec<Key>,
-    /// Counting may stop above this number of matches.
-    pub counted: u64,
-    /// The minimum score of a match.
-    pub least_score: Option<f32>,
-    /// Restricts the search to these documents, which must be sorted.
-    pub within: Option<&'a [Address]>,
-}
-
-/// A page of hits.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Hits {
-    /// The number of matches on all pages, or one more than [`Page::counted`].
-    pub total: u64,
-    /// The hits.
-    pub hits: Vec<Hit>,
-}
-
-/// A document that matches.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Hit {
-    /// The document's address.
-    pub address: Address,
-    /// The score.
-    pub score: f32,
-    /// The sort values, ending with that of [`By::Written`].
-    pub keys: Vec<Key>,
-}
-
-/// The matches in one part.
-pub(super) struct Matches<'a> {
-    pub view: &'a View,
-    pub part: &'a Part,
-    pub live: &'a Live,
-    /// The address of the part's first document.
-    pub first: Address,
-    pub cursor: Boxed<'a>,
-}
-
-/// Returns the key of [`By::Written`].
-pub(super) fn written(part: &Part, address: Address) -> i64 {
-    i64::from(address.view) << VERSION_BITS | part.version(address.doc) as i64
-}
-
-impl Matches<'_> {
-    /// Returns the first document that was written after the one with this key.
-    pub fn written_after(&self, key: i64) -> u32 {
-        self.part.written_until(
-            key.saturating_sub(i64::from(self.first.view) << VERSION_BITS)
-                .max(0) as u64,
-        )
-    }
-}
 
 impl Matching<'_> {
     /// Finds a page of hits. Pages of the same versions neither skip nor repeat a document.
@@ -119,8 +51,8 @@ impl Matching<'_> {
                     is_descending: true,
                 },
             ] => {
-                let mut best = Best::new(page)?;
-                matching.each_part(Scoring::On, &mut |matches| {
+                let mut best = TopScores::new(page)?;
+                matching.for_each_part(Scoring::On, &mut |matches| {
                     best.collect(matches);
                     Ok(())
                 })?;
@@ -128,13 +60,13 @@ impl Matching<'_> {
             }
             _ => {
                 let mut sorted = Sorted::new(self.search, page)?;
-                let contenders = matching.contenders(page)?;
-                let among = contenders
+                let candidates = matching.sort_candidates(page)?;
+                let among = candidates
                     .as_ref()
                     .map_or(matching, |(_, addresses)| matching.within(addresses));
-                among.each_part(Scoring::On, &mut |matches| sorted.collect(matches))?;
+                among.for_each_part(Scoring::On, &mut |matches| sorted.collect(matches))?;
                 (
-                    contenders.map_or(sorted.total, |(total, _)| total),
+                    candidates.map_or(sorted.total, |(total, _)| total),
                     sorted.hits,
                 )
             }
@@ -147,7 +79,7 @@ impl Matching<'_> {
 }
 
 /// The hits with the highest scores so far.
-struct Best<'a> {
+struct TopScores<'a> {
     page: &'a Page<'a>,
     /// The score and the key of [`By::Written`] after which to resume.
     after: Option<(f32, i64)>,
@@ -158,14 +90,14 @@ struct Best<'a> {
     total: u64,
 }
 
-impl<'a> Best<'a> {
-    fn new(page: &'a Page<'a>) -> Result<Best<'a>, Error> {
+impl<'a> TopScores<'a> {
+    fn new(page: &'a Page<'a>) -> Result<TopScores<'a>, Error> {
         let after = match &page.after[..] {
             [] => None,
             [score, Key::Whole(written)] => Some((score.score()?, *written)),
             [score, ..] => Some((score.score()?, i64::MAX)),
         };
-        Ok(Best {
+        Ok(TopScores {
             page,
             after,
             heap: BinaryHeap::with_capacity(page.size.min(1000)),

@@ -3,12 +3,14 @@
 use super::{
     super::{
         Planner,
+        arguments::{arguments_of, name_of, wrong_count},
         arrays::is_array,
-        calls::{arguments_of, name_of, planned, unit_interval, wrong_count},
+        build::{function_call, unit_interval},
         clauses::{check_function, has_aggregate_clauses},
     },
     aggregates::{is_aggregate, negated},
     expr::{flag, null_with, sortable},
+    is_listed,
 };
 use crate::{
     Error, ErrorKind, Result, Type, Value, excerpt,
@@ -49,10 +51,6 @@ const EXTENSIONS: &str = "age array_append array_cat array_length array_lower ar
     string_to_table strpos to_char to_date to_json to_jsonb to_number to_timestamp transaction_timestamp nextval currval \
     setval lastval";
 const EXTENSION_PREFIXES: [&str; 3] = ["json_", "jsonb_", "pg_"];
-
-pub(super) fn is_listed(list: &str, name: &str) -> bool {
-    list.split_whitespace().any(|listed| listed == name)
-}
 
 /// Splits a name such as `addDays` into its prefix and its unit.
 fn with_unit(name: &str) -> Option<(&'static str, Interval)> {
@@ -224,13 +222,13 @@ impl<'a> Planner<'a> {
                 let mut text = self.convert_to_text(first.clone())?;
                 for next in rest {
                     let next = self.convert_to_text(next.clone())?;
-                    text = planned(":concatenation", Type::Text, vec![text, next]);
+                    text = function_call(":concatenation", Type::Text, vec![text, next]);
                 }
                 text
             }
             ("concat_ws", [_, _, ..]) => {
                 let texts = all.into_iter().map(|value| self.convert_to_text(value));
-                planned(
+                function_call(
                     ":joined_strictly",
                     Type::Text,
                     texts.collect::<Result<_>>()?,
@@ -244,7 +242,7 @@ impl<'a> Planner<'a> {
                 let texts = all
                     .into_iter()
                     .map(|text| self.call(":ascii_lower", vec![text]));
-                planned(":byte_position", Type::Int64, texts.collect::<Result<_>>()?)
+                function_call(":byte_position", Type::Int64, texts.collect::<Result<_>>()?)
             }
             ("left", [text, length]) => self.call(
                 ":byte_substring",
@@ -261,7 +259,9 @@ impl<'a> Planner<'a> {
             // ClickHouse applies these to bytes, which agrees only for ASCII.
             ("ascii" | "initcap" | "lpad" | "rpad" | "reverse" | "translate", _) => {
                 let checked = all.into_iter().map(|value| match value.ty {
-                    Type::Text => planned(":ascii_only", Type::Text, vec![value, Expr::text(name)]),
+                    Type::Text => {
+                        function_call(":ascii_only", Type::Text, vec![value, Expr::text(name)])
+                    }
                     _ => value,
                 });
                 self.call(name, checked.collect())?
@@ -360,7 +360,7 @@ impl<'a> Planner<'a> {
                 } else {
                     ":has_any"
                 };
-                planned(function, Type::Bool, self.unify(all)?)
+                function_call(function, Type::Bool, self.unify(all)?)
             }
             ("arraystringconcat" | "array_to_string", [array, ..]) => {
                 let element = array.sql_type().element().map(|element| element.ty);
@@ -384,7 +384,7 @@ impl<'a> Planner<'a> {
                     _ => (":json_number", crate::SqlType::UINT64),
                 };
                 let found = self.call(":json_find", all)?;
-                let value = planned(function, ty.ty, vec![found]).refined(ty.subtype);
+                let value = function_call(function, ty.ty, vec![found]).refined(ty.subtype);
                 null_with_any(self.or_zero(value)?)
             }
             _ => return Ok(None),
