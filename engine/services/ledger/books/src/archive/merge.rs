@@ -12,6 +12,15 @@ use holdfast_segments::{Segments, SegmentsError};
 /// The number of indexes per merge.
 pub(super) const MERGE_FAN_IN: usize = 8;
 
+/// Returns how many of the oldest indexes are too large to merge, given the position of each one's first record. An index
+/// stores positions as 32-bit offsets from that one.
+pub(super) fn count_final(bases: &[u64]) -> usize {
+    let max_records = u64::from(u32::MAX) / MERGE_FAN_IN as u64;
+    let is_too_large = |pair: &[u64]| pair[1] - pair[0] > max_records;
+    let last = bases.windows(2).rposition(is_too_large);
+    last.map_or(0, |index| index + 1)
+}
+
 /// Returns the position of the first input of a merge to start, given the number of parts that each index covers.
 /// `is_started` tells whether a merge in progress has its first input at a position.
 ///
@@ -90,7 +99,7 @@ impl Merge {
                 shift: if planted!(mutant, PlacesNotMoved) {
                     0
                 } else {
-                    (run.info.base - base) as u32
+                    u32::try_from(run.info.base - base).expect("larger indexes are not merged")
                 },
                 ..Input::default()
             };
@@ -161,6 +170,15 @@ impl Merge {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn indexes_whose_merge_would_overflow_are_final() {
+        let bases = |records: u64| Vec::from_iter((0..9).map(|index| index * records));
+        assert_eq!(count_final(&bases(1 << 28)), 0);
+        assert_eq!(count_final(&bases(1 << 31)), 8);
+        assert_eq!(count_final(&[0, 1 << 31, (1 << 31) + 10]), 1);
+        assert_eq!(count_final(&[]), 0);
+    }
 
     /// The oldest merge is slow, as after one very large batch, and all others finish at once.
     #[test]

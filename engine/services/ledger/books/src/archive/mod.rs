@@ -169,16 +169,18 @@ impl Archive {
 
     /// Starts a merge wherever there are enough indexes of the same size.
     fn begin_merges(&mut self, disk: &mut dyn Disk) -> Result<(), SegmentsError> {
+        let bases: Vec<_> = self.runs.iter().map(|run| run.info.base).collect();
+        let mergeable = &self.runs[merge::count_final(&bases)..];
         loop {
-            let sizes: Vec<_> = self.runs.iter().map(|run| run.info.parts).collect();
+            let sizes: Vec<_> = mergeable.iter().map(|run| run.info.parts).collect();
             let is_started = |first: usize| {
-                let base = self.runs[first].info.base;
+                let base = mergeable[first].info.base;
                 self.merges.iter().any(|merge| merge.base == base)
             };
             let Some(first) = merge::next_due(&sizes, is_started) else {
                 return Ok(());
             };
-            let runs = &self.runs[first..first + MERGE_FAN_IN];
+            let runs = &mergeable[first..first + MERGE_FAN_IN];
             let merge = Merge::begin(disk, &mut self.segments, runs, self.mutant)?;
             self.merges.push(merge);
         }
