@@ -2,7 +2,8 @@
 
 use crate::measure::Result;
 use holdfast_fulltext::{
-    Absent, Action, Asking, Command, Page, Search, Store, StoreOptions, View, Write, lucene::Syntax,
+    Absent, Action, Command, Page, QueryBuilder, Search, Store, StoreOptions, View, Write,
+    lucene::Syntax,
 };
 use holdfast_host::Disk;
 use std::sync::Arc;
@@ -72,7 +73,7 @@ impl Ours {
 
     /// Returns the number of hits or of matches.
     pub fn search(&self, text: &str, mode: SearchMode) -> Result<u64> {
-        let query = Asking::new(&self.views[0].definition, 0)
+        let query = QueryBuilder::new(&self.views[0].definition, 0)
             .parse(Syntax::Classic, text)?
             .query;
         let counted = if mode == SearchMode::Counted {
