@@ -8,8 +8,8 @@ use super::{
 use holdfast_columns::{
     Tables,
     columnar::{
-        Command, DiskFiles, Done, Draft, Merge, Merged, Mutant, Schema, Sizes, Step, StoreOptions,
-        Urge,
+        Command, DiskFiles, Done, Draft, Merge, MergePolicy, Merged, Mutant, Schema, Sizes, Step,
+        StoreOptions,
     },
     sql::{self, ErrorKind, Moment, Table, Value},
 };
@@ -251,10 +251,14 @@ impl World {
             log.call(|| "write the merged file".to_owned());
             process.merged = Some(merge.run(&mut DiskFiles::new(disk, Path::new(DIRECTORY)))?);
         } else {
-            let urge = *rng.pick(&[Urge::Usual, Urge::Usual, Urge::Optimize(1)]);
-            log.call(|| format!("plan a merge ({urge:?})"));
+            let policy = *rng.pick(&[
+                MergePolicy::Usual,
+                MergePolicy::Usual,
+                MergePolicy::Optimize(1),
+            ]);
+            log.call(|| format!("plan a merge ({policy:?})"));
             let StoreOptions { sizes, mutant, .. } = self.options;
-            process.planned = Merge::plan(store.catalog(), urge, sizes, mutant);
+            process.planned = Merge::plan(store.catalog(), policy, sizes, mutant);
             if process.planned.is_none() {
                 log.result(|| "nothing to merge".to_owned());
             }

@@ -2,7 +2,7 @@
 
 use super::model::{Pages, Query};
 use holdfast_search::fulltext::{
-    Address, Asking, By, Clause, Error, Key, Mismatch, Missing, Page, Search, Sort, View,
+    Address, By, Clause, Error, Key, Mismatch, Missing, Page, QueryBuilder, Search, Sort, View,
     lucene::{self, Syntax},
 };
 use std::{slice::from_ref, sync::Arc};
@@ -19,9 +19,9 @@ pub(super) struct Reader {
 fn clause(view: &Arc<View>, query: &Query) -> Result<Clause, Error> {
     let search = Search(from_ref(view));
     let parse = |text: &str| -> Result<Clause, Error> {
-        let context = Asking {
+        let context = QueryBuilder {
             mismatch: Mismatch::FieldsForgiven,
-            ..Asking::new(&view.definition, 0)
+            ..QueryBuilder::new(&view.definition, 0)
         };
         let parsed = context
             .parse(Syntax::Classic, text)
