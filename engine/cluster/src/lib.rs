@@ -25,6 +25,7 @@ mod disk_start;
 mod group_bootstrap;
 #[doc(hidden)]
 pub mod groups;
+#[doc(hidden)]
 mod join_error;
 #[doc(hidden)]
 pub mod known_peers;
