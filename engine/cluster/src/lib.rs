@@ -77,7 +77,7 @@ impl Catalog {
     }
 
     /// Returns whether a service accepts writes without a quorum.
-    fn has_journal(&self, service: &str) -> bool {
+    fn writes_without_quorum(&self, service: &str) -> bool {
         let mut manifests = self.manifests.iter();
         manifests.any(|manifest| manifest.service.name == service && manifest.journal.is_some())
     }

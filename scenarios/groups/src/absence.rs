@@ -1,9 +1,9 @@
-//! [Drills](super::drills) in which a member is absent: one that is down during many writes, one that never starts, and
+//! [DrillContext](super::drills) in which a member is absent: one that is down during many writes, one that never starts, and
 //! one that is removed.
 
 use super::{
     MAIN, NAMES, SETTLING,
-    drills::{Drills, expect, put, violation},
+    drills::{DrillContext, expect, put, violation},
 };
 use futures_util::future::join_all;
 use holdfast_harness::{
@@ -21,7 +21,7 @@ const MAX_WRITES: u64 = 320;
 /// The id of a member that has no machine.
 const MISSING: u64 = 50;
 
-impl Drills<'_> {
+impl DrillContext<'_> {
     /// The leader reports a follower that is down, and brings it up to date when it returns. All members keep
     /// taking snapshots.
     pub(super) async fn miss_writes(&self, rng: &mut SeededRng) -> Checked {

@@ -6,7 +6,7 @@
 
 use super::{
     Overrides, SETTLING,
-    drills::{Drills, KEY, violation},
+    drills::{DrillContext, KEY, violation},
     ending::{add, client, start_empty},
 };
 use holdfast_client::{
@@ -20,7 +20,7 @@ use holdfast_sim::{check::Violation, draw::SeededRng, link::Disturbance};
 const PARTITION: u32 = u32::MAX;
 
 pub(super) async fn bootstrap_twice(
-    drills: &Drills<'_>,
+    drills: &DrillContext<'_>,
     rng: &mut SeededRng,
 ) -> Result<(), Violation> {
     let world = drills.world;
@@ -92,7 +92,7 @@ async fn put(client: &Client, value: &'static str) -> Result<(), Violation> {
         .map_err(|error| violation(format!("cannot write `{value}`: {error}")))
 }
 
-async fn await_voters(drills: &Drills<'_>, client: &Client) -> Result<(), Violation> {
+async fn await_voters(drills: &DrillContext<'_>, client: &Client) -> Result<(), Violation> {
     let nodes = drills.world.plan().nodes as usize;
     let has_grown = || async {
         let reply = client.cluster(&client.endpoints()[0]).await;

@@ -1,4 +1,4 @@
-//! Drills on the healthy cluster after the faults: one operation at a time, on an ideal network.
+//! DrillContext on the healthy cluster after the faults: one operation at a time, on an ideal network.
 //!
 //! Under faults, a check must allow for any delay and any number of elections. Here the outcome is known exactly, so a drill
 //! detects a leadership transfer that degrades to an election, or a connection that keeps being reopened.
@@ -32,7 +32,7 @@ const EPOCH_TIME: Duration = Duration::from_secs(13);
 /// The key that drills write.
 pub(super) const KEY: &str = "drill";
 
-pub(super) struct Drills<'a> {
+pub(super) struct DrillContext<'a> {
     pub world: &'a World,
     pub host: &'a Host,
     pub handles: &'a Handles,
@@ -45,7 +45,7 @@ pub(super) struct Settled {
     statuses: Vec<Status>,
 }
 
-impl Drills<'_> {
+impl DrillContext<'_> {
     pub async fn run(&self) -> Checked {
         let plan = self.world.plan();
         let mut rng = SeededRng::new(plan.seed, Domain::Workload, ENTITY);

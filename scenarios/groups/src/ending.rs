@@ -1,6 +1,6 @@
 //! The final phase of some runs: the cluster's membership changes, and all groups must follow.
 
-use super::{ATTEMPT, NAMES, drills::Drills};
+use super::{ATTEMPT, NAMES, drills::DrillContext};
 use holdfast_client::{Client, ClientConfig, Condition, Retry, wire::cluster::MemberRequest};
 use holdfast_cluster::recover::recover_alone;
 use holdfast_harness::cluster::{PEER_PORT, endpoints, name};
@@ -21,7 +21,7 @@ const CHANGING: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Changes the cluster's membership in some runs.
-pub(super) async fn change_members(drills: &Drills<'_>) {
+pub(super) async fn change_members(drills: &DrillContext<'_>) {
     let world = drills.world;
     let host = drills.host;
     let plan = world.plan();
@@ -51,7 +51,7 @@ fn check_no_parts(world: &World, node: u32) {
 }
 
 /// Removes one member, and adds it back with an empty disk.
-async fn replace(drills: &Drills<'_>, chosen: u32, others: &[u32]) -> Result<(), String> {
+async fn replace(drills: &DrillContext<'_>, chosen: u32, others: &[u32]) -> Result<(), String> {
     let world = drills.world;
     let host = drills.host;
     let client = client(host, others);

@@ -10,7 +10,7 @@ mod components;
 mod drills;
 mod ending;
 
-use drills::Drills;
+use drills::DrillContext;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario,
     Switch::Replica,
@@ -204,7 +204,7 @@ async fn simulate(world: World, run: Run) -> u64 {
         }
 
         let raft = choose(&outside.plan(), None).settings.raft;
-        let drills = Drills {
+        let drills = DrillContext {
             world: &outside,
             host: &host,
             handles: &handles,

@@ -17,7 +17,7 @@ use serde_json::{Map, Value};
 impl Client {
     /// Calls an operation. A mutating call gets its own `Idempotency-Key`, so it is applied at most once.
     pub async fn ask<T: Typed>(&self, request: &T::Request) -> Result<T::Reply, ClientError> {
-        let operation = const { T::OPERATION.for_callers() };
+        let operation = const { T::OPERATION.without_schemas() };
         self.ask_at(T::PATH, &operation, typed::members(request))
             .await
     }

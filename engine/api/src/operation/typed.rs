@@ -108,7 +108,7 @@ impl<'a> RequestContext<'a> {
             identity: Identity::of_the_node(),
             caller: Some(Caller {
                 actor: service.to_owned(),
-                operation: const { T::OPERATION.for_callers() }.id.to_owned(),
+                operation: const { T::OPERATION.without_schemas() }.id.to_owned(),
                 idempotency: None,
             }),
             scope: None,
@@ -262,7 +262,7 @@ impl Parameter {
 impl Operation {
     /// Removes the handler and the schemas. Otherwise each crate that references the constant would compile its own
     /// copy of them.
-    pub(crate) const fn for_callers(mut self) -> Operation {
+    pub(crate) const fn without_schemas(mut self) -> Operation {
         self.run = |_| unreachable!("only route tables run operations");
         self.types = None;
         self.reply = Reply::nothing("");

@@ -94,7 +94,7 @@ impl Readiness {
     /// that accepts writes without a quorum only needs to be running.
     pub async fn check(&self, service: &str) -> Result<(), Problem> {
         self.check_locally(service)?;
-        if self.catalog.has_journal(service) {
+        if self.catalog.writes_without_quorum(service) {
             return Ok(());
         }
 

@@ -311,7 +311,7 @@ fn copy_parts(
             .and_then(|id| id.parse::<BlobId>().ok());
         let is_journal = name
             .strip_prefix(JOURNAL)
-            .is_some_and(|service| catalog.has_journal(service));
+            .is_some_and(|service| catalog.writes_without_quorum(service));
         let (directory, file) = match (&name[..], group, blob) {
             (KEYS, ..) => {
                 let files = state_directory(&replica_of(&target.folder));

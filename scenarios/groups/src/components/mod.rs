@@ -3,7 +3,6 @@
 //! A cluster rarely meets an error at one particular disk operation, or a handshake with one wrong field. These checks
 //! provoke such cases on the checker's machine, with disks of their own.
 
-mod bench;
 mod disk;
 mod fixture;
 mod journal;
@@ -14,9 +13,10 @@ mod replicas;
 mod restore;
 mod store;
 mod tasks;
+mod test_cluster;
 mod transfer;
 
-use super::drills::Drills;
+use super::drills::DrillContext;
 use holdfast_harness::expect::Checked;
 use holdfast_sim::draw::{Domain, SeededRng};
 use std::path::Path;
@@ -34,7 +34,7 @@ macro_rules! ensure {
 }
 use ensure;
 
-pub(super) async fn run(drills: &Drills<'_>) -> Checked {
+pub(super) async fn run(drills: &DrillContext<'_>) -> Checked {
     let plan = drills.world.plan();
     (0..plan.nodes).for_each(|node| drills.world.kill(node));
 

@@ -1,10 +1,10 @@
 //! Under a supervisor, a panic halts only the state machine in memory. The disk state machine keeps running.
 
 use super::{
-    bench::start_group,
     ensure,
     journal::Journal,
     member::{ELECTION_TIMEOUT, Member, SNAPSHOT_ENTRIES, cannot_start, config, empty_disk},
+    test_cluster::start_group,
 };
 use crate::drills::expect;
 use bytes::Bytes;

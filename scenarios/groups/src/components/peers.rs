@@ -1,12 +1,11 @@
 //! The peer protocol, spoken by a scripted peer from its documentation.
 
 use super::{
-    CLUSTER,
-    bench::{Bench, MOMENT},
-    ensure,
+    CLUSTER, ensure,
     member::{ELECTION_TIMEOUT, Member, address, cannot_start, config, directory_id, empty_disk},
+    test_cluster::{SETTLE_TIME, TestCluster},
 };
-use crate::drills::{Drills, expect, violation};
+use crate::drills::{DrillContext, expect, violation};
 use crc32c::crc32c;
 use futures_util::future::join;
 use holdfast_harness::expect::Checked;
@@ -105,8 +104,8 @@ async fn response(host: &Host, stream: &mut Stream, timeout: Duration) -> Checke
 }
 
 /// A replica serves a caller only as far as its handshake entitles it, and closes a connection at an invalid frame.
-pub(super) async fn accept_connections(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
-    let (bench, [_, callee, caller]) = Bench::start(drills).await?;
+pub(super) async fn accept_connections(drills: &DrillContext<'_>, rng: &mut SeededRng) -> Checked {
+    let (bench, [_, callee, caller]) = TestCluster::start(drills).await?;
     let host = drills.host;
     let replica = &bench.replicas[callee];
     let from = caller as u64 + 1;
@@ -195,7 +194,7 @@ pub(super) async fn accept_connections(drills: &Drills<'_>, rng: &mut SeededRng)
         expect(
             &format!("the response to {hello:?}"),
             expected,
-            response(host, &mut stream, MOMENT).await?,
+            response(host, &mut stream, SETTLE_TIME).await?,
         )?;
     }
     send_frames(host, &valid).await
@@ -228,10 +227,10 @@ async fn send_frames(host: &Host, hello: &Hello) -> Checked {
     ];
     for (part, bytes) in invalid {
         let mut stream = call(host, hello.to, &frame(hello)).await?;
-        let mut responses = vec![response(host, &mut stream, MOMENT).await?];
+        let mut responses = vec![response(host, &mut stream, SETTLE_TIME).await?];
         for bytes in [&valid, &valid, &bytes] {
             stream.write_all(bytes).await.map_err(broken)?;
-            responses.push(response(host, &mut stream, MOMENT).await?);
+            responses.push(response(host, &mut stream, SETTLE_TIME).await?);
         }
         let expected = vec![
             Some(ACKNOWLEDGED),
@@ -259,7 +258,7 @@ async fn send_frames(host: &Host, hello: &Hello) -> Checked {
         expect(
             "an acknowledgement of a partial message",
             Some(ACKNOWLEDGED),
-            response(host, &mut older, MOMENT).await?,
+            response(host, &mut older, SETTLE_TIME).await?,
         )?;
     }
     let mut silent = call(host, hello.to, &[]).await?;
@@ -267,12 +266,12 @@ async fn send_frames(host: &Host, hello: &Hello) -> Checked {
     expect(
         "a superseded connection",
         None,
-        response(host, &mut older, ACK_TIMEOUT + MOMENT).await?,
+        response(host, &mut older, ACK_TIMEOUT + SETTLE_TIME).await?,
     )?;
     expect(
         "a connection without a handshake",
         None,
-        response(host, &mut silent, MOMENT).await?,
+        response(host, &mut silent, SETTLE_TIME).await?,
     )
 }
 
@@ -293,9 +292,9 @@ async fn drain(host: &Host, stream: &mut Stream, timeout: Duration) -> Option<us
 }
 
 /// A replica keeps an acknowledged connection, and otherwise alternates between a peer's address and its hint.
-pub(super) async fn dial_peer(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
+pub(super) async fn dial_peer(drills: &DrillContext<'_>, rng: &mut SeededRng) -> Checked {
     let host = drills.host;
-    host.sleep(MOMENT).await;
+    host.sleep(SETTLE_TIME).await;
     let mut listeners = Vec::new();
     for id in [2, 7] {
         listeners.push(host.network.listen(address(id)).await.map_err(broken)?);
@@ -330,7 +329,7 @@ pub(super) async fn dial_peer(drills: &Drills<'_>, rng: &mut SeededRng) -> Check
     expect(
         "the bytes sent to another protocol",
         Some(0),
-        drain(host, &mut stream, MOMENT).await,
+        drain(host, &mut stream, SETTLE_TIME).await,
     )?;
 
     let mut stream = accept_raft(host, &mut listeners[0], soon).await?;
@@ -362,7 +361,7 @@ pub(super) async fn dial_peer(drills: &Drills<'_>, rng: &mut SeededRng) -> Check
         drop(stream);
         stream = accept_raft(host, &mut listeners[0], soon).await?;
         stream.write_all(&[byte]).await.map_err(broken)?;
-        host.sleep(MOMENT).await;
+        host.sleep(SETTLE_TIME).await;
         let waiting = replica
             .status()
             .await
@@ -394,7 +393,10 @@ async fn accept_raft(host: &Host, listener: &mut Listener, timeout: Duration) ->
 }
 
 /// A node that is about to run alone notices exactly the members that still count on it.
-pub(super) async fn await_former_members(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
+pub(super) async fn await_former_members(
+    drills: &DrillContext<'_>,
+    rng: &mut SeededRng,
+) -> Checked {
     let host = drills.host;
     let first = RecoveryId::default().next(rng.bits());
     let recoveries = [RecoveryId::default(), first, first.next(rng.bits())];
@@ -426,9 +428,9 @@ pub(super) async fn await_former_members(drills: &Drills<'_>, rng: &mut SeededRn
             ..Met::default()
         };
 
-        host.sleep(MOMENT).await;
+        host.sleep(SETTLE_TIME).await;
         let caller = async {
-            host.sleep(MOMENT / 5).await;
+            host.sleep(SETTLE_TIME / 5).await;
             let described = meet(host, 2, 1, &address(1).to_string())
                 .await
                 .map_err(broken)?;
@@ -449,7 +451,7 @@ pub(super) async fn await_former_members(drills: &Drills<'_>, rng: &mut SeededRn
             .await
         };
         let (found, stream) = join(
-            await_members(host, address(1), 1, &handshake, MOMENT),
+            await_members(host, address(1), 1, &handshake, SETTLE_TIME),
             caller,
         )
         .await;
@@ -484,7 +486,7 @@ pub(super) async fn meet_former_member(host: &Host, rng: &mut SeededRng) -> Chec
             ]
             .concat();
             let _stream = call(host, 1, &bytes).await?;
-            host.sleep(MOMENT).await;
+            host.sleep(SETTLE_TIME).await;
             let has_stopped = replica.failed().borrow().is_some();
             expect(
                 &format!("a stop after {hello:?} in term {term}"),

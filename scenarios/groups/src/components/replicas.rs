@@ -1,12 +1,12 @@
 //! Features of running replicas that few runs of a whole cluster reach.
 
 use super::{
-    bench::{Bench, MOMENT, start_group},
     directory, ensure,
     journal::Journal,
     member::{ELECTION_TIMEOUT, SNAPSHOT_ENTRIES, address, cannot_start},
+    test_cluster::{SETTLE_TIME, TestCluster, start_group},
 };
-use crate::drills::{Drills, expect, violation};
+use crate::drills::{DrillContext, expect, violation};
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use holdfast_harness::expect::Checked;
@@ -17,8 +17,8 @@ use holdfast_sim::draw::SeededRng;
 use std::{path::Path, time::Duration};
 
 /// Messages reach exactly their recipients, in order, and also a member that has restarted at another address.
-pub(super) async fn gossip(drills: &Drills<'_>) -> Checked {
-    let (mut bench, [leader, moving, other]) = Bench::start(drills).await?;
+pub(super) async fn gossip(drills: &DrillContext<'_>) -> Checked {
+    let (mut bench, [leader, moving, other]) = TestCluster::start(drills).await?;
     let host = drills.host;
     let id = moving as u64 + 1;
     let sender = bench.replicas[leader].gossip();
@@ -29,10 +29,10 @@ pub(super) async fn gossip(drills: &Drills<'_>) -> Checked {
         .iter()
         .for_each(|message| sender.broadcast(message));
     sender.broadcast(&vec![0; MAX_GOSSIP_BYTES + 1].into());
-    host.sleep(MOMENT).await;
+    host.sleep(SETTLE_TIME).await;
     messages.push("private".into());
     sender.send_to(id, &messages[101]);
-    host.sleep(MOMENT).await;
+    host.sleep(SETTLE_TIME).await;
     for (listener, expected) in listeners.iter_mut().zip([&messages[..], &messages[..101]]) {
         let received = Vec::from_iter(std::iter::from_fn(|| listener.try_recv().ok()));
         ensure!(
@@ -48,7 +48,7 @@ pub(super) async fn gossip(drills: &Drills<'_>) -> Checked {
     let attempts = || drills.world.tasks_started(checker, "replica-gossip");
     let before = attempts();
     for _ in 0..30 {
-        host.sleep(MOMENT).await;
+        host.sleep(SETTLE_TIME).await;
         sender.broadcast(&messages[0]);
     }
     expect(
@@ -79,8 +79,8 @@ pub(super) async fn gossip(drills: &Drills<'_>) -> Checked {
 }
 
 /// A fetched file equals its source, whichever disk operation fails on either side.
-pub(super) async fn fetch_files(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
-    let (bench, [receiver, owner, _]) = Bench::start(drills).await?;
+pub(super) async fn fetch_files(drills: &DrillContext<'_>, rng: &mut SeededRng) -> Checked {
+    let (bench, [receiver, owner, _]) = TestCluster::start(drills).await?;
     let groups = bench
         .replicas
         .iter()
@@ -144,8 +144,8 @@ pub(super) async fn fetch_files(drills: &Drills<'_>, rng: &mut SeededRng) -> Che
 }
 
 /// Only a majority with the same build can stop a member whose state differs.
-pub(super) async fn compare_states(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
-    let (mut bench, [leader, ..]) = Bench::start(drills).await?;
+pub(super) async fn compare_states(drills: &DrillContext<'_>, rng: &mut SeededRng) -> Checked {
+    let (mut bench, [leader, ..]) = TestCluster::start(drills).await?;
     let odd = rng.range(0, 3) as usize;
     let rounds = [
         ([0, 1, 2], 0, true),
@@ -216,7 +216,7 @@ pub(super) async fn compare_states(drills: &Drills<'_>, rng: &mut SeededRng) -> 
     bench.until("a split of two members", is_split).await
 }
 
-async fn expect_unusable(bench: &mut Bench<'_>, index: usize) -> Checked {
+async fn expect_unusable(bench: &mut TestCluster<'_>, index: usize) -> Checked {
     let mark = Mark::find(&mut bench.members[index].disk().inner, directory());
     let mark = mark.ok().flatten().map(|(mark, _)| mark);
     let found = (
@@ -235,7 +235,7 @@ async fn expect_unusable(bench: &mut Bench<'_>, index: usize) -> Checked {
 }
 
 /// A follower catches up from a snapshot, and each failure of a disk state machine on the way stops its replica.
-pub(super) async fn fail_machines(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
+pub(super) async fn fail_machines(drills: &DrillContext<'_>, rng: &mut SeededRng) -> Checked {
     let mut faults = [
         "persist",
         "copy_to",
@@ -247,7 +247,7 @@ pub(super) async fn fail_machines(drills: &Drills<'_>, rng: &mut SeededRng) -> C
     ];
     rng.shuffle(&mut faults);
     for fault in &faults[..4] {
-        let (mut bench, [leader, absent, other]) = Bench::start(drills).await?;
+        let (mut bench, [leader, absent, other]) = TestCluster::start(drills).await?;
         let victim = match *fault {
             "copy_to" | "release" => leader,
             "replace" => absent,
@@ -313,8 +313,8 @@ pub(super) async fn fail_machines(drills: &Drills<'_>, rng: &mut SeededRng) -> C
 }
 
 /// A follower that is down for a while during a snapshot transfer needs no second snapshot, although writes continue.
-pub(super) async fn interrupt_transfer(drills: &Drills<'_>) -> Checked {
-    let (mut bench, [leader, absent, _]) = Bench::start(drills).await?;
+pub(super) async fn interrupt_transfer(drills: &DrillContext<'_>) -> Checked {
+    let (mut bench, [leader, absent, _]) = TestCluster::start(drills).await?;
     bench.members[absent].kill();
     bench.write(leader, 12 * SNAPSHOT_ENTRIES).await?;
     bench.restart_in_place(absent).await?;
@@ -323,7 +323,7 @@ pub(super) async fn interrupt_transfer(drills: &Drills<'_>) -> Checked {
         let files = bench.members[absent].disk().inner.files();
         files.iter().any(|(path, _)| path.ends_with(".part"))
     };
-    // The transfer takes less time than `Bench::until` waits between attempts.
+    // The transfer takes less time than `TestCluster::until` waits between attempts.
     let deadline = drills.world.now() + 20 * ELECTION_TIMEOUT;
     while !is_receiving() {
         ensure!(drills.world.now() < deadline, "no snapshot is sent");
@@ -339,7 +339,7 @@ pub(super) async fn interrupt_transfer(drills: &Drills<'_>) -> Checked {
     expect("the snapshots made for an interrupted transfer", 1, copies)
 }
 
-async fn catch_up(bench: &Bench<'_>, leader: usize, follower: usize) -> Checked {
+async fn catch_up(bench: &TestCluster<'_>, leader: usize, follower: usize) -> Checked {
     let commands = |index: usize| bench.members[index].journal.lock().commands.clone();
     bench
         .until("a follower to catch up", || {
@@ -356,7 +356,7 @@ async fn catch_up(bench: &Bench<'_>, leader: usize, follower: usize) -> Checked 
 }
 
 /// A scrub keeps its pace, tolerates a transient error, and finds a corrupt snapshot.
-async fn scrub(bench: &Bench<'_>, index: usize, rng: &mut SeededRng) -> Checked {
+async fn scrub(bench: &TestCluster<'_>, index: usize, rng: &mut SeededRng) -> Checked {
     const BYTES_PER_SECOND: u64 = 10_000;
     let member = &bench.members[index];
     let replica = &bench.replicas[index];
@@ -378,7 +378,7 @@ async fn scrub(bench: &Bench<'_>, index: usize, rng: &mut SeededRng) -> Checked 
     let repair = async {
         if is_transient {
             flip();
-            host.sleep(MOMENT).await;
+            host.sleep(SETTLE_TIME).await;
             flip();
         }
     };
@@ -404,8 +404,11 @@ async fn scrub(bench: &Bench<'_>, index: usize, rng: &mut SeededRng) -> Checked 
 }
 
 /// A member that has voted with an older copy of its directory reports lost writes once it meets the evidence.
-pub(super) async fn detect_rollback_late(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
-    let (mut bench, [witness, victim, other]) = Bench::start(drills).await?;
+pub(super) async fn detect_rollback_late(
+    drills: &DrillContext<'_>,
+    rng: &mut SeededRng,
+) -> Checked {
+    let (mut bench, [witness, victim, other]) = TestCluster::start(drills).await?;
     let image = bench.members[victim].disk().inner.clone();
     bench.members[other].kill();
     bench.restart_in_place(victim).await?;

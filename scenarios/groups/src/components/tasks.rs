@@ -1,7 +1,7 @@
 //! The driver of background tasks, against the documented schedule.
 
-use super::{bench::Bench, ensure, member::ELECTION_TIMEOUT};
-use crate::drills::{Drills, expect, violation};
+use super::{ensure, member::ELECTION_TIMEOUT, test_cluster::TestCluster};
+use crate::drills::{DrillContext, expect, violation};
 use holdfast_harness::expect::Checked;
 use holdfast_host::{BoxFuture, Host, Moment};
 use holdfast_replica::{
@@ -117,8 +117,8 @@ impl<'a> Watched<'a> {
     }
 }
 
-pub(super) async fn run(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
-    let (bench, [leader, follower, other]) = Bench::start(drills).await?;
+pub(super) async fn run(drills: &DrillContext<'_>, rng: &mut SeededRng) -> Checked {
+    let (bench, [leader, follower, other]) = TestCluster::start(drills).await?;
     follow_schedule(&bench, other, rng).await?;
 
     let host = drills.host;
@@ -167,7 +167,7 @@ pub(super) async fn run(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
     Ok(())
 }
 
-async fn follow_schedule(bench: &Bench<'_>, member: usize, rng: &mut SeededRng) -> Checked {
+async fn follow_schedule(bench: &TestCluster<'_>, member: usize, rng: &mut SeededRng) -> Checked {
     let host = bench.drills.host;
     let (wakeup, changes) = watch::channel(());
     let schedule = Schedule::on_every_node("any", PERIOD).woken_by(changes, MIN_INTERVAL);

@@ -257,7 +257,7 @@ impl Writer<'_> {
 
     /// Adds a line that has the id and the amount of a paid payout, but is not about it: a customer's payment, or a debit
     /// of another account.
-    fn add_coincidence(&mut self) {
+    fn add_false_match(&mut self) {
         let model = self.model;
         let account = self.statement.account;
         let paid = model.select(|attempt| attempt.status == Status::Settled);
@@ -367,7 +367,7 @@ impl Writer<'_> {
                 },
                 None,
             ),
-            3 | 4 => self.add_coincidence(),
+            3 | 4 => self.add_false_match(),
             _ => {}
         }
     }

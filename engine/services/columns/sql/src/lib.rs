@@ -51,7 +51,7 @@ pub use parse::{
 pub use polars_arrow::bitmap::Bitmap;
 pub use run::{Budget, Context, Cursor, Reservation, Scanned, sorted_order};
 #[doc(hidden)]
-pub use scale::SCALES_SINCE;
+pub use scale::DECIMAL_SCALES_SINCE;
 pub use statement::{Name, Statement};
 pub use subtype::{SqlType, Subtype};
 pub use table::{FileName, Files, InMemory, Rows, Scratch, Table, Task, Zone};

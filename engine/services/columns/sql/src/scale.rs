@@ -17,7 +17,7 @@ use polars_arrow::array::PrimitiveArray;
 
 /// The first data version whose tables may hold tagged values.
 #[doc(hidden)]
-pub const SCALES_SINCE: u32 = 30;
+pub const DECIMAL_SCALES_SINCE: u32 = 30;
 
 const NUMBER_BITS: u32 = 119;
 const NUMBER_MASK: u128 = (1 << NUMBER_BITS) - 1;

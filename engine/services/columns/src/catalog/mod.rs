@@ -235,7 +235,7 @@ impl StatementContext {
                 return Ok(());
             }
             Dependency::Scales => {
-                let is_supported = columns.supports(sql::SCALES_SINCE).await;
+                let is_supported = columns.supports(sql::DECIMAL_SCALES_SINCE).await;
                 columns
                     .stores_scales
                     .fetch_or(is_supported, Ordering::Relaxed);

@@ -45,7 +45,7 @@ impl Service for Extended {
                 service::note_author(change, &name, &user)?;
             }
             ExtendedCommand::KeepAutomatic { name, max_versions } => {
-                versions::keep_automatic(change, &name, max_versions)?
+                versions::save_automatic_version(change, &name, max_versions)?
             }
             ExtendedCommand::Advance { consumer, number } => {
                 let sql = "INSERT INTO document_cursors (consumer, number) VALUES (?1, ?2)

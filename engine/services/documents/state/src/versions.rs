@@ -59,7 +59,7 @@ pub(crate) fn keep(
     Ok(Outcome)
 }
 
-pub(crate) fn keep_automatic(
+pub(crate) fn save_automatic_version(
     change: &Change<'_>,
     name: &str,
     max_versions: u32,

@@ -68,8 +68,8 @@ pub(super) const ALL: &[Function] = &[
         let (first, second) = c.values[0].bytes().split_at_checked(19).unwrap_or_default();
         Ok(Value::Text([second, first].concat()))
     }),
-    function(":round_scaled", &[ParameterType::Number, INT], Float64, |c| Ok(values::scaled(c, f64::round_ties_even))).typed_as(0),
-    function(":trunc_scaled", &[ParameterType::Number, INT], Float64, |c| Ok(values::scaled(c, f64::trunc))).typed_as(0),
+    function(":round_scaled", &[ParameterType::Number, INT], Float64, |c| Ok(values::round_to_digits(c, f64::round_ties_even))).typed_as(0),
+    function(":trunc_scaled", &[ParameterType::Number, INT], Float64, |c| Ok(values::round_to_digits(c, f64::trunc))).typed_as(0),
     // The planner chooses the result types of these ten.
     function(":truncated_quotient", &[ANY, ANY], Int64, values::truncated_quotient),
     function(":truncated_float", &[ANY], Int64, values::truncated_float),

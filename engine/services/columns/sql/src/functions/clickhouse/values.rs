@@ -136,7 +136,7 @@ pub(super) fn parse_time(call: &mut Call) -> Result<Value> {
 }
 
 /// Rounds a float after scaling it, so the error of the multiplication affects the result.
-pub(super) fn scaled(call: &Call, round: fn(f64) -> f64) -> Value {
+pub(super) fn round_to_digits(call: &Call, round: fn(f64) -> f64) -> Value {
     let narrowed = |number: f64| match call.result {
         Type::Float32 => f64::from(number as f32),
         _ => number,

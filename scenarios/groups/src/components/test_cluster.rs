@@ -4,7 +4,7 @@ use super::{
     journal::Journal,
     member::{ELECTION_TIMEOUT, Member, address, cannot_start, config, empty_disk},
 };
-use crate::drills::{Drills, violation};
+use crate::drills::{DrillContext, violation};
 use holdfast_harness::expect::Checked;
 use holdfast_kv::Kv;
 use holdfast_replica::{
@@ -13,19 +13,19 @@ use holdfast_replica::{
 use std::{future::ready, net::SocketAddr, time::Duration};
 
 /// The time within which anything that needs no election has happened.
-pub(super) const MOMENT: Duration = Duration::from_millis(50);
+pub(super) const SETTLE_TIME: Duration = Duration::from_millis(50);
 
 /// A group of three. The member at index `n` has the id `n + 1`.
-pub(super) struct Bench<'a> {
-    pub drills: &'a Drills<'a>,
+pub(super) struct TestCluster<'a> {
+    pub drills: &'a DrillContext<'a>,
     pub members: Vec<Member>,
     pub replicas: Vec<ReplicaHandle<Kv>>,
 }
 
-impl<'a> Bench<'a> {
+impl<'a> TestCluster<'a> {
     /// Bootstraps the group. Also returns the indexes of the leader and of the followers.
-    pub async fn start(drills: &'a Drills<'a>) -> Checked<(Bench<'a>, [usize; 3])> {
-        let mut bench = Bench {
+    pub async fn start(drills: &'a DrillContext<'a>) -> Checked<(TestCluster<'a>, [usize; 3])> {
+        let mut bench = TestCluster {
             drills,
             members: Vec::new(),
             replicas: Vec::new(),
@@ -41,9 +41,9 @@ impl<'a> Bench<'a> {
             bench.members.push(member);
         }
 
-        let has_data_id = |replica: &ReplicaHandle<Kv>| replica.disk().history_id().is_some();
+        let has_history_id = |replica: &ReplicaHandle<Kv>| replica.disk().history_id().is_some();
         bench
-            .until("a bootstrap", || bench.replicas.iter().all(has_data_id))
+            .until("a bootstrap", || bench.replicas.iter().all(has_history_id))
             .await?;
         drills.host.sleep(2 * ELECTION_TIMEOUT).await;
         let leader = (0..3).find(|index| bench.leads(*index));
