@@ -271,7 +271,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_row_relates_a_way_to_flooding() {
+    fn row_compares_a_strategy_with_flooding() {
         let comparison = example();
         let row = |words| cells(&comparison, &comparison.ways[1], words).join("|");
         assert_eq!(
@@ -283,7 +283,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_share_below_the_whole_does_not_round_up_to_it() {
+    fn percentage_below_100_does_not_round_up_to_100() {
         assert_eq!([99.97, 100.0].map(percent), ["99.9 %", "100.0 %"]);
     }
 
@@ -300,7 +300,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_distribution_stays_below_the_whole_when_questions_get_no_result() {
+    fn cdf_stays_below_100_percent_when_queries_get_no_result() {
         let comparison = example();
         let steps = first_results(&comparison, &comparison.ways[1]);
         assert_eq!(steps, [(0.2, 25.0), (0.4, 75.0)]);

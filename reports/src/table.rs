@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_read_well() {
+    fn numbers_are_formatted_with_separators_and_si_suffixes() {
         assert_eq!(grouped(0), "0");
         assert_eq!(grouped(999), "999");
         assert_eq!(grouped(1_234_567), "1,234,567");
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_wrap_and_hang() {
+    fn lists_wrap_with_a_hanging_indent() {
         let items: Vec<String> = ["kill 1", "pause 22", "partition 333"]
             .map(String::from)
             .into();

@@ -172,7 +172,7 @@ mod tests {
     const MS: u64 = 1_000_000;
 
     #[test]
-    fn a_known_outage_has_its_statistics() {
+    fn known_outage_yields_the_expected_statistics() {
         // One write every 100 ms, of which number n takes n ms. Those from 4 s to 6 s fail.
         let write = |n: u64| Sample {
             at_ns: n * 100 * MS,

@@ -79,7 +79,7 @@ fn summary_table() {
 }
 
 #[test]
-fn sums_are_those_of_the_records() {
+fn summary_totals_match_the_records() {
     let records = records();
     let summary = summary::aggregate(&records).unwrap();
     let fast: Vec<&SeedRecord> = records.iter().filter(|r| r.lane == Lane::Fast).collect();
@@ -98,7 +98,7 @@ fn sums_are_those_of_the_records() {
 }
 
 #[test]
-fn marks_count_only_where_they_are_declared() {
+fn coverage_marks_count_only_in_lanes_that_declare_them() {
     let summary = summary::aggregate(&records()).unwrap();
     let unreached: Vec<&str> = summary.unreached().map(|m| m.mark.as_str()).collect();
     assert_eq!(unreached, ["snapshot installed"]);
@@ -114,7 +114,7 @@ fn marks_count_only_where_they_are_declared() {
 }
 
 #[test]
-fn nothing_and_next_to_nothing_can_be_aggregated() {
+fn empty_and_minimal_inputs_can_be_aggregated() {
     assert_eq!(summary::aggregate(&[]).unwrap(), Default::default());
     let bare = SeedRecord {
         faults: BTreeMap::new(),
@@ -129,7 +129,7 @@ fn nothing_and_next_to_nothing_can_be_aggregated() {
 }
 
 #[test]
-fn parquet_comes_back_as_it_was() {
+fn records_round_trip_through_parquet() {
     let path =
         std::env::temp_dir().join(format!("holdfast-records-{}.parquet", std::process::id()));
     let records = records();
@@ -189,7 +189,7 @@ fn hostile_timeline() -> Timeline {
 }
 
 #[test]
-fn the_page_says_what_it_must() {
+fn page_has_the_required_content_and_no_external_resources() {
     let record = failed(Lane::Fast, 123, "linearizability", HOSTILE);
     let timeline = hostile_timeline();
     let html = html::page(&html::Page {
@@ -218,7 +218,7 @@ fn the_page_says_what_it_must() {
 }
 
 #[test]
-fn no_text_of_a_run_becomes_markup() {
+fn text_from_a_run_is_html_escaped() {
     let record = failed(Lane::Fast, 123, HOSTILE, HOSTILE);
     let html = html::page(&html::Page {
         record: &record,

@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn drift_moves_both_clocks_and_steps_only_the_wall() {
+    fn drift_affects_both_clocks_and_steps_affect_only_the_wall_clock() {
         let mut clock = clock(-5, 100);
         assert_eq!(clock.monotonic(10 * SECOND).as_nanos(), 10_001_000_000);
         let before = clock.wall(10 * SECOND).as_nanos();
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_stood_still_goes_on_where_it_stopped() {
+    fn suspended_monotonic_clock_resumes_from_its_last_reading() {
         let mut clock = clock(0, 100);
         clock.restart(SECOND);
         let stopped = clock.monotonic(3 * SECOND);
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restart_is_a_new_origin_for_the_monotonic_clock_only() {
+    fn restart_resets_only_the_monotonic_clock() {
         let mut clock = clock(0, -200);
         let wall = clock.wall(5 * SECOND);
         clock.restart(5 * SECOND);

@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn every_argument_alone_makes_fair_bits() {
+    fn varying_seed_entity_or_counter_alone_yields_unbiased_bits() {
         const WORDS: u64 = 20_000;
         looks_fair((0..WORDS).map(|n| draw(1, Domain::Plan, 1, n)));
         looks_fair((0..WORDS).map(|entity| draw(1, Domain::Plan, entity, 1)));
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn neighbouring_arguments_never_coincide() {
+    fn adjacent_arguments_do_not_collide() {
         let mut seen = std::collections::BTreeSet::new();
         for seed in 0..20 {
             for domain in [Domain::Plan, Domain::Link, Domain::Packet, Domain::Branch] {
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn distributions_have_their_means() {
+    fn distributions_have_the_expected_means() {
         let mut rng = SeededRng::new(5, Domain::Workload, 0);
         let count = 200_000;
         let mut buckets = [0u64; 10];
@@ -355,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn magnitudes_are_even_on_a_logarithmic_scale() {
+    fn magnitudes_are_log_uniform() {
         let mut rng = SeededRng::new(5, Domain::Workload, 1);
         let mut decades = [0u64; 3];
         for _ in 0..30_000 {
@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn the_logarithm_agrees_with_the_platforms() {
+    fn ln_matches_the_standard_library() {
         let mut rng = SeededRng::new(5, Domain::Workload, 2);
         for _ in 0..10_000 {
             let x = 1.0 - rng.unit();
@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn shuffles_reach_every_order() {
+    fn shuffle_yields_all_permutations_uniformly() {
         let mut rng = SeededRng::new(5, Domain::Workload, 3);
         let mut counts = std::collections::BTreeMap::new();
         for _ in 0..6_000 {
@@ -394,7 +394,7 @@ mod tests {
     }
 
     #[test]
-    fn generators_differ_by_every_argument() {
+    fn node_rng_depends_on_every_argument() {
         let base = (7, 1, 1, "raft", 0);
         let others = [
             (8, 1, 1, "raft", 0),

@@ -55,7 +55,7 @@ mod tests {
     use super::{count, first};
 
     #[test]
-    fn the_lowest_is_found() {
+    fn first_returns_the_lowest_matching_index() {
         let odd = |index| (index % 1_000 == 777).then_some(index * 2);
         assert_eq!(first(10_000, odd), Some((777, 1_554)));
         assert_eq!(first(700, odd), None);

@@ -182,7 +182,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn events_of_one_instant_come_as_they_went_in() {
+    fn simultaneous_events_pop_in_insertion_order() {
         let mut heap = EventHeap::new(Ties::Inserted);
         for n in 0..100 {
             heap.push(7, n);
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn drawn_ties_depend_on_the_seed_only() {
+    fn random_tie_breaking_depends_only_on_the_seed() {
         let order = |seed| {
             let mut heap = EventHeap::new(Ties::Drawn { seed });
             for n in 0..100 {
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn pop_due_leaves_what_is_not_due() {
+    fn pop_due_leaves_future_events_queued() {
         let mut heap = EventHeap::new(Ties::Inserted);
         heap.push(5, "later");
         heap.push(3, "now");

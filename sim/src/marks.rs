@@ -134,7 +134,7 @@ mod tests {
     const NAMES: &[&str] = &["leader killed", "leader paused", "log repaired"];
 
     #[test]
-    fn counts_name_what_was_never_reached() {
+    fn counts_include_unreached_marks() {
         let mut marks = Marks::new(NAMES);
         sometimes!(marks, NAMES, "leader paused");
         marks.hit("leader paused");

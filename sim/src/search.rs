@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn variants_share_the_way_to_the_rarest_state() {
+    fn variants_share_the_fault_prefix_that_reaches_the_rarest_state() {
         const AT: u64 = 20_000_000_000;
         let menu = Menu::new("search");
         let mut corpus = Corpus::new(menu.clone(), 1);

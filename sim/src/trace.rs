@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn every_bit_and_the_order_count() {
+    fn trace_hash_depends_on_every_bit_and_on_record_order() {
         let base = (5, 1, 2, 3, 4);
         let mut seen = std::collections::BTreeSet::new();
         assert!(seen.insert(hash_of(&[base])));
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn contents_are_distinguished() {
+    fn content_hash_distinguishes_different_values() {
         let mut seen = std::collections::BTreeSet::new();
         assert!(seen.insert(content_hash(&(1u32, 2u64))));
         assert!(seen.insert(content_hash(&(2u32, 1u64))));
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn a_million_records_do_not_collapse() {
+    fn trace_hash_stays_unbiased_over_a_million_records() {
         let mut trace = Trace::new(0);
         let mut ones = 0u64;
         for n in 0..1_000_000 {
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn old_messages_make_room() {
+    fn full_timeline_evicts_the_oldest_messages() {
         let message = |at| TimelineEvent::Message {
             at,
             from: 0,

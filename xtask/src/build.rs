@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scenario_file_compiles_nothing_heavy() {
+    fn simulator_crate_has_no_heavy_dependencies() {
         let heavy = ["polars", "polars-arrow", "tantivy", "krilla", "rten"];
         assert_lacks("holdfast-simulator", &heavy);
     }

@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scenario_follows_only_the_services_that_it_lists() {
+    fn scenario_is_affected_only_by_the_services_it_lists() {
         assert!(changing("engine/services/bank/src/lib.rs").affects_scenario("example"));
         assert!(changing("engine/protocols/raft/src/lib.rs").affects_scenario("example"));
 

@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_there_is_found_and_what_is_not_is_missed() {
+    fn only_uninstalled_tools_are_reported_missing() {
         let tool = |program| Tool {
             program,
             package: "none",

@@ -580,7 +580,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_is_a_number_only_if_it_is_written_as_one() {
+    fn only_canonical_unquoted_numbers_parse_as_numbers() {
         let read = |text: &str| any_pair(text).expect("a member");
         assert_eq!(read("age=30"), json!({"age": 30}));
         assert_eq!(read("beta=true"), json!({"beta": true}));

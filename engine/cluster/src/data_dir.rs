@@ -700,7 +700,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_identity_survives_and_corruption_is_seen() {
+    fn identity_round_trips_and_corruption_is_detected() {
         let identity = Identity::new("demo", 7, 3, [3, 1, 2]).after(RecoveryId(0x0123));
         let identity = identity.with_data_id(0x0456);
         assert_eq!(identity.data_id(), 0x0456);

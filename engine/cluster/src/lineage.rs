@@ -551,7 +551,7 @@ mod tests {
     const WAITS: [bool; 3] = [false, false, true];
 
     #[test]
-    fn a_new_node_joins_what_the_majority_belongs_to() {
+    fn new_node_adopts_the_majority_lineage() {
         let configured = lineage(&[3, 4], 0);
         let old = lineage(&[1, 2, 3], 0);
         let new = lineage(&[1, 2, 3], 1);
@@ -569,7 +569,7 @@ mod tests {
     }
 
     #[test]
-    fn a_recovery_separates_for_good() {
+    fn recovery_permanently_separates_old_and_new_lineages() {
         let old = lineage(&[1, 2, 3], 0);
         let new = lineage(&[1, 2, 3], 1);
         let strange = lineage(&[1], 1);
@@ -598,7 +598,7 @@ mod tests {
     }
 
     #[test]
-    fn a_working_cluster_goes_on_whatever_was_recovered_beside_it() {
+    fn working_cluster_takes_precedence_over_a_recovered_node() {
         let old = lineage(&[1, 2, 3], 0);
         let new = lineage(&[1, 2, 3], 1);
         let responses = [
@@ -611,7 +611,7 @@ mod tests {
     }
 
     #[test]
-    fn of_two_recovered_nodes_one_goes_on() {
+    fn only_one_of_two_independently_recovered_nodes_starts() {
         let [low, high] = [1, 2].map(|random| Lineage {
             initial_members: vec![1, 2],
             recovery: RecoveryId(1 << 48 | random),
@@ -632,7 +632,7 @@ mod tests {
     }
 
     #[test]
-    fn a_recovered_node_does_not_go_on_beside_newer_data() {
+    fn recovered_node_does_not_start_if_a_peer_has_newer_data() {
         let old = lineage(&[1, 2, 3], 0);
         let new = lineage(&[1, 2, 3], 1);
         let mut response = peer_response(2, &old, NOTHING);

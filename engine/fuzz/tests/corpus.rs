@@ -5,7 +5,7 @@ use holdfast_fuzz::TARGETS;
 use std::{fs, panic::catch_unwind, path::Path};
 
 #[test]
-fn no_input_panics_and_every_target_accepts_one() {
+fn corpus_does_not_panic_and_every_target_has_a_valid_seed() {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/fuzz/parsers");
     assert_eq!(fs::read_dir(&fixtures).unwrap().count(), TARGETS.len());
 

@@ -272,7 +272,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bad_setting_is_named() {
+    fn errors_identify_the_invalid_setting() {
         let mut config = ClientConfig::default();
         assert!(config.check().is_ok());
         config.limits.max_head_bytes = 100;

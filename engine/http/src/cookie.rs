@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts() {
+    fn cookies_are_scoped_by_host_and_domain() {
         let a = "http://www.a.test/";
         check(a, &["k=v"], a, Some("k=v"));
         check(a, &["k=v"], "http://www.a.test:8080/", Some("k=v"));
@@ -430,7 +430,7 @@ mod tests {
     }
 
     #[test]
-    fn paths() {
+    fn cookies_are_scoped_and_ordered_by_path() {
         let a = "http://a.test/dir/page";
         check(a, &["k=v"], "http://a.test/dir/other", Some("k=v"));
         check(a, &["k=v"], "http://a.test/", None);
@@ -448,7 +448,7 @@ mod tests {
     }
 
     #[test]
-    fn shapes() {
+    fn name_value_pairs_are_parsed_and_size_limited() {
         let a = "http://a.test/";
         check(a, &["  k \t=  v w  ; x"], a, Some("k=v w"));
         check(a, &["only"], a, Some("only"));
@@ -465,7 +465,7 @@ mod tests {
     }
 
     #[test]
-    fn promises() {
+    fn secure_attribute_and_name_prefixes_are_enforced() {
         let plain = "http://a.test/";
         let tls = "https://a.test/";
         check(tls, &["k=v; Secure"], tls, Some("k=v"));
@@ -488,7 +488,7 @@ mod tests {
     }
 
     #[test]
-    fn ends() {
+    fn cookies_expire_by_max_age_and_expires() {
         let a = "http://a.test/";
         check(a, &["k=v; Max-Age=1"], a, Some("k=v"));
         check(a, &["k=v", "k=w; Max-Age=0"], a, None);
@@ -518,7 +518,7 @@ mod tests {
     }
 
     #[test]
-    fn dates() {
+    fn cookie_date_formats_are_parsed() {
         let at = |text: &str| cookie_date(text).map(|time| time.as_nanos() / 1_000_000_000);
         for text in [
             "Sun, 06 Nov 1994 08:49:37 GMT",
@@ -554,7 +554,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_field_makes_it_panic(field in "[a-z=;, :0-9\\PC]{0,60}", date in "[A-Za-z0-9: -]{0,40}") {
+        fn arbitrary_set_cookie_headers_do_not_panic(field in "[a-z=;, :0-9\\PC]{0,60}", date in "[A-Za-z0-9: -]{0,40}") {
             let mut jar = CookieJar::new();
             let a = url("https://a.test/x");
             jar.store_one(&a, &field, NOW);

@@ -347,7 +347,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn messages_are_the_same_however_the_body_is_cut() {
+    fn deframing_is_independent_of_chunk_size() {
         let sent: [&[u8]; 4] = [b"one", b"", &[7; 40], b"z"];
         let body = sent.map(framed).concat();
         for size in 1..=body.len() {
@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_survives_its_trailers() {
+    fn status_round_trips_through_trailers() {
         let status = Status::new(3, "100 % \n wröng");
         let mut trailers = HeaderMap::new();
         Status::write(Err(&status), &mut trailers);

@@ -423,7 +423,7 @@ mod tests {
     }
 
     #[test]
-    fn only_idle_origins_are_forgotten_and_own_gaps_last() {
+    fn only_idle_origins_are_evicted_and_those_with_custom_delays_last() {
         let second = Duration::from_secs(1);
         let origins = Origins::new(3, 1, second, None);
         let at = |seconds: u64| Moment::from_nanos(seconds * 1_000_000_000);

@@ -157,7 +157,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn retry_after_is_bounded_whatever_comes(
+        fn retry_after_is_bounded_for_any_input(
             value in "[0-9]{0,30}|[ -~]{0,40}|[A-Z][a-z]{2}, [0-9]{2} [A-Z][a-z]{2} [0-9]{4} [0-9:]{8} GMT",
             now in any::<u64>(),
         ) {

@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_read_before_comes_first() {
+    fn buffered_bytes_are_read_before_the_stream() {
         use tokio::io::AsyncWriteExt;
         run(|mut io, mut far| async move {
             far.write_all(b"behind").await.expect("it fits");
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_waits_until_the_far_end_has_seen_it() {
+    fn lingering_shutdown_waits_for_the_peer_to_close() {
         use tokio::io::{AsyncReadExt, AsyncWriteExt};
         run(|io, mut far| async move {
             let mut io = io.lingering();
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn writes_that_make_no_progress_end() {
+    fn stalled_writes_time_out() {
         use tokio::io::AsyncReadExt;
         run(|mut io, mut far| async move {
             assert!(io.is_write_vectored(), "as the pipe is");

@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn only_reads_take_head_and_probes_read() {
+    fn methods_and_scopes_match_each_operations_effect() {
         let paths = OFFERED.iter().flat_map(|service| service.paths);
         for operation in paths.flat_map(|path| path.operations) {
             let is_get = operation.method == http::Method::GET;

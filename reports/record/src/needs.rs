@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_comment_needs_nothing() {
+    fn feature_detection_ignores_comments() {
         assert!(!search_or_columns("# a search for bugs\nkind = 'kv'"));
         assert!(search_or_columns("[[request]]\npost = '/v1/sql'"));
         assert!(sweep("[sweep]") && !search_or_columns("[sweep]"));

@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_go_round_clockwise_from_above() {
+    fn ids_are_laid_out_clockwise_from_the_top() {
         let close = |a: (f64, f64), b: (f64, f64)| (a.0 - b.0).abs() + (a.1 - b.1).abs() < 1e-6;
         let middle = SIDE / 2.0;
         assert!(close(coordinates(0, 100.0), (middle, middle - 100.0)));
@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn everybody_and_every_question_is_drawn_and_nothing_is_markup() {
+    fn all_nodes_and_queries_are_rendered_and_text_is_escaped() {
         let html = pictures(&overlay());
         assert_eq!(html.matches("class=\"node").count(), 3);
         assert_eq!(html.matches("class=\"node lies\"").count(), 1);
@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn an_overlay_without_anything_has_a_page() {
+    fn empty_overlay_renders_without_nan_or_infinity() {
         let html = pictures(&Portrait::default());
         assert!(!html.contains("NaN") && !html.contains("inf"));
     }

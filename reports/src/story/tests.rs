@@ -182,7 +182,7 @@ fn the_page_opens_at_the_requests_that_failed_after_a_fault() {
 }
 
 #[test]
-fn a_long_run_has_a_short_story_with_every_fault() {
+fn long_run_summary_is_bounded_and_accounts_for_every_fault() {
     let events = (1..500).flat_map(|step| {
         let ms = step * 3_000;
         let word = String::from_iter(step.to_string().bytes().map(|digit| char::from(digit + 49)));
@@ -226,7 +226,7 @@ fn a_repeated_call_is_shown_twice() {
 }
 
 #[test]
-fn a_client_that_has_not_returned_shows_what_it_last_did() {
+fn hung_client_is_shown_with_its_last_activity() {
     let run = timeline([
         note(1, CLIENT, "DEBUG app: taking the lock"),
         message(2, CLIENT, 0, "POST /lock a, 60 bytes"),

@@ -88,14 +88,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_median_is_in_the_middle_whatever_the_order() {
+    fn median_handles_unsorted_input() {
         assert_eq!(median(vec![3.0]), 3.0);
         assert_eq!(median(vec![9.0, -1.0, 2.0]), 2.0);
         assert_eq!(median(vec![4.0, 1.0, 3.0, 2.0]), 3.0);
     }
 
     #[test]
-    fn nine_in_ten_do_not_exceed_the_ninetieth_percentile() {
+    fn percentile_and_mean_match_known_values() {
         let tenths = || (1..=10).map(f64::from).collect::<Vec<_>>();
         assert_eq!(percentile(tenths(), 90), 9.0);
         assert_eq!(percentile(tenths(), 100), 10.0);

@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_acknowledged_is_certain_until_somebody_removes_it() {
+    fn acknowledged_put_must_be_present_until_a_removal_starts() {
         let at = Duration::from_secs;
         let mut ledger = Ledger::default();
         let put = ledger.puts(1, 2);

@@ -6,7 +6,7 @@ use holdfast_gnutella_scenario::{
 };
 
 #[test]
-fn each_way_finds_the_files_and_the_refined_ones_say_less() {
+fn all_strategies_find_files_and_optimized_ones_send_fewer_queries() {
     let mut stage = Stage::new(1, 600, 60);
     WAYS.into_iter().for_each(|strategy| stage.ask(strategy));
     stage.ask_dht();

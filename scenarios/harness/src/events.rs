@@ -392,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn seeds_draw_valid_events_of_every_kind_and_point() {
+    fn seeds_generate_valid_events_of_every_kind_and_trigger_point() {
         let menu = EventMenu::cluster(&["mail"]);
         let mut kinds = BTreeSet::new();
         let mut points = BTreeSet::new();

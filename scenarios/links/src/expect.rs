@@ -443,12 +443,12 @@ mod tests {
     }
 
     #[test]
-    fn the_model_s_own_result_is_right() {
+    fn unmodified_model_result_passes() {
         assert_eq!(after(|_, _| ()), None);
     }
 
     #[test]
-    fn a_link_that_is_missing_doubled_or_invented_is_seen() {
+    fn missing_or_duplicate_links_are_detected() {
         let recount = |job: &mut CheckJob, rows: &[LinkResult]| {
             *job = super::tests::job(&job.start_urls[0].clone(), rows);
         };
@@ -476,7 +476,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_verdict_is_seen_and_so_is_none() {
+    fn wrong_or_missing_verdict_is_detected() {
         let flip = |_: &mut CheckJob, rows: &mut Vec<LinkResult>| {
             let alive = Some(holdfast_links::Verdict::Alive);
             let row = rows.iter_mut().skip(1).find(|row| row.verdict == alive);
@@ -490,7 +490,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_counts_of_verdicts_are_seen() {
+    fn wrong_verdict_counts_are_detected() {
         let after = |miscount: fn(&mut BTreeMap<String, u64>)| after_with(|_, _| (), miscount);
         let one_more = after(|verdicts| *verdicts.entry("alive".into()).or_default() += 1);
         assert_eq!(one_more, Some("right-counts"));
@@ -506,7 +506,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_counts_are_seen() {
+    fn wrong_job_counts_and_failed_status_are_detected() {
         assert_eq!(after(|job, _| job.broken_count += 1), Some("right-counts"));
         assert_eq!(after(|job, _| job.total_links -= 1), Some("right-counts"));
         assert_eq!(after(|job, _| job.pending = 1), Some("right-counts"));

@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn haste_is_seen_whoever_asks() {
+    fn too_short_request_gap_is_detected_across_clients() {
         let web = Web::simulated(2, 30);
         let check = |client, target: &str, at| {
             let records = [
@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn the_crawl_delay_counts_more_than_the_job() {
+    fn crawl_delay_overrides_the_request_gap_of_the_job() {
         let web = Web::simulated(2, 100);
         let slow = web
             .origins()
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_forbidden_too_often_too_much_or_too_late_is_seen() {
+    fn disallowed_repeated_concurrent_or_late_requests_are_detected() {
         let web = Web::simulated(2, 30);
         let single_request = |target: &str, at| [record(NODE, 0, target, at)];
         assert_eq!(

@@ -289,7 +289,7 @@ mod tests {
     use holdfast_links::Verdict;
 
     #[test]
-    fn a_result_may_get_a_verdict_and_nothing_else() {
+    fn result_may_change_only_by_gaining_a_verdict() {
         let first = Known {
             source: Some("http://a/".into()),
             ordinal: 3,

@@ -4,7 +4,7 @@ use holdfast_scenarios::SCENARIOS;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[test]
-fn every_mark_has_a_rate_and_every_rate_a_mark() {
+fn coverage_marks_match_the_rates_in_marks_json() {
     for scenario in SCENARIOS.iter() {
         let info = scenario.info();
         assert!(!info.finds.is_empty(), "{} finds nothing", info.name);

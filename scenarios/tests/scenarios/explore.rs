@@ -44,7 +44,7 @@ impl Drop for Page {
 }
 
 #[test]
-fn a_run_is_played_and_broken_in_a_browser() {
+fn explorer_replays_a_run_and_injects_faults_in_a_browser() {
     if holdfast_fixtures::left_out() {
         return;
     }
@@ -81,7 +81,7 @@ fn send(address: &str, request: &str) -> String {
 }
 
 #[test]
-fn plans_that_are_none_and_pages_of_others_are_rejected() {
+fn invalid_plans_and_foreign_hosts_or_origins_are_rejected() {
     let directory = tempfile::tempdir().expect("a folder");
     let page = Page::open(directory.path());
     let post = |head: &str, body: &str| {

@@ -64,7 +64,7 @@ fn a_seed_of_the_link_checker_is_the_same_in_two_processes() {
 }
 
 #[test]
-fn what_stands_in_every_node_of_the_full_lane_sees_a_commit_by_counting() {
+fn full_lane_detects_committing_an_old_term_entry_by_counting_replicas() {
     if holdfast_fixtures::suite_left_out("raft-kv") {
         return;
     }
@@ -83,7 +83,7 @@ fn what_stands_in_every_node_of_the_full_lane_sees_a_commit_by_counting() {
 
 /// A failure is made smaller until a person can read it, and what is left fails in the same way.
 #[test]
-fn a_failure_is_reported_in_a_few_calls() {
+fn failure_shrinks_to_a_few_calls_and_violates_the_same_property() {
     let mutant = ["--mutant", "sessions-not-in-snapshot"];
     let worker = |arguments: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_seeds"));
@@ -152,7 +152,7 @@ fn a_plan_that_ends_in_the_middle_of_calls_passes() {
 }
 
 #[test]
-fn varied_plans_reach_states_that_their_seeds_did_not() {
+fn mutated_plans_reach_states_that_their_seeds_did_not() {
     let records =
         ["0", "1", "2", "3", "4", "5"].map(|seed| seeds(&["run", "raft-kv", "--seed", seed]));
     let mut file = tempfile::NamedTempFile::new().expect("a file");

@@ -211,7 +211,7 @@ async fn check(channel: &Channel, service: &str, seed: Option<u64>) -> Result<i3
 const SERVING: i32 = ServingStatus::Serving as i32;
 
 #[test]
-fn a_grpc_client_asks_for_health() {
+fn grpc_health_check_reports_service_status() {
     visit(None, |host| async move {
         let channel = Channel::open(&host).await;
         assert_eq!(check(&channel, "kv", None).await, Ok(SERVING));
@@ -220,7 +220,7 @@ fn a_grpc_client_asks_for_health() {
 }
 
 #[test]
-fn a_grpc_service_is_open_to_keys_with_its_scope() {
+fn grpc_service_requires_an_api_key_with_its_scope() {
     visit(Some(guarded), |host| async move {
         let channel = Channel::open(&host).await;
         for (seed, expected) in [
@@ -235,7 +235,7 @@ fn a_grpc_service_is_open_to_keys_with_its_scope() {
 }
 
 #[test]
-fn a_websocket_reads_what_its_key_allows() {
+fn websocket_watch_enforces_api_key_permissions() {
     visit(None, |host| async move {
         let open = async |seed| {
             let key = key(seed);
@@ -286,7 +286,7 @@ fn long_text(author: u64) -> Vec<u8> {
 }
 
 #[test]
-fn a_websocket_is_read_while_much_is_sent_over_it() {
+fn websocket_keeps_reading_while_sending_large_messages() {
     visit(None, |host| async move {
         let open = async || {
             let key = key(AUTHOR);
@@ -325,7 +325,7 @@ fn a_websocket_is_read_while_much_is_sent_over_it() {
 }
 
 #[test]
-fn a_page_of_a_listed_site_may_call_the_node() {
+fn cors_allows_only_listed_origins() {
     visit(None, |host| async move {
         let (mut sender, connection) = http1::handshake(connection(&host).await)
             .await

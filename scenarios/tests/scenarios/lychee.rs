@@ -54,7 +54,7 @@ const FALSE_ALARMS: [&str; 8] = [
 ];
 
 #[test]
-fn lychee_agrees_with_the_truth_on_what_it_knows() {
+fn lychee_matches_the_ground_truth_except_for_known_differences() {
     if holdfast_fixtures::left_out() {
         return;
     }

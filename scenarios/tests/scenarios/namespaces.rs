@@ -19,7 +19,7 @@ const NAMESPACES: [&str; 7] = [
 ];
 
 #[test]
-fn engines_survive_what_befalls_their_machines() {
+fn engines_pass_the_chaos_test_in_linux_namespaces() {
     if holdfast_fixtures::left_out() {
         return;
     }

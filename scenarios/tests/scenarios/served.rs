@@ -76,7 +76,7 @@ enum End {
 }
 
 #[test]
-fn each_way_of_not_responding_is_seen_on_the_wire() {
+fn each_server_failure_mode_is_observable_on_the_wire() {
     let site = Site::start();
     site.check("status-404", "HTTP/1.1 404 Not Found\r\n", End::Closed);
     site.check("wall-999", "HTTP/1.1 999 ", End::Closed);

@@ -458,7 +458,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unanswered_write_may_take_effect_late_or_never() {
+    fn write_without_a_response_may_take_effect_late_or_never() {
         let late = [
             operation(0, None, Call::Write(5)),
             operation(1, Some((2, 0)), Call::Read),

@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_panic_is_a_violation_that_says_what_and_where() {
+    fn panic_becomes_a_violation_with_message_and_location() {
         assert_eq!(without_panic(|| Ok(())), Ok(()));
         let seen = without_panic(|| panic!("entries leave {} hole", "a")).expect_err("a panic");
         assert_eq!(seen.property, "no-panic");

@@ -47,7 +47,7 @@ fn read(disk: &mut SimDisk, name: &str) -> io::Result<Vec<u8>> {
 }
 
 #[test]
-fn sectors_are_lost_one_by_one() {
+fn power_loss_drops_unsynced_sectors_independently() {
     let mut disk = overwritten(1, &profile(1.0, 1.0, 0.0, 0.0), 64);
     let counts = disk.power_cut();
     let bytes = read(&mut disk, "f").unwrap();
@@ -97,7 +97,7 @@ fn a_garbled_sector_keeps_the_bytes_that_did_not_change() {
 }
 
 #[test]
-fn what_was_synced_is_never_touched() {
+fn synced_sectors_survive_power_loss() {
     let everything = DiskProfile {
         write_back: 0.5,
         ..DiskProfile::default()
@@ -139,7 +139,7 @@ fn a_length_that_was_not_synced_may_be_lost() {
 }
 
 #[test]
-fn names_are_lost_unless_their_directory_was_synced() {
+fn directory_entries_are_lost_unless_the_directory_was_synced() {
     let mut lost = profile(1.0, 0.0, 0.0, 0.0);
     lost.power_cut.keep_name = 0.0;
     let mut disk = SimDisk::new(5, 0, &lost);
@@ -167,7 +167,7 @@ fn names_are_lost_unless_their_directory_was_synced() {
 }
 
 #[test]
-fn after_a_failed_sync_a_clean_one_promises_nothing() {
+fn successful_sync_after_a_failed_sync_does_not_guarantee_durability() {
     let mut lost = 0;
     let mut dropped = 0;
     for seed in 0..40 {
@@ -188,7 +188,7 @@ fn after_a_failed_sync_a_clean_one_promises_nothing() {
 }
 
 #[test]
-fn what_is_unsynced_is_named() {
+fn unsynced_reports_files_with_unsynced_changes() {
     let mut disk = SimDisk::new(6, 0, &DiskProfile::default());
     disk.create_dir(path("log")).unwrap();
     assert_eq!(disk.unsynced(path("log")), None);
@@ -211,7 +211,7 @@ fn what_is_unsynced_is_named() {
 }
 
 #[test]
-fn power_fails_after_so_many_operations() {
+fn power_fails_after_the_configured_number_of_operations() {
     let mut disk = SimDisk::new(7, 0, &profile(0.0, 1.0, 0.0, 0.0));
     let file = disk.open(path("f"), OpenMode::CreateNew).unwrap();
     disk.sync_dir(path("")).unwrap();
@@ -241,7 +241,7 @@ fn power_can_fail_in_the_middle_of_a_sync() {
 }
 
 #[test]
-fn the_seed_decides_and_a_clone_goes_on_alike() {
+fn power_loss_is_deterministic_per_seed_and_across_clones() {
     let ends = |seed| {
         let mut disk = overwritten(seed, &DiskProfile::default(), 64);
         let mut copy = disk.clone();

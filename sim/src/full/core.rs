@@ -609,7 +609,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slow_device_is_as_fast_as_usual_when_its_fault_has_ended() {
+    fn slow_disk_returns_to_normal_speed_when_the_fault_ends() {
         let slow = SlowDisk {
             factor: 10,
             until: 1_000,

@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_does_not_forget_and_all_are_alike() {
+    fn history_detects_lost_state_and_divergence_between_nodes() {
         let mut history = History::default();
         let mut take = |node, when, applied, number| {
             let result = history.take(node, when, applied, of(number));

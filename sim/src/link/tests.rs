@@ -9,7 +9,7 @@ fn links(change: impl FnOnce(&mut NetworkProfile)) -> Links {
 }
 
 #[test]
-fn delays_have_their_least_and_their_mean() {
+fn delays_match_the_configured_minimum_and_mean() {
     let mut links = links(|_| {});
     let mut sum = 0;
     let count = 20_000;
@@ -24,7 +24,7 @@ fn delays_have_their_least_and_their_mean() {
 }
 
 #[test]
-fn loss_and_duplication_have_their_rates() {
+fn loss_and_duplication_match_the_configured_rates() {
     let mut links = links(|profile| {
         profile.loss = 0.1;
         profile.duplication = 0.05;
@@ -49,7 +49,7 @@ fn loss_and_duplication_have_their_rates() {
 }
 
 #[test]
-fn packets_overtake_each_other_only_when_they_may() {
+fn packets_are_reordered_only_when_reordering_is_enabled() {
     let inversions = |order| {
         let mut links = links(|profile| profile.order = order);
         let arrivals: Vec<_> = (0..1_000)
@@ -65,7 +65,7 @@ fn packets_overtake_each_other_only_when_they_may() {
 }
 
 #[test]
-fn links_differ_and_do_not_disturb_each_other() {
+fn links_have_distinct_delays_and_independent_randomness() {
     let busy = |others: u64| {
         let mut links = links(|profile| {
             profile.variation = 3.0;
@@ -94,7 +94,7 @@ fn links_differ_and_do_not_disturb_each_other() {
 }
 
 #[test]
-fn an_endpoint_with_steady_links_is_reached_in_one_time_and_always() {
+fn steady_links_have_constant_latency_and_no_random_loss() {
     let mut links = links(|profile| {
         profile.variation = 3.0;
         profile.loss = 0.5;
@@ -124,7 +124,7 @@ fn open(links: &Links) -> Vec<(u32, u32)> {
 }
 
 #[test]
-fn partitions_leave_unnamed_clients_alone() {
+fn partitions_do_not_affect_unlisted_clients() {
     let mut links = links(|_| {});
     let side = vec![0, 3];
     links.disturb(1, Disturbance::Partition { side });
@@ -168,7 +168,7 @@ fn overlapping_faults_compose_and_heal_one_by_one() {
 }
 
 #[test]
-fn what_is_delayed_arrives_after_its_release() {
+fn delayed_packets_arrive_after_the_hold_ends() {
     let mut links = links(|profile| profile.order = PacketOrder::Independent);
     let from = vec![0];
     let to = vec![1, 2];
@@ -187,7 +187,7 @@ fn what_is_delayed_arrives_after_its_release() {
 }
 
 #[test]
-fn loss_adds_up_and_ends_with_calm() {
+fn loss_rates_compound_and_calm_stops_packet_loss() {
     let mut links = links(|profile| {
         profile.loss = 0.5;
         profile.duplication = 1.0;
@@ -214,7 +214,7 @@ fn loss_adds_up_and_ends_with_calm() {
 }
 
 #[test]
-fn streams_keep_their_order_over_losses() {
+fn streams_preserve_order_despite_packet_loss() {
     let mut links = links(|profile| {
         profile.loss = 0.3;
         profile.order = PacketOrder::Independent;
@@ -233,7 +233,7 @@ fn streams_keep_their_order_over_losses() {
 }
 
 #[test]
-fn a_narrow_link_queues_and_then_drops() {
+fn bandwidth_limited_link_queues_and_then_drops_packets() {
     let mut links = links(|profile| {
         profile.bytes_per_second = Some(1_000_000);
         profile.delay_tail_ns = 0;
@@ -250,6 +250,6 @@ fn a_narrow_link_queues_and_then_drops() {
 
 #[test]
 #[should_panic(expected = "no endpoint 5")]
-fn a_fault_names_endpoints_that_exist() {
+fn fault_on_an_unknown_endpoint_panics() {
     links(|_| {}).disturb(1, Disturbance::Isolate { endpoints: vec![5] });
 }

@@ -132,7 +132,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn an_index_is_an_address_and_back() {
+    fn index_round_trips_through_a_unique_public_address() {
         for host_bits in [0, 3, MAX_NETWORK_BITS] {
             let addresses = Addresses::new(host_bits);
             let mut seen = BTreeSet::new();
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn neighbours_share_a_network_as_configured() {
+    fn adjacent_indexes_share_a_subnet_according_to_host_bits() {
         let networks = |host_bits| {
             let addresses = Addresses::new(host_bits);
             let network = |index| u32::from(*addresses.address(index).ip()) >> 8;
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn where_nobody_can_be_is_nobody() {
+    fn unassignable_addresses_have_no_index() {
         let addresses = Addresses::new(0);
         for text in [
             "10.1.2.1:6881",

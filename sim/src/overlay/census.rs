@@ -97,7 +97,7 @@ mod tests {
     use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 
     #[test]
-    fn the_closest_are_those_that_a_full_search_finds() {
+    fn closest_nodes_match_a_brute_force_search() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let mut all: Vec<(Id, u32)> = (0..500).map(|n| (Id::random(&mut rng), n)).collect();
         let mut census = Census::of(all.iter().copied());

@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_buffer_is_used_again() {
+    fn returned_buffers_are_reused() {
         let mut datagrams = Datagrams::default();
         let a = datagrams.keep(b"a");
         let b = datagrams.keep(b"bb");

@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wake_counts_once_and_a_far_one_is_not_put_in_twice() {
+    fn timer_fires_once_and_does_not_schedule_a_distant_deadline_twice() {
         let mut timer = Timer::UNSET;
         assert!(timer.set(900), "the far one");
         assert!(timer.set(5) && !timer.set(6), "woken too early is no harm");

@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_keep_their_order_and_come_before_the_close() {
+    fn bytes_arrive_in_order_and_before_the_close() {
         let (mut streams, end) = connected(Links {
             jitter_ns: 50_000_000,
             loss: 0.3,
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_that_lost_bytes_stays_silent() {
+    fn stream_direction_delivers_nothing_after_losing_bytes() {
         let (mut streams, end) = connected(Links::default());
         streams.cut(vec![0, 1]);
         streams.write(end, b"lost");

@@ -49,7 +49,7 @@ fn look_up(overlay: &mut Overlay, count: usize) -> Vec<(u32, Finished<std::net::
 }
 
 #[test]
-fn lookups_among_nodes_that_know_each_other_find_the_closest() {
+fn lookups_with_populated_routing_tables_find_the_closest_nodes() {
     let mut overlay = filled(1, 500);
     let ends = look_up(&mut overlay, 50);
     assert_eq!(ends.len(), 50);
@@ -72,7 +72,7 @@ fn lookups_among_nodes_that_know_each_other_find_the_closest() {
 }
 
 #[test]
-fn a_seed_means_one_run_and_a_copy_goes_on_as_the_original_does() {
+fn runs_are_deterministic_per_seed_and_across_clones() {
     let run = |seed| {
         let mut overlay = filled(seed, 200);
         overlay.begin_churn(600 * SECOND);
@@ -91,7 +91,7 @@ fn a_seed_means_one_run_and_a_copy_goes_on_as_the_original_does() {
 }
 
 #[test]
-fn an_overlay_grows_by_joining_alone() {
+fn lookups_succeed_in_an_overlay_built_only_by_joins() {
     let mut overlay = Overlay::new(setup(3), Honest, ());
     overlay.add();
     for _ in 1..200 {
@@ -109,7 +109,7 @@ fn an_overlay_grows_by_joining_alone() {
 }
 
 #[test]
-fn nothing_is_received_from_the_dead_or_the_mute_and_halves_are_apart() {
+fn lookups_omit_dead_and_muted_nodes_and_partitions_block_packets() {
     let mut overlay = filled(5, 100);
     overlay.kill(3);
     overlay.set_mute(4, true);
@@ -132,7 +132,7 @@ fn nothing_is_received_from_the_dead_or_the_mute_and_halves_are_apart() {
 }
 
 #[test]
-fn churn_replaces_who_goes_and_timers_do_not_pile_up() {
+fn churn_replaces_departed_nodes_and_timers_stay_bounded() {
     let mut overlay = filled(9, 300);
     overlay.begin_churn(600 * SECOND);
     overlay.run_until(BEGIN + 1_200 * SECOND);
@@ -175,7 +175,7 @@ impl Watch for Sees {
 }
 
 #[test]
-fn an_adversary_hears_speaks_and_is_seen() {
+fn adversary_sends_and_receives_packets_and_is_observed() {
     let mut overlay = Overlay::new(setup(2), Knocks::default(), Sees::default());
     overlay.add();
     let id = overlay.any_id();

@@ -540,7 +540,7 @@ mod tests {
     }
 
     #[test]
-    fn a_spliced_plan_keeps_its_beginning() {
+    fn splicing_preserves_the_plan_prefix() {
         const AT: u64 = 20 * SECOND;
         for seed in 1..40 {
             let first = with_events(seed);

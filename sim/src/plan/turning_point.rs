@@ -54,7 +54,7 @@ mod tests {
     use crate::plan::{Fault, FaultKind, Phase, Target};
 
     #[test]
-    fn a_run_turns_bad_with_the_fault_that_it_needs() {
+    fn turning_point_is_the_fault_that_triggers_the_failure() {
         let mut plan = FaultPlan::quiet("story", 7, 3, 10_000_000_000);
         let kill = |at_ns| Fault {
             id: at_ns as u32,

@@ -105,7 +105,7 @@ impl World {
 }
 
 #[test]
-fn a_power_cut_leaves_a_blob_whole_or_not_at_all() {
+fn blob_writes_are_atomic_under_power_loss() {
     let mut survived = 0;
     let mut stored = 0;
     for seed in 0..SEEDS {
@@ -133,7 +133,7 @@ fn a_power_cut_leaves_a_blob_whole_or_not_at_all() {
 }
 
 #[test]
-fn what_was_removed_does_not_come_back_because_one_sync_failed() {
+fn removed_blob_does_not_reappear_after_a_failed_sync() {
     let store_one = |world: &mut World, store: &mut BlobStore, bytes: &[u8]| {
         let mut draft = store.begin(&mut world.disk).expect("there is room");
         draft.write(&mut world.disk, bytes).expect("written");

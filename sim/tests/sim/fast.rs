@@ -181,7 +181,7 @@ fn leader() -> Vec<Target> {
 }
 
 #[test]
-fn nothing_happens_in_a_quiet_world() {
+fn fault_free_run_has_one_leader_term_and_no_unknown_outcomes() {
     let quiet = run(plan(vec![]));
     assert_eq!(quiet.terms_led(), 1);
     assert!(quiet.counts().faults.is_empty(), "{:?}", quiet.counts());
@@ -189,14 +189,14 @@ fn nothing_happens_in_a_quiet_world() {
 }
 
 #[test]
-fn a_leader_that_stands_still_is_replaced() {
+fn paused_leader_is_replaced() {
     let paused = run(plan(vec![FaultKind::Pause { targets: leader() }]));
     assert_eq!(count(&paused, "pause"), 1);
     assert!(paused.terms_led() >= 2);
 }
 
 #[test]
-fn a_leader_that_nobody_hears_is_replaced() {
+fn leader_with_blocked_outbound_links_is_replaced() {
     let mute = run(plan(vec![FaultKind::OneWay {
         from: leader(),
         to: vec![Target::All],
@@ -207,7 +207,7 @@ fn a_leader_that_nobody_hears_is_replaced() {
 }
 
 #[test]
-fn what_is_delayed_arrives_late() {
+fn hold_fault_delays_packets_without_blocking_them() {
     let delayed = run(plan(vec![FaultKind::Hold {
         from: leader(),
         to: vec![Target::All],
@@ -219,7 +219,7 @@ fn what_is_delayed_arrives_late() {
 }
 
 #[test]
-fn clocks_drift() {
+fn clock_drift_changes_the_trace_and_zero_drift_is_not_counted() {
     let drift = |drift_ppm| FaultKind::ClockDrift {
         targets: leader(),
         drift_ppm,
@@ -236,7 +236,7 @@ fn clocks_drift() {
 }
 
 #[test]
-fn an_ambush_kills_one_leader_after_the_other() {
+fn ambush_fault_kills_successive_leaders() {
     let mut plan = plan(vec![
         FaultKind::Ambush {
             lives_ns: 20 * MS,
@@ -285,7 +285,7 @@ fn power_fails_in_the_middle_of_operations() {
 }
 
 #[test]
-fn the_core_recovers_without_outcasts() {
+fn majority_recovers_while_one_node_stays_faulty() {
     for kind in [
         Affliction::Down,
         Affliction::CutOff,
@@ -302,7 +302,7 @@ fn the_core_recovers_without_outcasts() {
 }
 
 #[test]
-fn a_copy_goes_on_as_the_original_does() {
+fn cloned_cluster_produces_the_same_trace() {
     let mut original = cluster(plan(vec![FaultKind::PowerCut { targets: leader() }]));
     original.run_until(5 * SECOND + 10 * MS);
     let mut copy = original.clone();

@@ -113,7 +113,7 @@ fn a_bad_plan_is_rejected_with_the_field_and_the_reason() {
 }
 
 #[test]
-fn what_is_not_a_plan_is_rejected_with_its_location() {
+fn malformed_plan_is_rejected_with_the_error_location() {
     let json = quiet().to_json();
     let misspelt = json.replace("\"horizon_ns\"", "\"horizon\"");
     let error = FaultPlan::from_json("p.json", &misspelt).unwrap_err();
@@ -131,7 +131,7 @@ fn what_is_not_a_plan_is_rejected_with_its_location() {
 }
 
 #[test]
-fn a_file_that_cannot_be_read_is_named() {
+fn error_for_an_unreadable_plan_includes_the_path() {
     let error = FaultPlan::load(Path::new("/no/such/plan.json")).unwrap_err();
     assert!(matches!(error, PlanError::Unreadable { .. }));
     let message = error.to_string();
@@ -140,7 +140,7 @@ fn a_file_that_cannot_be_read_is_named() {
 }
 
 #[test]
-fn drawn_plans_are_read_back_as_they_were_written() {
+fn random_plans_round_trip_through_json() {
     let mut menu = Menu::new("test");
     menu.recipes.extend([Recipe::SyncError, Recipe::Ambush]);
     menu.outcasts = 0.5;
@@ -170,7 +170,7 @@ fn drawn_plans_are_read_back_as_they_were_written() {
 }
 
 #[test]
-fn taking_a_fault_out_moves_no_other() {
+fn removing_a_fault_does_not_change_the_targets_of_other_faults() {
     let menu = Menu::new("test");
     let mut symbolic = 0;
     for seed in 0..50 {
@@ -198,7 +198,7 @@ fn taking_a_fault_out_moves_no_other() {
 }
 
 #[test]
-fn a_bridge_stands_beside_its_side_and_separates_somebody() {
+fn bridge_node_is_outside_its_side_and_the_other_side_is_not_empty() {
     let mut menu = Menu::new("test");
     menu.recipes = vec![Recipe::Bridge];
     let mut seen = 0;
@@ -221,7 +221,7 @@ fn a_bridge_stands_beside_its_side_and_separates_somebody() {
 }
 
 #[test]
-fn a_mistake_is_reported_with_line_and_field() {
+fn invalid_value_is_reported_with_line_and_field() {
     let json = quiet().to_json();
     let line = json
         .lines()
@@ -244,7 +244,7 @@ fn a_mistake_is_reported_with_line_and_field() {
 }
 
 #[test]
-fn a_plan_is_read_as_editors_save_it() {
+fn plan_loads_with_bom_crlf_and_utf16() {
     let text = format!("\u{feff}{}", quiet().to_json().replace('\n', "\r\n"));
     let wide = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
     for bytes in [text.as_bytes(), &wide] {

@@ -20,7 +20,7 @@ fn property(result: Result<(), Violation>) -> Option<&'static str> {
 }
 
 #[test]
-fn a_term_has_one_leader() {
+fn two_leaders_in_one_term_violate_election_safety() {
     let mut checker = RaftChecker::default();
     assert_eq!(property(checker.leader(1, 5, |_| None)), None);
     assert_eq!(property(checker.leader(1, 5, |_| None)), None, "told twice");
@@ -30,7 +30,7 @@ fn a_term_has_one_leader() {
 }
 
 #[test]
-fn a_leader_has_what_was_committed_before_its_term() {
+fn leader_missing_a_committed_entry_violates_leader_completeness() {
     let committed = [entry(1, 1, "a"), entry(2, 2, "b")];
     let mut checker = RaftChecker::default();
     assert_eq!(property(checker.apply(1, 2, &committed)), None);
@@ -47,7 +47,7 @@ fn a_leader_has_what_was_committed_before_its_term() {
 }
 
 #[test]
-fn logs_match() {
+fn conflicting_entries_violate_log_matching() {
     let base = || {
         let mut checker = RaftChecker::default();
         let log = [entry(1, 1, "a"), entry(2, 1, "b"), entry(3, 2, "c")];
@@ -74,7 +74,7 @@ fn logs_match() {
 }
 
 #[test]
-fn everybody_applies_the_same_without_holes() {
+fn divergent_or_skipped_entries_violate_state_machine_safety() {
     let base = || {
         let mut checker = RaftChecker::default();
         let log = [entry(1, 1, "a"), entry(2, 1, "b")];
@@ -95,7 +95,7 @@ fn everybody_applies_the_same_without_holes() {
 }
 
 #[test]
-fn commit_and_term_never_fall_while_a_node_is_up() {
+fn commit_index_and_term_must_be_monotonic_between_restarts() {
     let base = || {
         let mut checker = RaftChecker::default();
         assert_eq!(property(checker.progress(1, 5, 2, 9)), None);
@@ -113,7 +113,7 @@ fn commit_and_term_never_fall_while_a_node_is_up() {
 }
 
 #[test]
-fn a_promise_is_durable() {
+fn votes_and_append_acks_must_be_durable_before_they_are_sent() {
     let durable = |term, vote| HardState {
         term,
         vote,

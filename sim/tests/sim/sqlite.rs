@@ -327,7 +327,7 @@ fn stories(profile: &DiskProfile, mutant: Option<Mutant>, seeds: u64) -> Vec<(u6
 }
 
 #[test]
-fn nothing_is_built_on_what_a_failed_sync_left() {
+fn transactions_do_not_depend_on_data_from_a_failed_sync() {
     if ran_in_child() {
         return;
     }
@@ -347,7 +347,7 @@ fn nothing_is_built_on_what_a_failed_sync_left() {
 }
 
 #[test]
-fn no_power_cut_costs_a_committed_transaction() {
+fn committed_transactions_survive_power_loss() {
     if ran_in_child() {
         return;
     }
@@ -364,7 +364,7 @@ fn no_power_cut_costs_a_committed_transaction() {
 
 /// SQLite asks for syncs that do nothing: the test must see that.
 #[test]
-fn a_disk_that_does_not_sync_is_found_out() {
+fn no_op_sync_mutant_is_detected() {
     if ran_in_child() {
         return;
     }
@@ -376,7 +376,7 @@ fn a_disk_that_does_not_sync_is_found_out() {
 
 /// A database that was made is gone, or a rollback journal that was removed comes back and rolls it back to nothing.
 #[test]
-fn names_that_come_and_go_are_found_out() {
+fn unsynced_directory_entry_mutant_is_detected() {
     if ran_in_child() {
         return;
     }
@@ -387,7 +387,7 @@ fn names_that_come_and_go_are_found_out() {
 }
 
 #[test]
-fn one_seed_leaves_the_same_bytes_every_time() {
+fn same_seed_produces_identical_database_files() {
     if ran_in_child() {
         return;
     }

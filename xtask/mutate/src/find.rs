@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn each_kind_is_found() {
+    fn each_mutation_kind_is_generated() {
         assert_eq!(
             changes("fn f() { if a < b || c == d { e += 1; g().await?; } }"),
             [

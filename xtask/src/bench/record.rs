@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn names_values_and_notes_are_stated_once() {
+    fn table_deduplicates_names_values_and_notes() {
         let rows: Vec<BenchRow> = serde_json::from_value(json!([
             {"name": "put", "value": 2, "unit": "ms", "rival": "disk", "ratio": 2, "note": "median; warm; synced"},
             {"name": "get", "value": 1, "unit": "ms", "note": "median; warm"},

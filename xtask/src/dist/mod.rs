@@ -267,7 +267,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_symbol_decides_which_c_library_it_takes() {
+    fn required_glibc_is_the_highest_symbol_version() {
         assert_eq!(glibc(b"..GLIBC_2.2.5\0GLIBC_2.34\0GLIBC_2.9\0"), "2.34");
         assert_eq!(glibc(b"nothing"), "2.17");
     }

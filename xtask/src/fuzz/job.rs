@@ -183,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_of_status_is_read_and_others_are_not() {
+    fn status_lines_are_parsed_and_other_lines_are_ignored() {
         let mut status = Status::default();
         status.read("INFO: Loaded 1 PC tables (17427 PCs)");
         status.read("# is no number");
@@ -222,14 +222,14 @@ mod tests {
     }
 
     #[test]
-    fn one_that_cannot_do_its_work_is_an_error() {
+    fn job_that_fails_without_an_artifact_is_an_error() {
         let error = job("echo 'no such flag' >&2; exit 1").wait().unwrap_err();
         assert!(error.to_string().contains("no such flag"), "{error}");
         assert_eq!(job("echo '#5 DONE' >&2").wait().unwrap().executed, 5);
     }
 
     #[test]
-    fn one_that_is_ended_is_no_error() {
+    fn stopped_job_is_not_an_error() {
         let job = job("exec sleep 60");
         job.stop();
         assert_eq!(job.wait().unwrap().artifact, None);

@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_reaches_nothing_new_goes_and_what_broke_something_stays() {
+    fn corpus_update_drops_redundant_inputs_and_retains_failing_ones() {
         let fixtures = tempfile::tempdir().unwrap();
         let fewest = tempfile::tempdir().unwrap();
         for name in ["old", "both", "crash-1", "timeout-2"] {

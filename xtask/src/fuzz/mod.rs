@@ -291,7 +291,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_target_is_chosen_by_its_name_and_all_without_one() {
+    fn target_is_selected_by_name_and_defaults_to_all() {
         assert_eq!(chosen(None).unwrap().len(), TARGETS.len());
         assert_eq!(chosen(Some("node")).unwrap(), [TARGETS[2]]);
         let error = chosen(Some("nodes")).unwrap_err().to_string();
@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn a_report_says_what_is_to_be_done() {
+    fn report_lists_statistics_and_failing_inputs() {
         let mut report = Report {
             target: "codec",
             executions: 5,
@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn jobs_that_share_what_they_find_are_not_added_up() {
+    fn progress_sums_executions_but_not_shared_edges_or_inputs() {
         let status = |executed, edges, inputs| Status {
             executed,
             edges,

@@ -174,14 +174,14 @@ mod tests {
     }
 
     #[test]
-    fn comments_and_literals_are_gone() {
+    fn tokenizer_skips_comments_and_literals() {
         let source =
             "a // b\n/* c /* d */ e */ f::g \"h \\\" i\" r#\"j \" k\"# b'l' '\\'' 'm' br\"n\"";
         assert_eq!(texts(source), ["a", "f", "::", "g"]);
     }
 
     #[test]
-    fn lifetimes_are_not_characters() {
+    fn lifetimes_are_not_parsed_as_char_literals() {
         assert_eq!(
             texts("&'a str 'b' r#type"),
             ["&", "'", "a", "str", "r", "#", "type"]
@@ -189,13 +189,13 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_counted_through_everything() {
+    fn line_numbers_account_for_multiline_comments_and_strings() {
         let found = tokens("/*\n\n*/ \"\n\" x");
         assert_eq!(found, [Token { text: "x", line: 4 }]);
     }
 
     #[test]
-    fn what_is_cut_off_does_not_panic() {
+    fn truncated_source_does_not_panic() {
         for source in ["\"abc", "'", "'\\", "r#\"x", "/* /*", "b", "r", "r#"] {
             tokens(source);
         }

@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn runs_must_be_the_same_in_everything_but_their_time() {
+    fn divergence_check_ignores_only_cpu_time() {
         let first = record("");
         assert_eq!(
             Divergence::between(&first, &record(r#""cpu_ns": 1 => "cpu_ns": 2"#)),

@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_report_leaves_its_data_its_picture_and_its_page() {
+    fn report_writes_json_svg_and_html_files() {
         let root = tempfile::tempdir().unwrap();
         let comparison = Comparison {
             seed: 7,

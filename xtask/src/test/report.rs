@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn a_test_that_is_left_out_is_neither_passed_nor_skipped() {
+    fn excluded_test_counts_as_neither_passed_nor_skipped() {
         let mut report = report(&["a", "b", "c"].map(|name| (name, Status::Passed)));
         report.read_skips(&format!("kv a\t{LEFT_OUT}\nkv b\t{ENGINE} is not set\n"));
         assert_eq!(report.defer_engine_tests(), ["kv b"]);
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_that_is_left_out_hides_neither_a_failure_nor_a_skip() {
+    fn partial_exclusion_hides_neither_a_failure_nor_a_skip() {
         let mut report = report(&[("a", Status::Failed), ("b", Status::Passed)]);
         report.read_skips(&format!(
             "kv a\t{LEFT_OUT}\nkv b\t{LEFT_OUT}\nkv b\tno data\n"

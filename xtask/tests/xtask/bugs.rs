@@ -23,7 +23,7 @@ fn hunt(mutant: Option<&str>) -> Result<Report, XtaskError> {
 }
 
 #[test]
-fn each_bug_is_hunted_until_its_first_seed() {
+fn search_for_each_planted_bug_stops_at_the_first_failing_seed() {
     let report = hunt(None).unwrap();
     let summaries = report.hunts.iter().map(|hunt| {
         let found = hunt.found.as_ref();
@@ -61,7 +61,7 @@ fn each_bug_is_hunted_until_its_first_seed() {
 }
 
 #[test]
-fn one_bug_can_be_named_by_name_or_number() {
+fn single_bug_can_be_selected_by_name_or_id() {
     for name in ["deadly", "R2"] {
         let report = hunt(Some(name)).unwrap();
         assert_eq!((report.found, report.planted), (1, 1));

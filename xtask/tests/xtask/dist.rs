@@ -71,7 +71,7 @@ fn assert_serves(engine: &Path, configuration: &Path, work: &Path) {
 }
 
 #[test]
-fn what_is_packed_can_be_unpacked_and_serves() {
+fn release_packages_unpack_and_the_binary_serves() {
     let Some(engine) = engine() else { return };
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let work = tempfile::tempdir().unwrap();

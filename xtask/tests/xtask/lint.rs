@@ -140,7 +140,7 @@ impl Fixture {
 }
 
 #[test]
-fn a_house_in_order_has_no_findings() {
+fn clean_workspace_has_no_findings() {
     assert_eq!(Fixture::build().findings(), []);
 }
 
@@ -158,7 +158,7 @@ fn a_service_that_opens_a_file_is_found() {
 }
 
 #[test]
-fn what_is_banned_is_found_in_every_way_it_can_be_written() {
+fn banned_apis_are_detected_in_every_syntactic_form() {
     for (source, line, ban) in [
         ("use std::{\n    io,\n    fs::File,\n};", 4, "`std::fs`"),
         ("use std::net::{SocketAddr, TcpStream};", 2, "`std::net`"),
@@ -204,7 +204,7 @@ fn what_is_banned_is_found_in_every_way_it_can_be_written() {
 }
 
 #[test]
-fn what_only_looks_like_it_is_left_in_peace() {
+fn banned_api_lookalikes_and_exempt_code_are_not_reported() {
     let fixture = Fixture::build();
     fixture.append(
         "sim/src/lib.rs",
@@ -225,7 +225,7 @@ mod tests { fn f() { std::fs::read("x"); if true {} std::thread::yield_now(); } 
 }
 
 #[test]
-fn a_name_makes_no_test_of_a_file() {
+fn file_name_alone_does_not_exempt_a_module_as_test_code() {
     // Declared for tests only, in a file of its own, with a module in it.
     let fixture = Fixture::build();
     fixture.append("sim/src/lib.rs", "#[cfg(test)]\nmod tests;\nmod disk;\n");
@@ -249,7 +249,7 @@ fn a_name_makes_no_test_of_a_file() {
 }
 
 #[test]
-fn code_behind_a_test_module_is_looked_at() {
+fn code_after_a_test_module_is_linted() {
     let fixture = Fixture::build();
     let source = "#[cfg(test)]\nmod tests { fn f() { { } } }\nuse std::fs;\n";
     fixture.append("sim/src/lib.rs", source);
@@ -318,7 +318,7 @@ fn a_simulator_in_the_engine_is_found() {
 }
 
 #[test]
-fn a_simulator_that_comes_along_with_another_crate_is_found() {
+fn transitive_simulator_dependency_is_reported() {
     let fixture = Fixture::build();
     fixture.depend("engine/host", "wrapper");
     let finding = fixture.finding();
@@ -335,7 +335,7 @@ fn a_simulator_that_comes_along_with_another_crate_is_found() {
 }
 
 #[test]
-fn a_service_that_could_make_up_statements_is_found() {
+fn service_that_could_build_dynamic_sql_is_reported() {
     let fixture = Fixture::build();
     fixture.depend("engine/services/kv", "rusqlite");
     let finding = fixture.finding();

@@ -35,7 +35,7 @@ test -e ../clone/uncommitted
 "#;
 
 #[test]
-fn the_mirror_equals_the_work_tree_and_only_changed_files_are_new() {
+fn mirror_matches_the_work_tree_and_rewrites_only_changed_files() {
     if Command::new("git").arg("--version").output().is_err() {
         return xtask::test::skip("the CI mirror: git is not installed");
     }

@@ -101,7 +101,7 @@ fn a_good_scenario_passes_in_both_lanes() {
 }
 
 #[test]
-fn a_run_ends_with_what_somebody_new_wants_to_know() {
+fn brief_summary_lists_scenarios_faults_checks_report_and_next_step() {
     let run = Run::of(Arguments {
         lane: None,
         ..arguments("good", Lane::Fast)
@@ -132,7 +132,7 @@ fn a_run_ends_with_what_somebody_new_wants_to_know() {
 }
 
 #[test]
-fn time_decides_how_many_seeds_run_and_a_part_of_them_runs_twice() {
+fn time_budget_sets_the_seed_count_and_a_sample_is_rerun() {
     let run = Run::of(Arguments {
         lane: None,
         minutes: Some(0.02),
@@ -158,7 +158,7 @@ fn time_decides_how_many_seeds_run_and_a_part_of_them_runs_twice() {
 }
 
 #[test]
-fn a_broken_property_fails_the_run_and_gets_a_page() {
+fn property_violation_fails_the_run_and_writes_a_report_page() {
     let run = Run::of(Arguments {
         seeds: Some(40),
         from: 100,
@@ -225,7 +225,7 @@ fn a_worker_that_hangs_is_a_failure_of_its_seed() {
 }
 
 #[test]
-fn two_traces_of_one_seed_fail_the_run() {
+fn nondeterministic_seed_fails_the_run() {
     let run = Run::of(arguments("drifts", Lane::Fast));
     let outcome = run.outcome();
     assert!(!outcome.passed);
@@ -260,7 +260,7 @@ fn a_mark_that_is_never_reached_fails_a_run_that_is_long_enough() {
 }
 
 #[test]
-fn one_seed_gets_its_page_in_each_lane() {
+fn single_seed_run_writes_a_report_page_per_lane() {
     let run = Run::of(Arguments {
         seed: Some(7),
         lane: None,
@@ -308,7 +308,7 @@ fn a_plan_is_replayed_in_its_own_scenario() {
 }
 
 #[test]
-fn mistakes_are_explained() {
+fn errors_describe_invalid_arguments_and_worker_failures() {
     let run = Run::of(arguments("godo", Lane::Fast));
     assert!(
         run.error()

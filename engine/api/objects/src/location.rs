@@ -104,7 +104,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn an_accepted_url_loses_nothing(rest in "[ab./é:]{0,9}") {
+        fn parsed_bucket_and_key_reproduce_the_url(rest in "[ab./é:]{0,9}") {
             if let Ok(Some((bucket, key))) = parse(&format!("s3://{rest}")) {
                 assert!(rest == format!("{bucket}/{key}") || rest == bucket);
             }

@@ -458,7 +458,7 @@ mod tests {
     use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 
     #[test]
-    fn a_key_is_taken_from_wherever_clients_can_put_it() {
+    fn api_key_is_extracted_from_query_or_authorization_header() {
         let key = ApiKey::generate(&mut ChaCha8Rng::seed_from_u64(1));
         let key = key.reveal();
         let uri = |text: String| text.parse::<Uri>().expect("a URI");

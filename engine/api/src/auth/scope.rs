@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn a_grant_includes_no_more_than_it_covers() {
+    fn grants_include_only_equal_or_narrower_grants() {
         let all = ["kv:read", "kv:write", "kv:*", "*:read", "admin", "*"];
         let included = |texts: &[&str]| {
             let own = grants(texts);

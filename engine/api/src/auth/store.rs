@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn lookups_are_cached_for_a_while_and_no_longer() {
+    fn lookups_are_cached_until_the_ttl_expires() {
         let ttl = Duration::from_millis(50);
         check(ttl, 10, async |host, cached| {
             let (id, key) = stored(host);
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_forgotten_is_looked_up_again() {
+    fn invalidated_and_absent_keys_are_looked_up_again() {
         check(Duration::from_secs(600), 10, async |host, cached| {
             let (id, key) = stored(host);
             let keys = || cached.store.keys.lock().expect("unpoisoned");
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn no_more_is_remembered_than_the_bound_allows() {
+    fn cache_evicts_oldest_entries_at_capacity() {
         check(Duration::from_secs(600), 4, async |host, cached| {
             let ids: Vec<KeyId> = (0..20).map(|_| stored(host).0).collect();
             for id in &ids {

@@ -443,7 +443,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn requests_that_grow_together_all_finish() {
+    async fn concurrently_growing_reservations_do_not_deadlock() {
         let host = host(Duration::from_secs(600));
         let mut reservations = Vec::new();
         for _ in 0..5 {
@@ -473,7 +473,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_response_that_must_be_delivered_counts_until_it_is_sent() {
+    async fn forced_reservation_is_charged_until_the_response_is_dropped() {
         let host = host(Duration::ZERO);
         let _overdraft = reserve(&host, "search", 900).await.unwrap();
         let memory = reserve(&host, "search", 100).await.unwrap();
@@ -503,7 +503,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_one_stream_exceeds_the_pool_and_it_leaves_the_overdraft() {
+    async fn only_one_stream_may_exceed_the_pool_and_the_overdraft_stays_available() {
         let host = host(Duration::ZERO);
         let [first, second] = [(); 2].map(|()| Reservation::new(&host, "results"));
         first.admit_stream(1500 * KIB).unwrap();

@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_default_size_is_lowered() {
+    fn only_default_sizes_are_reduced_to_fit_capacity() {
         const MIB: u64 = 1 << 20;
         let capacity = Capacity {
             memory_bytes: Some(1024 * MIB),

@@ -346,7 +346,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn endpoints_are_read() {
+    fn endpoints_are_parsed_and_invalid_ones_rejected() {
         for (text, name, port, is_secure) in [
             ("localhost:1", "localhost", 1, false),
             ("http://10.0.0.1:7480/", "10.0.0.1", 7480, false),

@@ -45,7 +45,7 @@ mod tests {
     use http::{Method, StatusCode};
 
     #[test]
-    fn a_call_is_one_short_line() {
+    fn call_description_is_a_single_truncated_line() {
         let mut call = Call::new(Method::PUT, "/v1/kv/a", Effect::Command);
         call.body = Content::Bytes("one\n  two".into());
         let response = RawResponse {

@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_reads_as_prometheus_expects() {
+    fn metrics_use_the_prometheus_text_format() {
         let metrics = Metrics::default();
         metrics.record_response("status", 200, Duration::from_millis(1));
         metrics.record_response("status", 200, Duration::from_secs(60));

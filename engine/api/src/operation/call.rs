@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_no_rust_type() {
+    fn decode_errors_do_not_mention_rust_types() {
         for (body, message) in [
             (
                 r#"{"steps": 3}"#,

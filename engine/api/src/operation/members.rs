@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn text_is_read_as_what_is_expected() {
+    fn query_parameters_are_parsed_as_their_field_types() {
         let all = read("limit=3&only&from=9&consistency=stale");
         let expected = Parameters {
             id: "7".to_owned(),
@@ -282,7 +282,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_query_makes_the_reader_panic(query in "(limit|only|from|consistency|id|x)=[%a-z0-9&=\\PC]{0,30}") {
+        fn arbitrary_queries_do_not_panic(query in "(limit|only|from|consistency|id|x)=[%a-z0-9&=\\PC]{0,30}") {
             if let Ok(query) = Query::parse(Some(&query)) {
                 let _ = decode::<Parameters>(Vec::new(), query);
             }

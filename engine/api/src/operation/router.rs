@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn what_says_more_goes_first() {
+    fn more_specific_routes_take_precedence() {
         let router = Router::new(&[&MADE_UP]);
         for (target, template, values) in [
             ("/a/new", "/a/new", &[][..]),
@@ -366,7 +366,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "duplicate route /a/{name}")]
-    fn a_table_that_contradicts_itself_is_rejected() {
+    fn conflicting_routes_are_rejected() {
         Router::new(&[&TWICE]);
     }
 
@@ -387,7 +387,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_search_agrees_with_a_linear_scan(path in "a?(/(a|b|ab|a:c|c|)){0,5}") {
+        fn route_lookup_matches_a_linear_scan(path in "a?(/(a|b|ab|a:c|c|)){0,5}") {
             let patterns = Router::new(&[&NESTED]).patterns;
             let expected = patterns.iter().find_map(|(segments, route)| Some((route.template, matched(segments, &path)?)));
             let found = first_match(&patterns, &path, 0, path.split('/').skip(1));
@@ -395,7 +395,7 @@ mod tests {
         }
 
         #[test]
-        fn no_path_makes_the_router_panic(path in "/?(v1/kv/keys/|v1|kv|healthz)?[/%a-z0-9.+ \\PC]{0,40}") {
+        fn arbitrary_paths_do_not_panic(path in "/?(v1/kv/keys/|v1|kv|healthz)?[/%a-z0-9.+ \\PC]{0,40}") {
             let _ = Router::new(&[&KEYS, &MADE_UP]).find(&path);
         }
     }

@@ -101,7 +101,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_reply_is_lines_and_a_page_is_rows() {
+    fn objects_render_as_field_lines_and_pages_as_rows() {
         let item = json!({"expires_at": 7, "id": "a", "note": null, "scopes": ["x", "y"]});
         assert_eq!(text(&item), "expires_at 7\nid         a\nscopes     x y\n");
         let page = json!({"things": [{"id": "a", "size": 1}, {"id": "b", "size": 2}], "next": "c"});

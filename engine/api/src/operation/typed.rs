@@ -722,7 +722,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_puts_members_where_the_server_looks_for_them() {
+    fn request_fields_are_encoded_in_path_query_or_body_and_decoded_strictly() {
         let resource = Resource {
             id: "a/b c".to_owned(),
             size: 3,

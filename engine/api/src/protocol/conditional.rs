@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_are_evaluated_as_the_rfc_says() {
+    fn precondition_evaluation_follows_the_rfc() {
         use Verdict::{Failed, NotModified, Proceed};
         check(&[], &[], None, Proceed);
         check(&["\"7\""], &[], Some(7), Proceed);
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn versions_are_the_tags_that_this_house_makes() {
+    fn only_strong_canonical_decimal_etags_parse_as_versions() {
         let tag = EntityTag::of_version(12);
         assert_eq!(
             (tag.to_value(), tag.version()),
@@ -291,7 +291,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_make_the_reader_panic(bytes in proptest::collection::vec(any::<u8>(), 0..60)) {
+        fn etag_list_parser_does_not_panic_and_round_trips(bytes in proptest::collection::vec(any::<u8>(), 0..60)) {
             if let Some(tags) = list(&bytes) {
                 let values = tags.iter().map(|tag| tag.to_value().as_bytes().to_vec());
                 let again = values.collect::<Vec<_>>().join(&b", "[..]);

@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_retry_gets_the_same_response_and_another_request_is_rejected() {
+    fn retry_replays_the_response_and_key_reuse_is_rejected() {
         let fingerprint = Fingerprint::of(&Method::POST, "/a", b"1");
         for other in [
             Fingerprint::of(&Method::PUT, "/a", b"1"),
@@ -249,7 +249,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_makes_the_reader_panic(text in "\"?[ -~\\PC]{0,20}\"?") {
+        fn key_parser_does_not_panic_and_round_trips(text in "\"?[ -~\\PC]{0,20}\"?") {
             if let Some(key) = parse(&text) {
                 let quoted = format!("\"{}\"", key.replace('\\', "\\\\").replace('"', "\\\""));
                 prop_assert_eq!(parse(&quoted), Some(key));

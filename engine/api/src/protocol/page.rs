@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cursor_leads_back_to_its_position_and_nowhere_else() {
+    fn cursor_round_trips_and_corrupt_or_foreign_cursors_are_rejected() {
         let position = KeyPosition {
             revision: 7,
             after: b"a/b".to_vec(),
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_asks_the_same_from_there_on() {
+    fn next_link_preserves_the_query_and_replaces_the_cursor() {
         for (uri, link) in [
             ("/v1/a", "</v1/a?cursor=X>; rel=\"next\""),
             (
@@ -270,12 +270,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_makes_the_reader_panic(text in "[A-Za-z0-9_=-]{0,60}\\PC{0,3}") {
+        fn arbitrary_cursors_are_rejected_without_panic(text in "[A-Za-z0-9_=-]{0,60}\\PC{0,3}") {
             prop_assert!(KeyPosition::of_cursor(&text).is_err());
         }
 
         #[test]
-        fn every_position_survives(revision: u64, after in proptest::collection::vec(any::<u8>(), 0..60)) {
+        fn any_position_round_trips_through_a_cursor(revision: u64, after in proptest::collection::vec(any::<u8>(), 0..60)) {
             let position = KeyPosition { revision, after };
             prop_assert_eq!(KeyPosition::of_cursor(&position.to_cursor()), Ok(position));
         }

@@ -408,7 +408,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn documents_round_trip_and_kinds_differ() {
+    fn documents_round_trip_and_slugs_are_unique() {
         let mut slugs = BTreeSet::new();
         for kind in ProblemKind::ALL {
             assert!(slugs.insert(kind.slug()), "{} twice", kind.slug());
@@ -420,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn foreign_documents_are_not_taken_for_ours() {
+    fn documents_with_an_unknown_problem_type_are_rejected() {
         let foreign = r#"{"type":"about:blank","title":"x","status":502,"detail":""}"#;
         let document = serde_json::from_str(foreign).expect("decodes");
         assert_eq!(Problem::from_document(document), None);

@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_percent_encoding_names_the_location() {
+    fn percent_decoding_errors_report_the_byte_offset() {
         assert_eq!(percent_decode("a%20b+c").expect("good"), "a b+c");
         assert_eq!(percent_decode("%fF%00").expect("good"), &[0xff, 0][..]);
         assert!(detail(percent_decode("ab%2")).contains("byte 2"));
@@ -204,12 +204,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_survive_encoding(bytes in proptest::collection::vec(any::<u8>(), 0..64)) {
+        fn percent_encoding_round_trips(bytes in proptest::collection::vec(any::<u8>(), 0..64)) {
             prop_assert_eq!(&percent_decode(&percent_encode(&bytes)).expect("our own encoding")[..], &bytes[..]);
         }
 
         #[test]
-        fn no_text_makes_the_decoders_panic(text in "[%&=+a-f0-9\\PC]{0,80}") {
+        fn decoders_do_not_panic_on_arbitrary_text(text in "[%&=+a-f0-9\\PC]{0,80}") {
             let _ = percent_decode(&text);
             if let Ok(mut query) = Query::parse(Some(&text)) {
                 let _ = (query.number::<u64>("a"), query.switch("b"), query.text("c"), query.finish());

@@ -43,7 +43,7 @@ mod tests {
     }
 
     #[test]
-    fn tickets_are_read_strictly() {
+    fn session_header_is_parsed_strictly() {
         assert_eq!(session(&HeaderMap::new()), Ok(None));
         assert_eq!(
             ticket("000000000000000000000000000000ff:12"),

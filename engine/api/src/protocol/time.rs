@@ -31,7 +31,7 @@ mod tests {
     }
 
     #[test]
-    fn dates_are_those_of_the_calendar() {
+    fn http_dates_match_known_timestamps() {
         check(0, "Thu, 01 Jan 1970 00:00:00 GMT");
         // RFC 9110's own example.
         check(784_111_777, "Sun, 06 Nov 1994 08:49:37 GMT");

@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn events_are_written_as_the_standard_reads_them() {
+    fn events_use_the_sse_wire_format() {
         assert_eq!(written(Event::default()), "data: \n\n");
         let event = Event {
             name: Some("progress"),
@@ -199,7 +199,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "id")]
-    fn an_id_of_two_lines_is_a_mistake() {
+    fn multiline_event_id_panics() {
         let id = Some("7\ndata: forged");
         written(Event {
             id,
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_id_is_read_strictly() {
+    fn last_event_id_is_parsed_strictly() {
         let of = |text: &'static str| {
             let mut headers = HeaderMap::new();
             headers.insert(LAST_EVENT_ID_HEADER, HeaderValue::from_static(text));
@@ -239,7 +239,7 @@ mod tests {
     const LONG: Duration = Duration::from_secs(60);
 
     #[test]
-    fn a_quiet_stream_gives_signs_of_life_until_something_happens() {
+    fn idle_stream_sends_heartbeats_until_the_next_event() {
         let options = StreamOptions {
             heartbeat: MS * 10,
             patience: LONG,
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_that_goes_or_takes_nothing_ends_its_stream() {
+    fn stream_ends_when_the_client_disconnects_or_stalls() {
         let options = StreamOptions {
             heartbeat: LONG,
             patience: MS * 20,

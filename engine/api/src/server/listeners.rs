@@ -102,7 +102,7 @@ mod tests {
     use futures_util::FutureExt;
 
     #[test]
-    fn streams_close_while_the_node_is_not_a_member_and_for_good_once_it_stops() {
+    fn streams_close_while_not_a_member_and_permanently_on_shutdown() {
         let listeners = Listeners::new(1);
         let (is_outside, condition) = watch::channel(false);
         let mut task = Box::pin(listeners.close_while(condition));

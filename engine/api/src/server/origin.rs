@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_nodes_own_origin_may_ask() {
+    fn only_same_origin_and_allowlisted_origins_are_accepted() {
         for (host, origin) in [
             ("127.0.0.1:7480", "http://127.0.0.1:7480"),
             ("localhost:7480", "http://localhost:7480"),

@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bucket_gives_what_it_holds_and_what_drips_in() {
+    fn token_bucket_enforces_burst_and_refill_rate() {
         check(10, 3, |limiter, clock| {
             let take = || limiter.take(Actor::Anonymous, address(1));
             for left in [2, 1, 0] {
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn headers_say_how_a_client_stands() {
+    fn ratelimit_headers_report_policy_and_remaining_quota() {
         check(2, 5, |limiter, _| {
             let mut headers = HeaderMap::new();
             let status = limiter.take(Actor::Anonymous, address(1));
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flood_of_clients_shares_one_bucket() {
+    fn clients_beyond_the_limit_share_one_bucket() {
         check(1, 2, |limiter, clock| {
             let take = |number: usize| {
                 limiter
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_stands_for_its_network() {
+    fn clients_are_keyed_by_ipv4_address_or_ipv6_64_bit_prefix() {
         let of = |text: &str| network(text.parse().expect("an address")).to_string();
         assert_eq!(of("10.1.2.3"), "10.1.2.3");
         assert_eq!(of("::ffff:10.1.2.3"), "10.1.2.3");

@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn frames_come_back_in_chunks_of_any_size() {
+    fn frames_round_trip_with_any_chunk_size() {
         let frames = frames(DATA_VERSION);
         let bytes = encoded(&frames).concat();
         assert_eq!(bytes[..13], *b"HFBACKUP\x01\0\0\0\x01");
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn every_change_is_noticed() {
+    fn truncation_bit_flips_and_frame_reordering_are_detected() {
         let chunks = encoded(&frames(DATA_VERSION));
         let bytes = chunks.concat();
         for at in 0..bytes.len() {
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_version_is_rejected_by_name() {
+    fn newer_data_version_is_rejected_with_the_engine_version_in_the_error() {
         let later = encoded(&frames(DATA_VERSION + 1)).concat();
         let error = decoded(&later, 64).expect_err("later").to_string();
         assert!(error.contains("from engine 9.0.0"), "{error}");

@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_has_the_time_and_the_history() {
+    fn backup_name_encodes_timestamp_and_history_id() {
         let time = parse_rfc3339("2027-01-31T02:03:04Z").expect("a time");
         let name = scheduled(time, 0xab, "backup");
         assert_eq!(name, "scheduled-2027-01-31T020304Z-00000000000000ab.backup");

@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_doubtful_clock_is_rejected() {
+    fn reset_is_rejected_if_clocks_disagree_or_time_is_not_in_the_future() {
         for (taken_at, now) in [(TODAY, TODAY - DAY), (FUTURE, TODAY)] {
             let planned = plan(&head(taken_at, FUTURE), now);
             assert!(matches!(planned, Err(ResetError::ClocksDisagree { .. })));

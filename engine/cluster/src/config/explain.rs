@@ -111,7 +111,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     #[test]
-    fn common_slips_are_named() {
+    fn common_toml_mistakes_get_specific_error_messages() {
         for (text, expected) in [
             ("[]\nid = 1", "a.toml:1: a section needs a name"),
             (
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_not_shown() {
+    fn secrets_are_redacted() {
         let text = r#"invalid type: string "hf_0123456789ab_secret1", expected a table; see hf_"#;
         let clean = r#"invalid type: string "hf_0123456789ab_...", expected a table; see hf_"#;
         assert_eq!(without_secrets(text), clean);

@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_is_behind_beyond_ten_thousand_entries_of_any_log() {
+    fn lag_over_10000_entries_in_any_group_raises_member_behind() {
         let main = |status| raised(|reading| reading.main = Some(status));
         assert!(main(leader(10_000, Some(true))).is_empty());
         assert_eq!(main(leader(10_001, Some(true))), ["member-behind"]);
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_without_its_leader_or_a_member_is_an_alarm_of_its_own() {
+    fn group_missing_a_leader_or_member_raises_an_alarm() {
         let with = |main, ledger| {
             raised(|reading| {
                 (reading.main, reading.groups) = (Some(main), vec![("ledger".to_owned(), ledger)])
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn the_disk_needs_room_for_a_snapshot_and_512_mib() {
+    fn disk_space_alarm_fires_below_snapshot_size_plus_512_mib() {
         let with = |free| raised(|reading| reading.free_bytes = free);
         assert!(with(None).is_empty() && with(Some((512 << 20) + 110)).is_empty());
         assert_eq!(with(Some((512 << 20) + 109)), ["disk-space"]);
@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn the_quota_is_near_from_80_percent() {
+    fn quota_near_alarm_fires_at_80_percent() {
         let with = |bytes| raised(|reading| (reading.quota, reading.size.bytes) = (1000, bytes));
         assert!(with(799).is_empty());
         assert_eq!(
@@ -363,14 +363,14 @@ mod tests {
     }
 
     #[test]
-    fn a_write_under_way_is_an_alarm_from_half_a_second() {
+    fn write_pending_for_500_ms_raises_slow_disk() {
         let after = |millis| raised(|reading| reading.writing_for = Duration::from_millis(millis));
         assert!(after(499).is_empty());
         assert_eq!(after(500), ["slow-disk"]);
     }
 
     #[test]
-    fn a_slow_sync_is_an_alarm_for_a_minute() {
+    fn slow_sync_alarm_clears_after_one_minute() {
         let after = |seconds: u64| {
             let mut status = leader(0, Some(true));
             status.storage.last_slow = Some((Moment::from_nanos(0), Duration::from_secs(1)));

@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_deposed_leader_does_not_describe_a_group() {
+    fn group_overview_ignores_reports_from_a_deposed_leader() {
         let report = |term, leader, is_leader: bool| Summary {
             groups: vec![GroupOverview {
                 name: "main".to_owned(),

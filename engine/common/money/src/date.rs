@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn monthly_periods_return_to_the_day_on_which_they_began() {
+    fn monthly_periods_preserve_the_anchor_day_after_short_months() {
         let period = |number| Interval::Month.period(date("2028-01-31"), number);
         let starts = [0, 1, 2, 3].map(|number| period(number).start.to_string());
         assert_eq!(
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn only_dates_with_a_clear_order_are_read() {
+    fn ambiguous_date_formats_are_rejected() {
         assert_eq!(
             [date("4.3.2027"), date("2027/03/04")],
             [date("2027-03-04"); 2]

@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spaces_and_case_are_forgiven() {
+    fn separators_and_case_are_normalized() {
         for (text, compact) in [
             (
                 "de89 3704 0044\u{A0}0532 0130 00 ",

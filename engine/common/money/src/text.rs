@@ -79,7 +79,7 @@ fn spell(c: char, plain: &mut String) -> bool {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn names_are_spelled_as_banks_want_them() {
+    fn names_are_transliterated_to_ascii() {
         for (text, expected) in [
             (" Ju\u{308}rgen\t\n Łoś\u{AD} ", "Juergen Los"),
             ("MÜLLER Öl Straße", "MUELLER Oel Strasse"),

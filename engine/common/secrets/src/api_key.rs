@@ -277,7 +277,7 @@ mod tests {
 
     /// RFC 4648, §10, with Crockford's letters in the place of its own.
     #[test]
-    fn base_32_is_that_of_the_rfc() {
+    fn base32_matches_rfc_4648_vectors_in_the_crockford_alphabet() {
         for (bytes, rfc) in [("f", "MY"), ("fo", "MZXQ"), ("foobar", "MZXW6YTBOI")] {
             let index_of = |letter: &u8| {
                 b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_read_as_they_are_written() {
+    fn generated_keys_and_hashes_round_trip() {
         let mut seen = BTreeSet::new();
         for seed in 0..200 {
             let generated = key(seed);
@@ -324,7 +324,7 @@ mod tests {
     const HASH: &str = "sha256:21b5cac4b8f0cc30e40312bcbec05cf5e9936299eb11aefcd4a32d1a77be9d12";
 
     #[test]
-    fn no_misspelt_key_is_taken() {
+    fn mistyped_keys_are_rejected() {
         let good = key(1).reveal().to_owned();
         for at in 0..good.len() {
             for letter in [b'0', b'1', b'z', b'_', b'A', b' '] {
@@ -373,7 +373,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_makes_the_readers_panic(text in "(hf_)?(sha256:)?[0-9a-z_]{0,80}\\PC{0,4}") {
+        fn parsers_do_not_panic_on_arbitrary_text(text in "(hf_)?(sha256:)?[0-9a-z_]{0,80}\\PC{0,4}") {
             let _ = (text.parse::<ApiKey>(), text.parse::<KeyId>(), text.parse::<KeyHash>());
         }
     }

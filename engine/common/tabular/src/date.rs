@@ -203,7 +203,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_date_is_read_alike_in_any_column() {
+    fn split_prefix_and_find_parse_common_date_formats_identically() {
         let spellings = "2027-02-13|2027/2/13|13.02.27|2/13/2027|13 Feb 2027|February 13th, 2027|13. Februar 2027|13 févr. 2027";
         for cell in spellings.split('|') {
             let cell = format!("{cell} 10:15");

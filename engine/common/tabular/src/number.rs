@@ -229,7 +229,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_mark_gives_its_own_reading_or_none() {
+    fn number_parsing_depends_on_the_decimal_mark() {
         for (cell, point, comma) in [
             ("1.250", "1.250", "1250"),
             ("1,250", "1250", "1.250"),

@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_values_are_rejected_by_name() {
+    fn errors_identify_the_invalid_option_and_value() {
         for name in ["encoding", "delimiter", "decimal", "dates", "columns"] {
             let message = of_query(&[(name, Some("xyz".into()))]).unwrap_err();
             assert!(message.contains(name) && message.contains("xyz"));

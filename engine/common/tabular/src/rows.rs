@@ -198,7 +198,7 @@ mod tests {
     use rand::{Rng, SeedableRng, seq::IndexedRandom};
 
     #[test]
-    fn quotes_hide_separators_and_open_ones_are_reported() {
+    fn quotes_escape_separators_and_unterminated_quotes_are_reported() {
         let text = "a, \"Müller, A\", b\r\"x\r\n\"\"y\",=\"0,7\",=\"a\"&b\n27\" screen,\"Best\" cable\n\"open\n1,\"c\"\n\"end\nz\n";
         let rows: Vec<_> = Rows::new(text, b',')
             .map(|row| {
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn written_rows_are_read_back_across_windows() {
+    fn rows_round_trip_across_buffer_boundaries() {
         let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(60);
         let fragments = [",", "\"", "\n", "\r", " ", "=", "€", "abcdefghijklmnop"];
         let mut cell = || -> String {

@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sheet_becomes_csv_whose_values_have_one_reading() {
+    fn sheet_converts_to_csv_with_unambiguous_values() {
         let expected = r#""a;""b""",,"day"
 ,,
 "1.1250","0.3","2027-02-03 12:00:00"
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn one_of_several_sheets_must_be_named() {
+    fn multi_sheet_workbook_requires_a_valid_sheet_name() {
         let file = workbook(ROWS.as_bytes(), r#"<row><c r="A1"><v>7</v></c></row>"#);
         let sheet = |name: Option<&str>| {
             let options = Options {

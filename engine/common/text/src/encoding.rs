@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_is_utf8_by_accident_is_read_like_the_others() {
+    fn accidentally_valid_utf8_line_uses_the_files_legacy_encoding() {
         assert_eq!(decode(b"JOS\xC9\xA0\nM\xFCller"), "JOSÉ\u{A0}\nMüller");
     }
 

@@ -129,7 +129,7 @@ mod tests {
     use rand::{Rng, SeedableRng, seq::IndexedRandom};
 
     #[test]
-    fn a_block_may_end_within_any_character() {
+    fn characters_split_across_blocks_decode_correctly() {
         let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(60);
         for round in 0..24 {
             let letters = &["ü", "€", "😀", "a", "\n"][..4 + round % 2];

@@ -166,7 +166,7 @@ mod tests {
     use proptest::{prelude::*, test_runner::RngSeed};
 
     #[test]
-    fn units_are_needed_and_read() {
+    fn durations_and_sizes_require_a_valid_unit() {
         assert_eq!(parse_duration("150ms"), Ok(Duration::from_millis(150)));
         assert_eq!(parse_duration(" 2 m "), Ok(Duration::from_secs(120)));
         assert_eq!(parse_duration("250us"), Ok(Duration::from_micros(250)));
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_are_written_as_they_are_read() {
+    fn durations_round_trip() {
         for text in ["250us", "150ms", "1.5s", "90s"] {
             let duration = parse_duration(text).expect("good");
             assert_eq!(format_duration(duration), text);
@@ -230,7 +230,7 @@ mod tests {
         }
 
         #[test]
-        fn no_text_makes_the_parsers_panic(text in "([0-9.+ -]{0,25}([smhdw]|MiB|\\PC)){0,4}") {
+        fn parsers_do_not_panic_on_arbitrary_text(text in "([0-9.+ -]{0,25}([smhdw]|MiB|\\PC)){0,4}") {
             let _ = (parse_duration(&text), parse_bytes(&text));
         }
     }

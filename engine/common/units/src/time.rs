@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn every_day_follows_the_one_before() {
+    fn civil_dates_follow_the_gregorian_calendar_over_the_full_range() {
         const NANOS_PER_DAY: u64 = 86_400_000_000_000;
         let mut year = 1970;
         let mut month = 1;
@@ -247,12 +247,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_is_read(millis in 0..=u64::MAX / 1_000_000) {
+        fn timestamps_round_trip(millis in 0..=u64::MAX / 1_000_000) {
             prop_assert_eq!(parse(&format(millis * 1_000_000)), Ok(millis * 1_000_000));
         }
 
         #[test]
-        fn no_text_makes_the_reader_panic(text in "[0-9TZ:.+\\-\\PC]{0,30}") {
+        fn parser_does_not_panic_on_arbitrary_text(text in "[0-9TZ:.+\\-\\PC]{0,30}") {
             let _ = parse(&text);
         }
     }

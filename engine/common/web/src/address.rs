@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_scheme_that_is_missing_is_the_likely_one() {
+    fn missing_scheme_defaults_to_https_or_to_http_for_loopback() {
         for (text, url) in [
             ("example.org", "https://example.org"),
             ("example.org:8080/a.html", "https://example.org:8080/a.html"),
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_probably_no_site_is_no_site() {
+    fn file_paths_and_mistyped_schemes_are_rejected() {
         for (text, part) in [
             ("README.md", "file `README.md` not found"),
             ("docs/guide.html", "file `docs/guide.html` not found"),

@@ -346,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_who_knows_decides() {
+    fn charset_sources_apply_in_precedence_order() {
         check(
             b"\xef\xbb\xbf\xc3\xa9",
             Some("text/html; charset=latin1"),
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn undeclared_japanese_is_detected_and_other_scripts_are_not_taken_for_it() {
+    fn undeclared_japanese_is_detected_without_false_positives() {
         use encoding_rs::{BIG5, EUC_KR, GBK, KOI8_R, WINDOWS_1251};
 
         for text in [
@@ -412,7 +412,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_declaration_counts_unless_the_page_is_unicode() {
+    fn late_meta_charset_applies_unless_the_page_is_valid_utf8() {
         let text = format!("{}<meta charset=koi8-r>да", " ".repeat(PRESCAN_BYTES));
         let bytes = encoding_rs::KOI8_R.encode(&text).0;
         check(&bytes, None, "KOI8-R", Source::Document, &text);
@@ -426,7 +426,7 @@ mod tests {
     }
 
     #[test]
-    fn a_meta_declares() {
+    fn prescan_finds_the_meta_charset() {
         check_prescan("<meta charset=koi8-r>", Some("KOI8-R"));
         check_prescan(
             "<!doctype html><html lang='>'><head><META CHARSET = 'Shift_JIS' >",
@@ -461,7 +461,7 @@ mod tests {
     }
 
     #[test]
-    fn other_documents_declare_in_their_way() {
+    fn xml_and_css_encoding_declarations_are_honored() {
         let xml = b"<?xml version=\"1.0\" encoding='iso-8859-1'?><a>\xe9</a>";
         assert!(decode_xml(xml, None).text.contains('\u{e9}'));
         assert_eq!(decode_xml(b"<a>\xe9</a>", None).text, "<a>\u{fffd}</a>");

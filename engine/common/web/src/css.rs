@@ -449,7 +449,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_url_is_skipped() {
+    fn comments_strings_namespaces_and_malformed_urls_are_skipped() {
         check("/* url(a) */ b{c:url(d)} /* url(e)", &["d"]);
         check("a{content:\"url(b)\"} c::after{content:'\\'url(d)'}", &[]);
         check("a{b:url(a b) url(c\"d) url(e(f) ;g:url(h)}", &["h"]);
@@ -482,7 +482,7 @@ mod tests {
     }
 
     #[test]
-    fn a_style_sheet_is_a_document_of_its_own() {
+    fn stylesheet_links_have_resolved_urls_positions_and_a_limit() {
         let document = Url::parse("https://h/css/a.css").unwrap();
         let css = "/*\n*/ @import '../b.css';\n  a{b:url(data:,x)}";
         let sheet = parse(css, &document, &Limits::default());

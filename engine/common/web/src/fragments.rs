@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fragments_are_found_as_browsers_find_them() {
+    fn fragment_lookup_matches_browser_behavior() {
         let limits = Limits::default();
         let mut fragments = Fragments::default();
         for name in ["a", "B", "x%20y", "x y", "\u{e9}", "100%", ""] {
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_bounded() {
+    fn fragment_count_and_total_size_are_limited() {
         let limits = Limits {
             fragments: 2,
             fragment_bytes: 5,

@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn gzip_is_undone_as_far_as_it_may_be_long() {
+    fn gzip_is_decompressed_up_to_the_size_limit() {
         let zipped = zipped(&[b'a'; 1000]);
         assert_eq!(
             unzipped(&zipped, 2000),

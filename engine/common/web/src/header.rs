@@ -354,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn refreshes_are_read_as_browsers_do() {
+    fn refresh_header_parsing_matches_browser_behavior() {
         check_refresh("0; url=/a", Some((0, Some("/a"))));
         check_refresh(" 5 ;URL = 'b c' d", Some((5, Some("b c"))));
         check_refresh("5,url=\"x", Some((5, Some("x"))));
@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn robots_directives_add_up() {
+    fn robots_directives_accumulate() {
         let mut robots = RobotsMeta::default();
         robots.add_header("otherbot: noindex", "holdfast");
         robots.add_header("unavailable_after: 25 Jun 2010 15:00:00 PST", "holdfast");

@@ -211,14 +211,14 @@ mod tests {
 
     /// By FNV's published test vectors; fingerprints are kept.
     #[test]
-    fn hashes_of_words_never_change() {
+    fn word_hashes_match_fnv_test_vectors() {
         assert_eq!(hash("a"), 0xaf63_dc4c_8601_ec8c);
         assert_eq!(hash("FooBar"), 0x8594_4171_f739_67e8);
     }
 
     /// The lanes hold 255 shingles, so the lengths lie around its multiples. A repeated word fills them to the brim.
     #[test]
-    fn lanes_give_the_simhash_of_a_plain_count() {
+    fn packed_counter_simhash_matches_the_naive_implementation() {
         let document = Url::parse("https://h").unwrap();
         for count in [1, 254, 255, 256, 510, 511, 3000] {
             for different in [1, 7, u64::MAX] {
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn alike_pages_are_near() {
+    fn similar_pages_have_near_fingerprints() {
         let bogus = not_found("/a8f3e1/nothing-here", "4711");
         assert!(bogus.words > MIN_WORDS);
         assert_eq!(bogus.distance(bogus), 0);
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn short_pages_must_be_the_same() {
+    fn short_pages_match_only_with_identical_words() {
         assert!(of("/", "Not found").is_near(of("/", "NOT  FOUND!")));
         assert!(!of("/", "Not found").is_near(of("/", "Hello world")));
         assert!(!of("/", "").is_near(of("/", "")));
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn titles_must_say_little_else() {
+    fn not_found_titles_are_detected_but_incidental_mentions_are_not() {
         for title in [
             "404",
             "Page not found",

@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn candidates_split_as_the_standard_says() {
+    fn candidate_splitting_follows_the_html_standard() {
         check("", &[]);
         check(" , ,\n", &[]);
         check("a", &["a"]);

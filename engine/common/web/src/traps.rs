@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn paths_that_repeat_themselves() {
+    fn repeated_path_segments_are_detected_as_traps() {
         check_shape("/a/b/c", None);
         check_shape("/x1/y2/z3/w4", None);
         check_shape("/a/a/b", None);
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_url_with_a_date_is_reported_without_it() {
+    fn dates_in_urls_are_normalized_to_a_template() {
         let check = |path: &str, expected: Option<&str>| {
             assert_eq!(without_dates(&url(path)).as_deref(), expected, "{path}");
         };
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_calendar_is_one_family_and_a_blog_is_many() {
+    fn calendar_urls_share_one_template_and_blog_posts_do_not() {
         let families = |path: &dyn Fn(u32) -> String| {
             let all = (0..100).map(|n| without_dates(&url(&path(n))).expect("a date"));
             all.collect::<std::collections::BTreeSet<_>>().len()
@@ -345,7 +345,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nothing_panics_and_no_date_is_left(
+        fn date_normalization_does_not_panic_and_removes_all_path_dates(
             path in "(/|[0-9]{1,4}|20[0-9]{2}[-/._][01][0-9]|[-_.aT]|\u{e9}){0,40}",
             query in "([&=]|month|[0-9]{1,8}|2026-[01][0-9]|[-.aT]){0,40}",
         ) {

@@ -404,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_its_own_key() {
+    fn url_key_normalization_is_idempotent() {
         for (path, expected) in [
             ("%7e%2f%41", "~%2FA"),
             ("%%41a", "%%41a"),
@@ -419,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_fetched_is_no_error() {
+    fn non_http_schemes_are_classified_without_error() {
         check("mailto:someone at example", Err(Ok(Scheme::Mailto)));
         check("TEL:+1 (23)", Err(Ok(Scheme::Tel)));
         check("java\nscript:void(0)", Err(Ok(Scheme::Javascript)));
@@ -437,7 +437,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said() {
+    fn invalid_urls_report_the_specific_problem() {
         let base = Url::parse("about:blank").unwrap();
         assert_eq!(
             resolve("x", &base, LIMIT),
@@ -469,7 +469,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_target_has_one_key() {
+    fn equivalent_urls_normalize_to_the_same_key() {
         check_key(
             "HTTP://Example.COM:80/a/./b/../c#frag",
             "http://example.com/a/c",
@@ -484,7 +484,7 @@ mod tests {
     }
 
     #[test]
-    fn path_and_query_is_what_a_request_line_has() {
+    fn path_and_query_returns_the_http_request_target() {
         let url = Url::parse("http://u:p@h:8080/a?b#c").unwrap();
         assert_eq!(path_and_query(&url), "/a?b");
         let url = Url::parse("http://h").unwrap();

@@ -143,7 +143,7 @@ fn each_limit_is_exact() {
 }
 
 #[test]
-fn a_lenient_parser_streams_what_banks_send() {
+fn lenient_parser_streams_malformed_xml() {
     let options = strict_with(|item| (item.lenient, item.max_elements) = (true, 2));
     let text = "<h/><?xml?><p:a>\n<b c='1' d>\u{1}</b>\n<b c='2'>y</b></p:a>";
     let mut parser = Parser::new(text, options).unwrap();
@@ -204,7 +204,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 3000, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn edited_documents_are_read_as_roxmltree_reads_them(edits in vec((any::<Index>(), 0..3usize, fragment()), 1..3)) {
+    fn parser_agrees_with_roxmltree_on_mutated_documents(edits in vec((any::<Index>(), 0..3usize, fragment()), 1..3)) {
         let mut text = SAMPLE.to_owned();
         // Both parsers tolerate some errors in the declaration, and not the same ones.
         let start = SAMPLE.find("<!--").unwrap();
@@ -231,7 +231,7 @@ proptest! {
     }
 
     #[test]
-    fn written_text_is_read_back(parts in vec(fragment(), 1..6)) {
+    fn written_text_and_attributes_round_trip(parts in vec(fragment(), 1..6)) {
         let text = parts.concat();
         let mut xml = Writer::with_declaration(Style::COMPACT);
         xml.element("a", &[("b", &text)], |xml| xml.group("c/d", |xml| xml.characters(&text)));

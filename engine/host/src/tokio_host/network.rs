@@ -349,7 +349,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_under_invalid_are_reserved_and_no_others() {
+    fn only_names_in_the_invalid_tld_are_reserved() {
         for reserved in ["invalid", "host.invalid", "a.b.INVALID", "host.invalid."] {
             assert!(is_reserved_as_invalid(reserved), "{reserved}");
         }
@@ -359,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn a_resolver_that_cannot_respond_has_not_said_no() {
+    fn temporary_dns_failure_is_not_classified_as_name_not_found() {
         let prefix = "failed to lookup address information";
         assert!(is_name_not_found(&format!(
             "{prefix}: Name or service not known"

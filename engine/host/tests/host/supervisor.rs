@@ -38,7 +38,7 @@ fn a_panic_ends_all_tasks_of_its_service_and_no_others() {
 }
 
 #[test]
-fn a_blocking_job_is_contained_only_if_its_caller_is() {
+fn blocking_job_inherits_panic_isolation_from_its_caller() {
     run(async |host| {
         assert!(!host.blocking(|_| is_contained()).await);
         let job = pin!(host.blocking(|_| is_contained()));

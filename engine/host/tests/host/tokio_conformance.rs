@@ -69,7 +69,7 @@ fn run_all(machine: &Machine, mut run: impl FnMut(BoxFuture<'static, ()>)) {
 }
 
 #[test]
-fn keeps_its_promises_on_many_threads() {
+fn conformance_suite_passes_on_a_multi_thread_runtime() {
     let runtime = Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
@@ -80,7 +80,7 @@ fn keeps_its_promises_on_many_threads() {
 }
 
 #[test]
-fn keeps_its_promises_on_one_thread() {
+fn conformance_suite_passes_on_a_current_thread_runtime() {
     let runtime = Builder::new_current_thread()
         .enable_all()
         .build()
@@ -91,7 +91,7 @@ fn keeps_its_promises_on_one_thread() {
 
 /// The checks themselves are polled by a thread that no runtime knows; only what they spawn is in the runtime.
 #[test]
-fn keeps_its_promises_to_futures_outside_the_runtime() {
+fn conformance_suite_passes_when_polled_outside_the_runtime() {
     let runtime = Builder::new_multi_thread()
         .worker_threads(1)
         .enable_all()

@@ -31,7 +31,7 @@ fn host(runtime: &Runtime, root: &Path) -> Host {
 }
 
 #[test]
-fn the_root_is_made_by_create_dir_of_the_empty_path() {
+fn create_dir_with_an_empty_path_creates_the_root() {
     let runtime = runtime();
     let temporary = tempfile::tempdir().expect("a directory");
     let root = temporary.path().join("not/yet/there");
@@ -56,7 +56,7 @@ fn the_root_is_made_by_create_dir_of_the_empty_path() {
 }
 
 #[test]
-fn locks_exclude_other_hosts_until_the_owner_is_gone() {
+fn lock_excludes_other_hosts_until_the_owner_is_dropped() {
     let runtime = runtime();
     let root = tempfile::tempdir().expect("a directory");
     let lock = |host: &Host| with(&runtime, host, |disk| disk.lock(Path::new("lock")));
@@ -72,7 +72,7 @@ fn locks_exclude_other_hosts_until_the_owner_is_gone() {
 /// A character device cannot be synced, which is the one way to a failing sync that needs no broken disk.
 #[test]
 #[cfg(target_os = "linux")]
-fn a_failed_sync_is_never_taken_back() {
+fn sync_failure_is_sticky_per_file_handle() {
     let runtime = runtime();
     let root = tempfile::tempdir().expect("a directory");
     let host = host(&runtime, root.path());

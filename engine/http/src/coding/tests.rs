@@ -88,7 +88,7 @@ fn brotli(bytes: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn every_coding_is_undone_however_it_comes() {
+fn every_content_coding_decodes_with_any_chunk_size() {
     let text = text();
     for step in [1, 7, 4_096, 1 << 20] {
         for (codings, body) in [
@@ -109,7 +109,7 @@ fn every_coding_is_undone_however_it_comes() {
 }
 
 #[test]
-fn members_and_frames_follow_each_other() {
+fn concatenated_gzip_members_and_zstd_frames_are_decoded() {
     let two = [gzip(b"one, "), gzip(b"two")].concat();
     assert_eq!(
         decode("gzip", &two, 3, 100).expect("two members"),
@@ -126,7 +126,7 @@ fn members_and_frames_follow_each_other() {
 }
 
 #[test]
-fn a_gzip_header_with_everything_in_it() {
+fn gzip_header_with_all_optional_fields_is_parsed() {
     let plain = gzip(b"named");
     let mut body = vec![0x1f, 0x8b, 8, 2 | 4 | 8 | 16, 0, 0, 0, 0, 0, 3];
     body.extend_from_slice(b"\x05\0extraname\0comment\0hc");
@@ -137,7 +137,7 @@ fn a_gzip_header_with_everything_in_it() {
 }
 
 #[test]
-fn nothing_at_all_is_an_empty_body_in_any_coding() {
+fn empty_input_decodes_to_an_empty_body_in_any_coding() {
     for codings in ["gzip", "deflate", "br", "zstd", "gzip, br"] {
         assert_eq!(decode(codings, b"", 1, 100).expect(codings), b"");
     }
@@ -152,7 +152,7 @@ fn nothing_at_all_is_an_empty_body_in_any_coding() {
 }
 
 #[test]
-fn what_is_cut_or_corrupt_is_said_to_be() {
+fn truncated_or_corrupt_bodies_are_rejected() {
     let text = text();
     for (codings, body) in [
         ("gzip", gzip(&text)),
@@ -187,7 +187,7 @@ fn unknown_and_too_many_codings_are_rejected() {
 }
 
 #[test]
-fn bombs_are_stopped_where_the_sink_says() {
+fn decompression_bombs_stop_at_the_output_limit() {
     const LIMIT: usize = 1 << 20;
     let zeros = vec![0; 50 << 20];
     // A repeated byte of 128 KiB in four bytes, a thousand times.
@@ -213,7 +213,7 @@ fn bombs_are_stopped_where_the_sink_says() {
 }
 
 #[test]
-fn windows_beyond_the_bound_are_rejected() {
+fn oversized_compression_windows_are_rejected() {
     // zstd: a window of 16 MiB. br: the large windows that are no part of RFC 7932.
     let zstd_window = [0x28, 0xb5, 0x2f, 0xfd, 0, 0x70, 1, 0, 0];
     assert!(decode("zstd", &zstd_window, 100, 100).is_err());
@@ -223,7 +223,7 @@ fn windows_beyond_the_bound_are_rejected() {
 
 proptest! {
     #[test]
-    fn any_text_comes_back(text in proptest::collection::vec(any::<u8>(), 0..5_000), step in 1usize..600) {
+    fn arbitrary_data_round_trips_in_every_coding(text in proptest::collection::vec(any::<u8>(), 0..5_000), step in 1usize..600) {
         for (codings, body) in [
             ("gzip", gzip(&text)),
             ("deflate", zlib(&text)),
@@ -257,7 +257,7 @@ proptest! {
     }
 
     #[test]
-    fn noise_never_panics(body in proptest::collection::vec(any::<u8>(), 0..2_000), step in 1usize..600) {
+    fn random_bytes_do_not_panic(body in proptest::collection::vec(any::<u8>(), 0..2_000), step in 1usize..600) {
         for codings in ["gzip", "deflate", "br", "zstd", "zstd, br, deflate, gzip"] {
             let _ = decode(codings, &body, step, 1 << 20);
         }

@@ -10,7 +10,7 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn codings_are_undone_and_counted() {
+fn content_encodings_are_decoded_and_bytes_counted() {
     run(|env| async move {
         let text = "a page about things. ".repeat(1_000);
         let body = gzip(text.as_bytes());
@@ -44,7 +44,7 @@ fn codings_are_undone_and_counted() {
 }
 
 #[test]
-fn every_bound_ends_a_body() {
+fn body_size_and_decompression_limits_are_enforced() {
     run(|env| async move {
         let site = env.serve(ServerProtocol::Http1, |request| {
             match request.path.as_str() {

@@ -29,7 +29,7 @@ fn check(bytes: impl Into<Vec<u8>>, expected: Result<&str, &str>) {
 }
 
 #[test]
-fn heads() {
+fn malformed_heads_fail_and_harmless_deviations_are_accepted() {
     check("", Err("connection-closed"));
     check("HTTP/1.1 200", Err("connection-closed"));
     check("HTTP/1.1 200 OK\r\nx: y\r\n", Err("connection-closed"));
@@ -68,7 +68,7 @@ fn heads() {
 }
 
 #[test]
-fn bodies() {
+fn body_framing_is_validated() {
     let chunked =
         |body: &str| format!("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n{body}");
     check(
@@ -89,7 +89,7 @@ fn bodies() {
 }
 
 #[test]
-fn large_heads_are_taken_and_larger_ones_are_not() {
+fn header_size_and_count_limits_are_enforced() {
     let head = |size: usize| {
         let line = "x".repeat(4_000);
         let lines: String = (0..size / 4_000)
@@ -114,7 +114,7 @@ fn large_heads_are_taken_and_larger_ones_are_not() {
 }
 
 #[test]
-fn large_http2_heads_are_taken_and_larger_ones_are_not() {
+fn http2_header_size_limit_is_enforced() {
     run(|env| async move {
         let site = env.serve(ServerProtocol::Http2, |request| {
             let count: usize = request.path[1..].parse().expect("a count");
@@ -137,7 +137,7 @@ fn large_http2_heads_are_taken_and_larger_ones_are_not() {
 }
 
 #[test]
-fn noise_is_never_a_panic_nor_a_hang() {
+fn random_responses_cause_no_panic_or_hang() {
     let valid = prop_oneof![
         Just(&b"HTTP/1.1 200 OK\r\n"[..]),
         Just(&b"HTTP/1.1 301 Moved\r\nlocation: "[..]),

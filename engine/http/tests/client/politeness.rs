@@ -72,7 +72,7 @@ fn check_distances(began: Moment, starts: &[Moment], gaps: &[u32]) {
 }
 
 #[test]
-fn requests_of_an_origin_keep_their_distance_and_their_order() {
+fn requests_to_one_origin_are_spaced_and_ordered() {
     run(|env| async move {
         let (site, seen) = watching(&env, MS).await;
         let config = ClientConfig {
@@ -98,7 +98,7 @@ fn requests_of_an_origin_keep_their_distance_and_their_order() {
 }
 
 #[test]
-fn requests_of_an_origin_are_few_at_a_time() {
+fn concurrency_per_origin_is_limited() {
     run(|env| async move {
         let (site, seen) = watching(&env, 30 * MS).await;
         let mut config = ClientConfig::default();
@@ -125,7 +125,7 @@ impl Gate for GapGate {
 }
 
 #[test]
-fn who_asks_for_a_longer_gap_keeps_it_whoever_came_before() {
+fn request_waits_for_the_longer_of_its_own_gap_and_the_origin_gap() {
     run(|env| async move {
         let (site, seen) = watching(&env, MS).await;
         let client = env.client(ClientConfig::default());
@@ -165,7 +165,7 @@ fn a_gap_may_be_set_while_others_wait() {
 }
 
 #[test]
-fn a_request_that_is_made_again_keeps_its_distance_too() {
+fn retried_request_respects_the_gap() {
     run(|env| async move {
         let starts = Arc::new(Mutex::new(Vec::new()));
         let host = env.host.clone();
@@ -215,7 +215,7 @@ fn an_origin_may_be_blocked_for_a_while() {
 }
 
 #[test]
-fn a_waiter_that_goes_gives_its_turn_back() {
+fn cancelled_waiter_releases_its_queue_slot() {
     run(|env| async move {
         // Long enough for all that wait meanwhile to have gone, however busy the machine is.
         let (site, seen) = watching(&env, 1_000 * MS).await;

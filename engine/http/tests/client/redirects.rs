@@ -58,7 +58,7 @@ fn every_hop_is_reported() {
 }
 
 #[test]
-fn methods_change_as_they_should() {
+fn redirect_status_determines_method_and_body() {
     run(|env| async move {
         let site = site(&env).await;
         let client = env.client(ClientConfig::default());
@@ -83,7 +83,7 @@ fn methods_change_as_they_should() {
 }
 
 #[test]
-fn what_is_no_redirect_is_a_response() {
+fn non_redirect_status_or_missing_location_is_not_followed() {
     run(|env| async move {
         let site = env.serve(ServerProtocol::Http1, |request| {
             match request.path.as_str() {
@@ -108,7 +108,7 @@ fn what_is_no_redirect_is_a_response() {
 }
 
 #[test]
-fn locations_that_cannot_be_followed() {
+fn invalid_or_non_http_locations_fail_the_redirect() {
     run(|env| async move {
         let site = env.serve(ServerProtocol::Http1, |request| {
             match request.path.as_str() {
@@ -145,7 +145,7 @@ fn locations_that_cannot_be_followed() {
 }
 
 #[test]
-fn loops_end_and_long_chains_too() {
+fn redirect_loops_and_overlong_chains_fail() {
     run(|env| async move {
         let count = Arc::new(AtomicUsize::new(0));
         let request_count = count.clone();
@@ -178,7 +178,7 @@ fn loops_end_and_long_chains_too() {
 }
 
 #[test]
-fn a_cookie_makes_the_same_url_another_question() {
+fn redirect_to_the_same_url_with_a_new_cookie_is_not_a_loop() {
     run(|env| async move {
         let site = env.serve(ServerProtocol::Http1, |request| {
             let cookie = request.header("cookie");
@@ -207,7 +207,7 @@ fn a_cookie_makes_the_same_url_another_question() {
 }
 
 #[test]
-fn secrets_stay_with_their_origin() {
+fn cross_origin_redirect_strips_credentials() {
     run(|env| async move {
         let other = env.serve(ServerProtocol::Http1, |request| {
             let echoed = [
@@ -306,7 +306,7 @@ impl Gate for CookielessGate {
 }
 
 #[test]
-fn a_gate_may_leave_a_redirect_alone() {
+fn gate_can_decline_to_follow_a_redirect() {
     run(|env| async move {
         let site = env.serve(ServerProtocol::Http1, |request| {
             match request.path.as_str() {

@@ -95,7 +95,7 @@ async fn fetch_concurrently(
 }
 
 #[test]
-fn http2_is_agreed_on_and_connections_are_shared() {
+fn http2_is_negotiated_and_connections_are_shared() {
     run(|env| async move {
         let authority = Authority::new("our root");
         let (chain, key) = authority.sign(&named(&["localhost", "127.0.0.1"]));
@@ -118,7 +118,7 @@ fn http2_is_agreed_on_and_connections_are_shared() {
 }
 
 #[test]
-fn http1_is_spoken_with_those_who_know_no_other() {
+fn client_falls_back_to_http1_without_alpn() {
     run(|env| async move {
         let authority = Authority::new("our root");
         let (chain, key) = authority.sign(&named(&["localhost"]));
@@ -206,7 +206,7 @@ fn bad_certificates_are_distinguished() {
 
 /// As `openssl req -x509` makes it: signed by itself, and an authority's.
 #[test]
-fn a_servers_own_certificate_can_be_trusted() {
+fn self_signed_server_certificate_can_be_trusted() {
     let generate = |params: &CertificateParams| {
         let key = KeyPair::generate().expect("a key");
         let certificate = params.self_signed(&key).expect("a certificate");
@@ -232,7 +232,7 @@ fn a_servers_own_certificate_can_be_trusted() {
 }
 
 #[test]
-fn a_root_that_is_bundled_does_not_know_ours() {
+fn bundled_roots_do_not_trust_a_private_ca() {
     run(|env| async move {
         let authority = Authority::new("our root");
         let (chain, key) = authority.sign(&named(&["localhost"]));
@@ -253,7 +253,7 @@ async fn reason(client: &Client, site: &Site) -> TlsReason {
 }
 
 #[test]
-fn servers_that_do_not_speak_it_right() {
+fn handshake_failures_report_their_reason() {
     run(|env| async move {
         let authority = Authority::new("our root");
         let client = env.trusting(config(), &authority.root());
@@ -284,7 +284,7 @@ fn servers_that_do_not_speak_it_right() {
 }
 
 #[test]
-fn a_response_that_tls_does_not_end_is_cut() {
+fn close_delimited_response_without_close_notify_fails() {
     run(|env| async move {
         let authority = Authority::new("our root");
         let (chain, key) = authority.sign(&named(&["localhost"]));
@@ -316,7 +316,7 @@ fn a_response_that_tls_does_not_end_is_cut() {
 }
 
 #[test]
-fn a_slow_handshake_brings_no_two_requests_together() {
+fn slow_handshake_does_not_shorten_the_gap_between_requests() {
     run(|env| async move {
         let authority = Authority::new("our root");
         let (chain, key) = authority.sign(&named(&["localhost"]));
@@ -363,7 +363,7 @@ fn a_slow_handshake_brings_no_two_requests_together() {
 }
 
 #[test]
-fn tls_1_2_is_spoken_too() {
+fn tls_1_2_is_supported() {
     run(|env| async move {
         let authority = Authority::new("our root");
         let (chain, key) = authority.sign(&named(&["localhost"]));

@@ -28,7 +28,7 @@ fn quick() -> ClientConfig {
 }
 
 #[test]
-fn a_request_says_who_asks_and_for_what() {
+fn request_sends_default_custom_and_basic_auth_headers() {
     run(|env| async move {
         let received = Arc::new(Mutex::new(Vec::new()));
         let log = received.clone();
@@ -74,7 +74,7 @@ fn a_request_says_who_asks_and_for_what() {
 }
 
 #[test]
-fn a_body_is_sent_and_head_has_none() {
+fn post_sends_its_body_and_head_response_has_none() {
     run(|env| async move {
         let site = env
             .serve(ServerProtocol::Http1, |request| {
@@ -94,7 +94,7 @@ fn a_body_is_sent_and_head_has_none() {
 }
 
 #[test]
-fn connections_are_used_again_until_they_are_idle_for_too_long() {
+fn connections_are_reused_until_the_idle_timeout() {
     run(|env| async move {
         let site = env
             .serve(ServerProtocol::Http1, |_| TestResponse::ok("x"))
@@ -117,7 +117,7 @@ fn connections_are_used_again_until_they_are_idle_for_too_long() {
 }
 
 #[test]
-fn connections_are_bounded_and_idle_ones_make_room() {
+fn connections_are_bounded_and_idle_ones_are_evicted() {
     run(|env| async move {
         let mut config = ClientConfig::default();
         config.limits.max_connections = 2;
@@ -224,7 +224,7 @@ fn a_connection_that_was_closed_while_idle_is_not_used() {
 }
 
 #[test]
-fn names_that_are_none_and_ports_that_are_closed() {
+fn unknown_host_closed_port_and_bad_scheme_have_distinct_errors() {
     run(|env| async move {
         let client = env.client(quick());
         let url = |text: &str| Url::parse(text).expect("a URL");
@@ -280,7 +280,7 @@ fn is_late(error: &FetchError, expected: Stage) {
 }
 
 #[test]
-fn every_stage_has_its_end() {
+fn every_request_stage_times_out() {
     run(|env| async move {
         let client = env.client(quick());
         let silent = env.script(|mut stream, _| async move {
@@ -356,7 +356,7 @@ fn every_stage_has_its_end() {
 }
 
 #[test]
-fn a_dropped_request_is_cut() {
+fn dropped_request_closes_its_connection() {
     run(|env| async move {
         let client = env.client(ClientConfig::default());
         let silent = env.script(|mut stream, _| async move {
@@ -373,7 +373,7 @@ fn a_dropped_request_is_cut() {
 }
 
 #[test]
-fn http2_serves_all_on_one_connection() {
+fn http2_multiplexes_requests_on_one_connection() {
     run(|env| async move {
         let host = env.host.clone();
         let site = env.serve_slowly(ServerProtocol::Http2, move |request| {
@@ -414,7 +414,7 @@ fn http2_serves_all_on_one_connection() {
 }
 
 #[test]
-fn a_shared_connection_that_falls_silent_serves_nobody_new() {
+fn http2_connection_is_not_reused_after_a_timeout() {
     run(|env| async move {
         let host = env.host.clone();
         let count = Arc::new(AtomicUsize::new(0));
@@ -445,7 +445,7 @@ fn a_shared_connection_that_falls_silent_serves_nobody_new() {
 }
 
 #[test]
-fn a_skipped_body_costs_little_and_poisons_nothing() {
+fn skipped_body_does_not_break_later_requests() {
     run(|env| async move {
         for (protocol, plain) in [
             (ServerProtocol::Http1, Plain::Http1),
@@ -484,7 +484,7 @@ fn a_skipped_body_costs_little_and_poisons_nothing() {
 }
 
 #[test]
-fn a_shared_connection_that_was_closed_is_made_up_for() {
+fn closed_http2_connection_is_replaced() {
     run(|env| async move {
         let host = env.host.clone();
         // Each connection serves for a while and is then gone without a word.
@@ -510,7 +510,7 @@ fn a_shared_connection_that_was_closed_is_made_up_for() {
 }
 
 #[test]
-fn connections_end_with_their_client() {
+fn dropping_the_client_closes_its_connections() {
     run(|env| async move {
         for (protocol, plain) in [
             (ServerProtocol::Http1, Plain::Http1),
@@ -541,7 +541,7 @@ fn connections_end_with_their_client() {
 }
 
 #[test]
-fn waiting_for_a_connection_is_in_no_timeout_but_the_queues() {
+fn waiting_for_a_connection_does_not_count_toward_the_total_timeout() {
     run(|env| async move {
         let host = env.host.clone();
         let slow = move |_| {

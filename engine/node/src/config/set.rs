@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_is_set_replaces_that_of_the_file_and_no_other() {
+    fn setting_overrides_only_its_own_key_in_the_file() {
         let text = "[limits]\nvalue_bytes = 7\nburst = 9\n[cluster.peers]\n1 = 'a:1'\n";
         for settings in [
             &["limits.value_bytes=2MiB", "cluster.peers.2=b:1"][..],
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_of_the_type_that_the_key_has() {
+    fn values_are_parsed_as_the_type_of_their_key() {
         let settings = [
             "cluster.name=2026",
             "node.insecure=true",
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_setting_that_cannot_be_read_is_named() {
+    fn errors_identify_the_invalid_setting() {
         for (setting, expected) in [
             (
                 "limits.valu_bytes=1",
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn variables_of_the_environment_set_keys() {
+    fn environment_variables_set_keys() {
         let of = |name: &str, value: &str| Setting::of_variable(name, value);
         let settings = [
             of("HOLDFAST_LIMITS__VALUE_BYTES", "2MiB"),
@@ -277,7 +277,7 @@ mod tests {
         );
     }
     #[test]
-    fn a_variable_with_one_underscore_is_known_for_what_it_is_meant() {
+    fn misspelled_variable_maps_to_the_intended_name() {
         let meant = |name: &str| Setting::meant_by(name);
         let of = |name: &str| Some(format!("HOLDFAST_{name}"));
         assert_eq!(meant("HOLDFAST_AUTH_MODE"), of("AUTH__MODE"));

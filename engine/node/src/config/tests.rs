@@ -24,7 +24,7 @@ fn check_invalid(text: &str, expected: &str) {
 }
 
 #[test]
-fn nothing_said_is_a_cluster_of_one_on_loopback() {
+fn empty_config_is_a_single_node_cluster_on_loopback() {
     let config = parse("").expect("empty is fine");
     assert_eq!(config, EngineConfig::default());
     config.validate().expect("defaults work");
@@ -35,7 +35,7 @@ fn nothing_said_is_a_cluster_of_one_on_loopback() {
 }
 
 #[test]
-fn a_section_that_is_not_known_is_named_and_in_no_other() {
+fn unknown_section_is_reported_without_a_parent_section() {
     let error = parse("[limit]\nburst = 1\n").expect_err("refused");
     let message = error.to_string();
     assert!(
@@ -45,7 +45,7 @@ fn a_section_that_is_not_known_is_named_and_in_no_other() {
 }
 
 #[test]
-fn a_file_says_all_of_it() {
+fn file_sets_node_cluster_raft_and_limits() {
     let config = parse(
         r#"
             [node]
@@ -78,7 +78,7 @@ fn a_file_says_all_of_it() {
 
 /// Existing data directories and peers of other versions have them.
 #[test]
-fn identities_never_change() {
+fn cluster_and_group_ids_are_stable() {
     let text = "[cluster]\nname = \"foobar\"\npeers = { 1 = \"a:1\", 2 = \"b:1\", 3 = \"c:1\" }\n";
     let config = parse(text).expect("well-formed");
     // The one of FNV's published test vectors.
@@ -87,7 +87,7 @@ fn identities_never_change() {
 }
 
 #[test]
-fn a_group_is_a_cluster_and_its_members() {
+fn group_id_depends_on_cluster_name_and_member_ids() {
     let group = |text: &str| parse(text).expect("well-formed").group();
     let three = "[cluster]\npeers = { 1 = \"a:1\", 2 = \"b:1\", 3 = \"c:1\" }\n";
     let moved = "[node]\nid = 2\n[cluster]\npeers = { 3 = \"z:1\", 2 = \"y:1\", 1 = \"x:1\" }\n";
@@ -150,7 +150,7 @@ fn errors_name_file_line_and_key() {
 }
 
 #[test]
-fn what_cannot_work_is_rejected() {
+fn invalid_configurations_fail_validation() {
     check_invalid("[node]\nid = 0", "start at 1");
     check_invalid("[cluster]\npeers = { 2 = \"x:1\" }", "lists only 2");
     check_invalid("[cluster]\npeers = { 1 = \"x\" }", "cluster.peers.1");
@@ -190,7 +190,7 @@ fn what_cannot_work_is_rejected() {
 }
 
 #[test]
-fn the_world_is_let_in_only_on_purpose() {
+fn non_loopback_listener_requires_auth_or_an_insecure_flag() {
     check_invalid("[node]\nlisten = \"0.0.0.0:7480\"", "--insecure");
     check_invalid(
         "[node]\npeer_listen = \"10.0.0.1:7481\"",
@@ -219,7 +219,7 @@ fn the_world_is_let_in_only_on_purpose() {
 }
 
 #[test]
-fn keys_are_read_strictly() {
+fn api_keys_are_parsed_strictly() {
     let hash = format!("sha256:{}", "0".repeat(64));
     let key = |id: &str, rest: &str| {
         format!("[[auth.keys]]\nid = \"{id}\"\nhash = \"{hash}\"\nscopes = [\"kv:*\"]\n{rest}\n")

@@ -55,7 +55,7 @@ fn config(line: &str) -> EngineConfig {
 }
 
 #[test]
-fn the_defaults_are_etcds() {
+fn defaults_match_etcd() {
     let config = config("");
     assert_eq!(config.node.data, Path::new("default.etcd"));
     assert_eq!(config.node.listen.to_string(), "127.0.0.1:2379");
@@ -69,7 +69,7 @@ fn the_defaults_are_etcds() {
 }
 
 #[test]
-fn gos_spellings_and_variables_say_the_same() {
+fn go_flag_syntax_and_environment_variables_are_equivalent() {
     let expected = config("--name=a --pre-vote=false --snapshot-count=7");
     assert_eq!(expected.node.data, Path::new("a.etcd"));
     assert!(!expected.raft.pre_vote && expected.raft.snapshot_entries == 7);
@@ -87,7 +87,7 @@ fn gos_spellings_and_variables_say_the_same() {
 }
 
 #[test]
-fn the_names_and_feature_gates_of_etcd_3_6_are_those_of_3_5() {
+fn etcd_3_6_flags_and_feature_gates_map_to_their_3_5_equivalents() {
     assert_eq!(
         config("--watch-progress-notify-interval=7s --feature-gates=InitialCorruptCheck=true"),
         config("--experimental-watch-progress-notify-interval=7s"),
@@ -105,7 +105,7 @@ fn the_names_and_feature_gates_of_etcd_3_6_are_those_of_3_5() {
 }
 
 #[test]
-fn durations_are_gos() {
+fn durations_use_go_syntax() {
     for (text, millis) in [
         ("0", 0),
         ("1h30m", 5_400_000),
@@ -120,7 +120,7 @@ fn durations_are_gos() {
 }
 
 #[test]
-fn limits_and_compaction_reach_the_node() {
+fn limit_and_compaction_flags_map_to_the_node_config() {
     let parsed = config(
         "--quota-backend-bytes 8000 --max-txn-ops 9 --max-request-bytes 33554432 --heartbeat-interval 50 --election-timeout 500 \
          --auth-token-ttl 4 --bcrypt-cost 9 --experimental-watch-progress-notify-interval 5s --auto-compaction-retention 2",
@@ -148,7 +148,7 @@ fn limits_and_compaction_reach_the_node() {
 }
 
 #[test]
-fn an_open_address_is_taken_with_a_warning_unless_it_has_tls() {
+fn non_loopback_address_without_tls_is_accepted_with_a_warning() {
     let open =
         settings("--listen-client-urls http://localhost:1,http://127.0.0.1:1,http://0.0.0.0:2/");
     let EtcdSettings {
@@ -174,7 +174,7 @@ fn an_open_address_is_taken_with_a_warning_unless_it_has_tls() {
 }
 
 #[test]
-fn the_flags_of_a_hardened_cluster_reach_the_node() {
+fn hardening_flags_map_to_the_node_config() {
     let suites = "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305,TLS_RSA_WITH_AES_128_GCM_SHA256";
     let EngineConfig { tls, scrub, .. } = config(&format!(
         "--listen-client-urls https://localhost:1 --cert-file c --key-file k --trusted-ca-file ca --auto-tls=false \
@@ -194,7 +194,7 @@ fn the_flags_of_a_hardened_cluster_reach_the_node() {
 }
 
 #[test]
-fn members_get_their_ids_from_their_urls_and_a_directory_keeps_them() {
+fn member_ids_derive_from_urls_and_persist_across_restarts() {
     let line = "--name b --initial-cluster a=http://a:1,b=http://b:2 --initial-cluster-token t";
     let first = config(line);
     assert_eq!(first.node.id, member_id("b:2"));
@@ -266,7 +266,7 @@ fn an_error_names_its_cause() {
 }
 
 #[test]
-fn a_file_says_what_flags_say() {
+fn yaml_config_file_is_equivalent_to_flags() {
     let text = "\u{feff}# a member\r\nname: 'a'\r\ndata-dir:\r\npre-vote: no\r\nproxy: off\r\nlog-outputs: [stderr]\r\n\
                 listen-peer-urls: &peer https://127.0.0.1:2\r\ninitial-advertise-peer-urls: *peer\r\n\
                 experimental-watch-progress-notify-interval: 5000000000\r\nclient-transport-security:\r\n\

@@ -275,7 +275,7 @@ mod tests {
     };
 
     #[test]
-    fn it_agrees_with_a_plain_list() {
+    fn counts_match_a_plain_list_model() {
         for seed in 0..20 {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let mut draw = |below: usize| rng.next_u64() as usize % below;

@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bucket_gives_its_burst_and_then_its_rate() {
+    fn token_bucket_allows_a_burst_then_limits_to_the_rate() {
         let mut bucket = Bucket::default();
         let rate = Rate {
             every: 10,

@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_entry_outlives_its_period_and_a_flood_does_not_outgrow_the_bound() {
+    fn routes_last_one_to_two_periods_and_stay_bounded_under_a_flood() {
         let id = |number: u128| Guid(number.to_le_bytes());
         let mut routes = Routes::new([0x9e37_79b9_7f4a_7c15, 0xbf58_476d_1ce4_e5b9], 100);
         for now in 0..1_000 {

@@ -28,7 +28,7 @@ mod tests {
     }
 
     #[test]
-    fn each_reads_what_has_to_be_rejected() {
+    fn bencode_mutants_accept_malformed_input() {
         let cases: [(&[u8], CodecMutant); 4] = [
             (b"i007e", CodecMutant::LeadingZeros),
             (b"i-0e", CodecMutant::LeadingZeros),
@@ -44,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn port_zero_is_announced_by_the_mutant_alone() {
+    fn only_the_mutant_accepts_an_announce_with_port_zero() {
         let datagram = b"d1:ad2:id20:aaaaaaaaaaaaaaaaaaaa9:info_hash20:bbbbbbbbbbbbbbbbbbbb4:porti0e5:token1:xe\
 1:q13:announce_peer1:t1:t1:y1:qe";
         assert!(Message::decode(datagram).is_err());

@@ -45,7 +45,7 @@ mod tests {
     use std::net::{Ipv4Addr, SocketAddrV4};
 
     #[test]
-    fn a_majority_of_several_sources_is_believed_once() {
+    fn external_address_needs_a_majority_of_sources_and_is_reported_once() {
         let from = |n: u8, port| SocketAddrV4::new(Ipv4Addr::new(203, 0, 113, n), port);
         let ip = |n: u8| IpAddr::from([198, 51, 100, n]);
         let mut address_votes = AddressVotes::default();

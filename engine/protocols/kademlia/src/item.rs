@@ -268,7 +268,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_text_of_a_seed_is_64_digits() {
+    fn seed_text_must_be_64_hex_digits() {
         let digits = "00ff".repeat(16);
         let read = SecretKey::from_seed_text(format!("{digits}\n").as_bytes());
         let seed: Vec<u8> = [0, 0xff].repeat(16);

@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_given_up_takes_no_time() {
+    fn cancelled_queries_release_their_send_slots() {
         let mut pacer = Pacer::default();
         let pace = Pace {
             per_second: 5,
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_is_sent_in_order_and_whom_it_queried_is_forgotten() {
+    fn delayed_queries_are_sent_in_order_and_idle_buckets_are_swept() {
         let mut pacer = Pacer::default();
         for port in [3, 1, 2] {
             pacer.hold(u64::from(port) * SECOND, query(port, 0, None));

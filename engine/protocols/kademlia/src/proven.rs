@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn responders_are_trusted_for_a_while_and_few_are_remembered() {
+    fn proven_addresses_expire_and_are_bounded() {
         let mut proven = Proven::default();
         for port in 1..=3 {
             proven.add(u64::from(port) * SECOND, address(port), 2);
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn those_of_this_period_outlast_those_of_the_one_before() {
+    fn entries_of_the_previous_period_are_evicted_first() {
         let mut proven = Proven::default();
         for port in 0..100 {
             proven.add(0, address(1 + port), 100);

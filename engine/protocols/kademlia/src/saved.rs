@@ -131,12 +131,12 @@ mod tests {
     }
 
     #[test]
-    fn what_was_saved_is_read() {
+    fn saved_state_round_trips() {
         assert_eq!(Saved::decode(&saved().encode()), Ok(saved()));
     }
 
     #[test]
-    fn whatever_was_torn_is_rejected() {
+    fn truncated_corrupt_or_oversized_state_is_rejected() {
         let intact = saved().encode();
         for length in 0..intact.len() {
             assert!(

@@ -98,7 +98,7 @@ mod tests {
     use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 
     #[test]
-    fn the_planted_checksum_is_over_other_bits() {
+    fn checksum_mutant_rejects_valid_secure_ids() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let ips = (1..100_u32).map(|n| IpAddr::V4(Ipv4Addr::from(0x5500_0000 + n * 65_537)));
         for ip in ips {

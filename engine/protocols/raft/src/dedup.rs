@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_is_taken_once_in_any_order() {
+    fn proposals_are_deduplicated_in_any_arrival_order() {
         let mut seen = SeenProposals::default();
         for number in [1, 3, 2, 200, 199, 73] {
             assert!(seen.take(1, 7, number), "{number}");

@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restore_precedes_a_clock_jump_which_precedes_an_operator() {
+    fn pause_cause_priority_is_restore_then_clock_jump_then_operator() {
         let mut conditions = PauseConditions {
             is_restored: true,
             clock_jumped_from: Some(100),

@@ -157,7 +157,7 @@ mod tests {
     use super::is_deterministic;
 
     #[test]
-    fn chance_and_clocks_are_seen_in_a_statement() {
+    fn random_and_time_functions_are_detected_as_nondeterministic() {
         assert!(is_deterministic(
             "UPDATE jobs SET status = ?1 WHERE id = ?2"
         ));

@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fold_is_not_used_after_the_storage_has_changed() {
+    fn cached_fold_is_invalidated_when_storage_changes() {
         let mut node = Node::default();
         (0..10).for_each(|_| node.append("hot", &Write::Count(1)));
         assert_eq!(node.read("hot").counter, Some(10));

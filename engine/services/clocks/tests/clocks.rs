@@ -21,7 +21,7 @@ fn get(engine: &Engine, key: &str) -> (String, String) {
 }
 
 #[test]
-fn a_write_replaces_what_its_author_has_read() {
+fn write_supersedes_only_the_values_in_its_causal_context() {
     let Some(engine) = Engine::start("clocks-keys") else {
         return;
     };
@@ -96,7 +96,7 @@ fn a_write_replaces_what_its_author_has_read() {
 }
 
 #[test]
-fn events_are_listed_after_their_causes() {
+fn events_are_listed_in_causal_order() {
     let Some(engine) = Engine::start("clocks-events") else {
         return;
     };

@@ -56,7 +56,7 @@ fn no_page_is_lost_silently() {
 }
 
 #[test]
-fn outages_replace_no_sitemap_or_archive() {
+fn crawl_during_an_outage_does_not_overwrite_sitemaps_or_archives() {
     run("outages", &[], None);
 }
 
@@ -68,7 +68,7 @@ fn sitemaps_pass_the_schemas() {
 }
 
 #[test]
-fn archives_of_others_are_read() {
+fn third_party_warc_archives_are_read() {
     if let Some(data) = public("warc") {
         run("commands.Archives", &[], Some(data));
     }
@@ -89,7 +89,7 @@ fn jobs_follow_sitemaps_and_index_previews() {
 }
 
 #[test]
-fn the_stubs_of_urlfrontier_work_at_every_node() {
+fn urlfrontier_client_stubs_work_against_every_node() {
     if let Some((data, nodes)) = public("urlfrontier").zip(Engine::cluster("frontier", 3)) {
         run("server.Frontier", &nodes, Some(data));
     }
@@ -101,7 +101,7 @@ const SCRIPTS: Scripts = Scripts {
 };
 
 #[test]
-fn a_crawled_index_is_a_site_search() {
+fn crawled_index_serves_site_search() {
     SCRIPTS.run("site_search", &[], &[], None);
 }
 

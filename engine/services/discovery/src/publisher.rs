@@ -571,7 +571,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_rise_whatever_the_clock_says() {
+    fn sequence_numbers_increase_regardless_of_the_clock() {
         let at = |micros: u64| UnixTime::from_nanos(micros * 1_000);
         assert_eq!(next_sequence(None, at(100)), Ok(100));
         assert_eq!(next_sequence(Some(57), at(100)), Ok(100));

@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_makes_nobody_a_cluster_of_his_own() {
+    fn roster_is_rejected_if_stale_missing_the_node_or_isolating_a_new_node() {
         let fresh = RosterValidator {
             node: 1,
             has_data: false,

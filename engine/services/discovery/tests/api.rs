@@ -71,7 +71,7 @@ fn single_node() -> TestNode {
 }
 
 #[test]
-fn a_node_without_discovery_says_so() {
+fn node_without_discovery_returns_404_naming_the_setting() {
     let node = TestNode::with_services(|_| Discovery {
         dht: dht::section(),
         discovery: DiscoverySection::default(),
@@ -82,7 +82,7 @@ fn a_node_without_discovery_says_so() {
 }
 
 #[test]
-fn what_is_no_list_of_the_members_is_not_taken_and_not_overwritten() {
+fn invalid_roster_is_ignored_and_overwritten_only_with_replace() {
     let node = single_node();
     let network = network(&node);
     let published = node.post("/v1/dht/cluster", "{}").expect_json();
@@ -139,7 +139,7 @@ fn what_is_no_list_of_the_members_is_not_taken_and_not_overwritten() {
 
 /// What each of two members says of itself is there in the end, however they come between each other.
 #[test]
-fn two_writers_do_not_undo_each_other() {
+fn concurrent_publishers_do_not_lose_updates() {
     let ports = free_ports(2);
     let address = |port: u16| format!("127.0.0.1:{port}");
     let peers: BTreeMap<u64, String> = [(1, address(ports[0])), (2, address(ports[1]))].into();

@@ -192,7 +192,7 @@ mod tests {
     use crate::Change;
 
     #[test]
-    fn the_written_text_equals_the_value() {
+    fn serialized_json_matches_the_document_value() {
         let changes = json!([
             {"write": {"text": "a \"quote\"", "marks": {"bold": true}}},
             {"insert": {"values": [{"b": [1, 2.5, {}], "a": null}, [], "x", true]}},

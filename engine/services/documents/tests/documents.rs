@@ -196,7 +196,7 @@ fn versions_are_saved_read_and_compared() {
 }
 
 #[test]
-fn a_deleted_document_does_not_come_back_with_an_old_copy() {
+fn stale_client_does_not_resurrect_a_deleted_document() {
     if holdfast_fixtures::left_out() {
         return;
     }
@@ -228,7 +228,7 @@ fn a_deleted_document_does_not_come_back_with_an_old_copy() {
 }
 
 #[test]
-fn clients_of_yjs_edit_through_different_nodes_while_one_dies() {
+fn yjs_clients_on_different_nodes_converge_despite_a_node_crash() {
     if holdfast_fixtures::left_out() {
         return;
     }
@@ -257,7 +257,7 @@ fn clients_of_yjs_edit_through_different_nodes_while_one_dies() {
 }
 
 #[test]
-fn a_client_of_pycrdt_edits_while_its_node_dies() {
+fn pycrdt_client_edits_survive_a_crash_of_its_node() {
     if holdfast_fixtures::left_out() {
         return;
     }

@@ -8,7 +8,7 @@ const SCRIPTS: Scripts = Scripts {
 };
 
 #[test]
-fn the_given_files_have_the_given_analysis_with_and_without_a_server() {
+fn fixtures_give_the_expected_analysis_with_and_without_a_server() {
     if let Some(data) = public("experiments") {
         SCRIPTS.run("cases.Given", &[], &[], Some(data));
     }
@@ -20,7 +20,7 @@ fn experiments_go_from_plan_to_shipping() {
 }
 
 #[test]
-fn the_report_is_read_in_a_browser() {
+fn report_page_works_in_a_browser() {
     SCRIPTS.run(
         "cases.Browser",
         &["HOLDFAST_PLAYWRIGHT"],

@@ -37,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_remote_name_stays_in_its_directory() {
+    fn remote_file_names_are_sanitized_against_path_traversal() {
         for (remote, expected) in [
             ("song.ogg", Some("song.ogg")),
             ("../../etc/passwd", Some("passwd")),

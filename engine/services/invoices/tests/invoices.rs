@@ -63,7 +63,7 @@ fn sellers_outside_the_euro_area_can_bill() {
 }
 
 #[test]
-fn mail_webhooks_and_stripe_work_with_the_programs_of_others() {
+fn mail_webhooks_and_stripe_work_with_third_party_software() {
     SCRIPTS.run("outside.Outside", &[], &[], None);
 }
 
@@ -113,7 +113,7 @@ fn reports_are_in_the_home_currency() {
 }
 
 #[test]
-fn the_page_is_used_in_a_browser() {
+fn web_page_works_in_a_browser() {
     SCRIPTS.run(
         "outside.Browser",
         &["HOLDFAST_PLAYWRIGHT"],

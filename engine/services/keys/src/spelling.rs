@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_prefix_comes_back_as_it_was() {
+    fn scope_prefix_encoding_round_trips() {
         for (text, expected) in [
             ("kv:read", "kv:read"),
             ("kv:*:app/", "kv:*:app_2f"),

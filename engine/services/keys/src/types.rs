@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_secret_is_sent_and_not_shown() {
+    fn secret_is_serialized_but_redacted_in_debug_output() {
         let created = CreatedKey {
             info: ApiKeyInfo {
                 id: "000000000000".to_owned(),

@@ -141,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn corruption_and_other_clusters_are_noticed() {
+    fn corrupt_frames_and_wrong_cluster_ids_are_rejected() {
         let origin = Origin {
             cluster: 7,
             ..Origin::default()

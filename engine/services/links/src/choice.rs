@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_included_is_requested_whatever_is_excluded() {
+    fn include_patterns_override_exclude_patterns() {
         let check = |exclude: &[&str], include: &[&str], left_out: [bool; 3]| {
             let choice = Choice {
                 exclude: patterns(exclude),
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn statuses_are_read_in_every_spelling() {
+    fn accepted_statuses_parse_as_codes_lists_and_ranges() {
         let read = |text: &str| Choice::read(&[], &[], &[text.to_owned()]);
         for (text, accepted) in [
             ("403", vec![403..=403]),

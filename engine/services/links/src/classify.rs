@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn statuses_are_read_as_users_read_them() {
+    fn http_status_codes_map_to_verdicts() {
         let check = |code: u16, verdict: Verdict, is_transient: bool| {
             let outcome = status(code);
             assert_eq!(

@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn full_batches_run_at_once_and_others_after_the_delay() {
+    fn full_batches_run_immediately_and_partial_batches_after_the_delay() {
         let requests = || {
             vec![
                 request('a', 1, 7),
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn late_and_abandoned_requests_never_run_and_keep_nobody_out() {
+    fn expired_and_abandoned_requests_never_run_and_free_queue_capacity() {
         let requests = || {
             vec![
                 Waiting {

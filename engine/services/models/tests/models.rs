@@ -8,7 +8,7 @@ const SCRIPTS: Scripts = Scripts {
 };
 
 #[test]
-fn the_given_models_give_their_references_to_tritons_clients() {
+fn triton_clients_get_reference_outputs_from_sample_models() {
     if let Some(data) = public("models") {
         SCRIPTS.run("clients.Given", &[], &[], Some(data));
     }
@@ -20,7 +20,7 @@ fn tritons_clients_list_load_and_infer() {
 }
 
 #[test]
-fn a_node_without_a_versions_runtime_says_so() {
+fn node_reports_a_missing_runtime_for_a_model_version() {
     SCRIPTS.run("life.Runtimes", &["HOLDFAST_ONNXRUNTIME"], &[], None);
 }
 
@@ -35,12 +35,12 @@ const ORACLES: Scripts = Scripts {
 };
 
 #[test]
-fn the_standards_operator_tests_are_right_or_rejected() {
+fn onnx_operator_conformance_cases_pass_or_are_rejected() {
     ORACLES.run("operator_suite", &[], &[], None);
 }
 
 #[test]
-fn native_files_predict_as_in_their_libraries() {
+fn native_model_predictions_match_their_original_libraries() {
     ORACLES.run("native_files", &[], &[], None);
 }
 

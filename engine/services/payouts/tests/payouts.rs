@@ -9,7 +9,7 @@ const SCRIPTS: Scripts = Scripts {
 };
 
 #[test]
-fn payouts_go_from_order_to_statement() {
+fn payout_lifecycle_from_order_to_bank_statement() {
     SCRIPTS.run("life.Life", &[], &[], None);
 }
 
@@ -19,7 +19,7 @@ fn money_leaves_only_after_the_check() {
 }
 
 #[test]
-fn entries_have_the_dates_of_the_bank() {
+fn ledger_entries_use_bank_statement_dates() {
     SCRIPTS.run("dates.Dates", &[], &[], None);
 }
 
@@ -29,7 +29,7 @@ fn no_rejection_is_dropped() {
 }
 
 #[test]
-fn ach_rejections_and_debits_find_their_payouts() {
+fn ach_rejections_and_debits_are_matched_to_payouts() {
     SCRIPTS.run("responses.Ach", &[], &[], None);
 }
 
@@ -39,7 +39,7 @@ fn references_and_addresses_are_checked() {
 }
 
 #[test]
-fn files_pass_the_checkers_and_the_given_days_have_their_outcome() {
+fn files_pass_validators_and_sample_days_give_expected_outcomes() {
     if let Some(data) = public("nacha").and(public("iso20022")) {
         SCRIPTS.run(
             "formats.Formats",
@@ -61,7 +61,7 @@ fn directories_webdav_webhooks_and_restores_work() {
 }
 
 #[test]
-fn the_page_is_used_in_a_browser() {
+fn web_ui_works_in_a_browser() {
     SCRIPTS.run(
         "outside.Browser",
         &["HOLDFAST_PLAYWRIGHT"],

@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn each_address_is_a_node_of_its_own() {
+    fn each_listen_address_gets_a_separate_node() {
         let section = section("192.0.2.1:6881", &["192.0.2.9:6881", "[2001:db8::9]:1"]);
         assert_eq!(section.fault(), None);
         let nodes = section.settings(PathBuf::new()).nodes;
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_that_others_could_not_distinguish_are_rejected() {
+    fn conflicting_listen_addresses_are_rejected() {
         let check = |listen: &str, also: &[&str], expected: Option<&str>| {
             let error = section(listen, also).fault();
             match expected {
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn two_addresses_of_one_network_are_seen() {
+    fn two_addresses_in_the_same_ipv6_subnet_are_detected() {
         let crowded = |also: &[&str]| section("192.0.2.1:1", also).crowded();
         assert_eq!(crowded(&["[2001:db8::9]:1", "[2001:db8:0:1::9]:1"]), None);
         assert_eq!(crowded(&["[::1]:1", "[::1]:2", "192.0.2.2:1"]), None);

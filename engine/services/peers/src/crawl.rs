@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_limit_ends_it() {
+    fn crawl_stops_at_the_lookup_or_node_limit() {
         let nodes = network(500);
         let limits = |lookups, nodes| CrawlLimits { lookups, nodes };
         let limited = crawl(&nodes, limits(10, 1_000));

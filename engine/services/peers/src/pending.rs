@@ -346,7 +346,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_item_stays_and_is_streamed() {
+    fn highest_sequence_item_wins_and_only_new_results_are_streamed() {
         let (stream, mut receiver) = mpsc::channel(8);
         let mut pending = Pending {
             outcome: Outcome::default(),

@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn who_was_woken_stands_in_the_queue_once() {
+    fn repeated_wakes_enqueue_a_ticket_only_once() {
         let ready = Arc::new(Ready::default());
         let tickets = [3, 5].map(|number| ready.ticket(number));
         assert_eq!(take_all(&ready), [3, 5], "both may have something");
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn the_task_is_woken_by_the_first_of_a_turn() {
+    fn task_is_woken_only_when_a_ticket_is_newly_enqueued() {
         struct Count(AtomicBool);
         impl Wake for Count {
             fn wake(self: Arc<Self>) {

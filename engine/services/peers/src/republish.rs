@@ -249,7 +249,7 @@ mod tests {
 
     /// All that is kept of one torrent is announced again at times that are apart, however often.
     #[test]
-    fn nodes_of_a_host_never_store_the_same_at_once() {
+    fn local_nodes_stagger_republishing_of_the_same_torrent() {
         let mut rng = ChaCha8Rng::seed_from_u64(3);
         let mut republisher = Republisher::default();
         let request = Request::Announce {
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_is_due_again_before_it_is_forgotten() {
+    fn entry_is_republished_before_it_expires() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let mut republisher = Republisher::default();
         let request = Request::Announce {
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replaced_entry_is_not_dropped_by_the_end_of_its_predecessor() {
+    fn stale_generation_does_not_update_or_drop_the_current_entry() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let mut republisher = Republisher::default();
         let request = Request::Announce {
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn a_comparison_is_made_once() {
+    fn republished_put_omits_cas() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let mut republisher = Republisher::default();
         let request = Request::Put(holdfast_kademlia::PutRequest {

@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_work_is_rejected() {
+    fn invalid_settings_are_rejected() {
         let settings = |change: fn(&mut Settings)| {
             let mut settings = Settings::default();
             change(&mut settings);

@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_that_are_tied_to_addresses_are_as_far_as_these_allow() {
+    fn secure_ids_are_spread_as_far_as_their_addresses_allow() {
         let ip = |number: usize| IpAddr::from([203, 0, 113, number as u8]);
         let ids = drawn(40, |number, rng| secure_id::generate(ip(number), rng));
         assert!(nearest(&ids) < 9, "{}", nearest(&ids));

@@ -169,7 +169,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_have_one_spelling() {
+    fn only_canonical_segment_names_parse() {
         assert_eq!(segment_name(0x2a), "000000000000002a.log");
         assert_eq!(parse_segment_name("000000000000002a.log"), Some(0x2a));
         for invalid in [
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn zeros_are_not_a_record_of_any_identity() {
+    fn zeroed_record_header_is_invalid_for_any_log_identity() {
         for identity in [0, 1, u64::MAX, 0x1234_5678_9abc_def0] {
             assert_eq!(
                 RecordHeader::decode(&[0; RECORD_HEADER_BYTES], seed(identity)),

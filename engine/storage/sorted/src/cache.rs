@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_block_in_use_stays_and_no_block_is_ever_wrong() {
+    fn cache_retains_hot_blocks_and_never_returns_wrong_data() {
         let cache = Cache::new(1_000);
         let block = |n: u64| vec![n as u8; 1 + n as usize * 37 % 120];
         cache.put((1, 0), b"in use");

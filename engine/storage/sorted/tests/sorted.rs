@@ -58,7 +58,7 @@ fn read_all(files: &[SortedFile]) -> io::Result<Model> {
 }
 
 #[test]
-fn a_file_finds_what_a_map_finds() {
+fn seek_matches_an_ordered_map_model() {
     let cache = Cache::new(100_000);
     for (seed, entries) in (0..).zip([0, 1, 2, 3, 9, 50, 400, 6_000]) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
@@ -91,7 +91,7 @@ fn merged_files_give_all_entries_in_order() {
 }
 
 #[test]
-fn the_filter_has_every_key_and_few_others() {
+fn filter_has_no_false_negatives_and_few_false_positives() {
     let key = |number: u32| format!("/registry/pods/{number:08}").into_bytes();
     let model = (0..20_000).map(|n| ((key(n), 0), Vec::new())).collect();
     let file = open(bytes_of(&model), &Cache::new(0)).unwrap();
@@ -101,7 +101,7 @@ fn the_filter_has_every_key_and_few_others() {
 }
 
 #[test]
-fn any_changed_bit_and_any_cut_is_noticed() {
+fn bit_flips_and_truncation_are_detected() {
     let mut rng = ChaCha8Rng::seed_from_u64(2);
     let intact = bytes_of(&model(&mut rng, 40));
     for round in 0..2_000 {

@@ -43,7 +43,7 @@ mod tests {
 
     /// Checksums of schema steps are in databases.
     #[test]
-    fn sums_never_change() {
+    fn hashes_match_fixed_test_vectors() {
         let mut hash = Fnv::default();
         hash.bytes(b"foobar");
         // The one of FNV's published test vectors.
@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn values_do_not_run_into_each_other() {
+    fn hash_distinguishes_value_boundaries_and_types() {
         let sum = |values: &[ValueRef<'_>]| {
             let mut hash = Fnv::default();
             values.iter().for_each(|value| hash.value(*value));

@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_scale_gives_each_decade_the_same_room() {
+    fn log_scale_spaces_decades_evenly() {
         let scale = Scale::log([20.0, 0.0, 100_000.0].into_iter());
         assert_eq!(labels(scale), ["10", "100", "1,000", "10,000", "100,000"]);
         assert_eq!(

@@ -42,7 +42,7 @@ mod tests {
     use crate::comparison::tests::example;
 
     #[test]
-    fn no_text_becomes_markup() {
+    fn text_is_html_escaped() {
         let mut odd = example();
         odd.ways[1].name = "<script>{{seed}}".into();
         odd.ways[1].about = "<script>".into();
@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_figures_leave_no_broken_numbers() {
+    fn missing_data_does_not_render_as_nan() {
         let mut only_rare = example();
         only_rare.wanted = 1000;
         for data in [Comparison::default(), only_rare] {

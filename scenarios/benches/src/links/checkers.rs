@@ -275,7 +275,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_ours_calls_broken_is_read() {
+    fn broken_links_are_parsed_from_holdfast_output() {
         let text = r#"{"results": [{"source": "http://a/", "target": "http://a/x", "verdict": "dead"},
             {"source": "http://a/", "target": "http://a/y", "verdict": "alive"}]}"#;
         assert_eq!(ours(text).unwrap(), ["http://a/x"]);
@@ -283,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn lychee_quotes_what_is_no_url_in_its_message() {
+    fn invalid_urls_are_extracted_from_lychee_error_messages() {
         let text = r#"{"error_map": {"http://a/": [
             {"url": "error:", "status": {"text": "Error building URL for \"http://[b/\" (Attribute)"}},
             {"url": "http://a/x", "status": {"text": "404", "code": 404}}]}}"#;
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_of_linkchecker_may_hold_quotes_and_line_ends() {
+    fn linkchecker_csv_rows_may_contain_quotes_and_newlines() {
         let text = "# comment\nurlname;parentname;base;valid;warningstring\n\
                     \"a;b\";;;False;\n#y;http://a/;;True;\"Anchor \"\"y\"\"\nnot found\"\nz;http://a/;;True;\n\
                     x;http://a/b;http://a/c/;False;\n# end\n";

@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_process_used_is_seen() {
+    fn process_resource_usage_is_measured() {
         let mut busy = Command::new("sh");
         busy.args([
             "-c",
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_that_does_not_end_is_ended() {
+    fn long_running_process_times_out() {
         let mut sleeping = Command::new("sleep");
         sleeping.arg("60");
         let error = run(&mut sleeping, Duration::from_millis(50)).unwrap_err();

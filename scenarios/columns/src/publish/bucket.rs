@@ -369,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn objects_are_written_once_and_whole_despite_failures() {
+    fn objects_are_written_once_and_atomically_despite_failures() {
         for seed in 0..4 {
             let plan = FaultPlan::quiet("objects", seed, 1, 600_000_000_000);
             let ended = run(Settings::new(plan, 2), |world| async move {

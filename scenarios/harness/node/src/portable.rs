@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_shows_no_trace_of_the_optional_services_that_are_disabled() {
+    fn disabled_services_are_absent_from_settings_and_catalog() {
         let services = for_runtime(&crate::engine_config()).services;
         let mut names = Vec::from_iter(services.shared_settings().into_keys());
         names.extend(

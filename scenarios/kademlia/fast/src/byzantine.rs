@@ -401,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn each_lie_names_whom_it_is_to() {
+    fn each_byzantine_behaviour_returns_the_expected_contacts() {
         let addresses = Addresses::new(0);
         let requester = addresses.address(0);
         let target = Id::ZERO;

@@ -597,7 +597,7 @@ mod tests {
     }
 
     #[test]
-    fn each_sum_that_is_off_is_seen() {
+    fn each_out_of_bounds_lookup_statistic_is_detected() {
         assert_eq!(broken(&tally()), None);
         assert_eq!(broken(&Tally::default()), None, "nothing was asked");
         let off = |change: fn(&mut Tally)| {
@@ -614,7 +614,7 @@ mod tests {
     }
 
     #[test]
-    fn chance_is_given_what_it_is_due_and_no_more() {
+    fn allowed_miss_count_follows_the_poisson_tail_bound() {
         assert_eq!(allowed(1_000, 0.0), 0);
         assert_eq!(allowed(0, 0.5), 0);
         // The Poisson distribution of mean 5 exceeds 19 once in some ten million times.
@@ -627,7 +627,7 @@ mod tests {
     }
 
     #[test]
-    fn hops_are_those_of_the_reference() {
+    fn expected_hop_counts_match_reference_values() {
         for (nodes, mean, p99) in [(1_000, 2.28, 5), (10_000, 2.93, 6), (1_000_000, 4.27, 8)] {
             let (usual, longest) = usual_hops(nodes, 0, 8);
             assert!((usual - mean).abs() < 0.05, "{nodes}: {usual}");

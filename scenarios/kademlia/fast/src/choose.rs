@@ -221,7 +221,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn every_trial_and_lie_is_drawn_and_within_bounds() {
+    fn seeds_cover_every_trial_and_byzantine_behaviour_within_bounds() {
         let mut trials = BTreeSet::new();
         let mut lies = BTreeSet::new();
         for seed in 0..500 {

@@ -420,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn a_get_must_find_what_was_put_before_it_began_and_lasts() {
+    fn get_must_find_completed_unexpired_puts() {
         let mut histories = Histories::new(LIFETIME);
         let (target, third) = signed(3, b"i1e", None);
         let (_, fifth) = signed(5, b"i2e", None);
@@ -452,7 +452,7 @@ mod tests {
     }
 
     #[test]
-    fn no_node_takes_two_puts_that_replace_the_same() {
+    fn no_node_may_accept_two_cas_puts_on_the_same_sequence_number() {
         let competing_writes = |first: u32, second: u32, cas: Option<i64>| {
             let mut histories = Histories::new(LIFETIME);
             let (target, a) = signed(4, b"i1e", Some(3));
@@ -475,7 +475,7 @@ mod tests {
     }
 
     #[test]
-    fn what_fewer_have_or_may_have_survived_is_missed_more_often() {
+    fn miss_probability_rises_with_fewer_replicas_or_lower_survival() {
         let misses = Misses {
             astray: 0.001,
             single: 0.1,

@@ -574,7 +574,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unsolicited_response_proves_nothing() {
+    fn unsolicited_response_does_not_verify_a_node() {
         let (mut inspector, other) = inspector();
         inspector.sent(5, 0, other, &ping(OWN, b"xy"));
         inspector.delivered(6, 1, 0, &pong(OTHER, b"xz"));
@@ -613,7 +613,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_malformed_gets_an_error_and_no_reply() {
+    fn malformed_query_must_get_an_error_instead_of_a_reply() {
         let (mut inspector, other) = inspector();
         let malformed = b"d1:ad2:id20:aaaaaaaaaaaaaaaaaaaae1:q4:pong1:t2:ab1:y1:qe";
         assert!(Message::decode(malformed).is_err_and(|m| m.response().is_some()));
@@ -630,7 +630,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_is_woken_without_end_is_seen() {
+    fn busy_loop_is_detected() {
         let (mut inspector, _) = inspector();
         for n in 0..2 * u64::from(WAKES) {
             inspector.woken(n * SOON, 0);
@@ -644,7 +644,7 @@ mod tests {
     }
 
     #[test]
-    fn who_speaks_under_another_id_or_says_nothing_is_seen() {
+    fn sending_a_wrong_id_or_a_malformed_message_is_detected() {
         let (mut inspector, other) = inspector();
         let mut garbled = inspector.clone();
         inspector.sent(5, 0, other, &ping(OTHER, b"xy"));

@@ -581,7 +581,7 @@ mod tests {
     }
 
     #[test]
-    fn what_it_garbles_is_rejected_by_every_reader() {
+    fn garbled_probe_messages_fail_to_decode() {
         let mut probes = Probes::new(1, Addresses::new(0));
         probes.enlist(0, 7, Id::MAX, 7);
         let to = Addresses::new(0).address(0);

@@ -688,7 +688,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_missed_more_often_than_it_may_be_is_seen() {
+    fn excessive_miss_rate_is_detected() {
         let tally = |missed| Tally {
             total: 50,
             missed,
@@ -701,7 +701,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_put_is_not_found_and_nothing_older_is_returned_later() {
+    fn unwritten_repeated_or_older_get_results_are_detected() {
         let mut storage = Storage::new(1, u64::MAX);
         let put = |storage: &mut Storage, sequence| {
             let request = storage.sign(0, sequence, b"i1e".to_vec(), None);

@@ -377,7 +377,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_say_how_long_they_are_and_show_what_is_missing() {
+    fn values_encode_their_length_and_reveal_truncation_and_corruption() {
         let mut generator = Generator::new(7, 3, 5).with_lengths(Lengths {
             longest: 1 << 20,
             ..Lengths::SHORT

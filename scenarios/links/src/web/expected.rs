@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_reported_is_found_missed_or_a_false_alarm() {
+    fn score_classifies_links_as_found_missed_or_false_alarm() {
         let score = expected().score(["http://a/gone", "http://a/wall"]);
         assert_eq!(score.found, ["gone"]);
         assert!(score.missed.is_empty() && score.false_alarms.is_empty());
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn every_target_wants_a_right_verdict_and_a_decoy_none() {
+    fn targets_require_the_correct_verdict_and_decoys_require_none() {
         let right = [("gone", Dead), ("fine", Alive), ("wall", Blocked)];
         let mut reported: BTreeMap<String, Verdict> =
             right.map(|(t, v)| (format!("http://a/{t}"), v)).into();

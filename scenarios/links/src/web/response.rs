@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn responses_come_in_turn_and_the_last_one_stays() {
+    fn responses_are_served_in_sequence_and_the_last_repeats() {
         let behaviour = Behaviour::InTurn {
             first: vec![Reply::empty(503).into(), Reply::empty(429).into()],
             then: Reply::empty(200).into(),
@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cookie_is_found_among_others_and_only_whole() {
+    fn cookie_is_matched_exactly_among_other_cookies() {
         let behaviour = Behaviour::ByCookie {
             cookie: "seen=1",
             without: Reply::empty(403).into(),
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn traps_lead_on() {
+    fn crawler_trap_pages_link_to_further_pages() {
         let link = |trap, target| {
             let Body::Full(html) = reply_to(&Behaviour::Trap(trap), target, &[], 1).body else {
                 panic!("a trap's pages are whole")

@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn ordinary_targets_are_there_and_plain_faults_are_not() {
+    fn ordinary_targets_return_200_and_dead_links_do_not() {
         for web in [
             Web::static_site(5, &StaticShape::for_tests()),
             Web::simulated(5, 60),
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn a_seed_decides_everything() {
+    fn simulated_web_is_deterministic_per_seed() {
         let dump = |seed| {
             let web = Web::simulated(seed, 30);
             let links: Vec<String> = web.links().map(|link| format!("{link:?}")).collect();

@@ -66,7 +66,7 @@ fn a_timed_fault_without_effect_fails_the_run() {
 }
 
 #[test]
-fn a_softened_fault_fails_the_run() {
+fn fault_not_applied_as_specified_fails_the_run() {
     check_ineffective_faults(&[
         ("at = '1ms'\nkill = 'leader'", "there was no leader"),
         (
@@ -177,7 +177,7 @@ fn independent_nodes_can_lose_all_disks() {
 }
 
 #[test]
-fn three_groups_have_no_majority() {
+fn three_way_partition_has_no_quorum() {
     let text = format!(
         "duration = '6s'\nseeds = 1\n{KV}[[fault]]\nat = '3s'\npartition = [[1], [2]]\n[expect]\nwrites_resume_within = '2.5s'"
     );
@@ -218,7 +218,7 @@ fn the_first_election_is_not_measured() {
 }
 
 #[test]
-fn a_region_is_cut_off_with_its_clients() {
+fn partitioning_a_region_includes_its_clients() {
     let fault = |nodes| format!("{REGIONS}[[fault]]\nat = '3s'\npartition = {nodes}");
     let groups = "node-1, load-1 | node-2, node-3, load-2, load-3\n";
     let output = check(

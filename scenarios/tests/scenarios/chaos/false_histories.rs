@@ -13,14 +13,14 @@ const KEYS: u32 = 5;
 const CALLS: u64 = 300;
 
 #[test]
-fn a_true_story_is_believed() {
+fn valid_history_passes() {
     let (history, changes) = story(None);
     assert!(changes.len() > 100, "there is something to lose");
     assert_eq!(check_history(&history, &changes), Ok(()));
 }
 
 #[test]
-fn an_acknowledged_write_that_the_log_lacks_is_missed() {
+fn acknowledged_write_missing_from_the_log_is_detected() {
     let (history, changes) = story(None);
     for at in 0..changes.len() {
         let mut fewer = changes.clone();

@@ -24,7 +24,7 @@ const BEFORE: u64 = 150;
 const PAGE: usize = 1_000;
 
 #[test]
-fn a_job_outlives_the_leader_that_works_on_it() {
+fn link_check_job_survives_a_leader_kill() {
     let engine = engine_binary();
     if !engine.is_file() {
         return skip("killing the leader in a job of links: there is no engine; build it");

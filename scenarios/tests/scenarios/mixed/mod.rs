@@ -414,7 +414,7 @@ fn has_ipv6(families: Families) -> bool {
 }
 
 #[test]
-fn what_one_kind_stores_every_kind_finds() {
+fn dht_implementations_find_each_others_data() {
     let families = Families::V4;
     let foreign = [libtorrent(families), bittorrent_dht()];
     check(families, Conditions::Acquainted, foreign);
@@ -422,7 +422,7 @@ fn what_one_kind_stores_every_kind_finds() {
 
 /// One kind at a time, so that everything that third-party nodes get comes from our nodes.
 #[test]
-fn third_party_nodes_find_what_is_stored_and_store_what_is_found() {
+fn third_party_nodes_store_and_find_data_through_our_nodes() {
     let families = Families::V4;
     for foreign in [libtorrent(families), bittorrent_dht()] {
         check(families, Conditions::ThirdParty, [foreign]);
@@ -430,7 +430,7 @@ fn third_party_nodes_find_what_is_stored_and_store_what_is_found() {
 }
 
 #[test]
-fn what_one_kind_stores_every_kind_finds_in_ipv6() {
+fn dht_implementations_find_each_others_data_over_ipv6() {
     let families = Families::V6;
     if has_ipv6(families) {
         check(families, Conditions::Acquainted, [libtorrent(families)]);
@@ -439,7 +439,7 @@ fn what_one_kind_stores_every_kind_finds_in_ipv6() {
 
 /// Both kinds are asked what they know in the other family too (BEP 32, `want`), and announce themselves in both.
 #[test]
-fn what_one_kind_stores_every_kind_finds_in_both_families() {
+fn dht_implementations_find_each_others_data_in_dual_stack() {
     let families = Families::Both;
     if has_ipv6(families) {
         check(families, Conditions::Acquainted, [libtorrent(families)]);

@@ -27,7 +27,7 @@ fn transactions(rounds: &[Round<'_>]) -> String {
 }
 
 #[test]
-fn anomalies_have_their_levels() {
+fn anomalies_are_classified_by_consistency_level() {
     let write_skew = [
         (0, r#"[["r","x",[]],["append","y",1]]"#),
         (1, r#"[["r","y",[]],["append","x",2]]"#),
@@ -104,7 +104,7 @@ fn anomalies_have_their_levels() {
 }
 
 #[test]
-fn what_failed_must_not_be_read() {
+fn reading_a_failed_write_is_a_violation() {
     let text = r#"{"process": 0, "type": "invoke", "f": "txn", "value": [["append", "x", 1]]}
 {"process": 0, "type": "fail", "f": "txn", "value": [["append", "x", 1]]}
 {"process": 1, "type": "invoke", "f": "txn", "value": [["r", "x", null]]}
@@ -151,7 +151,7 @@ fn registers_are_checked_in_json_and_edn() {
 }
 
 #[test]
-fn what_is_no_history_is_rejected_with_its_line() {
+fn malformed_history_is_rejected_with_its_line_number() {
     for (text, problem) in [
         ("{\"process\": 0}\n", "line 1: `type` is missing"),
         ("\n{\"process\": 0,, }\n", "line 2: column 15"),
@@ -229,7 +229,7 @@ fn one_stale_response_among_many_is_found() {
 }
 
 #[test]
-fn names_times_keys_and_fractions_count() {
+fn named_processes_timestamps_keys_and_floats_are_supported() {
     let operation = |fields: &str, time: u32| {
         let event = |kind, time| format!("{{\"type\": \"{kind}\", \"time\": {time}, {fields}}}\n");
         event("invoke", time) + &event("ok", time + 1)

@@ -59,7 +59,7 @@ fn broadcasts_survive_partitions_if_they_are_sent_again() {
 }
 
 #[test]
-fn keys_that_each_node_keeps_for_itself_are_not_linearizable() {
+fn unreplicated_kv_store_is_not_linearizable() {
     let flags = ["-w", "lin-kv", "--node-count", "3", "--rate", "200"];
     for (mode, passes) in [("", true), ("alone", false)] {
         let Some((output, has_passed)) = play(&flags, mode) else {

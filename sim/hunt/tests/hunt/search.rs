@@ -37,7 +37,7 @@ async fn counter(world: World, is_written_first: bool) {
 }
 
 #[test]
-fn a_forgotten_promise_is_found_and_reported_in_a_few_lines() {
+fn durability_bug_is_found_shrunk_and_replayable() {
     let found = hunt(0..200, &menu(1), |world| counter(world, false)).expect("a bug");
     assert_eq!(found.failure.property, "promise");
     assert_eq!(found.faults.1, 1, "{found}");
@@ -60,12 +60,12 @@ fn a_forgotten_promise_is_found_and_reported_in_a_few_lines() {
 }
 
 #[test]
-fn nothing_is_found_where_nothing_is_wrong() {
+fn correct_program_has_no_violations() {
     assert!(hunt(0..100, &menu(1), |world| counter(world, true)).is_none());
 }
 
 #[test]
-fn what_a_disk_job_makes_of_a_power_cut_is_no_panic() {
+fn disk_job_panic_caused_by_power_loss_is_not_a_failure() {
     use holdfast_hunt::host::{OpenMode, write_all_at};
     let writer = |world: World| async move {
         Node::start(&world, "writer", |node: Node<()>| async move {

@@ -40,7 +40,7 @@ fn change(revision: u64, key: Key, value: Value) -> Change {
 }
 
 #[test]
-fn a_right_history_passes_both() {
+fn valid_history_passes_witness_and_linearizability_checks() {
     let history = [
         put(0, 1, 10, 2),
         put(2, 2, 20, 3),
@@ -53,7 +53,7 @@ fn a_right_history_passes_both() {
 }
 
 #[test]
-fn a_stale_read_fails_both() {
+fn stale_read_fails_witness_and_linearizability_checks() {
     let history = [
         put(0, 1, 10, 2),
         put(2, 1, 11, 3),

@@ -14,7 +14,7 @@ fn version(sequence: i64, value: u64) -> Version {
 }
 
 #[test]
-fn a_put_is_done_or_rejected_as_the_bep_has_it() {
+fn put_outcomes_follow_bep_44() {
     let stored = Some(version(5, 1));
     let cas = Some(ErrorCode::CasMismatch);
     let low = Some(ErrorCode::SequenceTooLow);
@@ -98,7 +98,7 @@ fn target() -> Id {
 }
 
 #[test]
-fn a_token_is_one_addresss_and_good_for_two_periods() {
+fn token_is_bound_to_one_address_and_valid_for_two_periods() {
     let mut case = Case::new();
     assert_eq!(case.put(AT, OTHER, true), Err("token"), "given to nobody");
     case.grant(AT, OTHER, target());
@@ -112,7 +112,7 @@ fn a_token_is_one_addresss_and_good_for_two_periods() {
 }
 
 #[test]
-fn what_is_returned_is_what_was_put() {
+fn get_must_return_the_stored_value_until_it_expires() {
     let mut case = Case::new();
     case.grant(AT, OTHER, target());
     assert_eq!(case.put(AT, OTHER, true), Ok(()));
@@ -176,7 +176,7 @@ fn a_returned_peer_was_announced_and_has_a_port() {
 }
 
 #[test]
-fn a_write_without_a_response_is_seen() {
+fn write_without_a_response_is_detected() {
     let mut case = Case::new();
     assert_eq!(case.0.turn(), Ok(()));
     let value = Raw::parse(b"i7e").expect("a value");

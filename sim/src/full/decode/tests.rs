@@ -127,7 +127,7 @@ fn a_response_is_labelled_with_its_request() {
 }
 
 #[test]
-fn other_protocols_have_only_a_size() {
+fn undecoded_protocols_are_labelled_with_their_size() {
     let label = |bytes: &[u8]| Decoder::default().label(End::Client, bytes);
     assert_eq!(label(b"hello, world"), "12 bytes");
     assert_eq!(label(b"EHLO there\r\n"), "12 bytes");

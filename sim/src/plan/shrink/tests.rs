@@ -24,7 +24,7 @@ fn fails(plan: &FaultPlan) -> Option<u64> {
 }
 
 #[test]
-fn two_faults_and_two_calls_are_left_of_a_minute() {
+fn large_plan_shrinks_to_two_faults_and_two_calls() {
     let mut menu = Menu::new("story");
     menu.recipes = vec![
         Recipe::Partition,
@@ -79,7 +79,7 @@ fn shrunk(plan: &FaultPlan, fails: impl Fn(&FaultPlan) -> bool) -> FaultPlan {
 }
 
 #[test]
-fn a_restart_finds_the_shorter_of_two_ways_to_fail() {
+fn shrinker_restart_finds_the_smaller_of_two_failing_subsets() {
     let call = |number| PlannedCall {
         at_ns: 0,
         client: 0,
@@ -126,7 +126,7 @@ fn no_candidate_is_tried_after_the_timeout() {
 }
 
 #[test]
-fn a_plan_stays_as_it_is_without_time() {
+fn plan_is_unchanged_when_no_candidate_fails() {
     let plan = FaultPlan::draw(7, &Menu::new("story"));
     assert_eq!(shrink(&plan, &[], 5, &mut |_| None), plan);
 }

@@ -35,7 +35,7 @@ fn keeps(check: Check, settings: Settings, company: Company) -> bool {
 }
 
 #[test]
-fn the_simulated_host_keeps_every_promise() {
+fn simulated_host_passes_all_conformance_checks() {
     let mut broken = Vec::new();
     for (name, check) in checks() {
         for company in [Company::Alone, Company::WithAnother] {

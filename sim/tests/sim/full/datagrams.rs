@@ -38,14 +38,14 @@ async fn exchange(world: World) -> Vec<u32> {
 }
 
 #[test]
-fn a_quiet_network_carries_each_once_and_in_order() {
+fn reliable_network_delivers_each_datagram_once_and_in_order() {
     let ended = simulate(quiet_settings(1), exchange);
     assert_eq!(ended.output.unwrap(), (0..500).collect::<Vec<_>>());
     assert_eq!(ended.counts.datagrams, 500);
 }
 
 #[test]
-fn a_rough_one_loses_doubles_and_reorders() {
+fn unreliable_network_drops_duplicates_and_reorders_datagrams() {
     let ended = simulate(rough(1), exchange);
     let numbers = ended.output.unwrap();
     let mut distinct = numbers.clone();
@@ -58,7 +58,7 @@ fn a_rough_one_loses_doubles_and_reorders() {
 }
 
 #[test]
-fn a_socket_holds_so_many_and_no_more() {
+fn full_receive_queue_drops_datagrams() {
     let ended = simulate(quiet_settings(1), |world| async move {
         let (sender, receiver) = pair(&world).await;
         for number in 0..1_500u32 {
@@ -85,7 +85,7 @@ fn too_large_a_datagram_is_rejected() {
 }
 
 #[test]
-fn what_a_dead_machine_had_in_its_queue_is_gone() {
+fn queued_datagrams_are_lost_when_the_process_is_killed() {
     simulate(quiet_settings(1), |world| async move {
         let (sender, receiver) = pair(&world).await;
         sender.send_to(b"lost", address(1)).await.unwrap();

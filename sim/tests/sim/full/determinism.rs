@@ -140,7 +140,7 @@ fn equal_in_two_processes() {
 }
 
 #[test]
-fn equal_in_one_process_in_any_order() {
+fn traces_do_not_depend_on_run_order_within_a_process() {
     let hash = |seed| storm(seed).trace_hash;
     let first = hash(1);
     let two = hash(2);
@@ -149,7 +149,7 @@ fn equal_in_one_process_in_any_order() {
 }
 
 #[test]
-fn the_storm_strikes() {
+fn stress_scenario_injects_process_and_network_faults() {
     let ended = storm(3);
     for kind in ["kill", "power_cut", "pause"] {
         assert!(ended.counts.faults.contains_key(kind), "{:?}", ended.counts);

@@ -48,7 +48,7 @@ fn survivors(seed: u64, death: fn(&World)) -> (Vec<u8>, Option<Vec<u8>>) {
 }
 
 #[test]
-fn a_kill_loses_no_byte() {
+fn process_kill_preserves_unsynced_writes() {
     for seed in 0..20 {
         let (durable, hoped) = survivors(seed, |world| world.kill(0));
         assert_eq!(durable, [1; 5_000]);
@@ -57,7 +57,7 @@ fn a_kill_loses_no_byte() {
 }
 
 #[test]
-fn a_power_cut_keeps_only_what_was_synced() {
+fn power_loss_preserves_synced_data_and_may_lose_unsynced_data() {
     let mut corrupted = 0;
     for seed in 0..20 {
         let (durable, hoped) = survivors(seed, |world| world.power_cut(0));
@@ -68,7 +68,7 @@ fn a_power_cut_keeps_only_what_was_synced() {
 }
 
 #[test]
-fn jobs_take_the_devices_time_one_after_the_other() {
+fn disk_jobs_incur_device_latency_serially() {
     let mut settings = quiet_settings(1);
     settings.plan.disk.sync_min_ns = 10_000_000;
     settings.plan.disk.sync_tail_ns = 1;
@@ -123,7 +123,7 @@ async fn appender(host: Host, reported: Arc<AtomicU32>) {
 }
 
 #[test]
-fn power_fails_between_any_two_operations_and_nothing_reported_is_lost() {
+fn acknowledged_writes_survive_power_loss_at_any_disk_operation() {
     for operations in 0..25 {
         let reported = Arc::new(AtomicU32::new(0));
         let seen = reported.clone();
@@ -146,7 +146,7 @@ fn power_fails_between_any_two_operations_and_nothing_reported_is_lost() {
 }
 
 #[test]
-fn a_machine_goes_on_while_power_fails_in_its_disk() {
+fn other_tasks_run_until_power_fails_partway_through_a_sync() {
     let mut late = 0;
     for seed in 0..20 {
         let mut settings = quiet_settings(seed);

@@ -85,7 +85,7 @@ fn a_trigger_ends_with_the_safety_phase_and_ignores_other_tasks() {
 }
 
 #[test]
-fn a_kill_comes_at_the_point_or_just_after_it() {
+fn kill_occurs_at_the_fault_point_or_after_the_configured_delay() {
     let kill = |after_ns| {
         let for_ns = 5 * SECOND_NS / 2;
         successes(on_send(Reaction::Kill { after_ns, for_ns }, |_| {}), send)
@@ -95,7 +95,7 @@ fn a_kill_comes_at_the_point_or_just_after_it() {
 }
 
 #[test]
-fn power_fails_in_the_job_after_the_point() {
+fn power_fails_in_the_disk_job_after_the_fault_point() {
     let operations = 2;
     let for_ns = 5 * SECOND_NS / 2;
     let plan = on_send(Reaction::PowerCutDuringIo { operations, for_ns }, |_| {});
@@ -104,7 +104,7 @@ fn power_fails_in_the_job_after_the_point() {
 }
 
 #[test]
-fn a_delay_holds_only_its_task() {
+fn delay_blocks_only_the_triggering_task() {
     let for_ns = 2 * SECOND_NS;
     let plan = on_send(Reaction::Delay { for_ns }, |_| {});
     assert_eq!(successes(plan, send), [1, 2, 5, 6, 7, 8, 9, 10, 11]);

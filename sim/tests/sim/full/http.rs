@@ -277,7 +277,7 @@ fn equal_in_two_processes() {
 }
 
 #[test]
-fn the_storm_strikes_and_is_outlived() {
+fn faults_fail_some_requests_but_every_port_keeps_serving() {
     let mut failed = std::collections::BTreeMap::new();
     for seed in 10..14 {
         let ended = storm(seed);
@@ -295,7 +295,7 @@ fn the_storm_strikes_and_is_outlived() {
 }
 
 #[test]
-fn keys_are_drawn_from_the_seed() {
+fn tls_keys_are_derived_from_the_seed() {
     let texts = |seed| {
         simulate(quiet_settings(seed), |_| async move {
             let certificates = certificates();
@@ -345,7 +345,7 @@ fn every_process_generates_its_own_keys() {
 }
 
 #[test]
-fn certificates_are_checked_by_the_machines_clock() {
+fn certificates_are_validated_against_the_simulated_clock() {
     simulate(quiet_settings(1), |world| async move {
         let certificates = certificates();
         server(&world, &certificates);
@@ -394,7 +394,7 @@ fn cut_off(port: u16, warm: bool, expected: Stage, after: Duration) {
 }
 
 #[test]
-fn a_partition_ends_in_the_timeout_of_its_stage() {
+fn partition_triggers_the_timeout_of_the_current_request_stage() {
     for port in [HTTP1, HTTP2, TLS] {
         cut_off(port, false, Stage::Connect, 2 * SECOND);
         cut_off(port, true, Stage::Head, 3 * SECOND);
@@ -402,7 +402,7 @@ fn a_partition_ends_in_the_timeout_of_its_stage() {
 }
 
 #[test]
-fn politeness_is_exact_to_the_nanosecond_of_the_machines_clock() {
+fn politeness_delay_follows_the_simulated_clock() {
     simulate(quiet_settings(1), |world| async move {
         let certificates = certificates();
         server(&world, &certificates);

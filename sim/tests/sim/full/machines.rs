@@ -58,14 +58,14 @@ fn a_killed_process_resets_or_ends_its_streams_at_once() {
 }
 
 #[test]
-fn a_machine_without_power_is_silent() {
+fn connection_to_a_powered_off_machine_times_out() {
     let (error, after) = seen_by_client(1, |world| world.power_cut(0));
     assert_eq!(error, Some(ErrorKind::TimedOut));
     assert!(after >= 60 * SECOND);
 }
 
 #[test]
-fn a_machine_that_is_back_does_not_know_old_streams() {
+fn rebooted_machine_resets_old_connections() {
     let (error, after) = seen_by_client(1, |world| {
         world.power_cut(0);
         world.restart(0);
@@ -75,7 +75,7 @@ fn a_machine_that_is_back_does_not_know_old_streams() {
 }
 
 #[test]
-fn connections_to_the_dead_fail_and_to_the_powerless_get_no_response() {
+fn connect_is_rejected_after_a_kill_and_times_out_after_power_loss() {
     simulate(quiet_settings(1), |world| async move {
         echo_server(&world, 0);
         idle(&world, 1);
@@ -108,7 +108,7 @@ impl Drop for Goodbye {
 }
 
 #[test]
-fn nothing_leaves_a_dead_process() {
+fn destructors_send_no_segments_after_power_loss() {
     for seed in 0..10 {
         let segments = simulate(quiet_settings(seed), |world| async move {
             echo_server(&world, 0);
@@ -163,7 +163,7 @@ fn each_incarnation_runs_init_once_and_old_tasks_never_again() {
 }
 
 #[test]
-fn a_process_whose_main_returns_is_gone_with_its_tasks() {
+fn returning_from_main_ends_the_process_and_its_tasks() {
     simulate(quiet_settings(1), |world| async move {
         world.machine(&name(0), |host| async move {
             let mut listener = host.network.listen(address(0)).await.unwrap();
@@ -288,7 +288,7 @@ fn aborting_ends_a_task_at_its_await() {
 }
 
 #[test]
-fn a_world_that_has_ended_leaves_nothing_behind() {
+fn finished_simulation_drops_all_tasks() {
     let token = Arc::new(());
     let node_token = token.clone();
     let client_token = token.clone();
@@ -318,7 +318,7 @@ fn a_world_that_has_ended_leaves_nothing_behind() {
 }
 
 #[test]
-fn a_world_in_which_nothing_can_happen_is_a_deadlock() {
+fn simulation_without_pending_events_reports_a_deadlock() {
     let ended = run(quiet_settings(1), |world| async move {
         idle(&world, 0);
         std::future::pending::<()>().await;
@@ -328,7 +328,7 @@ fn a_world_in_which_nothing_can_happen_is_a_deadlock() {
 }
 
 #[test]
-fn a_world_without_end_is_stopped() {
+fn endless_simulation_stops_at_the_time_limit() {
     let mut settings = quiet_settings(1);
     settings.limit = 5 * SECOND;
     let ended = run(settings, |world| async move {
@@ -343,7 +343,7 @@ fn a_world_without_end_is_stopped() {
 }
 
 #[test]
-fn names_mean_what_they_were_given() {
+fn resolver_returns_registered_and_literal_addresses_or_not_found() {
     simulate(quiet_settings(1), |world| async move {
         let host = world.host(idle(&world, 0));
         world.add_name("db.example", vec![ip(2), ip(1)]);
@@ -360,7 +360,7 @@ fn names_mean_what_they_were_given() {
 }
 
 #[test]
-fn the_same_purpose_gives_the_same_numbers_to_the_same_process_only() {
+fn rng_streams_are_independent_per_purpose_node_and_incarnation() {
     use rand::RngCore;
     let first = |node: u32, earlier_purposes: &'static [&'static str], incarnation: u32| {
         simulate(quiet_settings(9), move |world| async move {

@@ -61,7 +61,7 @@ fn nodes(numbers: &[u32]) -> Vec<Target> {
 }
 
 #[test]
-fn a_fault_has_an_effect_only_if_a_machine_meets_it() {
+fn fault_is_reported_as_effective_only_if_it_affects_a_machine() {
     let hold = |from, to| FaultKind::Hold {
         from: nodes(&[from]),
         to: nodes(&[to]),
@@ -119,7 +119,7 @@ fn a_fault_has_an_effect_only_if_a_machine_meets_it() {
 }
 
 #[test]
-fn an_event_has_an_effect_only_if_a_machine_meets_it() {
+fn event_is_reported_as_effective_only_if_it_affects_a_machine() {
     let on = |point, then, times| {
         let mut trigger = Trigger::new(point, then);
         trigger.times = times;
@@ -162,7 +162,7 @@ fn an_event_has_an_effect_only_if_a_machine_meets_it() {
 }
 
 #[test]
-fn overlapping_kills_report_each_other() {
+fn overlapping_kills_are_reported_as_partially_effective() {
     let kill = |numbers| FaultKind::Kill {
         targets: nodes(numbers),
     };

@@ -95,7 +95,7 @@ fn processes_are_down_from_the_beginning_to_the_end_of_a_fault() {
 }
 
 #[test]
-fn overlapping_pauses_end_with_the_last() {
+fn process_resumes_when_the_last_overlapping_pause_ends() {
     let pause = |targets| FaultKind::Pause { targets };
     let ticks = seconds(plan(
         1,
@@ -244,7 +244,7 @@ fn network_faults_begin_and_end() {
 }
 
 #[test]
-fn whoever_says_it_leads_is_struck() {
+fn leader_faults_target_the_live_leader_with_the_highest_term() {
     let kill = |target| FaultKind::Kill {
         targets: vec![target],
     };
@@ -282,7 +282,7 @@ fn whoever_says_it_leads_is_struck() {
 }
 
 #[test]
-fn a_process_that_gives_up_is_started_again() {
+fn process_that_exits_on_a_sync_error_is_restarted() {
     let starts = Arc::new(AtomicU32::new(0));
     let seen = starts.clone();
     let plan = plan(1, vec![(3, 9, FaultKind::SyncError { targets: at(0) })]);
@@ -445,7 +445,7 @@ pub(super) fn drawn(seed: u64) -> FaultPlan {
 }
 
 #[test]
-fn drawn_plans_strike_and_what_was_promised_survives() {
+fn random_plans_inject_faults_and_acknowledged_writes_survive() {
     let mut struck = BTreeMap::new();
     let mut marks = BTreeMap::new();
     for seed in 0..60 {
@@ -474,7 +474,7 @@ fn drawn_plans_strike_and_what_was_promised_survives() {
 }
 
 #[test]
-fn a_plan_has_one_trace_and_looking_does_not_change_it() {
+fn recording_a_timeline_does_not_change_the_trace() {
     for seed in 0..5 {
         let settings = Settings::new(drawn(seed), 2);
         let mut watched = settings.clone();

@@ -30,7 +30,7 @@ fn bytes_arrive_in_order_over_bad_links() {
 }
 
 #[test]
-fn nobody_listens() {
+fn connect_to_a_closed_port_is_rejected() {
     simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
@@ -41,7 +41,7 @@ fn nobody_listens() {
 }
 
 #[test]
-fn nobody_is_there() {
+fn connect_to_an_unknown_host_times_out() {
     simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         let nowhere = SocketAddr::from(([10, 9, 9, 9], PORT));
@@ -52,7 +52,7 @@ fn nobody_is_there() {
 }
 
 #[test]
-fn an_unread_stream_stops_its_writer_and_goes_on_when_read() {
+fn backpressure_blocks_the_writer_until_the_stream_is_read() {
     simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
@@ -77,7 +77,7 @@ fn an_unread_stream_stops_its_writer_and_goes_on_when_read() {
 }
 
 #[test]
-fn a_blackout_is_survived_or_ends_in_a_timeout() {
+fn connection_survives_a_short_outage_and_times_out_in_a_long_one() {
     simulate(quiet_settings(1), |world| async move {
         echo_server(&world, 0);
         idle(&world, 1);
@@ -103,7 +103,7 @@ fn a_blackout_is_survived_or_ends_in_a_timeout() {
 }
 
 #[test]
-fn one_way_silence_also_ends_in_a_timeout() {
+fn one_way_partition_causes_a_timeout() {
     simulate(quiet_settings(1), |world| async move {
         echo_server(&world, 0);
         idle(&world, 1);
@@ -117,7 +117,7 @@ fn one_way_silence_also_ends_in_a_timeout() {
 }
 
 #[test]
-fn dropping_unread_bytes_resets() {
+fn closing_with_unread_bytes_resets_the_connection() {
     simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
@@ -157,7 +157,7 @@ fn closing_delivers_everything_and_frees_the_connection() {
 }
 
 #[test]
-fn half_closed_for_ever_is_freed_in_the_end() {
+fn half_closed_connection_is_freed_after_a_timeout() {
     let ended = simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
@@ -206,7 +206,7 @@ fn a_full_backlog_makes_clients_wait() {
 }
 
 #[test]
-fn reads_and_writes_are_cut_short_now_and_then() {
+fn short_reads_and_writes_occur_occasionally() {
     simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);

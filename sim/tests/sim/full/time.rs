@@ -6,7 +6,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const MILLISECOND: Duration = Duration::from_millis(1);
 
 #[test]
-fn sleeps_last_as_long_as_the_nodes_own_clock_says() {
+fn sleep_duration_follows_the_local_clock() {
     let mut settings = quiet_settings(1);
     settings.plan.clocks = vec![
         ClockProfile {
@@ -32,7 +32,7 @@ fn sleeps_last_as_long_as_the_nodes_own_clock_says() {
 }
 
 #[test]
-fn a_sleeper_notices_that_its_clock_has_changed_pace() {
+fn pending_sleep_adjusts_to_clock_drift_changes() {
     simulate(quiet_settings(1), |world| async move {
         let host = world.host(idle(&world, 0));
         let sleeper = host.clone();
@@ -77,7 +77,7 @@ fn wall_time_jumps_and_monotonic_time_does_not() {
 }
 
 #[test]
-fn a_timeout_wins_only_when_it_is_over() {
+fn timeout_fires_only_if_the_future_is_pending_at_the_deadline() {
     simulate(quiet_settings(1), |world| async move {
         let host = world.host(idle(&world, 0));
         let late = host.timeout(SECOND, host.sleep(2 * SECOND)).await;

@@ -64,7 +64,7 @@ fn logs(ended: &Ended<()>) -> Vec<(u32, String)> {
 }
 
 #[test]
-fn a_timeline_has_log_lines_and_decoded_messages_and_changes_nothing() {
+fn timeline_records_logs_and_decoded_messages_without_changing_the_trace() {
     let recorded = hang(true);
     let plain = hang(false);
     assert_eq!(recorded.trace_hash, plain.trace_hash);
@@ -80,7 +80,7 @@ fn a_timeline_has_log_lines_and_decoded_messages_and_changes_nothing() {
 }
 
 #[test]
-fn a_run_that_does_not_end_names_its_clients() {
+fn hung_run_reports_its_unfinished_clients() {
     let message = &hang(false).failures[0].message;
     let clients = "clients that had not returned: `stuck` (waiting on a connection to server)";
     assert!(message.ends_with(clients), "{message}");

@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_the_configured_key_signs_tokens() {
+    async fn only_tokens_signed_by_the_configured_key_are_accepted() {
         let directory = tempfile::tempdir().unwrap();
         let host = tokio_host::host(directory.path().into(), tokio::runtime::Handle::current());
         let [own, other] =
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn with_roles_a_token_cannot_name_scopes() {
+    fn role_mapping_ignores_raw_scopes_in_the_claim() {
         let policy = TokenPolicy {
             claim: "realm.roles".into(),
             roles: [("reader".into(), ["kv:read".parse().unwrap()].into())].into(),
@@ -268,7 +268,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_key_file_causes_a_panic(der in prop::collection::vec(prop_oneof![0..5_u8, Just(0x30), any::<u8>()], 0..40)) {
+        fn arbitrary_key_files_do_not_panic(der in prop::collection::vec(prop_oneof![0..5_u8, Just(0x30), any::<u8>()], 0..40)) {
             let encoded = base64::engine::general_purpose::STANDARD.encode(der);
             let pem = format!("-----BEGIN PUBLIC KEY-----\n{encoded}\n-----END PUBLIC KEY-----");
             for key in Key::from_public(pem.as_bytes()).unwrap_or_default() {

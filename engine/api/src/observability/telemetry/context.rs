@@ -68,7 +68,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn ids_and_flags_are_read_back(trace in 1u128.., span in 1u64.., flags: u8) {
+        fn traceparent_ids_and_flags_round_trip(trace in 1u128.., span in 1u64.., flags: u8) {
             let parsed = TraceParent::parse(&format!("00-{trace:032x}-{span:016x}-{flags:02x}"));
             prop_assert_eq!(parsed, Some(TraceParent { trace, span, is_sampled: flags % 2 == 1 }));
         }

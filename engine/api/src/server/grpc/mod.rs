@@ -184,7 +184,7 @@ mod tests {
     use http::HeaderValue;
 
     #[test]
-    fn deadlines_are_read() {
+    fn grpc_timeout_header_is_parsed() {
         for (text, time) in [
             ("5S", Some(Duration::from_secs(5))),
             ("250m", Some(Duration::from_millis(250))),

@@ -229,7 +229,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn streams_are_cut_into_messages() {
+    fn ndjson_and_sse_streams_are_split_into_messages() {
         let mut lines = Lines::default();
         assert_eq!(
             lines.take(&Bytes::from("{\"a\":1}\n\n{\"b\"")),

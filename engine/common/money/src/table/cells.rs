@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quotes_hide_separators_and_rows_are_counted_as_in_a_spreadsheet() {
+    fn quotes_escape_separators_and_row_numbers_match_a_spreadsheet() {
         let text = "a, \"b,\"\"\nc\" ,,\n\n,,\n27\" screen,\"Best\" cable,=\"007\"";
         let records = records(text, b',', 1).map(|record| record.expect("a record"));
         let rows: Vec<_> = records

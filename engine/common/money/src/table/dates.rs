@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn the_usual_spellings_are_read() {
+    fn common_date_formats_are_parsed() {
         let spellings = "2027-02-03|2027/2/3|2027-02-03T23:10:00+01:00|20270203|3.2.27|03.02.2027 10:15|3 Feb 2027|03-FEB-27|\
             February 3rd, 2027|Wed, 3 Feb 2027|3. Februar 2027|3 févr. 2027|46421";
         for cell in spellings.split('|') {
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn slashes_need_the_usual_order_unless_one_order_is_impossible() {
+    fn ambiguous_slash_dates_require_a_date_order() {
         assert_eq!(read("03/02/2027", None), None);
         assert_eq!(
             read("03/02/2027", Some(DateOrder::MonthFirst)).as_deref(),

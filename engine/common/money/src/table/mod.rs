@@ -286,7 +286,7 @@ fn find_header(
 #[cfg(test)]
 mod tests {
     #[test]
-    fn columns_have_the_letters_of_a_spreadsheet() {
+    fn column_indexes_convert_to_spreadsheet_letters() {
         assert_eq!(
             [0, 25, 26, 701, 702].map(super::letters),
             ["A", "Z", "AA", "ZZ", "AAA"]

@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_with_one_reading_needs_no_help() {
+    fn unambiguous_numbers_parse_without_a_decimal_mark_hint() {
         for (cell, expected) in [
             ("1234", "1234"),
             ("1,234.50", "1234.50"),
@@ -265,14 +265,14 @@ mod tests {
     }
 
     #[test]
-    fn three_digits_after_a_mark_need_the_usual_mark() {
+    fn ambiguous_thousands_separator_requires_a_decimal_mark_hint() {
         assert_eq!(read("1,234", None), None);
         assert_eq!(read("1,234", Some(Mark::Point)).as_deref(), Some("1234"));
         assert_eq!(read("1,234", Some(Mark::Comma)).as_deref(), Some("1.234"));
     }
 
     #[test]
-    fn other_things_are_no_numbers() {
+    fn non_numeric_cells_are_rejected() {
         for cell in [
             "n/a",
             "1.2.3",

@@ -120,7 +120,7 @@ fn noncentral_t_tails_match_the_references() {
 }
 
 #[test]
-fn tails_fall_and_quantiles_invert_them() {
+fn tails_decrease_monotonically_and_quantiles_invert_them() {
     let scores = || (0..500).map(|step| libm::exp(f64::from(step) * 0.03 - 5.0));
     for freedom in [1.0, 1.5, 2.0, 7.3, 32.0, 1e3, 1e6, 1e9] {
         let student = Student::new(freedom);

@@ -91,7 +91,7 @@ fn a_look_that_spends_nothing_changes_no_other_bound() {
 }
 
 #[test]
-fn bounds_reach_far_tails() {
+fn bounds_are_accurate_for_extremely_small_alpha() {
     let spent = [1e-300, 1e-100, 1e-20, 0.05];
     let bounds = group_sequential_bounds(&[1.0, 3.0, 15.0, 1e9], &spent);
     assert_bounds(&bounds, &spent.map(|alpha| -normal_quantile(alpha / 2.0)));

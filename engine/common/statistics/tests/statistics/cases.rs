@@ -157,7 +157,7 @@ fn agrees(found: &Value, expected: &Value, tolerance: f64) -> bool {
 }
 
 #[test]
-fn all_sixty_cases_are_met() {
+fn all_sixty_reference_cases_match_within_tolerance() {
     let Some(path) = holdfast_fixtures::public("experiments/cases.json") else {
         return;
     };

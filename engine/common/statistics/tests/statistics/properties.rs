@@ -45,7 +45,7 @@ fn difference(effect: f64, variance: f64, freedom: f64) -> Difference {
 }
 
 #[test]
-fn merged_parts_equal_the_whole() {
+fn merged_summaries_match_the_single_pass_summary() {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     for cut in 0..=100 {
         let pairs = noisy_pairs(&mut rng, 100);
@@ -96,7 +96,7 @@ fn degenerate_input_gives_none() {
 }
 
 #[test]
-fn rounding_errors_are_not_variance() {
+fn variance_from_rounding_error_is_clamped_to_zero() {
     let proportional = summary((1..500).map(|x| (0.1 * f64::from(x), f64::from(x))));
     assert_eq!(proportional.ratio().expect("a ratio").variance, 0.0);
     assert_eq!(proportional.adjusted(proportional.theta()).variance, 0.0);
@@ -194,7 +194,7 @@ fn a_relative_effect_has_the_sign_of_the_absolute_one() {
 }
 
 #[test]
-fn a_contrast_adds_the_freedom_of_equal_arms() {
+fn contrast_sums_degrees_of_freedom_of_equal_arms() {
     let terms = [(0.5, 1.0), (-0.5, 2.0), (-0.5, 3.0), (0.5, 8.0), (0.0, 9.0)];
     let found = Difference::contrast(&terms.map(|(weight, value)| (weight, arm(11, value, 2.0))));
     assert_eq!(
@@ -321,7 +321,7 @@ fn false_alarms(shape: impl Fn(f64) -> f64) -> f64 {
 }
 
 #[test]
-fn clustered_quantiles_keep_their_level_with_and_without_ties() {
+fn clustered_quantiles_control_false_positive_rate_with_and_without_ties() {
     let smooth = false_alarms(|value| value);
     assert!((0.025..0.07).contains(&smooth), "{smooth}");
     for steps in [2.0, 10.0, 25.0, 36.0, 45.0, 70.0, 200.0] {
@@ -339,7 +339,7 @@ fn clustered_quantiles_keep_their_level_with_and_without_ties() {
 }
 
 #[test]
-fn results_have_the_same_bits_on_every_machine() {
+fn results_are_bit_identical_to_golden_values() {
     let found = difference(0.37, 0.02, 41.5);
     let results = [
         summary((1..50).map(|x| (f64::from(x * x % 17), f64::from(x)))).theta(),

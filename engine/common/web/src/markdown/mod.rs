@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn links_stand_where_they_are_written() {
+    fn links_report_their_source_line_and_column() {
         let text = "# Ä\n\nSee [the *guide*](guide.md), ![](a.png) and\n[this][1] <b\nid=x><a href='/b'>B</a></b>.\n\n[1]: c.md#d \"e\"\n";
         let expected = [
             link(3, 5, "guide.md", "the guide"),
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn urls_in_the_text_are_links_and_those_in_code_are_none() {
+    fn bare_urls_are_autolinked_except_in_code() {
         let text = "Go to https://a.test/b_c?d=1&e=(f), or (http://b.test/).\n\n`http://c.test/`\n\n    http://d.test/\n\n[http://e.test/](x)";
         let raws: Vec<String> = links(text).into_iter().map(|link| link.2).collect();
         assert_eq!(
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn note_boxes_are_text() {
+    fn admonition_bodies_are_parsed_as_text_not_code() {
         let text = "!!! note\n\n    [a](a.md)\n\n    ???+ tip\n\n        [b](b.md)\n\n            [code](c.md)\n";
         assert_eq!(
             links(text),
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn headings_can_be_pointed_to() {
+    fn headings_generate_anchors() {
         let page =
             read("# What's *new*, 2.0?\n\nA\n=\n\n## A\n\n### B {#own}\n\n<a name=old></a>\n");
         let names: Vec<&str> = page.fragments.names().collect();

@@ -152,14 +152,14 @@ mod tests {
     }
 
     #[test]
-    fn a_match_does_not_blow_up() {
+    fn many_wildcards_do_not_cause_exponential_backtracking() {
         let rule = format!("/{}b", "*a".repeat(2_000));
         let path = format!("/{}", "a".repeat(8_000));
         check(&rule, &path, false);
     }
 
     #[test]
-    fn what_begins_no_path_is_no_rule() {
+    fn patterns_without_a_leading_slash_or_wildcard_are_rejected() {
         for value in ["", "$", "a/b", "?q"] {
             assert!(Pattern::new(value.as_bytes()).is_none(), "{value}");
         }

@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_that_is_gone_is_dropped_beside_a_failure() {
+    fn page_with_status_410_is_dropped_despite_an_unrelated_failure() {
         let mut replacement = shrunk_to(41);
         replacement.add_response(&url(99), Some(500));
         replacement.add_response(&url(41), Some(410));
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_of_a_site_does_not_replace_the_whole() {
+    fn much_smaller_partial_crawl_does_not_replace_the_sitemap() {
         assert_eq!(shrunk_to(1).check(1), Err(Incomplete::Collapsed(42)));
         for (listed, is_allowed) in [(20, false), (40, true)] {
             let mut replacement = shrunk_to(listed);

@@ -17,7 +17,7 @@ fn content(html: &str) -> Content {
 }
 
 #[test]
-fn menus_are_left_out() {
+fn main_text_excludes_navigation_and_boilerplate() {
     for (html, expected) in [
         (
             "<header>Site</header><nav>Menu</nav><p>Own<aside>Ad</aside><footer>Imprint",
@@ -47,7 +47,7 @@ fn menus_are_left_out() {
 }
 
 #[test]
-fn a_hint_does_not_hide_long_prose() {
+fn long_prose_is_retained_despite_a_boilerplate_class() {
     let words = "word ".repeat(100);
     let html =
         format!("Own<div class=sidebar>{words}</div><div class=toc><a href=/>{words}</a></div>");
@@ -62,7 +62,7 @@ fn headings_and_terms_are_collected() {
 
 proptest! {
     #[test]
-    fn any_nesting_gives_a_part_of_the_text(
+    fn main_text_is_a_subsequence_of_the_full_text_for_any_nesting(
         html in "(</?(main|nav|h1|dt|dd|p|div|a|article|footer)( class=menu| href=/| role=main)?>|é|word| ){0,40}"
     ) {
         let content = content(&html);

@@ -17,7 +17,7 @@ fn parse(text: &str) -> Page {
 }
 
 #[test]
-fn headings_have_the_anchors_of_github() {
+fn heading_anchors_match_github() {
     let cases: [(&str, &[&str]); 15] = [
         ("# Tool [![CI](ci.svg)](ci)", &["tool-"]),
         ("# ![logo](a.png) Tool", &["-tool"]),
@@ -46,7 +46,7 @@ fn headings_have_the_anchors_of_github() {
 }
 
 #[test]
-fn links_are_those_of_github() {
+fn extracted_links_match_github() {
     let cases: [(&str, &[&str]); 14] = [
         ("a\n\n---\n[b](b)\n\n---\n", &["b"]),
         ("a[^1]\n\n[^1]: ibid.\n\n    [b](b)", &["b"]),
@@ -95,7 +95,7 @@ fn undefined_references_are_links_without_a_target() {
 }
 
 #[test]
-fn a_short_link_is_not_a_link() {
+fn rel_shortlink_alone_is_ignored() {
     let html = r#"<link rel="shortlink" href="/?p=1"><link rel="shortlink canonical" href="/a">"#;
     let links = page::parse(html, &document(), &Options::default()).links;
     assert_eq!(

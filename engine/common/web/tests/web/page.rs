@@ -49,7 +49,7 @@ pub fn check(html: &str, expected: &[&str]) {
 }
 
 #[test]
-fn links_that_a_reader_follows() {
+fn anchor_area_and_ping_links_are_extracted() {
     check("<a href=x>t</a>", &["anchor a@href x"]);
     check("<A HREF='x?a=1&amp;b=&#50;'>", &["anchor a@href x?a=1&b=2"]);
     check(
@@ -73,7 +73,7 @@ fn links_that_a_reader_follows() {
 }
 
 #[test]
-fn links_of_the_head() {
+fn link_and_meta_element_urls_are_extracted() {
     check(
         "<link rel=stylesheet href=a><link rel='alternate STYLESHEET' href=b><link rel='shortcut icon' href=c>\
          <link rel=canonical href=d><link rel=alternate hreflang=de href=e><link rel=next href=f>\
@@ -112,7 +112,7 @@ fn links_of_the_head() {
 }
 
 #[test]
-fn parts_of_the_page() {
+fn embedded_resource_links_are_extracted() {
     check(
         "<img src=a srcset='b 1x, c,d 2x'><picture><source srcset=e></picture><video src=f poster=g>\
          <source src=h><track src=i></video><audio src=j></audio><script src=k></script><iframe src=l></iframe>\
@@ -141,7 +141,7 @@ fn parts_of_the_page() {
 }
 
 #[test]
-fn forms_and_quotations() {
+fn form_action_and_cite_links_are_extracted() {
     check(
         "<form action=a><button formaction=b></form><form method=POST action=c><button formaction=d>\
          <input type=submit formmethod=get formaction=e></form><form method=dialog action=f></form><form></form>\
@@ -164,7 +164,7 @@ fn forms_and_quotations() {
 }
 
 #[test]
-fn styles() {
+fn style_element_and_attribute_urls_are_extracted() {
     check(
         "<style>@import 'a';b{c:url(d)}/* url(e) */</style><p style='background:url(&quot;f&quot;)'>\
          <style type=text/x>url(g)</style><style type=''>h{i:image-set('j' 1x)}</style><p style='color:red'>",
@@ -184,7 +184,7 @@ fn styles() {
 }
 
 #[test]
-fn svg_has_its_own_links() {
+fn svg_links_are_extracted() {
     check(
         "<svg><use href='s.svg#i'/><image xlink:href=a /><a xlink:href=b href=c><text>t</text></a>\
          <lineargradient href='#g'/><style>q{r:url(d)}</style><script href=e></script><title><a href=f></title>\
@@ -222,7 +222,7 @@ fn svg_has_its_own_links() {
 }
 
 #[test]
-fn what_is_no_markup_has_no_links() {
+fn links_in_comments_raw_text_and_templates_are_ignored() {
     check(
         "<!-- <a href=a> --><textarea><a href=b></textarea><script>'<a href=c>'</script><xmp><a href=d></xmp>\
          <title><a href=e></title><iframe><a href=f></iframe><noembed><a href=g></noembed>\
@@ -245,7 +245,7 @@ fn what_is_no_markup_has_no_links() {
 }
 
 #[test]
-fn the_first_base_counts_for_all() {
+fn first_base_href_applies_to_all_links() {
     check(
         "<a href=x><base target=y><base href=/e/><base href=/f/><a href=y><a href='#z'>",
         &[
@@ -271,7 +271,7 @@ fn the_first_base_counts_for_all() {
 }
 
 #[test]
-fn documents_in_documents() {
+fn iframe_srcdoc_links_are_extracted_up_to_the_nesting_limit() {
     check(
         "<iframe src=no srcdoc='<p id=i><a href=x>&lt;a href=y>'></iframe>",
         &["anchor a@href x", "anchor a@href y"],
@@ -314,7 +314,7 @@ fn documents_in_documents() {
 }
 
 #[test]
-fn texts_and_positions() {
+fn links_report_their_text_and_source_position() {
     let html = "<a href=1>one\n <b>two</b>\t</a> no\r\n\u{e9}\
         <a href=2><img src=3 alt='a picture'> &amp; more<a\nhref=4>";
     let page = page(html);
@@ -345,7 +345,7 @@ fn texts_and_positions() {
 }
 
 #[test]
-fn what_the_page_says_about_itself() {
+fn page_metadata_is_extracted() {
     let page = page(
         "<html><meta CHARSET=' UTF-8 '><title> A \n page </title><title>no</title><meta name=Robots content='noindex'>\
          <meta name=robots content=NoFollow><link rel=canonical href=/c><a rel='nofollow UGC external' href=x>\
@@ -374,7 +374,7 @@ fn what_the_page_says_about_itself() {
 }
 
 #[test]
-fn names_for_fragments() {
+fn ids_and_anchor_names_are_collected_as_fragments() {
     let page = page(
         "<p id=a><a name=b><img name=c><svg><g id=d /></svg><template id=t><p id=e></template><a id='f g' name='h'>\
          <p id=''><!-- <p id=i> -->",
@@ -458,7 +458,7 @@ fn limits_are_enforced_and_reported() {
 }
 
 #[test]
-fn bytes_become_text_first() {
+fn page_bytes_are_decoded_with_the_declared_charset() {
     let document = Url::parse("https://h/").unwrap();
     let html = b"<meta charset=latin1><a href='/\xe9?\xe9'>\xe9</a>";
     let page = read(html, None, &document, &Options::default());
@@ -478,7 +478,7 @@ fn bytes_become_text_first() {
 }
 
 #[test]
-fn markdown_is_read_in_the_encoding_in_which_it_was_saved() {
+fn markdown_encoding_is_detected() {
     let document = Url::parse("file:///a.md").expect("a URL");
     let text = "# Größe\n[x](b.md)\n";
     let utf16: Vec<u8> = [0xfeff]

@@ -197,7 +197,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
-    fn any_page(html in text(), fingerprint in any::<bool>()) {
+    fn arbitrary_html_is_parsed_within_limits(html in text(), fingerprint in any::<bool>()) {
         for limits in [limits(), Limits::default()] {
             let options = Options { limits, fingerprint };
             let page = parse(&html, &document(), &options);
@@ -221,7 +221,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes(bytes in bytes(), content_type in text()) {
+    fn parsers_handle_arbitrary_bytes_within_limits(bytes in bytes(), content_type in text()) {
         let options = Options { limits: limits(), fingerprint: true };
         let page = read(&bytes, Some(&content_type), &document(), &options);
         check(&page.links, &page.problems[..page.problems.len().min(5)], None, &options.limits);
@@ -237,7 +237,7 @@ proptest! {
     }
 
     #[test]
-    fn any_text(text in text()) {
+    fn parsers_handle_arbitrary_text_within_limits(text in text()) {
         let limits = limits();
         let sheet = css::parse(&text, &document(), &limits);
         check(&sheet.links, &sheet.problems, Some(&text), &limits);
@@ -259,7 +259,7 @@ proptest! {
 
     /// The matcher against the obvious one, which tries everything.
     #[test]
-    fn wildcards_are_what_they_seem(rule in "[/*ab]{0,8}[$]?", path in "/[ab/]{0,8}") {
+    fn wildcard_matching_agrees_with_a_naive_matcher(rule in "[/*ab]{0,8}[$]?", path in "/[ab/]{0,8}") {
         fn matches(rule: &[u8], path: &[u8]) -> bool {
             match rule {
                 [] => true,

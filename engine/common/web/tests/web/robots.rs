@@ -32,7 +32,7 @@ fn foo_bot() -> ProductToken {
 }
 
 #[test]
-fn files_say_what_the_rfc_says() {
+fn robots_txt_parsing_follows_the_rfc() {
     let cases: Vec<Case> = serde_json::from_str(CASES).unwrap();
     assert!(cases.len() > 80, "{}", cases.len());
     for case in cases {
@@ -53,7 +53,7 @@ fn files_say_what_the_rfc_says() {
 }
 
 #[test]
-fn the_status_decides_first() {
+fn http_status_takes_precedence_over_file_content() {
     let file = b"User-agent: *\nDisallow: /x";
     let check = |status, rule, allows_x: bool, allows_y: bool| {
         assert_eq!(StatusRule::of(status), rule, "{status:?}");
@@ -128,7 +128,7 @@ fn long_lines_and_many_lines_are_bounded() {
 }
 
 #[test]
-fn the_worst_rule_is_harmless() {
+fn worst_case_wildcard_rule_terminates() {
     let rule = "*a".repeat(LINE_LIMIT_BYTES / 2 - 8);
     let file = format!("User-agent: *\nDisallow: /{rule}b");
     let robots = Robots::parse(file.as_bytes(), &foo_bot());
@@ -136,7 +136,7 @@ fn the_worst_rule_is_harmless() {
 }
 
 #[test]
-fn a_crawler_is_known_by_the_name_in_its_user_agent() {
+fn product_token_is_derived_from_the_user_agent() {
     let token = |header| {
         let own = holdfast_web::robots::ProductToken::new("holdfast").expect("it is valid");
         own.for_user_agent(header)

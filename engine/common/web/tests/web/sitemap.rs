@@ -39,7 +39,7 @@ const HEAD: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
     <urlset xmlns=\"http://www.sitemaps.org/schemas/sitemap/0.9\">\n";
 
 #[test]
-fn sitemaps_and_their_extensions() {
+fn urlset_with_hreflang_image_and_video_extensions_is_parsed() {
     let xml = format!(
         "{HEAD}<url><loc> https://h/a?b=1&amp;c=2&#x26;d </loc><lastmod>2026-01-02</lastmod>\
          <changefreq>daily</changefreq><xhtml:link rel=\"alternate\" hreflang=\"de\" href=\"https://h/de?x&amp;y\"/>\
@@ -68,7 +68,7 @@ fn sitemaps_and_their_extensions() {
 }
 
 #[test]
-fn indexes_texts_and_feeds() {
+fn sitemap_indexes_text_sitemaps_and_feeds_are_parsed() {
     check(
         "<sitemapindex><sitemap><lastmod>2026</lastmod><loc>https://h/1.xml</loc></sitemap>\
          <sitemap><loc>/2.xml</loc></sitemap><url><loc>https://h/3.xml</loc></url></sitemapindex>",
@@ -118,7 +118,7 @@ fn indexes_texts_and_feeds() {
 }
 
 #[test]
-fn what_is_malformed_is_read_as_far_as_it_goes() {
+fn malformed_sitemaps_yield_entries_up_to_the_error() {
     let sitemap = check(
         &format!("{HEAD}<url><loc>https://h/a</loc></url>\n<url><loc>https://h/b</loc><"),
         Kind::UrlSet,
@@ -190,7 +190,7 @@ fn entries_are_bounded() {
 }
 
 #[test]
-fn encodings_are_those_of_xml() {
+fn utf16_sitemap_is_decoded() {
     let document = Url::parse("https://h/").unwrap();
     let xml = "<urlset><url><loc>https://h/\u{e9}</loc></url></urlset>";
     let mut utf16 = vec![0xff, 0xfe];

@@ -109,7 +109,7 @@ impl Case {
 }
 
 #[test]
-fn the_parser_is_the_standards_but_for_known_deviations() {
+fn url_parser_passes_whatwg_tests_except_known_deviations() {
     let Some(file) = holdfast_fixtures::public("url/urltestdata.json") else {
         return;
     };

@@ -98,7 +98,7 @@ fn a_file_has_at_most_a_thousand_articles() {
 }
 
 #[test]
-fn urls_that_do_not_belong_are_counted() {
+fn omitted_urls_are_counted_by_reason() {
     let urls = [
         "/a",
         "https://a.example/%61#b",
@@ -120,7 +120,7 @@ fn urls_that_do_not_belong_are_counted() {
 }
 
 #[test]
-fn dates_are_read_as_users_write_them() {
+fn common_date_formats_are_converted_to_w3c_dates() {
     for (text, date) in [
         ("2026-3-1", Some("2026-03-01")),
         ("1.3.2026 9:05", Some("2026-03-01T09:05:00Z")),
@@ -141,7 +141,7 @@ fn dates_are_read_as_users_write_them() {
 }
 
 #[test]
-fn lists_are_read_as_users_save_them() {
+fn url_lists_are_parsed_from_text_csv_and_json() {
     let wide: Vec<u8> = "\u{feff}/a\r\n/b"
         .encode_utf16()
         .flat_map(u16::to_le_bytes)
@@ -172,7 +172,7 @@ fn lists_are_read_as_users_save_them() {
 }
 
 #[test]
-fn whatever_is_listed_the_sitemap_is_valid() {
+fn arbitrary_listings_produce_a_valid_sitemap() {
     let text = || "[/a-c%&<>\"'\\[\\]. ?#\u{0}-\u{20}é\u{ffff}😀]{0,12}";
     let listing = (
         text(),
@@ -203,7 +203,7 @@ fn whatever_is_listed_the_sitemap_is_valid() {
 }
 
 #[test]
-fn a_record_is_read_as_it_was_written() {
+fn warc_record_round_trips() {
     let bytes = [record().to_gzip(), record().to_gzip()].concat();
     let read: Result<Vec<Record>, _> = Reader::new(&bytes[..]).expect("memory").collect();
     assert_eq!(read.expect("it is whole"), [record(), record()]);
@@ -212,7 +212,7 @@ fn a_record_is_read_as_it_was_written() {
 }
 
 #[test]
-fn corrupt_input_ends_without_a_panic_and_a_changed_block_is_noticed() {
+fn corrupt_input_does_not_panic_and_block_corruption_is_detected() {
     let sitemap = write([Listing {
         images: vec!["/é".into()],
         ..page("/a")

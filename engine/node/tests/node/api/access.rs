@@ -60,7 +60,7 @@ fn text(value: &Value) -> &str {
 }
 
 #[test]
-fn a_key_is_made_used_and_revoked() {
+fn key_is_created_used_and_revoked() {
     // A time that no test waits for: this node forgets what it has remembered of a key that it revokes.
     let mut node = start(&[&["*"]], LONG);
     let root = key(0).reveal().to_owned();
@@ -238,7 +238,7 @@ fn a_repeated_request_creates_one_key_and_reveals_it_once() {
 }
 
 #[test]
-fn keys_are_listed_page_by_page_without_what_is_secret() {
+fn key_list_is_paginated_and_omits_secrets() {
     let node = start(&[&["*"]], LONG);
     let root = key(0).reveal().to_owned();
     let created: Vec<Value> = (0..3)
@@ -286,7 +286,7 @@ fn keys_are_listed_page_by_page_without_what_is_secret() {
 }
 
 #[test]
-fn what_cannot_be_is_rejected() {
+fn invalid_key_requests_are_rejected() {
     let node = start(&[&["*"]], LONG);
     let root = key(0).reveal().to_owned();
     for (body, field) in [
@@ -323,7 +323,7 @@ fn what_cannot_be_is_rejected() {
 }
 
 #[test]
-fn a_key_ends_when_its_time_has_come() {
+fn key_is_rejected_after_it_expires() {
     let node = start(&[&["*"]], LONG);
     let now = node.host().unix_time().as_nanos();
     let soon = holdfast_links::time::format(now + 3_000_000_000);
@@ -349,7 +349,7 @@ fn a_key_ends_when_its_time_has_come() {
 }
 
 #[test]
-fn the_client_makes_and_revokes_keys() {
+fn client_creates_and_revokes_keys() {
     let node = start(&[&["*"]], LONG);
     let mut config = ClientConfig::new(vec![node.address.to_string()]);
     config.api_key = Some(key(0));
@@ -376,7 +376,7 @@ fn the_client_makes_and_revokes_keys() {
 
 /// Whoever may do everything may do this: keys can be made before anybody is asked for one.
 #[test]
-fn keys_can_be_created_where_none_is_required() {
+fn keys_can_be_created_while_auth_is_disabled() {
     let node = TestNode::start();
     let response = node.post("/v1/keys", r#"{"scopes": ["*"]}"#);
     assert_eq!(

@@ -82,7 +82,7 @@ fn a_watch_ends_when_its_key_has_expired() {
 }
 
 #[test]
-fn who_has_no_key_may_only_see_that_the_node_lives() {
+fn unauthenticated_requests_reach_only_probes_and_openapi() {
     let node = start(&[]);
     for open in ["/healthz", "/readyz", "/openapi.json"] {
         assert_eq!(node.get(open).status, 200, "{open}");
@@ -125,7 +125,7 @@ fn who_has_no_key_may_only_see_that_the_node_lives() {
 }
 
 #[test]
-fn a_key_is_taken_from_either_header() {
+fn key_is_accepted_in_authorization_or_x_api_key_header() {
     let node = start(&[]);
     let secret = key(0).reveal().to_owned();
     for header in [
@@ -145,7 +145,7 @@ fn a_key_is_taken_from_either_header() {
 }
 
 #[test]
-fn a_key_that_is_none_is_rejected() {
+fn invalid_key_is_rejected() {
     let node = TestNode::start_with(|config| {
         let mut late = entry(&key(1), &["*"]);
         late.expires = Some(holdfast_host::UnixTime::from_nanos(1));
@@ -190,7 +190,7 @@ fn a_key_that_is_none_is_rejected() {
 }
 
 #[test]
-fn a_key_opens_what_it_was_granted_and_nothing_else() {
+fn key_authorizes_only_its_granted_scopes() {
     let node = start(&[
         &["kv:read"],
         &["kv:*"],
@@ -329,7 +329,7 @@ fn responses_that_reveal_stored_data_require_the_right_to_read() {
 }
 
 #[test]
-fn the_client_shows_its_key() {
+fn client_sends_its_api_key() {
     let node = start(&[&["kv:read"]]);
     let client = |key: Option<ApiKey>| {
         let mut config = ClientConfig::new(vec![node.address.to_string()]);
@@ -374,7 +374,7 @@ impl Audit for Recorder {
 }
 
 #[test]
-fn every_change_is_audited_whatever_comes_of_it() {
+fn every_change_is_audited_regardless_of_outcome() {
     let recorder = Arc::new(Recorder::default());
     let hooks = TestHooks {
         audit: Some(recorder.clone()),
@@ -435,7 +435,7 @@ fn every_change_is_audited_whatever_comes_of_it() {
 }
 
 #[test]
-fn requests_have_names() {
+fn request_id_is_echoed_or_generated() {
     let node = TestNode::start();
     let name = |headers: &[&str]| {
         let response = node.request("GET", "/healthz", headers, b"");
@@ -453,7 +453,7 @@ fn requests_have_names() {
 }
 
 #[test]
-fn pages_of_listed_sites_may_call_the_node() {
+fn cors_allows_only_configured_origins() {
     let node = TestNode::start_with(|config| {
         config.http.origins = vec!["https://app.example".to_owned()];
     });

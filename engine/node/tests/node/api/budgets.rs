@@ -45,7 +45,7 @@ fn node_without_memory() -> (TestNode, TcpStream) {
 }
 
 #[test]
-fn a_large_request_is_rejected_before_the_log_while_another_has_the_memory() {
+fn large_request_is_rejected_without_effect_when_memory_budget_is_exhausted() {
     let (node, stalled) = node_without_memory();
     let large = "x".repeat(900_000);
     node.put("b", &large).expect_problem(503, "overloaded");
@@ -60,7 +60,7 @@ fn a_large_request_is_rejected_before_the_log_while_another_has_the_memory() {
 }
 
 #[test]
-fn a_large_grpc_message_is_rejected_while_another_request_has_the_memory() {
+fn large_grpc_message_is_rejected_when_memory_budget_is_exhausted() {
     let (node, stalled) = node_without_memory();
     let channel = Channel::connect(node.host(), node.address);
     let channel = node.runtime.block_on(channel).unwrap();
@@ -87,7 +87,7 @@ fn a_large_grpc_message_is_rejected_while_another_request_has_the_memory() {
 }
 
 #[test]
-fn a_websocket_is_advised_to_retry_while_another_request_has_the_memory() {
+fn websocket_closes_with_1013_when_memory_budget_is_exhausted() {
     let (node, _stalled) = node_without_memory();
     let mut socket = node.connect();
     let upgrade = "GET /v1/documents/a HTTP/1.1\r\nHost: n\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
@@ -105,7 +105,7 @@ fn a_websocket_is_advised_to_retry_while_another_request_has_the_memory() {
 }
 
 #[test]
-fn a_request_that_could_never_fit_is_too_large() {
+fn request_larger_than_the_memory_budget_returns_413() {
     let node = TestNode::start_with(|config| config.limits.memory_bytes = Some(128 << 20));
     assert_eq!(sql(&node, "CREATE TABLE t (a int)").status, 200);
     let insert = |rows| format!("INSERT INTO t VALUES {}", vec!["(1)"; rows].join(","));
@@ -118,7 +118,7 @@ fn a_request_that_could_never_fit_is_too_large() {
 }
 
 #[test]
-fn a_full_disk_leaves_reads_deletes_and_restarts() {
+fn full_disk_still_allows_reads_deletes_and_restarts() {
     let mut node = TestNode::start();
     node.put("a", "1").expect_json();
     assert_eq!(write_document(&node, "d", 10).status, 204);

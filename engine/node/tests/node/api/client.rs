@@ -32,7 +32,7 @@ fn nowhere() -> String {
 }
 
 #[test]
-fn every_call_has_its_response() {
+fn client_calls_return_the_expected_responses() {
     let node = TestNode::start();
     let client = client(&node, vec![node.address.to_string()]);
     node.runtime.block_on(async {
@@ -91,7 +91,7 @@ fn every_call_has_its_response() {
 }
 
 #[test]
-fn a_client_goes_on_where_somebody_listens() {
+fn client_fails_over_to_a_reachable_endpoint() {
     let node = TestNode::start();
     let endpoints = vec![nowhere(), nowhere(), node.address.to_string()];
     let client = client(&node, endpoints);
@@ -104,7 +104,7 @@ fn a_client_goes_on_where_somebody_listens() {
 }
 
 #[test]
-fn a_client_that_reaches_nobody_knows_that_nothing_happened() {
+fn unreachable_endpoint_is_a_definite_failure() {
     let node = TestNode::start();
     let nowhere = nowhere();
     let single = Client::new(
@@ -123,7 +123,7 @@ fn a_client_that_reaches_nobody_knows_that_nothing_happened() {
 }
 
 #[test]
-fn a_watch_outlives_its_node() {
+fn watch_resumes_after_node_restart() {
     let mut node = TestNode::start();
     let client = client(&node, vec![node.address.to_string()]);
     let mut watch = client.watch(KeySet::prefix("k"), Some(1));
@@ -148,7 +148,7 @@ fn a_watch_outlives_its_node() {
 
 /// The node stays away for longer than the client goes on trying, but the client has not tried yet.
 #[test]
-fn a_watch_outlives_a_node_that_falls_silent() {
+fn watch_reconnects_after_an_unresponsive_connection() {
     let node = TestNode::start();
     let proxy = Proxy::start(node.address, 1);
     let mut config = ClientConfig::new(vec![proxy.address.to_string()]);
@@ -171,7 +171,7 @@ fn a_watch_outlives_a_node_that_falls_silent() {
 }
 
 #[test]
-fn a_watch_that_is_not_waited_for_keeps_its_connection() {
+fn cancelling_watch_next_keeps_the_connection() {
     let node = TestNode::start();
     let client = client(&node, vec![node.address.to_string()]);
     let mut watch = client.watch(KeySet::prefix("k"), Some(1));
@@ -193,7 +193,7 @@ fn a_watch_that_is_not_waited_for_keeps_its_connection() {
 }
 
 #[test]
-fn a_session_outlives_its_node() {
+fn session_survives_node_restart() {
     let mut node = TestNode::start();
     let client = client(&node, vec![node.address.to_string()]);
     for round in 0..3_u64 {
@@ -228,7 +228,7 @@ fn the_response_to_a_dropped_call_is_not_given_to_the_next_one() {
 
 /// A session that was forgotten is not begun anew by a retry, and a client that knows none that long finds its way.
 #[test]
-fn sessions_that_were_forgotten_are_rejected_and_clients_open_others() {
+fn evicted_sessions_are_rejected_and_clients_open_new_ones() {
     let node = TestNode::start();
     let old = "000000000000000000000000000000ff:1";
     let put = |ticket: &str| {
@@ -268,7 +268,7 @@ fn sessions_that_were_forgotten_are_rejected_and_clients_open_others() {
 }
 
 #[test]
-fn a_watch_of_what_was_compacted_says_so() {
+fn watch_from_a_compacted_revision_fails() {
     let node = TestNode::start();
     let client = client(&node, vec![node.address.to_string()]);
     for _ in 0..3 {
@@ -321,7 +321,7 @@ fn without_routes() -> String {
 }
 
 #[test]
-fn a_backup_passes_over_nodes_that_take_none() {
+fn backup_skips_nodes_without_backup_support() {
     let node = TestNode::start();
     let old = without_routes();
     let backup = |endpoints: Vec<String>| {

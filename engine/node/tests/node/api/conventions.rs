@@ -8,7 +8,7 @@ fn send(node: &TestNode, method: &str, conditions: &[&str]) -> Response {
 }
 
 #[test]
-fn who_has_it_already_is_not_sent_it_again() {
+fn conditional_get_returns_304_for_a_matching_etag() {
     let node = TestNode::start();
     assert_eq!(send(&node, "GET", &["If-None-Match: *"]).status, 404);
     send(&node, "GET", &["If-Match: *"]).expect_problem(412, "precondition-failed");
@@ -44,7 +44,7 @@ fn who_has_it_already_is_not_sent_it_again() {
 }
 
 #[test]
-fn changes_may_name_what_must_not_be_there() {
+fn writes_honor_if_none_match_and_if_match() {
     let node = TestNode::start();
     node.put("a", "1").expect_json();
     send(&node, "PUT", &["If-None-Match: \"2\""]).expect_problem(412, "precondition-failed");
@@ -77,7 +77,7 @@ fn keys(page: &serde_json::Value) -> Vec<String> {
 }
 
 #[test]
-fn a_list_is_read_page_by_page_as_it_was_at_the_first() {
+fn pagination_reads_the_snapshot_of_the_first_page() {
     let node = TestNode::start();
     let expected: Vec<String> = (0..7).map(|number| format!("k/{number}")).collect();
     for key in &expected {
@@ -137,7 +137,7 @@ fn every_page_reports_the_revision_of_the_first() {
 }
 
 #[test]
-fn a_cursor_is_its_lists_own() {
+fn cursor_is_valid_only_for_its_own_query() {
     let node = TestNode::start();
     for key in ["a/1", "a/2", "b/1", "b/2"] {
         node.put(key, "1").expect_json();

@@ -18,7 +18,7 @@ use holdfast_test_node::{
 static CATALOG: Catalog = catalog![holdfast_peers::MANIFEST];
 
 #[test]
-fn a_mutable_item_is_signed_by_who_asks() {
+fn mutable_item_is_signed_by_the_client() {
     let node = TestNode::with_services(|_| ServiceList::new(&CATALOG).with(section()));
     let _network = network(&node);
     let client = Client::new(

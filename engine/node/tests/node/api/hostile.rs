@@ -9,7 +9,7 @@ use proptest::{
 };
 
 #[test]
-fn malformed_http_is_turned_away() {
+fn malformed_http_is_rejected() {
     let node = TestNode::start();
     for request in [
         "\r\n\r\n\r\nnonsense\r\n\r\n",
@@ -45,7 +45,7 @@ fn malformed_http_is_turned_away() {
 }
 
 #[test]
-fn no_bytes_at_the_clients_port_kill_the_node() {
+fn node_survives_random_bytes_on_the_client_port() {
     let node = TestNode::start();
     let start = prop_oneof![
         Just(&b""[..]),
@@ -66,7 +66,7 @@ fn no_bytes_at_the_clients_port_kill_the_node() {
 }
 
 #[test]
-fn no_change_to_a_good_request_kills_the_node() {
+fn node_survives_mutated_requests() {
     let node = TestNode::start();
     let body = r#"{"compare":[{"key":"a","op":"=","version":0}],"success":[{"put":{"key":"a","value":"MQ=="}}]}"#;
     let good = format!(
@@ -87,7 +87,7 @@ fn no_change_to_a_good_request_kills_the_node() {
 }
 
 #[test]
-fn no_bytes_at_the_peers_port_kill_the_node() {
+fn node_survives_random_bytes_on_the_peer_port() {
     let node = TestNode::start();
     // A frame's header: version, length, checksum; then whatever.
     let start = prop_oneof![

@@ -27,7 +27,7 @@ fn read_to_the_end(stream: &mut TcpStream) -> String {
 }
 
 #[test]
-fn a_head_that_does_not_come_is_not_waited_for() {
+fn incomplete_request_head_times_out() {
     let node = TestNode::start_with(|config| config.limits.head_timeout = SHORT);
     for begun in [
         "",
@@ -44,7 +44,7 @@ fn a_head_that_does_not_come_is_not_waited_for() {
 }
 
 #[test]
-fn a_body_that_does_not_come_is_not_waited_for() {
+fn incomplete_request_body_times_out() {
     let node = TestNode::start_with(|config| config.limits.body_timeout = SHORT);
     let mut stream = node.connect();
     let begun = b"PUT /v1/kv/keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 5\r\n\r\nab";
@@ -58,7 +58,7 @@ fn a_body_that_does_not_come_is_not_waited_for() {
 }
 
 #[test]
-fn further_connections_wait_for_one_to_end() {
+fn connections_over_the_limit_wait_for_a_free_slot() {
     let node = TestNode::start_with(|config| config.limits.connections = 2);
     let mut two = [node.connect(), node.connect()];
     for stream in &mut two {
@@ -94,7 +94,7 @@ fn get(path: &str) -> Vec<u8> {
 }
 
 #[test]
-fn an_http2_connection_without_requests_ends() {
+fn idle_http2_connection_is_closed() {
     let node = TestNode::start_with(|config| config.limits.head_timeout = SHORT);
     for request in [Vec::new(), get("/healthz")] {
         let mut stream = node.connect();
@@ -111,7 +111,7 @@ fn an_http2_connection_without_requests_ends() {
 }
 
 #[test]
-fn an_http2_client_that_takes_nothing_is_given_up() {
+fn http2_client_with_a_zero_window_is_disconnected() {
     let node = TestNode::start_with(|config| config.limits.write_timeout = SHORT);
     node.put("a", &"v".repeat(100_000)).expect_json();
     for path in ["/v1/kv/watch?key=a&from_revision=1", "/v1/kv/keys/a"] {
@@ -155,7 +155,7 @@ fn a_rejection_reaches_a_client_that_is_still_sending() {
 }
 
 #[test]
-fn web_pages_are_no_clients() {
+fn cross_site_browser_requests_are_rejected() {
     let node = TestNode::start();
     let txn = br#"{"success": [{"put": {"key": "a", "value": ""}}]}"#;
     let post = |headers: &[&str]| node.request("POST", "/v1/kv/txn", headers, txn);
@@ -180,7 +180,7 @@ fn web_pages_are_no_clients() {
 }
 
 #[test]
-fn a_node_without_a_leader_says_so() {
+fn leaderless_node_returns_503_no_leader() {
     let peer = free_ports(1)[0];
     let node = TestNode::start_unready(|config| {
         let own = config.node.peer_listen.to_string();
@@ -198,7 +198,7 @@ fn a_node_without_a_leader_says_so() {
 }
 
 #[test]
-fn a_node_that_leaves_says_so_before_it_turns_clients_away() {
+fn lame_duck_node_fails_readiness_but_still_serves_writes() {
     let mut node = TestNode::start_with(|config| config.node.lame_duck = LONG * 4);
     node.put("a", "1").expect_json();
     node.begin_shutdown(LONG * 4);
@@ -214,7 +214,7 @@ fn a_node_that_leaves_says_so_before_it_turns_clients_away() {
 
 /// Its log cannot continue without its directory.
 #[test]
-fn a_node_whose_storage_has_failed_says_so() {
+fn storage_failure_is_reported_by_probes_and_metrics() {
     let node = TestNode::start_with(|config| config.raft.segment_bytes = 64 << 10);
     std::fs::remove_dir_all(node.data().join("replica/log")).expect("it is there");
     let value = "v".repeat(40_000);

@@ -96,7 +96,7 @@ fn requests() -> Vec<String> {
 }
 
 #[test]
-fn a_prefix_opens_its_own_objects_and_no_others() {
+fn prefix_scope_grants_access_only_to_matching_objects() {
     let node = start(&[&[
         "documents:*:red",
         "search:*:red",

@@ -3,7 +3,7 @@
 use crate::api::node::TestNode;
 
 #[test]
-fn nothing_is_limited_unless_it_is_said() {
+fn rate_limiting_is_off_by_default() {
     let node = TestNode::start();
     let got = node.get("/openapi.json");
     assert!(!got.headers.contains_key("ratelimit"));
@@ -13,7 +13,7 @@ fn nothing_is_limited_unless_it_is_said() {
 }
 
 #[test]
-fn who_sends_too_often_learns_when_to_come_back() {
+fn rate_limited_client_gets_429_with_retry_after() {
     let node = TestNode::start_with(|config| {
         config.limits.requests_per_second = 1;
         config.limits.burst = Some(3);

@@ -212,7 +212,7 @@ pub fn text(value: &Value) -> Result<&str, String> {
 }
 
 #[test]
-fn the_checker_finds_what_is_wrong() {
+fn schema_checker_rejects_invalid_values() {
     let document = serde_json::json!({"components": {"schemas": {
         "Pair": {
             "type": "object",

@@ -87,7 +87,7 @@ fn send(stream: &mut (impl Read + Write), path: &str, headers: &str) -> u16 {
 }
 
 #[test]
-fn both_versions_of_http_are_spoken_inside_tls() {
+fn http1_and_http2_are_served_over_tls() {
     let identity = Identity::new();
     let node = identity.start();
     let mut stream = identity.connect(node.address, b"http/1.1");
@@ -120,7 +120,7 @@ fn both_versions_of_http_are_spoken_inside_tls() {
 }
 
 #[test]
-fn a_client_may_name_the_protocol_of_postgres() {
+fn postgresql_alpn_protocol_is_accepted() {
     let identity = Identity::new();
     let node = identity.start();
     let mut stream = identity.connect(node.address, b"postgresql");
@@ -130,7 +130,7 @@ fn a_client_may_name_the_protocol_of_postgres() {
 }
 
 #[test]
-fn whatever_is_no_tls_is_turned_away() {
+fn non_tls_connections_are_rejected() {
     let identity = Identity::new();
     let node = identity.start();
     for bytes in [
@@ -172,7 +172,7 @@ fn whatever_is_no_tls_is_turned_away() {
 }
 
 #[test]
-fn the_client_knows_its_nodes() {
+fn client_verifies_the_server_certificate() {
     let identity = Identity::new();
     let other = Identity::new();
     let node = identity.start();
@@ -204,7 +204,7 @@ fn the_client_knows_its_nodes() {
 }
 
 #[test]
-fn a_certificate_that_cannot_be_used_is_named() {
+fn errors_identify_the_unusable_certificate_or_key_file() {
     let identity = Identity::new();
     let other = Identity::new();
     std::fs::write(identity.file("empty.pem"), "").expect("written");

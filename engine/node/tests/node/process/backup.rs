@@ -58,7 +58,7 @@ pub fn fill(node: &Engine, directory: &tempfile::TempDir) {
 }
 
 #[test]
-fn all_services_come_back_in_another_cluster_which_grows() {
+fn all_services_are_restored_into_a_new_cluster_that_can_add_members() {
     let directory = tempfile::tempdir().expect("a folder");
     let file = within(&directory, "all.backup");
     let data = within(&directory, "restored");
@@ -248,7 +248,7 @@ fn a_restore_names_the_cluster_id_and_keeps_the_directory_s_owner() {
 }
 
 #[test]
-fn keys_are_exported_and_imported_as_they_are() {
+fn keys_round_trip_through_export_and_import() {
     let directory = tempfile::tempdir().expect("a folder");
     let node = Engine::start(&directory.path().join("data"));
     let file = within(&directory, "keys");

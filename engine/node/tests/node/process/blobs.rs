@@ -52,7 +52,7 @@ fn providers(engine: &Engine, id: &str) -> usize {
 }
 
 #[test]
-fn a_blob_is_fetched_from_whoever_has_it() {
+fn blob_is_fetched_from_any_node_that_stores_it() {
     let directory = tempfile::tempdir().expect("a folder");
     let directory = directory.path();
     let udp = UdpSocket::bind("127.0.11.1:0").and_then(|socket| socket.local_addr());

@@ -44,7 +44,7 @@ fn a_key_that_is_rewritten_keeps_a_bounded_history() {
 }
 
 #[test]
-fn a_full_store_has_two_ways_out() {
+fn full_store_recovers_after_a_delete_or_a_quota_increase() {
     let directory = tempfile::tempdir().expect("a folder");
     let file = within(&directory, "node.toml");
     fs::write(&file, "[kv]\nquota_bytes = \"10kB\"\n").expect("written");
@@ -110,7 +110,7 @@ fn a_large_prefix_is_deleted_in_batches() {
 }
 
 #[test]
-fn an_import_keeps_within_lower_limits() {
+fn import_respects_lowered_size_limits() {
     let directory = tempfile::tempdir().expect("a folder");
     let limits = [
         "--set=limits.command_bytes=128KiB",

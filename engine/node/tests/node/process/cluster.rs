@@ -62,7 +62,7 @@ fn wait_for<T>(description: &str, mut poll: impl FnMut() -> Option<T>) -> T {
 /// One file a node, and nothing else said. A leader that is stopped hands over: the others need not notice its absence
 /// first, which here would take them longer than anybody waits.
 #[test]
-fn a_cluster_of_three_files_goes_on_when_its_leader_is_stopped() {
+fn three_node_cluster_fails_over_promptly_when_its_leader_is_stopped() {
     let directory = tempfile::tempdir().expect("a folder");
     let raft = "[raft]\nelection_timeout = \"4s\"\nheartbeat_interval = \"100ms\"\n";
     let files = write_files(directory.path(), 3, raft);
@@ -109,7 +109,7 @@ fn put(node: &Engine, key: &str) -> String {
 
 /// A leader that has lost its only follower takes a command and cannot know what will become of it.
 #[test]
-fn an_outcome_that_nobody_knows_is_reported_as_unknown() {
+fn write_without_a_quorum_reports_an_unknown_outcome() {
     let directory = tempfile::tempdir().expect("a folder");
     let rest = "[raft]\nelection_timeout = \"5s\"\nheartbeat_interval = \"100ms\"\n\
                 [limits]\nrequest_timeout = \"300ms\"\n";

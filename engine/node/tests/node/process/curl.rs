@@ -33,7 +33,7 @@ impl Curl {
 }
 
 #[test]
-fn curl_is_a_client() {
+fn api_works_with_curl() {
     if holdfast_fixtures::left_out() {
         return;
     }
@@ -103,7 +103,7 @@ fn curl_is_a_client() {
 }
 
 #[test]
-fn curl_is_a_client_over_http2() {
+fn api_works_with_curl_over_http2() {
     if holdfast_fixtures::left_out() {
         return;
     }

@@ -40,7 +40,7 @@ fn a_directory_of_another_cluster_or_node_is_rejected() {
 
 /// The directory and its log determine the voters; the configuration gives their addresses.
 #[test]
-fn other_peers_do_not_change_who_decides() {
+fn changing_configured_peers_does_not_change_the_voters() {
     let directory = tempfile::tempdir().expect("a folder");
     let engine = Engine::start(directory.path());
     engine.kv_out(&["put", "colour", "green"]);
@@ -53,7 +53,7 @@ fn other_peers_do_not_change_who_decides() {
 }
 
 #[test]
-fn corruption_in_the_middle_of_the_log_is_named_and_nothing_is_deleted() {
+fn mid_log_corruption_is_reported_and_nothing_is_deleted() {
     for stop in [Engine::stop as fn(Engine), Engine::kill] {
         let directory = tempfile::tempdir().expect("a folder");
         let engine = Engine::start(directory.path());
@@ -98,7 +98,7 @@ fn corruption_in_the_middle_of_the_log_is_named_and_nothing_is_deleted() {
 
 /// A corrupt replica file is reported and left unchanged: it may have the only copy of acknowledged writes.
 #[test]
-fn a_corrupt_snapshot_or_hard_state_is_named_and_nothing_is_deleted() {
+fn corrupt_snapshot_or_hard_state_is_reported_and_nothing_is_deleted() {
     for (name, word) in [("snapshot-", "snapshot"), ("hard-state", "hard state")] {
         let directory = tempfile::tempdir().expect("a folder");
         let config = directory.path().join("engine.toml");
@@ -187,7 +187,7 @@ fn a_lone_node_that_has_lost_its_replica_does_not_start_empty() {
 }
 
 #[test]
-fn a_first_start_that_broke_off_after_the_tables_were_made_is_no_loss() {
+fn interrupted_first_start_is_not_treated_as_data_loss() {
     let directory = tempfile::tempdir().expect("a folder");
     let data = directory.path().to_str().expect("text");
     let occupied = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
@@ -208,7 +208,7 @@ fn a_first_start_that_broke_off_after_the_tables_were_made_is_no_loss() {
 }
 
 #[test]
-fn a_check_finds_each_part_that_a_start_would_miss() {
+fn serve_check_detects_each_missing_part_of_the_data_directory() {
     let directory = tempfile::tempdir().expect("a folder");
     let [old, backup, data, away] =
         ["old", "backup", "data", "away"].map(|name| directory.path().join(name));
@@ -237,7 +237,7 @@ fn a_check_finds_each_part_that_a_start_would_miss() {
 }
 
 #[test]
-fn a_recovery_by_root_leaves_the_files_to_their_owner() {
+fn recovery_as_root_preserves_file_ownership() {
     const OWNER: u32 = 4242;
     let directory = tempfile::tempdir().expect("a folder");
     let data = directory.path().to_str().expect("text");

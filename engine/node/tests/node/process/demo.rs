@@ -35,7 +35,7 @@ fn shell(script: &str, directory: &Path) -> String {
 }
 
 #[test]
-fn the_story_is_printed_its_commands_work_and_nothing_is_left() {
+fn demo_prints_working_commands_and_cleans_up() {
     let [temporary, own] = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
     let port = free_ports(7)[0];
     let browser = own.path().join("browser");
@@ -128,7 +128,7 @@ impl Drop for Stopped {
 }
 
 #[test]
-fn a_port_that_is_taken_is_named() {
+fn error_identifies_the_port_in_use() {
     let temporary = tempfile::tempdir().expect("a folder");
     let first = free_ports(7)[0];
     for port in [first + 1, first + 6] {
@@ -144,7 +144,7 @@ fn a_port_that_is_taken_is_named() {
 }
 
 #[test]
-fn the_audit_sees_a_sale_that_is_there_twice() {
+fn audit_detects_a_duplicate_sale() {
     let directory = tempfile::tempdir().expect("a folder");
     let engine = Engine::start_with(directory.path(), &["--set", "ledger.enabled=true"]);
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");

@@ -19,7 +19,7 @@ fn deployed(name: &str) -> String {
 }
 
 #[test]
-fn the_dashboard_asks_for_metrics_that_there_are() {
+fn dashboard_queries_only_existing_metrics() {
     let directory = tempfile::tempdir().expect("a folder");
     let page = Engine::start(directory.path()).metrics();
     let dashboard = deployed("dashboard.json");
@@ -36,7 +36,7 @@ fn the_dashboard_asks_for_metrics_that_there_are() {
 }
 
 #[test]
-fn the_container_s_command_and_variables_are_taken() {
+fn containerfile_command_and_environment_are_accepted() {
     let file = deployed("Containerfile");
     let directory = tempfile::tempdir().expect("a folder");
     let line = |name: &str| {
@@ -112,7 +112,7 @@ impl Machine {
 
 /// The cluster begins with the program that `HOLDFAST_EARLIER_ENGINE` names; without one, with this version.
 #[test]
-fn the_upgrade_page_works_word_for_word_under_load() {
+fn upgrade_guide_works_as_written_under_load() {
     let earlier = std::env::var("HOLDFAST_EARLIER_ENGINE").unwrap_or_else(|_| ENGINE.to_owned());
     let ports = free_ports(6);
     let peers: String = (1..=3)

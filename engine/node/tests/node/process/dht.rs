@@ -41,7 +41,7 @@ fn status(engine: &Engine) -> Value {
 }
 
 #[test]
-fn two_servers_find_each_other_and_what_they_store() {
+fn two_servers_discover_each_other_and_look_up_stored_items() {
     let directories = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
     let port = UdpSocket::bind("127.0.5.1:0").and_then(|socket| socket.local_addr());
     let address = port.expect("a free port").to_string();
@@ -109,7 +109,7 @@ fn two_servers_find_each_other_and_what_they_store() {
 }
 
 #[test]
-fn what_nobody_else_has_taken_is_said() {
+fn blob_put_reports_no_accepting_node_or_an_oversized_blob() {
     let directory = tempfile::tempdir().expect("a folder");
     let isolated = start(directory.path(), "127.0.5.3:0", None);
     let blob = directory.path().join("blob");
@@ -126,7 +126,7 @@ fn what_nobody_else_has_taken_is_said() {
 }
 
 #[test]
-fn a_node_that_is_killed_soon_is_back_under_its_id() {
+fn node_killed_soon_after_start_keeps_its_id() {
     let directory = tempfile::tempdir().expect("a folder");
     let node = start(directory.path(), "127.0.5.4:0", None);
     let id = status(&node)["id"].clone();

@@ -71,7 +71,7 @@ fn hosts<const N: usize>(network: u8) -> [String; N] {
 }
 
 #[test]
-fn a_node_finds_its_cluster_by_a_key_and_is_found_where_it_moves_to() {
+fn node_discovers_its_cluster_by_key_and_is_found_after_an_address_change() {
     let directory = tempfile::tempdir().expect("a folder");
     let directory = directory.path();
     let (secret, key) = cluster_key(directory);

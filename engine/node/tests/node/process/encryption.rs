@@ -81,7 +81,7 @@ impl Site {
 }
 
 #[test]
-fn a_running_cluster_begins_to_encrypt_and_rejects_untrusted_peers() {
+fn running_cluster_enables_peer_tls_and_rejects_untrusted_peers() {
     let site = Site::new();
     let all = [1, 2, 3];
     let mut nodes = Vec::from(all.map(|node| site.start(node, &all, &[])));
@@ -233,7 +233,7 @@ fn certificates_and_a_member_are_changed_under_load() {
 }
 
 #[test]
-fn the_plainest_certificate_of_openssl_serves_clients_and_peers() {
+fn default_openssl_self_signed_certificate_works_for_clients_and_peers() {
     if holdfast_fixtures::left_out() {
         return;
     }
@@ -316,7 +316,7 @@ fn a_weak_cluster_key_is_rejected() {
 }
 
 #[test]
-fn the_end_of_any_authority_in_the_chain_or_the_roots_is_an_alarm() {
+fn expired_ca_in_the_chain_or_roots_raises_an_alarm() {
     let site = Site::new();
     let root = authority("root");
     let mut ended = of_authority("ended");
@@ -346,7 +346,7 @@ fn the_end_of_any_authority_in_the_chain_or_the_roots_is_an_alarm() {
 }
 
 #[test]
-fn a_certificate_that_may_sign_others_is_rejected_with_advice() {
+fn ca_certificate_used_as_a_leaf_is_rejected_with_advice() {
     let site = Site::new();
     let root = authority("root");
     let key = KeyPair::generate().expect("a key");

@@ -158,7 +158,7 @@ fn leases_are_listed_by_expiry_and_renewed_only_by_writers_of_their_keys() {
 }
 
 #[test]
-fn members_generate_their_credentials_and_keep_them() {
+fn auto_tls_certificates_are_generated_and_survive_restart() {
     let directory = TempDir::new().unwrap();
     let ports = free_ports(4);
     let urls = Vec::from_iter(ports.iter().map(|port| format!("https://127.0.0.1:{port}")));

@@ -145,7 +145,7 @@ fn alice(exp: u64, revision: u64) -> UserClaims {
 }
 
 #[test]
-fn a_common_name_is_the_user_of_a_call_without_a_token() {
+fn certificate_common_name_authenticates_calls_without_a_token() {
     const DENIED: &str = "etcdserver: permission denied";
     let fixture = Fixture::new();
     let member = fixture.start("http", "");
@@ -222,7 +222,7 @@ fn tokens_equal_those_of_etcd_and_need_the_configured_key_and_method() {
 }
 
 #[test]
-fn a_token_ends_with_its_expiry_its_password_or_its_user() {
+fn token_is_invalidated_by_expiry_password_change_or_user_deletion() {
     const INVALID: &str = "etcdserver: invalid auth token";
     let fixture = Fixture::new();
     let flags = "--auth-token jwt,pub-key=jwt.pub,priv-key=jwt.key,sign-method=RS256,ttl=10m";

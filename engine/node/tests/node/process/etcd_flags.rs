@@ -236,7 +236,7 @@ let peer = url(peers[index]);
 }
 
 #[test]
-fn three_members_gain_a_fourth_lose_one_and_start_again() {
+fn cluster_adds_a_member_removes_one_and_restarts() {
     let directory = TempDir::new().expect("a folder");
     let ports = free_ports(8);
     let (clients, peers) = ports.split_at(4);
@@ -380,7 +380,7 @@ fn errors_name_their_cause_and_write_nothing() {
 }
 
 #[test]
-fn a_snapshot_as_etcdctl_saves_it_is_restored() {
+fn snapshot_from_the_maintenance_api_is_restored() {
     let directory = TempDir::new().expect("a folder");
     let ports = free_ports(2);
     let client = url(ports[0]);
@@ -430,7 +430,7 @@ fn a_snapshot_as_etcdctl_saves_it_is_restored() {
 }
 
 #[test]
-fn a_locked_command_ends_with_its_lock_and_the_directory_is_closed_to_older_programs() {
+fn command_stops_on_lock_loss_and_data_format_excludes_older_versions() {
     let directory = TempDir::new().expect("a folder");
     let ports = free_ports(2);
     let client = url(ports[0]);

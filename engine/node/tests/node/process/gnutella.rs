@@ -63,7 +63,7 @@ fn assert_rejected(engine: &Engine, arguments: &[&str], expected: &str) {
 }
 
 #[test]
-fn a_blob_is_found_by_its_name_and_mistakes_are_explained() {
+fn blob_is_found_by_name_and_usage_errors_are_explained() {
     let directory = tempfile::tempdir().expect("a folder");
     let start = |name: &str, more: &[&str]| {
         Engine::start_with(

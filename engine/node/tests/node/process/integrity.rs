@@ -147,7 +147,7 @@ fn a_running_member_repairs_each_service_without_closing_its_connections() {
 }
 
 #[test]
-fn a_member_with_an_older_directory_is_fenced_and_refilled() {
+fn member_with_a_rolled_back_directory_is_quarantined_and_resynced() {
     let directory = tempfile::tempdir().expect("a folder");
     let (files, mut nodes) = start_three(&directory);
     let data = directory.path().join("data-3");

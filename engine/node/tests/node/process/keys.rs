@@ -45,7 +45,7 @@ pub fn start(directory: &Path, printed: &str) -> Engine {
 }
 
 #[test]
-fn a_key_is_made_put_into_a_configuration_and_taken() {
+fn generated_key_is_accepted_once_configured() {
     let directory = tempfile::tempdir().expect("a folder");
     let printed = make(&[
         "--scope",
@@ -137,7 +137,7 @@ fn keys_new_reads_its_arguments_strictly() {
 }
 
 #[test]
-fn keys_travel_by_tls_where_a_certificate_is_given() {
+fn api_keys_are_sent_over_tls_when_a_certificate_is_configured() {
     let directory = tempfile::tempdir().expect("a folder");
     let path = |name: &str| directory.path().join(name).display().to_string();
     let generated =
@@ -195,7 +195,7 @@ fn keys_travel_by_tls_where_a_certificate_is_given() {
 }
 
 #[test]
-fn a_protected_set_of_flags_changes_when_two_users_agree() {
+fn protected_flag_set_requires_approval_by_a_second_user() {
     let directory = tempfile::tempdir().expect("a folder");
     let printed = make(&["--scope", "*"]);
     let ann = printed.lines().next().expect("the key");
@@ -243,7 +243,7 @@ fn a_protected_set_of_flags_changes_when_two_users_agree() {
 }
 
 #[test]
-fn scopes_that_are_joined_by_a_comma_make_no_key() {
+fn comma_separated_scopes_are_rejected() {
     let directory = tempfile::tempdir().expect("a folder");
     let engine = Engine::start(directory.path());
     for command in [

@@ -19,7 +19,7 @@ fn start(data: &Path) -> Engine {
 }
 
 #[test]
-fn a_store_in_files_outlives_a_kill_a_restore_and_a_compaction() {
+fn file_backed_store_survives_kill_restore_and_compaction() {
     let directory = tempfile::tempdir().expect("a folder");
     let data = directory.path().join("data");
     let backup = within(&directory, "backup");

@@ -66,7 +66,7 @@ fn the_command_line_reads_and_changes_keys() {
 }
 
 #[test]
-fn a_wrong_configuration_is_rejected_by_name() {
+fn configuration_errors_identify_the_invalid_key() {
     let directory = tempfile::tempdir().expect("a folder");
     let file = directory.path().join("engine.toml");
     for (text, words) in [
@@ -137,7 +137,7 @@ fn a_wrong_configuration_is_rejected_by_name() {
 
 /// Paths mean what they mean to the operating system, wherever `engine` is started.
 #[test]
-fn paths_may_lead_up() {
+fn parent_directory_components_in_paths_are_resolved_by_the_os() {
     let directory = tempfile::tempdir().expect("a folder");
     let work = directory.path().join("work/deep");
     std::fs::create_dir_all(&work).expect("made");
@@ -180,7 +180,7 @@ fn a_value_that_is_too_large_is_rejected_by_its_size() {
 
 /// The log cannot continue once its directory is gone, so the node must stop.
 #[test]
-fn a_node_whose_storage_fails_ends() {
+fn node_exits_on_storage_failure() {
     let directory = tempfile::tempdir().expect("a folder");
     let config = directory.path().join("engine.toml");
     std::fs::write(&config, "[raft]\nsegment_bytes = '64KiB'\n").expect("written");
@@ -202,7 +202,7 @@ fn a_node_whose_storage_fails_ends() {
 }
 
 #[test]
-fn an_address_that_is_taken_is_named() {
+fn error_identifies_the_address_in_use() {
     let directory = tempfile::tempdir().expect("a folder");
     let occupied = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = occupied.local_addr().expect("bound").to_string();
@@ -240,7 +240,7 @@ fn a_second_start_on_the_same_directory_is_rejected() {
 }
 
 #[test]
-fn what_was_acknowledged_survives_stop_and_kill() {
+fn acknowledged_writes_survive_stop_and_kill() {
     let directory = tempfile::tempdir().expect("a folder");
     for round in 0..6 {
         let engine = Engine::start(directory.path());
@@ -258,7 +258,7 @@ fn what_was_acknowledged_survives_stop_and_kill() {
 }
 
 #[test]
-fn an_orderly_stop_ends_watches_and_lets_requests_finish() {
+fn graceful_shutdown_closes_watches_and_drains_requests() {
     let directory = tempfile::tempdir().expect("a folder");
     let engine = Engine::start(directory.path());
     let mut watch = TcpStream::connect(&engine.address).expect("connects");
@@ -335,7 +335,7 @@ fn three_nodes_survive_the_loss_of_any_one() {
 }
 
 #[test]
-fn a_second_signal_ends_it_at_once() {
+fn second_signal_forces_immediate_exit() {
     let directory = tempfile::tempdir().expect("a folder");
     let engine = Engine::start_with(
         directory.path(),
@@ -370,7 +370,7 @@ fn a_second_signal_ends_it_at_once() {
 }
 
 #[test]
-fn status_reports_who_responds_and_who_does_not() {
+fn status_reports_reachable_and_unreachable_endpoints() {
     let directory = tempfile::tempdir().expect("a folder");
     let engine = Engine::start(directory.path());
     let nowhere = format!("127.0.0.1:{}", free_ports(1)[0]);

@@ -68,7 +68,7 @@ fn a_site_without_broken_links_is_a_success() {
 }
 
 #[test]
-fn what_cannot_be_checked_is_neither() {
+fn invalid_arguments_or_an_unreachable_site_exit_with_code_2() {
     let site = Site::start();
     let nobody = "http://127.0.0.1:1/";
     for (arguments, expected) in [
@@ -105,7 +105,7 @@ fn what_cannot_be_checked_is_neither() {
 }
 
 #[test]
-fn an_interrupt_reports_what_is_known() {
+fn interrupt_prints_a_partial_report() {
     let site = Site::start();
     site.hold("/a");
     let scratch = tempfile::tempdir().expect("a folder");

@@ -150,7 +150,7 @@ fn finds_nothing(arguments: &[&str]) {
 }
 
 #[test]
-fn what_programs_in_pages_do_is_no_broken_link() {
+fn spa_routes_and_post_only_endpoints_are_not_broken_links() {
     // An application of one page answers every path with the same shell.
     let shell = r#"<title>App</title><noscript>You need to enable JavaScript to run this app.</noscript>
         <a href="/p/1">1</a> <a href="/p/2">2</a> <a href="/p/3">3</a> <div id="root"></div>
@@ -169,7 +169,7 @@ fn what_programs_in_pages_do_is_no_broken_link() {
 }
 
 #[test]
-fn redirects_say_which_location_is_meant() {
+fn redirect_fragment_overrides_the_link_fragment() {
     let site = serve(|request| match &*request.path {
         "/" => page(r#"<title>T</title><a href="/old#sec">x</a>"#),
         "/old" => status(302, &[("Location", "/new#part")]),
@@ -196,7 +196,7 @@ fn pages_behind_a_cookie_are_read() {
 }
 
 #[test]
-fn queries_go_in_the_encoding_of_the_page() {
+fn query_strings_use_the_page_encoding() {
     let site = serve(|request| match &*request.path {
         "/" => sent(
             "text/html; charset=iso-8859-1",
@@ -209,7 +209,7 @@ fn queries_go_in_the_encoding_of_the_page() {
 }
 
 #[test]
-fn tags_of_xhtml_close_themselves() {
+fn xhtml_self_closing_tags_are_parsed() {
     let site = serve(|request| {
         match &*request.path {
         "/" => sent(
@@ -225,7 +225,7 @@ fn tags_of_xhtml_close_themselves() {
 }
 
 #[test]
-fn long_pages_and_packed_sitemaps_are_read_to_their_end() {
+fn long_pages_and_gzipped_sitemaps_are_read_completely() {
     let rows: String = (0..15_000)
         .map(|n| format!("<a href='#n' title='{n} of the great encyclopedia of garden plants, with pictures'>x</a>"))
         .collect();
@@ -273,7 +273,7 @@ fn stored(bytes: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn a_password_is_for_its_site_alone() {
+fn password_does_not_leak_to_other_sites_or_reports() {
     let other = serve(|request| {
         if request.header("referer").contains("rose7") {
             None
@@ -323,7 +323,7 @@ fn a_page_that_a_script_builds_counts_as_not_read() {
 }
 
 #[test]
-fn what_was_not_read_is_reported_first() {
+fn report_mentions_unread_pages_and_crawl_delay() {
     let site = serve(|request| match &*request.path {
         "/robots.txt" => sent(
             "text/plain",
@@ -349,7 +349,7 @@ fn what_was_not_read_is_reported_first() {
 }
 
 #[test]
-fn links_are_left_out_and_let_through_as_requested() {
+fn links_are_excluded_and_accepted_according_to_options() {
     let site = serve(|request| match &*request.path {
         "/" => page(
             r#"<title>T</title><a href="/gone">1</a> <a href="/archive/1">2</a> <a href="/teapot">3</a>"#,
@@ -448,7 +448,7 @@ fn directory(files: &[(&str, &str)]) -> tempfile::TempDir {
 }
 
 #[test]
-fn a_page_beside_a_directory_of_its_name_is_found() {
+fn extensionless_link_finds_html_file_despite_a_same_named_directory() {
     let site = directory(&[
         (
             "index.html",
@@ -495,7 +495,7 @@ fn a_403_is_broken_only_on_the_checked_site() {
 }
 
 #[test]
-fn prefixed_ids_of_a_code_host_are_anchors() {
+fn user_content_prefixed_ids_match_fragments() {
     let site = serve(|request| match &*request.path {
         "/" => page(
             r##"<h1 id="user-content-usage">U</h1><a href="#usage">a</a> <a href="#use">b</a>"##,
@@ -571,7 +571,7 @@ fn a_failed_check_keeps_the_previous_report() {
 }
 
 #[test]
-fn texts_are_read_wherever_one_stands() {
+fn markdown_links_resolve_from_any_working_directory() {
     let texts = directory(&[
         ("README.md", "# Here\nAsk <anna@example.invalid>.\n"),
         (
@@ -591,7 +591,7 @@ fn texts_are_read_wherever_one_stands() {
 }
 
 #[test]
-fn options_refer_to_files_by_name() {
+fn include_and_exclude_patterns_match_local_files_by_path() {
     let site = serve(|_| None);
     let text = format!("[a](gone.md) [b]({site}/nope) [c](old/c.md)");
     let texts = directory(&[("v/a.md", &text)]);
@@ -608,7 +608,7 @@ fn options_refer_to_files_by_name() {
 }
 
 #[test]
-fn what_lies_beside_a_published_directory_is_looked_for_where_it_is() {
+fn links_outside_the_published_directory_are_checked_on_the_live_site() {
     let neighbor = serve(|request| match &*request.path {
         "/ok" => page("<title>ok</title>"),
         _ => None,
@@ -647,7 +647,7 @@ fn what_lies_beside_a_published_directory_is_looked_for_where_it_is() {
 }
 
 #[test]
-fn what_is_typed_is_what_is_meant() {
+fn schemeless_hosts_are_accepted_and_mistyped_targets_are_explained() {
     let site = serve(|request| match &*request.path {
         "/" => page(GONE),
         _ => None,

@@ -47,7 +47,7 @@ fn a_websocket_client_with_a_key_reads_streams() {
 }
 
 #[test]
-fn the_consoles_text_ends_like_that_of_yjs() {
+fn console_text_converges_with_yjs() {
     if holdfast_fixtures::left_out() {
         return;
     }

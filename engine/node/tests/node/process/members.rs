@@ -120,7 +120,7 @@ fn a_dead_member_is_replaced_by_one_command() {
 }
 
 #[test]
-fn a_member_that_has_lost_its_disk_is_filled_again() {
+fn member_is_resynced_after_disk_loss() {
     let fixture = Cluster::new(3);
     let mut nodes = fixture.three();
     nodes.remove(2).kill();
@@ -132,7 +132,7 @@ fn a_member_that_has_lost_its_disk_is_filled_again() {
 }
 
 #[test]
-fn one_node_goes_on_when_the_others_are_lost_for_good() {
+fn single_node_is_recovered_after_permanent_quorum_loss() {
     let fixture = Cluster::new(3);
     let running = recover(&fixture.data(1), &["--accept-loss"]);
     assert_eq!(
@@ -156,7 +156,7 @@ fn one_node_goes_on_when_the_others_are_lost_for_good() {
 
 /// It has no configured peers, so only the connections of the others show that the cluster already exists.
 #[test]
-fn the_first_node_of_a_grown_cluster_does_not_begin_it_anew() {
+fn wiped_first_node_of_a_grown_cluster_does_not_bootstrap_again() {
     let fixture = Cluster::new(2);
     let first = fixture.start(1, &[]);
     first.kv_out(&[&["put", "a", "1"], &LONG[..]].concat());
@@ -202,7 +202,7 @@ fn initial_members_may_lose_their_disks_and_leave() {
 
 /// The two old members are a majority of the cluster as it was before the recovery.
 #[test]
-fn data_that_a_cluster_went_on_without_are_not_served() {
+fn stale_members_fail_to_start_after_cluster_recovery() {
     let fixture = Cluster::new(3);
     for node in fixture.three() {
         node.stop();
@@ -228,7 +228,7 @@ fn data_that_a_cluster_went_on_without_are_not_served() {
 }
 
 #[test]
-fn a_member_that_was_removed_by_mistake_is_taken_back_while_it_runs() {
+fn removed_member_can_be_added_back_without_a_restart() {
     let fixture = Cluster::new(3);
     let mut nodes = fixture.three();
     let all: Vec<&Engine> = nodes.iter().collect();
@@ -240,7 +240,7 @@ fn a_member_that_was_removed_by_mistake_is_taken_back_while_it_runs() {
 }
 
 #[test]
-fn a_start_without_peers_uses_those_of_the_last_one() {
+fn restart_without_peers_reuses_the_previous_peers() {
     let fixture = Cluster::new(3);
     let mut nodes = fixture.three();
     nodes.remove(1).stop();
@@ -250,7 +250,7 @@ fn a_start_without_peers_uses_those_of_the_last_one() {
 
 /// Its disk was replaced, and its configuration was forgotten.
 #[test]
-fn a_member_does_not_begin_a_cluster_of_its_own() {
+fn wiped_member_without_peers_does_not_bootstrap_a_new_cluster() {
     let fixture = Cluster::new(3);
     let mut nodes = fixture.three();
     nodes.remove(1).kill();
@@ -262,7 +262,7 @@ fn a_member_does_not_begin_a_cluster_of_its_own() {
 }
 
 #[test]
-fn a_removed_node_says_so_and_does_not_go_on_beside_the_others() {
+fn removed_node_reports_removal_and_cannot_fork_the_cluster() {
     let fixture = Cluster::new(3);
     let mut nodes = fixture.three();
     stdout_of(&cluster(&[&nodes[0]], &["remove", "3"]));
@@ -330,7 +330,7 @@ fn a_node_without_data_joins_a_cluster_that_was_recovered_after_its_first_start(
 }
 
 #[test]
-fn of_two_recovered_nodes_the_one_with_the_newer_data_goes_on() {
+fn only_the_newer_of_two_recovered_nodes_starts() {
     let fixture = Cluster::new(3);
     let mut nodes = fixture.three();
     nodes.remove(2).kill();
@@ -373,7 +373,7 @@ fn a_node_whose_directory_is_removed_stops() {
 }
 
 #[test]
-fn a_node_without_a_leader_says_more_than_one_that_is_down() {
+fn no_leader_error_takes_precedence_over_an_unreachable_endpoint() {
     let fixture = Cluster::new(3);
     let node = fixture.start(1, &[1, 2, 3]);
     let mut command = Command::new(ENGINE);
@@ -394,7 +394,7 @@ fn a_node_without_a_leader_says_more_than_one_that_is_down() {
 }
 
 #[test]
-fn all_members_may_move_at_once() {
+fn all_members_can_change_address_at_once() {
     let mut fixture = Cluster::new(3);
     let with_ledger = |fixture: &Cluster| -> Vec<Engine> {
         let start = |node: usize| {
@@ -552,7 +552,7 @@ fn a_follower_reports_every_member_and_the_leaders_alarms() {
 }
 
 #[test]
-fn a_removed_member_names_the_writes_that_only_it_holds() {
+fn removed_member_raises_an_alarm_for_its_unreplicated_writes() {
     let fixture = Cluster::new(3);
     let mut nodes = fixture.three();
     let edit = |node: &Engine, target: &str| {

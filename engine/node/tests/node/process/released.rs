@@ -7,7 +7,7 @@ use std::process::Command;
 const MAX_ATTEMPTS: u32 = 3;
 
 #[test]
-fn promises_of_released_versions_still_hold() {
+fn compatibility_guarantees_of_released_versions_hold() {
     // It guards stored data, so `--since` never leaves it out.
     if holdfast_fixtures::suite_left_out("released") {
         return;

@@ -14,7 +14,7 @@ const LEFT_OUT: &str = "/(watch|events|members|kv/lock)";
 const CONFIG: &str = "[parameters]\nat_least = 1\n";
 
 #[test]
-fn schemathesis_finds_the_document_to_be_true() {
+fn api_passes_schemathesis_checks_against_its_openapi_document() {
     if holdfast_fixtures::left_out() {
         return;
     }

@@ -60,7 +60,7 @@ fn systemd_is_notified_and_the_directory_is_private() {
 }
 
 #[test]
-fn a_check_changes_nothing_and_finds_what_a_start_would() {
+fn serve_check_is_read_only_and_detects_startup_errors() {
     let directory = tempfile::tempdir().expect("a folder");
     let data = within(&directory, "data");
     assert!(succeed(serve(&data).arg("--check")).starts_with("ok: node 1"));
@@ -85,7 +85,7 @@ fn a_check_changes_nothing_and_finds_what_a_start_would() {
 }
 
 #[test]
-fn a_start_that_fails_says_what_to_do_also_in_json() {
+fn startup_errors_include_advice_in_json_logs() {
     let directory = tempfile::tempdir().expect("a folder");
     let data = within(&directory, "data");
     let file = within(&directory, "file");
@@ -128,7 +128,7 @@ fn a_start_that_fails_says_what_to_do_also_in_json() {
 }
 
 #[test]
-fn a_slow_disk_is_in_log_status_and_metrics() {
+fn slow_disk_is_reported_in_log_status_and_metrics() {
     let directory = tempfile::tempdir().expect("a folder");
     let (library, mark) = delayed_syncs(&directory, "if (!access(MARK, F_OK)) usleep(600000);");
     let mut command = serve(&within(&directory, "data"));
@@ -151,7 +151,7 @@ fn a_slow_disk_is_in_log_status_and_metrics() {
 }
 
 #[test]
-fn it_stops_in_order_as_process_1() {
+fn node_shuts_down_gracefully_as_pid_1() {
     let unshare_flags = [
         "--user",
         "--map-root-user",

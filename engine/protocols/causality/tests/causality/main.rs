@@ -21,7 +21,7 @@ fn seen(step: &Value, contexts: &BTreeMap<String, Clock<String>>) -> Clock<Strin
 }
 
 #[test]
-fn histories_with_known_results_come_out_right() {
+fn reference_histories_yield_the_expected_values_and_contexts() {
     let Some(file) = holdfast_fixtures::public("version-vectors/histories.json") else {
         return;
     };
@@ -64,7 +64,7 @@ fn clocks() -> impl Strategy<Value = BTreeMap<u64, u64>> {
 
 proptest! {
     #[test]
-    fn clocks_are_ordered_by_what_they_cover(a in clocks(), b in clocks()) {
+    fn vector_clocks_are_partially_ordered_by_dominance(a in clocks(), b in clocks()) {
         let covers = |a: &BTreeMap<u64, u64>, b: &BTreeMap<u64, u64>| {
             b.iter().all(|(name, n)| a.get(name).copied().unwrap_or(0) >= *n)
         };
@@ -83,13 +83,13 @@ proptest! {
     }
 
     #[test]
-    fn no_text_makes_the_reader_panic(text in "[A-Za-z0-9_-]{0,60}") {
+    fn token_decoder_rejects_arbitrary_text_without_panicking(text in "[A-Za-z0-9_-]{0,60}") {
         prop_assert!(token::decode::<u64>(b"key", &text).is_err());
     }
 }
 
 #[test]
-fn a_token_is_good_for_its_key_alone() {
+fn token_is_valid_only_for_its_key() {
     let clock: Clock<u64> = [(7, 3), (9, 1)].into_iter().collect();
     let good = token::encode(b"key", &clock);
     assert_eq!(token::decode(b"key", &good), Ok(clock));
@@ -104,7 +104,7 @@ fn a_token_is_good_for_its_key_alone() {
 }
 
 #[test]
-fn hybrid_times_follow_causes_and_not_a_clock_that_is_far_ahead() {
+fn hybrid_clock_preserves_causality_and_rejects_excessive_skew() {
     let mut clock = HybridClock::new(1_000);
     let first = clock.tick(5_000);
     assert!(

@@ -176,7 +176,7 @@ fn check(seed: u64, order: Order) {
 }
 
 #[test]
-fn copies_converge() {
+fn replicas_converge() {
     for seed in 0..400 {
         check(seed, Order::Yjs);
         check(seed, Order::FugueMax);

@@ -79,7 +79,7 @@ fn an_anchor_stays_beside_its_character() {
 }
 
 #[test]
-fn an_author_undoes_and_does_again_while_others_write() {
+fn undo_and_redo_preserve_edits_of_other_authors() {
     let text = TypeRef::from("text");
     let map = TypeRef::from("map");
     let mut document = Document::default();

@@ -83,7 +83,7 @@ fn replay(history: &History, order: Order) -> Document {
 }
 
 #[test]
-fn histories_end_in_the_order_of_fugue() {
+fn replayed_histories_match_fugue_max_ordering() {
     let Some(file) = holdfast_fixtures::public("egwalker/histories.json.gz") else {
         return;
     };
@@ -101,7 +101,7 @@ fn histories_end_in_the_order_of_fugue() {
 }
 
 #[test]
-fn a_right_neighbour_counts_only_behind_the_same_unit() {
+fn right_origin_counts_only_if_it_has_the_same_left_origin() {
     let transaction =
         |span: (usize, usize), parents: &[usize], agent: &str, position, text: &str| Transaction {
             span,

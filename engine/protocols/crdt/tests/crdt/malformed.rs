@@ -45,7 +45,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
-    fn any_bytes(bytes in vec(any::<u8>(), 0..60)) {
+    fn arbitrary_bytes_do_not_corrupt_a_document(bytes in vec(any::<u8>(), 0..60)) {
         let mut document = Document::default();
         let _ = document.apply(&bytes);
         let _ = StateVector::decode(&bytes);
@@ -53,7 +53,7 @@ proptest! {
     }
 
     #[test]
-    fn updates_with_other_bytes(changes in vec((any::<prop::sample::Index>(), any::<u8>()), 1..4), twice in any::<bool>()) {
+    fn mutated_updates_do_not_corrupt_a_document(changes in vec((any::<prop::sample::Index>(), any::<u8>()), 1..4), twice in any::<bool>()) {
         let mut bytes = sample();
         for (position, byte) in changes {
             let position = position.index(bytes.len());
@@ -69,7 +69,7 @@ proptest! {
 }
 
 #[test]
-fn types_in_types_without_end_are_read_to_a_depth() {
+fn deeply_nested_types_do_not_overflow_the_stack() {
     let mut document = Document::default();
     let mut type_ref = TypeRef::from("array");
     let mut edit = document.edit(1);

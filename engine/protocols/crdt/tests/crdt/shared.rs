@@ -38,7 +38,7 @@ impl Copies {
 }
 
 #[test]
-fn nothing_that_is_counted_at_the_same_time_is_lost() {
+fn concurrent_counter_updates_are_not_lost() {
     let mut copies = Copies::new(3);
     for copy in 0..3 {
         copies.edit(copy, |edit| edit.count("likes", 2).expect("a sum"));
@@ -67,7 +67,7 @@ fn nothing_that_is_counted_at_the_same_time_is_lost() {
 }
 
 #[test]
-fn of_an_addition_and_a_removal_at_the_same_time_the_chosen_one_wins() {
+fn concurrent_add_and_remove_follow_the_conflict_policy() {
     for (wins, expected) in [(Wins::Addition, true), (Wins::Removal, false)] {
         let mut copies = Copies::new(3);
         let red = json!("red");
@@ -115,7 +115,7 @@ fn of_an_addition_and_a_removal_at_the_same_time_the_chosen_one_wins() {
 }
 
 #[test]
-fn elements_are_values_and_sets_have_names() {
+fn set_elements_compare_by_value_and_set_names_do_not_collide() {
     let mut copies = Copies::new(1);
     copies.edit(0, |edit| {
         for element in [
@@ -141,7 +141,7 @@ fn elements_are_values_and_sets_have_names() {
 }
 
 #[test]
-fn a_register_keeps_what_was_written_at_the_same_time() {
+fn register_keeps_all_concurrent_writes() {
     let mut copies = Copies::new(3);
     copies.edit(0, |edit| edit.assign("title", &json!("old")));
     copies.meet();
@@ -164,7 +164,7 @@ fn ids(document: &Document) -> String {
 }
 
 #[test]
-fn nodes_are_moved_and_those_of_two_authors_are_not_mixed() {
+fn tree_nodes_move_and_concurrent_inserts_do_not_interleave() {
     let mut copies = Copies::new(2);
     copies.edit(0, |edit| {
         for id in ["a", "b", "c"] {
@@ -231,7 +231,7 @@ fn two_nodes_that_are_moved_into_each_other_stay_in_the_tree() {
 }
 
 #[test]
-fn a_tree_has_every_node_once_whatever_is_moved_at_the_same_time() {
+fn concurrent_moves_neither_lose_nor_duplicate_tree_nodes() {
     for seed in 0..200 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut draw = |below: usize| (rng.next_u64() % below as u64) as usize;

@@ -60,7 +60,7 @@ fn any_subset_of_updates_merges_without_loss() {
 }
 
 #[test]
-fn a_size_limit_counts_the_encoding() {
+fn size_limit_check_matches_the_encoded_length() {
     let mut document = Document::default();
     for round in 0..300 {
         let mut edit = document.edit(7);
@@ -76,7 +76,7 @@ fn a_size_limit_counts_the_encoding() {
 }
 
 #[test]
-fn only_content_that_is_still_there_is_freed() {
+fn freed_size_excludes_already_deleted_content() {
     let mut document = Document::default();
     write(&mut document, 1, 0, "0123456789");
     let first = delete(&mut document.clone(), 2, 4);

@@ -47,7 +47,7 @@ fn any_message() -> impl Strategy<Value = Vec<u8>> {
 }
 
 #[test]
-fn lengths_of_ggep_are_written_as_specified() {
+fn ggep_length_encoding_matches_the_specification() {
     for (length, expected) in [
         (0, &[0x40][..]),
         (63, &[0x7f]),
@@ -109,7 +109,7 @@ proptest! {
     #![proptest_config(seeded(512))]
 
     #[test]
-    fn readers_take_any_payload(payload in likely(120)) {
+    fn parsers_do_not_panic_and_valid_payloads_round_trip(payload in likely(120)) {
         let _ = (Pong::read(&payload).map(|pong| pong.is_of_ultrapeer()), Push::read(&payload), Bye::read(&payload));
         if let Ok(query) = Query::read(&payload) {
             query.extensions.sha1();
@@ -127,7 +127,7 @@ proptest! {
     }
 
     #[test]
-    fn ggep_carries_any_data_without_a_zero(data in likely(600), run in 250..260_usize) {
+    fn ggep_round_trips_any_data_without_emitting_nul_bytes(data in likely(600), run in 250..260_usize) {
         let (other, mut block) = ([vec![1; run], vec![0]].concat(), Vec::new());
         ggep::write(&[("A", &data), ("LONGNAME", &other)], &mut block);
         prop_assert!(!block.contains(&0));
@@ -135,14 +135,14 @@ proptest! {
     }
 
     #[test]
-    fn a_hit_carries_any_size(size in any::<u64>(), shift in 0..64_u32) {
+    fn query_hit_round_trips_any_file_size(size in any::<u64>(), shift in 0..64_u32) {
         let (short_size, extensions) = HitFile::describe(size >> shift, Sha1([0; 20]));
         let file = HitFile { index: 0, short_size, name: b"", extensions: Extensions(&extensions) };
         prop_assert_eq!((file.size(), file.extensions.sha1(), extensions.contains(&0)), (size >> shift, Some(Sha1([0; 20])), false));
     }
 
     #[test]
-    fn noise_ends_a_link_with_one_short_reason(noise in vec(any::<u8>(), 100..300), is_open in any::<bool>()) {
+    fn garbage_input_closes_the_link_with_a_short_error(noise in vec(any::<u8>(), 100..300), is_open in any::<bool>()) {
         let mut harness = Harness::new(Role::Ultrapeer);
         let link = if is_open { harness.ultrapeer("8.8.8.8:1") } else { harness.accept("8.8.8.8:1") };
         harness.give(link, &noise);
@@ -151,7 +151,7 @@ proptest! {
     }
 
     #[test]
-    fn chunking_does_not_matter_and_each_message_gets_at_most_one_back(all in vec(any_message(), 1..30), chunk in 1..60_usize, is_leaf in any::<bool>()) {
+    fn output_is_independent_of_chunking_and_does_not_amplify_message_count(all in vec(any_message(), 1..30), chunk in 1..60_usize, is_leaf in any::<bool>()) {
         let stream = all.concat();
         let [unchunked, chunked] = [stream.len(), chunk].map(|chunk| {
             let mut harness = Harness::new(Role::Ultrapeer);

@@ -18,7 +18,7 @@ fn response_to(harness: &mut Harness, from: &str, greeting: &[u8]) -> Head {
 }
 
 #[test]
-fn headers_are_read_as_servents_write_them() {
+fn header_parser_accepts_folded_repeated_and_malformed_lines() {
     let text = b"GNUTELLA/0.6 503 Busy\nx-try: 1.2.3.4:1,\n\t5.6.7.8:2 2002-04-30T08:30Z\nno colon\nX-TRY:[::1]:3, 9.9.9.9:4\nA: caf\xe9\n\nrest";
     let (head, length) = Head::parse(text).expect("short").expect("whole");
     assert_eq!(
@@ -32,7 +32,7 @@ fn headers_are_read_as_servents_write_them() {
 }
 
 #[test]
-fn a_wrong_greeting_gets_its_reason_at_once() {
+fn invalid_handshake_is_rejected_immediately_with_a_reason() {
     let long = [&b"GNUTELLA CONNECT/0.6\r\nX: "[..], &[b'x'; 9_000]].concat();
     for (greeting, line) in [
         (&b"\x16\x03"[..], "400 not a Gnutella handshake"),
@@ -47,7 +47,7 @@ fn a_wrong_greeting_gets_its_reason_at_once() {
 }
 
 #[test]
-fn a_caller_that_says_nothing_is_closed() {
+fn incomplete_handshake_times_out() {
     let mut harness = Harness::new(Role::Ultrapeer);
     let link = harness.accept("8.8.8.8:1");
     harness.give(link, b"GNUTELLA CONN");
@@ -56,7 +56,7 @@ fn a_caller_that_says_nothing_is_closed() {
 }
 
 #[test]
-fn a_leaf_and_a_full_ultrapeer_name_other_hosts() {
+fn leaf_and_full_ultrapeer_reject_with_x_try_ultrapeers() {
     let greeting = b"GNUTELLA CONNECT/0.6\r\nX-Ultrapeer: false\r\n\r\n";
     let mut leaf = Harness::new(Role::Leaf);
     let link = leaf.call("7.7.7.7:7");
@@ -81,7 +81,7 @@ fn a_leaf_and_a_full_ultrapeer_name_other_hosts() {
 }
 
 #[test]
-fn an_untrusted_peer_cannot_point_a_servent_at_its_own_site() {
+fn private_addresses_suggested_by_a_public_peer_are_ignored() {
     let mut harness = Harness::new(Role::Leaf);
     let link = harness.call("7.7.7.7:7");
     harness.give(link, b"GNUTELLA/0.6 503 Full\r\nX-Try-Ultrapeers: 127.0.0.1:22,10.0.0.1:80,169.254.1.1:80,0.0.0.0:1,6.6.6.6:0,5.5.5.5:5\r\n\r\n");

@@ -93,7 +93,7 @@ fn assert_same_head(ours: &[u8], recorded: &[u8]) {
 }
 
 #[test]
-fn words_have_the_slots_of_the_specification() {
+fn qrp_hash_matches_the_specification_test_vectors() {
     let Some(Recording(Value::Array(cases))) = read("qrp-hashes") else {
         return;
     };
@@ -105,7 +105,7 @@ fn words_have_the_slots_of_the_specification() {
 }
 
 #[test]
-fn every_recorded_message_is_written_again_as_it_was_read() {
+fn recorded_messages_round_trip() {
     let mut checked = 0;
     for recording in ["gtk-gnutella-as-leaf", "leaf-to-gtk-gnutella"].map(read) {
         let Some(recording) = recording else { return };
@@ -221,7 +221,7 @@ fn assert_recorded_table(recording: &Recording, sent: &[(Header, Vec<u8>)], sha1
 }
 
 #[test]
-fn a_leaf_with_the_same_file_says_what_the_recorded_leaf_said() {
+fn leaf_query_hit_matches_the_recorded_leaf() {
     let Some(recording) = read("gtk-gnutella-as-leaf") else {
         return;
     };

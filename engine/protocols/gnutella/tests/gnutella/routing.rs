@@ -39,7 +39,7 @@ fn lives(harness: &mut Harness, link: holdfast_gnutella::LinkId) -> Vec<(u8, u8)
 }
 
 #[test]
-fn a_ttl_is_trimmed_and_an_absurd_one_is_dropped() {
+fn ttl_is_clamped_and_queries_with_excessive_ttl_are_dropped() {
     let mut harness = Harness::new(Role::Ultrapeer);
     let [from, to] = ["7.7.7.1:1", "7.7.7.2:1"].map(|host| harness.ultrapeer(host));
     for (id, (ttl, hops)) in (0..).zip([(15, 0), (4, 5), (16, 0), (1, 0), (3, 200)]) {
@@ -50,7 +50,7 @@ fn a_ttl_is_trimmed_and_an_absurd_one_is_dropped() {
 }
 
 #[test]
-fn tables_decide_about_leaves_and_the_last_hop() {
+fn qrp_tables_filter_queries_to_leaves_and_on_the_last_hop() {
     let mut harness = Harness::new(Role::Ultrapeer);
     let [from, to] = ["7.7.7.1:1", "7.7.7.2:1"].map(|host| harness.ultrapeer(host));
     harness.give(to, &table(&["purple"]));
@@ -76,7 +76,7 @@ fn tables_decide_about_leaves_and_the_last_hop() {
 }
 
 #[test]
-fn a_deeper_copy_is_forwarded_but_gets_no_second_response() {
+fn duplicate_query_with_higher_ttl_is_forwarded_without_a_second_hit() {
     let mut harness = Harness::new(Role::Ultrapeer);
     harness.share(&["river.txt"]);
     let [first, other] = ["7.7.7.1:1", "7.7.7.2:1"].map(|host| harness.ultrapeer(host));
@@ -93,7 +93,7 @@ fn a_deeper_copy_is_forwarded_but_gets_no_second_response() {
 }
 
 #[test]
-fn four_blanks_list_the_files_of_a_neighbour() {
+fn four_space_index_query_from_a_neighbour_lists_all_files() {
     let mut harness = Harness::new(Role::Ultrapeer);
     harness.share(&["a.txt", "b.txt"]);
     let link = harness.ultrapeer("7.7.7.1:1");
@@ -113,7 +113,7 @@ fn four_blanks_list_the_files_of_a_neighbour() {
 }
 
 #[test]
-fn hits_and_pushes_follow_their_ways_and_forged_ones_do_not() {
+fn hits_and_pushes_are_routed_and_forged_ones_are_dropped() {
     let mut harness = Harness::new(Role::Ultrapeer);
     let requester = harness.ultrapeer("7.7.7.1:1");
     let leaf = harness.leaf("7.7.7.3:1", &["river"]);
@@ -171,7 +171,7 @@ fn hits_and_pushes_follow_their_ways_and_forged_ones_do_not() {
 }
 
 #[test]
-fn a_search_for_a_leaf_stops_at_enough_hosts_or_at_its_word() {
+fn dynamic_query_stops_after_hits_from_enough_hosts_or_on_leaf_request() {
     let stop = Header::direct(Guid([1; 16]), kind::VENDOR).message(
         &Vendor {
             name: (*b"BEAR", 12, 1),
@@ -201,7 +201,7 @@ fn a_search_for_a_leaf_stops_at_enough_hosts_or_at_its_word() {
 }
 
 #[test]
-fn a_leaf_that_floods_is_closed_and_rejected_for_a_while() {
+fn flooding_leaf_is_disconnected_and_temporarily_banned() {
     let mut harness = Harness::new(Role::Ultrapeer);
     let leaf = harness.leaf("7.7.7.3:1", &[]);
     (0..=255).for_each(|id| harness.give(leaf, &query(id, 3, 0, "river")));
@@ -218,7 +218,7 @@ fn a_leaf_that_floods_is_closed_and_rejected_for_a_while() {
 }
 
 #[test]
-fn a_search_that_cannot_work_is_rejected() {
+fn search_is_rejected_without_peers_with_bad_length_or_over_the_limit() {
     let mut harness = Harness::new(Role::Ultrapeer);
     let search = |harness: &mut Harness, criteria: SearchCriteria| {
         harness
@@ -245,7 +245,7 @@ fn a_search_that_cannot_work_is_rejected() {
 }
 
 #[test]
-fn a_remote_peers_private_address_does_not_reach_a_leaf_on_our_site() {
+fn private_address_in_a_remote_hit_is_masked_for_a_local_leaf() {
     let mut harness = Harness::new(Role::Ultrapeer);
     let outsider = harness.ultrapeer("7.7.7.1:1");
     let leaf = harness.leaf("10.0.0.2:1", &[]);

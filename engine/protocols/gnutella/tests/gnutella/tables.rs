@@ -8,7 +8,7 @@ use holdfast_gnutella::{
 use proptest::{collection::vec, prelude::*};
 
 #[test]
-fn the_example_of_the_specification_is_followed() {
+fn qrp_patches_match_the_specification_example() {
     let mut receiver = Receiver::default();
     let mut slots_after = |payload: &[u8]| {
         receiver.take(payload, None).expect("it is right");
@@ -36,7 +36,7 @@ fn the_example_of_the_specification_is_followed() {
 }
 
 #[test]
-fn each_fault_has_its_name() {
+fn invalid_table_updates_return_specific_errors() {
     const RESET: &[u8] = &[0, 8, 0, 0, 0, 2];
     let bomb = qrp::patch(None, &Table::new(16, []), Width::Flips).remove(0);
     let cases: [(&[&[u8]], TableError); 8] = [
@@ -64,7 +64,7 @@ proptest! {
     #![proptest_config(seeded(48))]
 
     #[test]
-    fn patches_carry_any_change(bits in 3..=18_u8, versions in vec((vec(any::<u32>(), 0..6_000), any::<bool>()), 1..4)) {
+    fn patches_reproduce_any_table_change(bits in 3..=18_u8, versions in vec((vec(any::<u32>(), 0..6_000), any::<bool>()), 1..4)) {
         let (mut receiver, mut old) = (Receiver::default(), None);
         receiver.take(&qrp::reset(bits), None)?;
         for (hashes, flips) in versions {
@@ -78,7 +78,7 @@ proptest! {
     }
 
     #[test]
-    fn a_table_has_exactly_its_slots(bits in 3..=18_u8, hashes in vec(any::<u32>(), 0..2_000), bunched in 0..20_u32) {
+    fn table_contains_exactly_the_inserted_slots(bits in 3..=18_u8, hashes in vec(any::<u32>(), 0..2_000), bunched in 0..20_u32) {
         let slots: std::collections::BTreeSet<u32> = hashes.iter().map(|hash| hash >> bunched >> (32 - bits)).collect();
         let table = Table::new(bits, hashes.iter().map(|hash| hash >> bunched));
         prop_assert!(table.slots().eq(slots.iter().copied()));
@@ -86,7 +86,7 @@ proptest! {
     }
 
     #[test]
-    fn merging_loses_no_word(own in 3..=18_u8, others in vec((3..=18_u8, vec(any::<u32>(), 0..500)), 0..4)) {
+    fn merged_table_contains_every_input_hash(own in 3..=18_u8, others in vec((3..=18_u8, vec(any::<u32>(), 0..500)), 0..4)) {
         let tables: Vec<Table> = others.iter().map(|(bits, hashes)| Table::new(*bits, hashes.iter().copied())).collect();
         let merged = Table::new(own, [1]).with(&tables);
         prop_assert!(merged.has(1) && others.iter().flat_map(|(_, hashes)| hashes).all(|hash| merged.has(*hash)));

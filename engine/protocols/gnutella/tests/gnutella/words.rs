@@ -36,7 +36,7 @@ fn is_found(name: &str, text: &str) -> bool {
 }
 
 #[test]
-fn names_are_found_as_users_type_them() {
+fn file_name_matching_ignores_case_accents_and_punctuation() {
     for (name, text) in [
         ("Quiet_River-Song(live).OGG", "song QUIET"),
         ("Rivers of Babylon.ogg", "river"),
@@ -72,7 +72,7 @@ fn names_are_found_as_users_type_them() {
 }
 
 #[test]
-fn a_hash_is_read_in_every_usual_spelling() {
+fn sha1_parses_from_base32_hex_and_urn_forms() {
     let sha1: Sha1 = "HA6MGLRCGLTCV5T2SU6BFLSLRCHKGTMR".parse().expect("base32");
     let hex = data_encoding::HEXLOWER.encode(&sha1.0);
     for text in [
@@ -90,7 +90,7 @@ proptest! {
     #![proptest_config(seeded(256))]
 
     #[test]
-    fn the_index_finds_what_a_scan_finds(names in vec("[abBé1東' .]{0,24}", 0..40), text in "[abé東 ]{2,9}") {
+    fn index_search_matches_a_linear_scan(names in vec("[abBé1東' .]{0,24}", 0..40), text in "[abé東 ]{2,9}") {
         let library = library(&names.iter().map(String::as_str).collect::<Vec<_>>());
         if let Some(keywords) = Keywords::new(&text, None) {
             let scanned = (0..).zip(&names).filter(|(_, name)| keywords.matches(name, None)).map(|(index, _)| index);

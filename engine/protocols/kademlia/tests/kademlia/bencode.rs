@@ -22,7 +22,7 @@ fn kind_of(bytes: &[u8]) -> ErrorKind {
 }
 
 #[test]
-fn what_is_wellformed_is_read_whole_and_known_for_canonical() {
+fn well_formed_input_parses_and_canonical_form_is_detected() {
     for (kind, is_canonical) in [("canonical", true), ("accepted", false)] {
         for case in cases(kind) {
             let text = case.as_str().expect("a text").as_bytes();
@@ -44,7 +44,7 @@ fn invalid_input_is_rejected_with_its_offset() {
 }
 
 #[test]
-fn integers_of_any_size_are_read_and_those_that_fit_are_known() {
+fn integers_of_any_size_parse_and_convert_only_within_i64_range() {
     let read = |text: &str| match Decoder::new(text.as_bytes()).value() {
         Ok(Value::Integer(integer)) => integer.to_i64(),
         other => panic!("{text}: {other:?}"),
@@ -59,7 +59,7 @@ fn integers_of_any_size_are_read_and_those_that_fit_are_known() {
 }
 
 #[test]
-fn levels_are_limited_and_do_not_nest_calls() {
+fn nesting_depth_is_limited_without_stack_overflow() {
     let nested = |levels: usize| [b"l".repeat(levels), b"e".repeat(levels)].concat();
     assert!(Raw::parse(&nested(DEPTH_LIMIT)).is_ok());
     assert_eq!(kind_of(&nested(DEPTH_LIMIT + 1)), ErrorKind::TooDeep);
@@ -108,7 +108,7 @@ fn a_dictionary_and_a_list_are_read_incrementally() {
 
 #[test]
 #[should_panic(expected = "strictly ascending")]
-fn keys_out_of_order_are_not_written() {
+fn writing_keys_out_of_order_panics() {
     write_dictionary(&mut Vec::new(), |d| {
         d.integer(b"b", 1);
         d.integer(b"a", 1);
@@ -213,7 +213,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
-    fn what_is_written_is_read_again(tree in trees()) {
+    fn encoded_values_round_trip(tree in trees()) {
         let mut bytes = Vec::new();
         write(&tree, &mut bytes);
         let raw = Raw::parse(&bytes).expect("what was written is read");
@@ -230,14 +230,14 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_panic(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
+    fn arbitrary_bytes_do_not_panic(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
         if let Ok(raw) = Raw::parse(&bytes) {
             prop_assert_eq!(raw.bytes(), &bytes[..]);
         }
     }
 
     #[test]
-    fn a_part_of_a_value_is_no_value(tree in trees(), part in any::<prop::sample::Index>()) {
+    fn truncated_value_is_rejected(tree in trees(), part in any::<prop::sample::Index>()) {
         let mut bytes = Vec::new();
         write(&tree, &mut bytes);
         let cut = part.index(bytes.len());

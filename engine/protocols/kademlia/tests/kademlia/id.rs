@@ -30,7 +30,7 @@ fn the_first_bit_is_the_most_significant_one() {
 }
 
 #[test]
-fn a_text_of_forty_digits_is_an_id() {
+fn id_parses_from_exactly_40_hex_digits() {
     let text = "0123456789abcdef0123456789ABCDEF01234567";
     let id: Id = text.parse().expect("it is an id");
     assert_eq!(id.to_string(), text.to_lowercase());
@@ -57,7 +57,7 @@ fn an_id_takes_twenty_bytes_and_a_contact_twenty_six() {
 
 proptest! {
     #[test]
-    fn order_and_distance_are_those_of_numbers(a in ids(), b in ids(), shared in 0..=160_u32) {
+    fn ids_order_numerically_and_distance_is_xor(a in ids(), b in ids(), shared in 0..=160_u32) {
         // Such that they share a beginning.
         let mut rng = ChaCha8Rng::seed_from_u64(u64::from(shared));
         let b = if shared == 160 { a } else { a.random_with_prefix(shared, &mut rng).distance(b).from(b) };
@@ -73,7 +73,7 @@ proptest! {
     }
 
     #[test]
-    fn of_two_ids_the_closer_one_is_the_one_that_differs_later(target in ids(), a in ids(), b in ids()) {
+    fn distance_order_is_decided_by_the_first_differing_bit(target in ids(), a in ids(), b in ids()) {
         let by_bits = bits(target).iter().zip(bits(a)).zip(bits(b))
             .find_map(|((t, a), b)| (a != b).then(|| (*t != a).cmp(&(*t != b))))
             .unwrap_or(std::cmp::Ordering::Equal);
@@ -90,7 +90,7 @@ proptest! {
 }
 
 #[test]
-fn bits_behind_a_prefix_are_random() {
+fn bits_after_the_prefix_are_random() {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     for prefix in [0, 3, 8, 13, 150] {
         let ids: Vec<Id> = (0..64)

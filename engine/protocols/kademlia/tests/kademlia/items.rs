@@ -126,7 +126,7 @@ fn assert_rejects_changes(item: MutableItem<'_>) {
 }
 
 #[test]
-fn limits_of_items_hold() {
+fn item_limits_are_enforced() {
     let secret = SecretKey::from_seed(&[7; 32]);
     let longest = format!(
         "{}:{}",
@@ -184,7 +184,7 @@ fn limits_of_items_hold() {
 }
 
 #[test]
-fn keys_under_which_anything_is_signed_are_rejected() {
+fn small_order_and_off_curve_keys_are_rejected() {
     // The neutral element, and the point of order two.
     let neutral: [u8; 32] = std::array::from_fn(|i| u8::from(i == 0));
     let mut order_two = [0xff; 32];
@@ -208,7 +208,7 @@ fn keys_under_which_anything_is_signed_are_rejected() {
 }
 
 #[test]
-fn half_an_item_is_none() {
+fn item_with_a_missing_field_is_rejected() {
     let key = [1; 32];
     let signature = [2; 64];
     let complete = Item {
@@ -252,7 +252,7 @@ fn half_an_item_is_none() {
 }
 
 #[test]
-fn a_seed_is_the_key_of_rfc_8032() {
+fn key_derivation_matches_the_rfc_8032_test_vector() {
     // RFC 8032, section 7.1, test 1.
     let seed = array("9d61b19deffd5a60ba844af492ec2cc44449c5697b326919703bac031cae7f60");
     let public = "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a";
@@ -272,7 +272,7 @@ fn a_seed_is_the_key_of_rfc_8032() {
 }
 
 #[test]
-fn links_are_those_of_bep_46() {
+fn magnet_links_match_bep_46_test_vectors() {
     for case in cases(fixtures::MAGNETS) {
         let link: Magnet = text(&case, "link").parse().expect("it is a link");
         assert_eq!(link.to_string(), text(&case, "link"));
@@ -284,7 +284,7 @@ fn links_are_those_of_bep_46() {
 }
 
 #[test]
-fn links_are_read_in_any_spelling_and_nothing_else_is() {
+fn magnet_parser_accepts_equivalent_forms_and_rejects_invalid_links() {
     let key = "8543d3e6115f0f98c944077a4493dcd543e49c739fd998550a1f614ab36ed63e";
     let read = |text: &str| text.parse::<Magnet>().map(|link| link.to_string());
     let plain = format!("magnet:?xs=urn:btpk:{key}");
@@ -347,7 +347,7 @@ fn a_pointer_is_a_dictionary_with_one_info_hash() {
 }
 
 #[test]
-fn filters_are_those_of_bep_33() {
+fn bloom_filter_matches_the_bep_33_test_vector() {
     let case: Json = serde_json::from_str(fixtures::BLOOM).expect("the fixture is JSON");
     let mut ips: Vec<IpAddr> = Vec::new();
     for range in case["ranges"].as_array().expect("a list") {
@@ -386,7 +386,7 @@ fn filters_are_those_of_bep_33() {
 }
 
 #[test]
-fn estimates_are_finite_at_both_ends() {
+fn estimate_is_finite_for_empty_and_full_bloom_filters() {
     assert_eq!(BloomFilter::new().estimate(), 0.0);
     let mut single = BloomFilter::new();
     single.insert(IpAddr::V4(Ipv4Addr::new(192, 168, 1, 1)));
@@ -400,7 +400,7 @@ fn estimates_are_finite_at_both_ends() {
 }
 
 #[test]
-fn ids_of_addresses_are_those_of_bep_42() {
+fn secure_ids_match_bep_42_test_vectors() {
     let mut families = [0, 0];
     for case in cases(fixtures::SECURE_IDS) {
         let ip: IpAddr = text(&case, "ip").parse().expect("an address");
@@ -420,7 +420,7 @@ fn ids_of_addresses_are_those_of_bep_42() {
 }
 
 #[test]
-fn what_is_generated_is_valid_there_and_nowhere_else() {
+fn generated_secure_id_is_valid_only_for_its_address() {
     let mut rng = ChaCha8Rng::seed_from_u64(42);
     let ips = [
         IpAddr::V4(Ipv4Addr::new(203, 0, 113, 9)),

@@ -209,7 +209,7 @@ fn encoded(message: &Message<'_>) -> Vec<u8> {
 }
 
 #[test]
-fn datagrams_say_what_the_beps_say() {
+fn bep_example_messages_decode_and_round_trip() {
     for case in cases(fixtures::MESSAGES) {
         let name = text(&case, "name");
         let datagram = datagram(&case);
@@ -255,7 +255,7 @@ fn malformed_messages_are_rejected_and_only_queries_get_a_response() {
 }
 
 #[test]
-fn an_unknown_query_is_for_the_nodes_near_its_target() {
+fn unknown_query_decodes_with_its_method_and_target() {
     let datagram =
         b"d1:ad2:id20:abcdefghij01234567896:target20:mnopqrstuvwxyz123456e1:q4:vote1:t1:x1:y1:qe";
     let message = Message::decode(datagram).expect("it is answered");
@@ -275,7 +275,7 @@ fn an_unknown_query_is_for_the_nodes_near_its_target() {
 }
 
 #[test]
-fn transactions_of_any_length_come_back_as_they_were() {
+fn transaction_ids_of_any_allowed_length_round_trip() {
     for length in 0..=TRANSACTION_LIMIT_BYTES {
         let transaction: Vec<u8> = (0..length as u8).map(|i| 255 - i).collect();
         let query = Message::query(&transaction, Query::new(Id::ZERO, Call::Ping));
@@ -291,7 +291,7 @@ fn transactions_of_any_length_come_back_as_they_were() {
 }
 
 #[test]
-fn datagrams_beyond_the_limit_are_not_looked_at() {
+fn oversized_datagrams_are_rejected_without_a_response() {
     let mut datagram = b"d1:x".to_vec();
     let length = DATAGRAM_LIMIT_BYTES;
     datagram.extend_from_slice(format!("{length}:").as_bytes());
@@ -303,7 +303,7 @@ fn datagrams_beyond_the_limit_are_not_looked_at() {
 }
 
 #[test]
-fn errors_have_their_numbers_and_unknown_ones_keep_theirs() {
+fn known_and_unknown_error_codes_round_trip() {
     for number in [201, 202, 203, 204, 205, 206, 207, 301, 302] {
         let code = ErrorCode::of(number);
         assert!(!matches!(code, ErrorCode::Other(_)));
@@ -323,7 +323,7 @@ fn errors_have_their_numbers_and_unknown_ones_keep_theirs() {
 }
 
 #[test]
-fn the_port_of_an_announcement_is_the_one_that_was_meant() {
+fn announced_port_resolves_to_the_explicit_or_source_port() {
     let source: SocketAddr = "192.0.2.1:4000".parse().expect("an address");
     let port = 6881.try_into().expect("it is not zero");
     let resolved = |port: AnnouncedPort| port.resolve(source).map(|port| port.get());
@@ -347,7 +347,7 @@ fn peers(count: usize) -> Vec<SocketAddrV4> {
 }
 
 #[test]
-fn a_reply_that_is_too_long_loses_peers_and_no_nodes() {
+fn oversized_reply_drops_peers_and_keeps_nodes() {
     let nodes: Vec<Contact<SocketAddrV4>> = peers(8)
         .into_iter()
         .map(|address| Contact {
@@ -391,7 +391,7 @@ fn a_reply_that_is_too_long_loses_peers_and_no_nodes() {
 }
 
 #[test]
-fn what_does_not_fit_without_peers_is_not_written() {
+fn encoding_fails_if_a_message_is_too_long_even_without_peers() {
     let nodes = vec![
         Contact {
             id: Id::MAX,
@@ -423,7 +423,7 @@ fn what_does_not_fit_without_peers_is_not_written() {
 }
 
 #[test]
-fn where_nothing_can_be_sent_is_no_contact() {
+fn unspecified_multicast_and_port_zero_addresses_are_not_contactable() {
     let cannot = [
         "0.0.0.0:1",
         "255.255.255.255:1",
@@ -464,7 +464,7 @@ fn where_nothing_can_be_sent_is_no_contact() {
 }
 
 #[test]
-fn samples_and_items_are_distinguished_from_none() {
+fn empty_samples_and_items_are_distinct_from_absent_ones() {
     let none = Reply::new(Id::ZERO);
     let empty = Samples {
         ids: Ids::compact(b""),
@@ -492,7 +492,7 @@ fn samples_and_items_are_distinguished_from_none() {
 }
 
 #[test]
-fn a_query_is_padded_to_the_byte() {
+fn query_is_padded_to_the_requested_length() {
     let call = Call::Get {
         target: Id::ZERO,
         sequence: None,
@@ -518,7 +518,7 @@ fn a_query_is_padded_to_the_byte() {
 }
 
 #[test]
-fn what_need_not_be_there_may_be_nonsense() {
+fn malformed_optional_fields_are_ignored() {
     let query = b"d1:ad2:id20:abcdefghij01234567896:target20:mnopqrstuvwxyz1234564:want2:n4e1:q9:find_node2:ro1:x1:t2:aa1:y1:qe";
     let message = Message::decode(query).expect("it asks for something");
     let Body::Query(query) = message.body else {
@@ -565,7 +565,7 @@ fn peers_are_read_however_they_are_packed() {
 
 /// Some nodes drop what is longer than a reply may be.
 #[test]
-fn what_asks_for_an_item_is_no_longer_than_a_reply_may_be() {
+fn get_query_is_padded_exactly_to_the_reply_size_limit() {
     let mut rng = ChaCha8Rng::seed_from_u64(0);
     let mut node = Node::new(Id::ZERO, Arc::new(Config::default()), 0, &mut rng);
     let address = SocketAddrV6::new(Ipv6Addr::LOCALHOST, 6881, 0, 0);

@@ -45,7 +45,7 @@ fn load_recording() -> Recording {
 }
 
 #[test]
-fn every_datagram_is_read_and_names_the_client() {
+fn recorded_datagrams_decode_with_the_libtorrent_version() {
     let recording = load_recording();
     let names = recording
         .0
@@ -75,7 +75,7 @@ fn every_datagram_is_read_and_names_the_client() {
 }
 
 #[test]
-fn errors_have_the_numbers_of_the_beps() {
+fn recorded_error_codes_match_the_beps() {
     let recording = load_recording();
     for (name, number) in [
         ("announce_peer-error-token", 203),
@@ -93,7 +93,7 @@ fn errors_have_the_numbers_of_the_beps() {
 }
 
 #[test]
-fn nodes_and_peers_are_where_they_listen() {
+fn recorded_replies_decode_to_the_expected_nodes_and_peers() {
     let recording = load_recording();
     for name in [
         "find_node-reply",
@@ -149,7 +149,7 @@ fn nodes_and_peers_are_where_they_listen() {
 }
 
 #[test]
-fn items_come_back_as_they_were_stored() {
+fn recorded_get_replies_contain_the_stored_items() {
     let recording = load_recording();
     let value = holdfast_kademlia::bencode::Raw::parse(b"12:Hello World!").expect("a value");
     let item = recording.reply("get-reply-immutable").item;
@@ -174,7 +174,7 @@ fn items_come_back_as_they_were_stored() {
 }
 
 #[test]
-fn what_it_signs_and_announces_is_right() {
+fn recorded_put_and_announce_queries_decode_and_verify() {
     let recording = load_recording();
     let Call::Put(put) = recording.query("put-mutable").call else {
         panic!("it puts")

@@ -20,7 +20,7 @@ fn limits() -> RateLimits {
 }
 
 #[test]
-fn without_a_block_only_what_is_too_much_is_dropped() {
+fn without_blocking_only_excess_queries_are_dropped() {
     let mut limiter = Limiter::default();
     let limits = RateLimits::default();
     let mut admitted = |now, queries| {
@@ -62,7 +62,7 @@ fn a_burst_is_admitted_and_then_the_source_is_blocked() {
 }
 
 #[test]
-fn the_rate_is_admitted_for_ever() {
+fn traffic_at_the_rate_limit_is_always_admitted() {
     let mut limiter = Limiter::default();
     let limits = limits();
     let gap = SECOND / u64::from(limits.queries_per_second);
@@ -72,7 +72,7 @@ fn the_rate_is_admitted_for_ever() {
 }
 
 #[test]
-fn more_than_the_rate_is_blocked_at_last() {
+fn traffic_above_the_rate_limit_is_eventually_blocked() {
     let mut limiter = Limiter::default();
     let limits = limits();
     // A quarter more: after four bursts' worth the bucket is empty.
@@ -82,7 +82,7 @@ fn more_than_the_rate_is_blocked_at_last() {
 }
 
 #[test]
-fn a_network_of_ipv6_is_one_source() {
+fn ipv6_64_bit_prefix_counts_as_one_source() {
     let mut limiter = Limiter::default();
     let limits = limits();
     let host =
@@ -96,7 +96,7 @@ fn a_network_of_ipv6_is_one_source() {
 }
 
 #[test]
-fn sources_that_are_silent_are_forgotten() {
+fn idle_sources_are_evicted() {
     let mut limiter = Limiter::default();
     let limits = limits();
     for n in 0..100_000 {
@@ -166,14 +166,14 @@ fn without_limits_everything_is_admitted() {
 }
 
 #[test]
-fn a_limiter_that_does_nothing_is_small() {
+fn limiter_struct_fits_in_64_bytes() {
     assert!(size_of::<Limiter>() <= 64, "{}", size_of::<Limiter>());
 }
 
 proptest! {
     /// Whatever comes when, a source has no more than burst and rate, and memory is bounded.
     #[test]
-    fn no_source_has_more_than_its_rate(
+    fn no_source_exceeds_its_rate_limit(
         queries in prop::collection::vec((0..SECOND / 4, 0_u32..6), 1..600),
         slots in 0_usize..6,
     ) {

@@ -87,7 +87,7 @@ fn query(datagram: &[u8]) -> (&[u8], Query<'_>) {
 
 /// Sends the example query of BEP 5.
 #[test]
-fn the_example_of_the_bep_gets_the_closest_nodes_in_response() {
+fn bep_5_example_find_node_query_returns_eight_nodes() {
     let mut world = World::new(Config::default(), 20);
     for (ro, sent) in [("", 2), ("2:roi1e", 1)] {
         let request = format!(
@@ -133,7 +133,7 @@ fn announce(world: &mut World, from: SocketAddrV4, info_hash: Id) {
 }
 
 #[test]
-fn whatever_is_requested_the_response_fits_into_a_datagram() {
+fn every_response_fits_in_a_datagram() {
     let mut world = World::new(Config::default(), 30);
     for n in 0..60 {
         let from = SocketAddrV4::new(Ipv4Addr::new(198, 51, 100, n), 1_000);
@@ -241,7 +241,7 @@ fn play(
 }
 
 #[test]
-fn a_torrent_is_announced_to_the_closest_that_take_it_and_with_a_port() {
+fn announce_goes_to_the_closest_nodes_with_tokens_and_includes_a_port() {
     let mut world = World::new(Config::default(), 14);
     let request = Request::Announce {
         info_hash: Id::ZERO,
@@ -304,7 +304,7 @@ fn a_newer_item_reaches_nodes_that_missed_the_one_before() {
 /// Two nodes that begin an item at the same time store it at each other. The newer version is then at the one that
 /// goes on from it, and nowhere else.
 #[test]
-fn the_own_version_counts_among_those_that_others_have_missed() {
+fn cas_put_counts_the_local_version_when_updating_stale_nodes() {
     let mut world = World::new(Config::default(), 1);
     let key = SecretKey::from_seed(&[7; 32]);
     let value = Raw::parse(b"1:x").expect("a string");
@@ -395,7 +395,7 @@ fn a_node_learns_its_address_and_takes_another_id() {
 }
 
 #[test]
-fn one_neighbour_is_queried_no_more_than_it_responds() {
+fn queries_to_one_neighbour_are_rate_limited() {
     let pace = Pace {
         per_second: 5,
         burst: 10,

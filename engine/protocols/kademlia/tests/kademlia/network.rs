@@ -178,7 +178,7 @@ fn nodes_that_join_one_after_another_find_each_other() {
 }
 
 #[test]
-fn the_dead_are_passed_over_and_forgotten() {
+fn dead_nodes_are_skipped_by_lookups_and_evicted() {
     let mut network = Network::joined(2, 120, &Config::default());
     let dead: Vec<Address> = (1..120).filter(|n| n % 2 == 0).map(address).collect();
     network.dead.extend(dead);
@@ -213,7 +213,7 @@ fn the_dead_are_passed_over_and_forgotten() {
 }
 
 #[test]
-fn who_was_cut_off_for_long_comes_back() {
+fn node_rejoins_after_long_isolation() {
     let mut network = Network::joined(3, 40, &Config::default());
     let all: Vec<Address> = network.nodes.keys().copied().collect();
     let lonely = address(7);
@@ -228,7 +228,7 @@ fn who_was_cut_off_for_long_comes_back() {
 }
 
 #[test]
-fn halves_that_were_apart_for_long_grow_together() {
+fn network_merges_after_a_long_partition() {
     let mut network = Network::joined(9, 60, &Config::default());
     network.is_cut = true;
     network.run(network.now + 3 * 3_600 * SECOND);
@@ -283,7 +283,7 @@ fn neighbours_that_only_distant_nodes_know_of_are_found() {
 }
 
 #[test]
-fn who_is_back_under_another_id_is_found_by_those_who_knew_the_old_one() {
+fn node_that_returns_with_a_new_id_is_found_by_its_old_contacts() {
     for seed in 10..30 {
         find_under_another_id(seed);
     }
@@ -317,7 +317,7 @@ fn find_under_another_id(seed: u64) {
 }
 
 #[test]
-fn one_seed_makes_one_network() {
+fn routing_tables_are_deterministic_for_a_seed() {
     let tables = |seed| -> Vec<Contact<Address>> {
         let network = Network::joined(seed, 30, &Config::default());
         let nodes = network.nodes.values();
@@ -352,7 +352,7 @@ impl Network {
 }
 
 #[test]
-fn what_is_stored_is_found_by_whoever_looks_for_it() {
+fn stored_items_and_peers_are_found_from_other_nodes() {
     let mut network = Network::joined(7, 100, &Config::default());
     let value = b"12:Hello World!".to_vec();
     let put = Request::Put(PutRequest {
@@ -487,7 +487,7 @@ fn lookups_end_when_more_is_requested_than_may_be_in_flight() {
 /// Nine addresses are enough: the bucket in which they are is split until they are apart, and all buckets before it are
 /// empty, so that each wants to be refreshed.
 #[test]
-fn whoever_makes_a_table_deep_does_not_make_it_ask_for_all_of_it_at_once() {
+fn deep_routing_table_limits_concurrent_bucket_refreshes() {
     let mut rng = ChaCha8Rng::seed_from_u64(12);
     let own = Id::random(&mut rng);
     let mut node = Node::new(own, Arc::new(Config::default()), 0, &mut rng);

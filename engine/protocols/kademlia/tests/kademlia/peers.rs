@@ -97,7 +97,7 @@ fn port_of(announced: AnnouncedPort, planted: Option<StoreMutant>) -> u16 {
 }
 
 #[test]
-fn a_peer_is_stored_with_the_port_that_it_says_or_implies() {
+fn peer_is_stored_with_its_explicit_or_implied_port() {
     assert_eq!(port_of(explicit_port(4_000), None), 4_000);
     let fallback = NonZeroU16::new(4_000);
     for fallback in [None, fallback] {
@@ -125,7 +125,7 @@ fn a_peer_that_cannot_be_reached_is_rejected() {
 }
 
 #[test]
-fn a_peer_may_change_its_state_and_an_address_has_a_few() {
+fn announce_updates_seed_status_and_peers_per_address_are_limited() {
     let mut node = Node::new();
     let source = v4(1);
     for is_seed in [false, true, false, true] {
@@ -173,7 +173,7 @@ fn a_peer_expires_unless_it_is_announced_again() {
 }
 
 #[test]
-fn a_choice_of_peers_is_bounded_random_and_of_the_seed() {
+fn peer_selection_is_bounded_uniform_and_deterministic() {
     let mut node = Node::new();
     for n in 0..100 {
         node.announce(0, OWN, v4(n)).expect("it is stored");
@@ -210,7 +210,7 @@ fn a_choice_of_peers_is_bounded_random_and_of_the_seed() {
 }
 
 #[test]
-fn seeds_are_left_out_for_those_who_seed() {
+fn noseed_request_excludes_seeds() {
     let mut node = Node::new();
     for n in 0..20 {
         node.announce_as(0, OWN, v4(n), explicit_port(1), n % 4 != 0)
@@ -249,7 +249,7 @@ fn a_scrape_has_every_seed_and_every_peer_in_its_filter() {
 }
 
 #[test]
-fn in_a_full_torrent_another_peer_makes_way_at_random() {
+fn full_torrent_evicts_a_random_peer() {
     let mut node = Node::new();
     node.limits.peers_per_torrent = 50;
     for n in 0..50 {
@@ -285,7 +285,7 @@ fn in_a_full_torrent_another_peer_makes_way_at_random() {
 }
 
 #[test]
-fn a_network_of_ipv6_has_few_peers_of_a_torrent() {
+fn peers_per_ipv6_network_are_limited_for_each_torrent() {
     let mut node = Node::new();
     node.announce(0, OWN, v6(1, 0)).expect("it is stored");
     node.announce(0, OWN, v6(3, 0)).expect("it is stored");
@@ -336,7 +336,7 @@ fn a_full_store_evicts_the_farthest_torrent_of_the_largest_source() {
 }
 
 #[test]
-fn what_has_expired_makes_way_first() {
+fn expired_torrents_are_evicted_first() {
     let mut node = Node::new();
     node.limits.torrents = 2;
     node.announce(0, id(1, 0), v4(1)).expect("it is stored");
@@ -350,7 +350,7 @@ fn what_has_expired_makes_way_first() {
 }
 
 #[test]
-fn a_store_without_room_rejects() {
+fn zero_capacity_store_rejects_announces() {
     for (torrents, peers_per_torrent) in [(0, 5), (5, 0), (0, 0)] {
         let mut node = Node::new();
         node.limits.torrents = torrents;
@@ -361,7 +361,7 @@ fn a_store_without_room_rejects() {
 }
 
 #[test]
-fn a_sample_of_few_torrents_is_all_of_them() {
+fn sample_includes_all_torrents_when_they_fit() {
     let mut node = Node::new();
     let rng = &mut node.rng;
     let limits = &node.limits;
@@ -399,7 +399,7 @@ fn a_sample_of_many_torrents_stays_the_same_for_its_interval() {
 }
 
 #[test]
-fn a_new_sample_is_taken_after_the_interval_and_none_has_what_is_gone() {
+fn sample_refreshes_after_the_interval_and_excludes_expired_torrents() {
     let mut node = Node::new();
     node.limits.lifetime = 7_200 * SECOND;
     for n in 0..100 {
@@ -441,7 +441,7 @@ fn a_new_sample_is_taken_after_the_interval_and_none_has_what_is_gone() {
 }
 
 #[test]
-fn a_store_with_nothing_in_it_is_small() {
+fn peer_store_struct_fits_in_64_bytes() {
     let size = size_of::<PeerStore<SocketAddrV4>>();
     assert!(size <= 64, "{size}");
 }

@@ -211,7 +211,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(4_000))]
 
     #[test]
-    fn what_is_written_is_read_again(material in materials()) {
+    fn random_messages_round_trip(material in materials()) {
         let v4: Vec<SocketAddrV4> = material.nodes.iter().map(|contact| contact.address).collect();
         let v6: Vec<SocketAddrV6> = material.nodes6.iter().map(|contact| contact.address).collect();
         let body = match material.which >> 6 {

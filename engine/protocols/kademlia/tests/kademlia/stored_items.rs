@@ -120,7 +120,7 @@ fn holds_unless(mutant: StoreMutant, rule: impl Fn(Option<StoreMutant>) -> bool)
 }
 
 #[test]
-fn an_immutable_item_is_stored_under_the_hash_of_its_very_bytes() {
+fn immutable_item_is_stored_under_the_hash_of_its_raw_bytes() {
     // More than any integer of a program: who decodes and encodes it has another one.
     holds_unless(StoreMutant::ValueReencoded, |planted| {
         let value = b"i340282366920938463463374607431768211456e";
@@ -166,7 +166,7 @@ fn a_higher_sequence_number_replaces_and_a_lower_one_is_rejected() {
 }
 
 #[test]
-fn of_two_values_with_one_sequence_number_the_first_stays() {
+fn different_value_with_the_same_sequence_number_is_rejected() {
     let mut node = Node::default();
     let [first, second] = [b"1:a", b"1:b"].map(|value| Signed::new(1, b"", 4, value));
     assert!(node.put(0, &first).is_ok());
@@ -180,7 +180,7 @@ fn of_two_values_with_one_sequence_number_the_first_stays() {
 }
 
 #[test]
-fn cas_must_be_the_very_number_that_is_stored() {
+fn cas_must_equal_the_stored_sequence_number() {
     holds_unless(StoreMutant::CasAtLeast, |planted| {
         let mut node = Node::with(planted);
         let put = |sequence| Signed::new(1, b"", sequence, b"1:a");
@@ -215,7 +215,7 @@ fn cas_is_ignored_where_nothing_is_stored() {
 }
 
 #[test]
-fn a_signature_must_be_right() {
+fn invalid_signatures_are_rejected() {
     holds_unless(StoreMutant::SignatureUnchecked, |planted| {
         let good = Signed::new(1, b"salt", 4, b"1:a");
         let other = Signed::new(2, b"salt", 4, b"1:a");
@@ -373,7 +373,7 @@ fn an_item_expires_unless_it_is_put_again() {
 }
 
 #[test]
-fn who_knows_the_sequence_number_gets_nothing_but_it() {
+fn up_to_date_get_returns_only_the_sequence_number() {
     let mut node = Node::default();
     let put = Signed::new(1, b"", 4, b"1:a");
     assert!(node.put(0, &put).is_ok());
@@ -460,7 +460,7 @@ fn a_full_store_evicts_the_farthest_item_of_the_largest_source() {
 }
 
 #[test]
-fn a_store_without_room_rejects() {
+fn zero_capacity_store_rejects_puts() {
     let mut node = Node::default();
     node.limits.items = 0;
     let full = Err(ErrorCode::Server);
@@ -489,7 +489,7 @@ fn one_attacker_with_close_ids_does_not_push_out_others() {
 }
 
 #[test]
-fn a_store_with_nothing_in_it_is_small() {
+fn item_store_struct_fits_in_56_bytes() {
     assert!(size_of::<ItemStore>() <= 56, "{}", size_of::<ItemStore>());
 }
 

@@ -74,7 +74,7 @@ fn a_token_is_bound_to_the_target_and_to_the_secret() {
 }
 
 #[test]
-fn every_byte_of_a_token_counts() {
+fn token_with_a_flipped_bit_or_wrong_length_is_rejected() {
     let tokens = tokens(3);
     let token = tokens.issue(NOW, ip(1), ID);
     for bit in 0..8 * TOKEN_LEN {
@@ -90,7 +90,7 @@ fn every_byte_of_a_token_counts() {
 }
 
 #[test]
-fn an_address_has_one_token_in_whatever_form_it_is_shown() {
+fn ipv4_mapped_address_gets_the_same_token_as_ipv4() {
     let tokens = tokens(4);
     let mapped = Ipv4Addr::new(203, 0, 113, 1).to_ipv6_mapped();
     let token = tokens.issue(NOW, IpAddr::V6(mapped), ID);
@@ -101,6 +101,6 @@ fn an_address_has_one_token_in_whatever_form_it_is_shown() {
 }
 
 #[test]
-fn a_secret_is_not_shown() {
+fn debug_output_hides_the_secret() {
     assert_eq!(format!("{:?}", tokens(5)), "Tokens(..)");
 }

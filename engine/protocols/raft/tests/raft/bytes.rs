@@ -128,7 +128,7 @@ fn message() -> impl Strategy<Value = Message> {
 
 /// As version 1 of the data directory has it, and as programs of that version send and read it.
 #[test]
-fn a_snapshot_of_a_settled_group_is_written_as_ever() {
+fn non_joint_snapshot_metadata_keeps_its_version_1_encoding() {
     let mut meta = SnapshotMeta {
         index: 300,
         term: 7,
@@ -154,7 +154,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 2000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_message_survives_being_bytes(message in message()) {
+    fn message_round_trips_and_truncation_is_rejected(message in message()) {
         let bytes = postcard::to_stdvec(&message).unwrap();
         prop_assert_eq!(postcard::from_bytes::<Message>(&bytes).unwrap(), message);
         for cut in 0..bytes.len() {
@@ -163,12 +163,12 @@ proptest! {
     }
 
     #[test]
-    fn random_bytes_are_a_message_or_none(bytes in vec(any::<u8>(), 0..100)) {
+    fn decoding_random_bytes_does_not_panic(bytes in vec(any::<u8>(), 0..100)) {
         let _ = postcard::from_bytes::<Message>(&bytes);
     }
 
     #[test]
-    fn a_changed_message_is_a_message_or_none(message in message(), at in any::<usize>(), byte in any::<u8>()) {
+    fn decoding_a_corrupted_message_does_not_panic(message in message(), at in any::<usize>(), byte in any::<u8>()) {
         let mut bytes = postcard::to_stdvec(&message).unwrap();
         let at = at % bytes.len();
         bytes[at] = byte;

@@ -41,7 +41,7 @@ pub fn live(world: &mut World, ticks: u64) {
 // ---- Elections ----
 
 #[test]
-fn a_majority_elects_and_entries_get_everywhere() {
+fn majority_elects_a_leader_and_entries_replicate_to_all_nodes() {
     let mut world = World::new(3, |_| {});
     world.elect(1);
     world.propose(1, "a");
@@ -68,7 +68,7 @@ fn without_a_majority_nobody_is_elected_and_nothing_is_committed() {
 }
 
 #[test]
-fn who_lacks_entries_is_not_elected() {
+fn candidate_with_a_stale_log_is_not_elected() {
     let mut world = World::new(3, |_| {});
     world.elect(1);
     world.isolate(&[3]);
@@ -82,7 +82,7 @@ fn who_lacks_entries_is_not_elected() {
 }
 
 #[test]
-fn a_pre_vote_that_fails_disturbs_nobody() {
+fn failed_pre_vote_does_not_disrupt_the_leader() {
     let mut world = World::new(3, |config| config.pre_vote = true);
     world.elect(1);
     world.isolate(&[3]);
@@ -106,7 +106,7 @@ fn a_pre_vote_that_fails_disturbs_nobody() {
 }
 
 #[test]
-fn who_hears_a_leader_gives_no_vote() {
+fn node_with_an_active_leader_does_not_grant_votes() {
     let mut world = World::new(3, |config| config.check_quorum = true);
     world.elect(1);
     world.campaign(2);
@@ -122,7 +122,7 @@ fn who_hears_a_leader_gives_no_vote() {
 }
 
 #[test]
-fn a_leader_that_hears_no_quorum_steps_down() {
+fn leader_steps_down_on_quorum_loss() {
     let mut world = strong(3);
     world.elect(1);
     live(&mut world, 10);
@@ -156,7 +156,7 @@ fn a_vote_survives_a_restart() {
 }
 
 #[test]
-fn a_single_voter_needs_nobody_but_its_disk() {
+fn single_voter_leads_and_commits_once_its_writes_are_durable() {
     let mut world = World::new(1, |config| config.pre_vote = true);
     world.is_async = true;
     world.campaign(1);
@@ -332,7 +332,7 @@ fn a_snapshot_that_could_not_be_sent_is_sent_again() {
 
 /// What stands behind the entries that an append covers may be another leader's.
 #[test]
-fn an_append_is_acknowledged_as_far_as_it_goes() {
+fn append_response_acknowledges_only_the_entries_it_covers() {
     for (mutant, expected) in [(None, 1), (Some(Mutant::AcknowledgeLastIndex), 4)] {
         let mut world = World::new(3, |config| config.mutant = mutant);
         world.elect(1);
@@ -426,7 +426,7 @@ fn a_follower_behind_the_next_compaction_gets_the_next_snapshot() {
 // ---- Storage that takes its time ----
 
 #[test]
-fn the_leader_counts_itself_when_its_disk_has_it() {
+fn leader_counts_toward_quorum_only_after_its_write_is_durable() {
     let mut world = World::new(2, |_| {});
     world.elect(1);
     world.is_async = true;
@@ -444,7 +444,7 @@ fn the_leader_counts_itself_when_its_disk_has_it() {
 }
 
 #[test]
-fn a_promise_leaves_when_it_is_durable() {
+fn vote_response_is_sent_once_the_vote_is_durable() {
     let mut world = World::new(3, |_| {});
     world.is_async = true;
     world.campaign(1);
@@ -484,7 +484,7 @@ fn a_vote_that_is_not_durable_is_not_given() {
 
 /// The disk says that it has index 2 while index 2 has become another entry.
 #[test]
-fn an_acknowledgement_of_entries_that_were_replaced_says_nothing() {
+fn disk_acknowledgement_of_overwritten_entries_is_ignored() {
     let mut world = World::new(5, |_| {});
     world.elect(1);
     world.is_async = true;
@@ -520,7 +520,7 @@ fn an_acknowledgement_of_entries_that_were_replaced_says_nothing() {
 // ---- Handing over ----
 
 #[test]
-fn leadership_is_handed_to_who_has_everything() {
+fn leadership_transfer_waits_for_the_target_to_catch_up() {
     let mut world = strong(3);
     world.elect(1);
     world.isolate(&[3]);
@@ -537,7 +537,7 @@ fn leadership_is_handed_to_who_has_everything() {
 }
 
 #[test]
-fn a_follower_can_ask_for_the_hand_over() {
+fn follower_can_request_a_leadership_transfer() {
     let mut world = strong(3);
     world.elect(1);
     world.call(2, |raft, now| raft.transfer_leader(now, 3));
@@ -546,7 +546,7 @@ fn a_follower_can_ask_for_the_hand_over() {
 }
 
 #[test]
-fn a_hand_over_to_nowhere_is_given_up() {
+fn leadership_transfer_to_an_unreachable_node_times_out() {
     let mut world = World::new(3, |_| {});
     world.elect(1);
     world.isolate(&[3]);
@@ -590,7 +590,7 @@ fn a_leader_has_a_successor_just_after_a_quorum_check() {
 }
 
 #[test]
-fn a_proposal_that_the_network_repeats_is_taken_once() {
+fn duplicated_forwarded_proposal_is_applied_once() {
     for (mutant, expected) in [(None, 1), (Some(Mutant::ProposalTakenTwice), 2)] {
         let mut world = World::new(3, |config| config.mutant = mutant);
         world.elect(1);
@@ -607,7 +607,7 @@ fn a_proposal_that_the_network_repeats_is_taken_once() {
 }
 
 #[test]
-fn hand_overs_to_nowhere_do_not_keep_a_leader_in_office() {
+fn isolated_leader_steps_down_despite_repeated_transfers() {
     let mut world = strong(3);
     world.elect(1);
     live(&mut world, 1);
@@ -650,7 +650,7 @@ fn a_proposal_that_the_leader_rejects_is_reported_and_never_accepted() {
 
 /// The hard state may become durable before the entries, so its commit index must cover only durable entries.
 #[test]
-fn the_commit_index_on_disk_is_of_entries_on_disk() {
+fn persisted_commit_index_covers_only_durable_entries() {
     let mut world = World::new(3, |_| {});
     world.is_async = true;
     let entry = |index| Entry {
@@ -694,7 +694,7 @@ fn the_commit_index_on_disk_is_of_entries_on_disk() {
 /// An entry is replaced and comes back: that its first copy is durable says nothing of the second, behind which another
 /// write has yet to cut it away.
 #[test]
-fn an_acknowledgement_from_before_a_detour_says_nothing() {
+fn stale_disk_acknowledgement_is_ignored_after_an_aba_overwrite() {
     let mut world = World::new(3, |_| {});
     world.is_async = true;
     let append = |term, entry_term| Message {
@@ -731,7 +731,7 @@ fn an_acknowledgement_from_before_a_detour_says_nothing() {
 
 /// A snapshot may be durable before the term that it came in is.
 #[test]
-fn a_term_known_from_the_log_alone_has_no_vote_yet() {
+fn term_recovered_from_the_log_clears_the_vote() {
     let mut world = World::new(3, |_| {});
     let config = config(1, voters(&[1, 2, 3]));
     let durable = DurableState {
@@ -760,7 +760,7 @@ fn a_term_known_from_the_log_alone_has_no_vote_yet() {
 }
 
 #[test]
-fn a_log_is_needed_by_a_responsive_follower_that_lacks_it() {
+fn leader_retains_entries_that_a_responsive_follower_lacks() {
     let mut world = World::new(3, |_| {});
     world.elect(1);
     live(&mut world, 1);

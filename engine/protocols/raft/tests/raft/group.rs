@@ -28,7 +28,7 @@ fn error_text(error: ChangeError, is_simple: bool) -> &'static str {
 }
 
 #[test]
-fn configurations_change_as_the_scripts_say() {
+fn configuration_changes_match_the_confchange_scripts() {
     let mut compared = 0;
     for (_, commands) in directory("confchange") {
         let mut group = Configuration::default();
@@ -95,7 +95,7 @@ fn strong(count: u64) -> World {
 
 /// A learner cannot campaign. So it must tell the leader its higher term, or it would ignore the leader for ever.
 #[test]
-fn a_learner_that_voted_for_a_lost_candidate_hears_its_leader_again() {
+fn learner_resumes_replication_after_voting_for_a_failed_candidate() {
     let mut world = World::new(3, |_| ());
     world.has_snapshots = true;
     world.elect(1);
@@ -124,7 +124,7 @@ fn a_learner_that_voted_for_a_lost_candidate_hears_its_leader_again() {
 }
 
 #[test]
-fn a_dead_member_is_replaced_and_the_new_one_counts() {
+fn dead_member_is_replaced_by_a_new_voter() {
     let mut world = strong(3);
     world.elect(1);
     world.propose(1, "before");
@@ -167,7 +167,7 @@ fn a_dead_member_is_replaced_and_the_new_one_counts() {
 }
 
 #[test]
-fn a_leader_that_is_removed_steps_down_and_is_not_missed() {
+fn removed_leader_steps_down_and_does_not_disrupt_the_group() {
     let mut world = strong(3);
     world.elect(1);
     change_group(&mut world, 1, &[Change::Remove(1)]);
@@ -189,7 +189,7 @@ fn a_leader_that_is_removed_steps_down_and_is_not_missed() {
 }
 
 #[test]
-fn changes_come_one_after_the_other() {
+fn overlapping_and_invalid_membership_changes_are_rejected() {
     let mut world = strong(3);
     world.elect(1);
     let change = |world: &mut World, node, changes: &[Change]| {
@@ -242,7 +242,7 @@ fn commits_with_only_new_voters(mutant: Option<Mutant>) -> bool {
 }
 
 #[test]
-fn both_majorities_decide_while_a_change_is_half_done() {
+fn joint_consensus_requires_the_old_majority_to_commit() {
     assert!(!commits_with_only_new_voters(None));
     assert!(commits_with_only_new_voters(Some(
         Mutant::OldMajorityIgnored

@@ -351,7 +351,7 @@ fn nodes(words: &[String]) -> Vec<NodeId> {
 }
 
 #[test]
-fn groups_do_what_the_scripts_say() {
+fn group_behaviour_matches_the_interaction_scripts() {
     let mut run = Vec::new();
     let mut compared = 0;
     let mut differences = Vec::new();
@@ -374,7 +374,7 @@ fn groups_do_what_the_scripts_say() {
 
 /// That the scripts say something is shown by bugs, which make a difference to what they say.
 #[test]
-fn planted_bugs_differ_from_the_scripts() {
+fn interaction_scripts_detect_planted_bugs() {
     let name = "async_storage_writes_append_aba_race";
     for mutant in [Mutant::VoteBeforeSync, Mutant::AcknowledgeBeforeSync] {
         let mut scripts = directory("interaction").into_iter();

@@ -34,7 +34,7 @@ fn leader(world: &World) -> Option<NodeId> {
 }
 
 #[test]
-fn a_new_group_begins_when_all_its_voters_are_there() {
+fn new_group_bootstraps_only_when_all_voters_are_reachable() {
     let mut world = careful(3, None);
     world.isolate(&[3]);
     live(&mut world, 10 * ELECTION_TICKS);
@@ -69,7 +69,7 @@ fn a_new_group_does_not_wait_for_a_minority_that_has_left_the_cluster() {
 }
 
 #[test]
-fn a_group_whose_power_fails_in_its_first_election_begins_all_the_same() {
+fn group_bootstraps_after_power_loss_during_its_first_election() {
     let mut world = careful(3, None);
     live(&mut world, 2);
     world.campaign(1);
@@ -106,14 +106,14 @@ fn forgets(mutant: Option<Mutant>) -> bool {
 }
 
 #[test]
-fn who_has_lost_its_disk_does_not_outvote_what_it_had_acknowledged() {
+fn votes_of_a_wiped_node_do_not_lose_committed_entries() {
     assert!(!forgets(None));
     assert!(forgets(Some(Mutant::EmptyDiskVotes)));
     assert!(forgets(Some(Mutant::AdmittedAtOnce)));
 }
 
 #[test]
-fn who_has_lost_its_disk_gets_everything_again_and_counts() {
+fn wiped_node_catches_up_and_counts_toward_quorum() {
     let mut world = careful(3, None);
     live(&mut world, 2);
     world.elect(1);
@@ -135,7 +135,7 @@ fn who_has_lost_its_disk_gets_everything_again_and_counts() {
 }
 
 #[test]
-fn two_lost_disks_of_three_begin_no_new_group() {
+fn two_wiped_nodes_of_three_do_not_bootstrap_a_new_group() {
     let mut world = careful(3, None);
     live(&mut world, 2);
     world.elect(1);
@@ -154,7 +154,7 @@ fn two_lost_disks_of_three_begin_no_new_group() {
 }
 
 #[test]
-fn an_older_copy_of_a_disk_is_brought_up_to_date() {
+fn node_restored_from_an_old_disk_image_catches_up() {
     let mut world = careful(3, None);
     live(&mut world, 2);
     world.elect(1);
@@ -181,7 +181,7 @@ fn an_older_copy_of_a_disk_is_brought_up_to_date() {
 
 /// Otherwise it would send requests to a leader that is gone.
 #[test]
-fn who_does_not_vote_forgets_a_leader_that_is_silent() {
+fn learner_forgets_an_unresponsive_leader() {
     let mut world = World::new(3, |config| {
         config.membership = Membership {
             voters: vec![1, 2],

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use holdfast_raft::{Body, Message, ProposeError, Role};
 
 #[test]
-fn appends_under_way_are_limited_by_number() {
+fn in_flight_appends_are_limited_by_count() {
     let mut world = World::new(2, |config| {
         config.max_inflight_messages = 3;
         config.max_append_bytes = 1;
@@ -26,7 +26,7 @@ fn appends_under_way_are_limited_by_number() {
 }
 
 #[test]
-fn appends_under_way_are_limited_by_bytes() {
+fn in_flight_appends_are_limited_by_bytes() {
     let mut world = World::new(2, |config| {
         config.max_inflight_bytes = 100;
         config.max_append_bytes = 40;
@@ -75,7 +75,7 @@ fn a_probe_is_not_repeated_for_heartbeats_that_went_out_before_it() {
 }
 
 #[test]
-fn while_a_long_message_arrives_nobody_campaigns_and_the_leader_stays() {
+fn partially_received_message_defers_elections_and_leader_step_down() {
     let mut world = strong(3);
     world.elect(1);
     let term = world.raft(1).term();
@@ -106,7 +106,7 @@ fn appends(messages: &[Message]) -> usize {
 }
 
 #[test]
-fn one_append_has_a_size_and_one_entry_always_fits() {
+fn append_size_is_limited_but_an_oversized_entry_is_still_sent() {
     let mut world = World::new(2, |config| config.max_append_bytes = 10);
     world.elect(1);
     world.isolate(&[2]);
@@ -131,7 +131,7 @@ fn one_append_has_a_size_and_one_entry_always_fits() {
 }
 
 #[test]
-fn too_much_that_is_uncommitted_is_rejected() {
+fn proposals_over_the_uncommitted_size_limit_are_rejected() {
     let mut world = World::new(3, |config| config.max_uncommitted_bytes = 10);
     world.elect(1);
     world.isolate(&[1]);

@@ -106,7 +106,7 @@ fn check_vote(command: &Command) {
 }
 
 #[test]
-fn quorums_are_those_of_the_scripts() {
+fn commit_indexes_and_vote_results_match_the_quorum_scripts() {
     let mut commits = 0;
     let mut votes = 0;
     let scripts = directory("quorum");
@@ -133,7 +133,7 @@ fn quorums_are_those_of_the_scripts() {
 
 /// Larger groups than the scripts have, where the indexes no longer fit the buffer on the stack.
 #[test]
-fn a_majority_of_any_size_has_the_committed_index() {
+fn committed_index_is_the_highest_on_a_majority_for_any_group_size() {
     for size in 1..30_u64 {
         let voters: Vec<NodeId> = (1..=size).collect();
         let acked = |id: NodeId| Some(id * 37 % 101);

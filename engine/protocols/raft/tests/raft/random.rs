@@ -254,7 +254,7 @@ impl Simulation {
 const UNLUCKY: u64 = 285;
 
 #[test]
-fn random_lives_keep_what_raft_promises() {
+fn random_simulations_preserve_raft_invariants() {
     let mut terms = 0;
     let mut committed = 0;
     let mut reads = 0;
@@ -336,7 +336,7 @@ fn messages_to_catch_up(seed: u64, lacks: u64) -> u64 {
 }
 
 #[test]
-fn appends_that_come_in_any_order_are_not_sent_again_and_again() {
+fn reordered_appends_cause_bounded_retransmission() {
     let lacks = 1_000;
     let max_messages = (0..50).map(|seed| messages_to_catch_up(seed, lacks)).max();
     let per_entry = max_messages.expect("there are seeds") / lacks;

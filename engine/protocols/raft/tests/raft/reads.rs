@@ -27,7 +27,7 @@ fn a_read_waits_for_a_round_of_heartbeats() {
 }
 
 #[test]
-fn a_read_at_a_follower_asks_the_leader() {
+fn follower_read_is_forwarded_to_the_leader() {
     let mut world = World::new(3, |_| {});
     world.elect(1);
     world.propose(1, "a");
@@ -62,7 +62,7 @@ fn without_a_leader_a_read_is_rejected() {
 }
 
 #[test]
-fn reads_that_wait_are_limited() {
+fn pending_reads_are_limited() {
     let mut world = World::new(3, |config| config.max_pending_reads = 2);
     world.elect(1);
     read(&mut world, 1, 1);
@@ -115,7 +115,7 @@ fn clocks_that_drift_make_a_lease_shorter() {
 }
 
 #[test]
-fn a_lease_is_void_once_a_campaign_was_ordered() {
+fn leadership_transfer_invalidates_the_lease() {
     let mut world = strong(3);
     world.elect(1);
     live(&mut world, 1);
@@ -127,7 +127,7 @@ fn a_lease_is_void_once_a_campaign_was_ordered() {
 
 /// Also when the transfer is off and rounds are confirmed again: the order may be on its way yet.
 #[test]
-fn a_lease_stays_void_when_the_transfer_is_given_up() {
+fn lease_stays_invalid_after_an_aborted_transfer() {
     let mut world = strong(3);
     world.elect(1);
     live(&mut world, 1);
@@ -155,7 +155,7 @@ fn a_lease_stays_void_when_the_transfer_is_given_up() {
 
 /// Node 2 hears from the leader and has promised to wait; node 3 has promised nothing.
 #[test]
-fn who_promised_a_lease_does_not_campaign_even_when_ordered_to() {
+fn follower_that_granted_a_lease_cannot_be_elected_until_it_expires() {
     let mut world = World::new(3, |config| {
         config.check_quorum = true;
         config.lease_reads = config.id != 3;
@@ -179,7 +179,7 @@ fn who_promised_a_lease_does_not_campaign_even_when_ordered_to() {
 }
 
 #[test]
-fn a_read_that_the_leader_has_no_room_for_is_rejected() {
+fn forwarded_read_over_the_pending_limit_is_rejected() {
     let mut world = World::new(3, |config| config.max_pending_reads = 1);
     world.elect(1);
     world.isolate(&[2]);
@@ -249,7 +249,7 @@ fn a_node_that_may_have_promised_a_lease_gives_no_vote_after_a_restart() {
 
 /// Names of reads begin anew with a start of the node.
 #[test]
-fn a_response_to_an_earlier_incarnation_is_not_for_this_one() {
+fn read_response_from_before_a_restart_is_ignored() {
     for (mutant, expected) in [(None, 3), (Some(Mutant::ReadNamesReused), 2)] {
         let mut world = World::new(3, |config| config.mutant = mutant);
         world.elect(1);

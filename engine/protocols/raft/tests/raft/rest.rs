@@ -51,7 +51,7 @@ fn a_quiet_group_sends_nothing_until_it_gets_a_request() {
 }
 
 #[test]
-fn a_leader_that_died_while_all_rested_is_replaced_when_a_request_arrives() {
+fn dead_leader_of_a_quiescent_group_is_replaced_on_the_next_request() {
     let mut world = resting();
     world.isolate(&[1]);
     live(&mut world, 10 * ELECTION_TICKS);
@@ -63,7 +63,7 @@ fn a_leader_that_died_while_all_rested_is_replaced_when_a_request_arrives() {
 }
 
 #[test]
-fn a_follower_that_starts_again_finds_the_leader_of_a_resting_group() {
+fn restarted_follower_finds_the_leader_of_a_quiescent_group() {
     let mut world = resting();
     let term = world.raft(1).term();
     world.restart(3);
@@ -78,7 +78,7 @@ fn a_follower_that_starts_again_finds_the_leader_of_a_resting_group() {
 }
 
 #[test]
-fn a_member_that_is_away_keeps_nobody_awake() {
+fn unreachable_member_does_not_prevent_quiescence() {
     let mut world = resting();
     world.isolate(&[3]);
     world.propose(1, "b");

@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn after_silence_the_peer_is_believed_to_have_less_than_it_had() {
+    fn after_a_timeout_the_transfer_rewinds_to_the_offset_the_peer_reports() {
         let mut transfers = Transfers::new(50, 200);
         let first = transfers.begin(0, PEER, file());
         pump(&mut transfers, Some(first));
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_read_of_another_snapshot_is_not_sent() {
+    fn chunk_of_a_superseded_snapshot_is_not_sent() {
         let mut transfers = Transfers::new(50, 200);
         let old = transfers.begin(0, PEER, file());
         let newer = SnapshotFile {

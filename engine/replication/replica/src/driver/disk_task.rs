@@ -317,7 +317,7 @@ mod tests {
     use bytes::Bytes;
 
     #[test]
-    fn calls_move_behind_commands_but_never_across_a_capture() {
+    fn calls_are_reordered_after_commands_but_never_across_a_capture() {
         let work = "rwrwrwcwrw".chars().map(|kind| match kind {
             'r' => Work::<()>::Call(Execution::Inline, Box::new(|_| {})),
             'c' => Work::Capture(Box::new(|_| {})),

@@ -538,7 +538,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_follows_the_newest_members_that_it_received() {
+    fn group_follows_the_newest_member_list_and_rejects_stale_ones() {
         let mut members = Members::default();
         let group = three();
         let mut follow = |since, nodes: &[NodeId]| {
@@ -561,7 +561,7 @@ mod tests {
     }
 
     #[test]
-    fn data_keep_their_data_id_and_their_groups() {
+    fn data_id_and_group_records_are_set_once_and_round_trip() {
         let mut members = able();
         let group = three();
         for data_id in [7, 8] {
@@ -669,7 +669,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_was_added_and_replaced_does_not_come_again() {
+    fn replaced_member_is_not_added_again() {
         let mut members = able();
         let mut group = three();
         members
@@ -690,7 +690,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_is_rejected() {
+    fn invalid_membership_commands_are_rejected() {
         let group = three();
         let add = |node, address: &str| GroupCommand::Add {
             node,

@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn recoveries_come_one_after_the_other() {
+    fn recovery_ids_are_ordered_by_generation() {
         let none = RecoveryId::default();
         let first = none.next(u64::MAX);
         let other = none.next(1 << 16);

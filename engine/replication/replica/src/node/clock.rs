@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_minority_does_not_change_the_time() {
+    fn minority_of_skewed_clocks_does_not_change_cluster_time() {
         let cases: [(&[i64], i64, &[NodeId]); 8] = [
             (&[DAY], DAY, &[]),
             (&[9, 0, -9], 9, &[]),
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn the_log_decides_between_two_clocks() {
+    fn last_log_timestamp_breaks_a_tie_between_two_clocks() {
         let clock = clock(&[0, -DAY]);
         clock.record_last_command(time(-60));
         assert_eq!(clock.unix_time().as_nanos(), time(0));

@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn an_older_copy_lacks_later_epochs_however_often_it_starts() {
+    fn rollback_is_detected_after_any_number_of_restarts() {
         let image = started(&History::default(), 1);
         let lost = started(&image, 2);
         assert!(!lost.has_lost(image.current) && !lost.has_lost(lost.current));
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn another_history_is_no_evidence() {
+    fn epoch_of_another_series_does_not_indicate_rollback() {
         let history = started(&History::default(), 1);
         let other = Epoch {
             series: 5,
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_fenced_unless_it_has_participated_without_the_peer() {
+    fn rolled_back_node_is_fenced_unless_it_has_participated_without_the_peer() {
         let image = started(&History::default(), 1);
         let lost = started(&image, 2).current;
 

@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_what_it_did_not_write() {
+    fn malformed_envelopes_are_rejected() {
         for len in 0..60 {
             let zeros = Bytes::from(vec![0; len]);
             assert_eq!(Envelope::decode(&zeros), None);

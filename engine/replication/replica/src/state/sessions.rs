@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn another_command_with_the_same_ticket_is_no_retry() {
+    fn different_command_with_the_same_sequence_number_is_not_a_retry() {
         let mut sessions = Sessions::default();
         sessions.record(session(1, 1), b"put a", 10, &Bytes::new());
         for other in [&b"put b"[..], b"put", b""] {
@@ -235,7 +235,7 @@ mod tests {
 
     /// Client 1's first command was applied at index 2 and then forgotten.
     #[test]
-    fn what_was_forgotten_is_not_taken_for_new() {
+    fn evicted_session_is_not_treated_as_new() {
         let mut sessions = Sessions::default();
         for client in 0..MAX_SESSIONS as u128 + 2 {
             sessions.record(session(client, 1), b"a", client as u64 + 1, &Bytes::new());
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn outcomes_are_bounded_together() {
+    fn total_size_of_cached_outcomes_is_bounded() {
         let mut sessions = Sessions::default();
         let outcome = Bytes::from(vec![7; MAX_CACHED_OUTCOME]);
         let fit = MAX_SESSION_BYTES / (MAX_CACHED_OUTCOME as u64 + SESSION_BYTES);

@@ -100,7 +100,7 @@ async fn has_ended(link: &Link, stream: &mut Stream) -> bool {
 }
 
 #[test]
-fn a_peer_that_calls_again_has_given_the_connection_before_up() {
+fn reconnecting_peer_replaces_its_previous_connection() {
     let runtime = Runtime::new().expect("a runtime");
     let (link, mut arrived) = link(&runtime, LONG);
     runtime.block_on(async {
@@ -167,7 +167,7 @@ fn only_peers_that_support_membership_changes_are_notified_of_them() {
 }
 
 #[test]
-fn a_corrected_address_is_called_where_another_program_responds_at_the_old_one() {
+fn corrected_address_is_dialed_when_another_program_listens_on_the_old_one() {
     let runtime = Runtime::new().expect("a runtime");
     let (link, _arrived) = link(&runtime, LONG);
     let hints = PeerHints::default();
@@ -201,7 +201,7 @@ fn a_corrected_address_is_called_where_another_program_responds_at_the_old_one()
 }
 
 #[test]
-fn a_late_joiner_learns_who_founded_the_group() {
+fn late_joiner_learns_the_initial_members() {
     let runtime = Runtime::new().expect("a runtime");
     let (mut link, _arrived) = link(&runtime, LONG);
     link.recovery = RecoveryId(5);
@@ -236,7 +236,7 @@ fn a_late_joiner_learns_who_founded_the_group() {
 }
 
 #[test]
-fn nothing_is_allocated_for_what_an_unknown_peer_announces() {
+fn oversized_hello_header_closes_the_connection() {
     let runtime = Runtime::new().expect("a runtime");
     let (link, _arrived) = link(&runtime, LONG);
     runtime.block_on(async {
@@ -250,7 +250,7 @@ fn nothing_is_allocated_for_what_an_unknown_peer_announces() {
 }
 
 #[test]
-fn what_waits_for_a_peer_is_bounded_by_its_bytes() {
+fn peer_outbox_is_bounded_in_bytes() {
     let (queue, mut waiting) = mpsc::channel(OUTBOX_MESSAGES);
     let outbox = Outbox {
         queue,
@@ -268,7 +268,7 @@ fn what_waits_for_a_peer_is_bounded_by_its_bytes() {
 }
 
 #[test]
-fn a_write_is_given_up_when_nothing_is_taken_and_not_when_it_is_slow() {
+fn write_times_out_on_a_stalled_reader_but_not_on_a_slow_one() {
     let timeout = Duration::from_millis(400);
     let runtime = Runtime::new().expect("a runtime");
     let (link, _arrived) = link(&runtime, timeout);
@@ -317,7 +317,7 @@ fn a_long_message_is_acknowledged_while_it_arrives() {
 }
 
 #[test]
-fn a_cluster_of_another_name_is_no_recovery_of_this_one() {
+fn unrelated_cluster_is_not_mistaken_for_a_recovery_of_this_one() {
     let runtime = Runtime::new().expect("a runtime");
     let (link, _arrived) = link(&runtime, LONG);
     let recovery = RecoveryId::default().next(1 << 20);
@@ -335,7 +335,7 @@ fn a_cluster_of_another_name_is_no_recovery_of_this_one() {
 }
 
 #[test]
-fn data_with_another_data_id_are_rejected() {
+fn peer_with_a_different_data_id_is_rejected() {
     let runtime = Runtime::new().expect("a runtime");
     let (own, _arrived) = link(&runtime, LONG);
     let link_with_data_id = |data_id| Link {
@@ -404,7 +404,7 @@ fn gossip_reaches_all_other_members() {
 
 /// A leader is accepted in an unknown data directory, because the ids that are known here may be out of date.
 #[test]
-fn an_unknown_directory_is_believed_if_it_leads_and_not_otherwise() {
+fn peer_with_an_unknown_directory_id_is_accepted_only_as_leader() {
     use holdfast_raft::Body;
     let runtime = Runtime::new().expect("a runtime");
     let (link, mut arrived) = link(&runtime, LONG);

@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_with_something_behind_it_is_rejected() {
+    fn body_with_trailing_bytes_is_rejected() {
         let mut body = postcard::to_stdvec(&chunk(vec![1, 2])).expect("messages encode");
         assert_eq!(decode(&frame(&body), &body), Ok(chunk(vec![1, 2])));
         body.push(0);
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn the_largest_frame_is_accepted_and_none_above() {
+    fn frame_size_limit_is_inclusive() {
         let header = |len: usize| {
             let mut header = [VERSION; HEADER_BYTES];
             header[1..5].copy_from_slice(&(len as u32).to_le_bytes());
@@ -202,7 +202,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "a message of")]
-    fn nothing_larger_is_sent() {
+    fn encoding_an_oversized_message_panics() {
         encode(&chunk(vec![0; MAX_BODY_BYTES]), &mut Vec::new());
     }
 
@@ -210,20 +210,20 @@ mod tests {
         #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
         #[test]
-        fn random_bytes_are_a_frame_or_rejected(header in any::<[u8; HEADER_BYTES]>(), body in vec(any::<u8>(), 0..200)) {
+        fn random_frames_are_rejected_unless_the_checksum_matches(header in any::<[u8; HEADER_BYTES]>(), body in vec(any::<u8>(), 0..200)) {
             let _ = body_len(&header, MAX_BODY_BYTES);
             let is_right = header[5..] == frame(&body)[5..];
             prop_assert!(is_right || decode::<Message>(&header, &body) == Err(FrameError::Checksum));
         }
 
         #[test]
-        fn random_bodies_are_a_message_or_rejected(body in vec(any::<u8>(), 0..200)) {
+        fn decoding_random_bodies_does_not_panic(body in vec(any::<u8>(), 0..200)) {
             let _ = decode::<Message>(&frame(&body), &body);
             let _ = Hello::decode(&frame(&body), &body);
         }
 
         #[test]
-        fn a_changed_body_is_a_message_or_rejected(at in any::<usize>(), byte in any::<u8>()) {
+        fn decoding_a_mutated_body_does_not_panic(at in any::<usize>(), byte in any::<u8>()) {
             let mut body = postcard::to_stdvec(&chunk(vec![1, 2, 3])).expect("messages encode");
             let at = at % body.len();
             body[at] = byte;
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn frames_round_trip_and_corruption_is_seen() {
+    fn frames_round_trip_and_corruption_is_detected() {
         for (data_id, group, directory_id) in
             [(0, 0, 0), (u64::MAX, 0, 5), (u64::MAX, u64::MAX, u64::MAX)]
         {
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn foreign_headers_are_rejected() {
+    fn headers_with_a_wrong_version_or_excessive_length_are_rejected() {
         let limit = MAX_BODY_BYTES;
         assert_eq!(
             body_len(b"GET / HTT", limit),

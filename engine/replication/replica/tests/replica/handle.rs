@@ -90,7 +90,7 @@ pub(crate) fn config(directory: &std::path::Path) -> ReplicaConfig {
 }
 
 #[test]
-fn commands_go_on_while_the_state_is_digested() {
+fn computing_the_state_digest_does_not_block_commands() {
     let directory = tempfile::tempdir().expect("a folder");
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());

@@ -186,7 +186,7 @@ impl World {
 }
 
 #[test]
-fn what_was_passed_on_to_a_lost_leader_is_rejected_for_certain() {
+fn proposal_forwarded_to_a_partitioned_leader_is_rejected_and_never_applied() {
     let mut world = World::new();
     let leader = world.elect();
     let follower = leader % 3 + 1;
@@ -237,7 +237,7 @@ fn what_was_passed_on_to_a_lost_leader_is_rejected_for_certain() {
 }
 
 #[test]
-fn what_a_deposed_leader_had_replicated_returns_its_outcome() {
+fn proposal_replicated_by_a_deposed_leader_returns_its_outcome() {
     let mut world = World::new();
     let leader = world.elect();
     let follower = leader % 3 + 1;

@@ -145,7 +145,7 @@ fn a_halted_state_machine_loses_no_command_and_the_group_continues() {
 }
 
 #[test]
-fn a_panic_in_a_disk_machine_ends_only_its_group() {
+fn disk_machine_panic_stops_only_its_group() {
     run(async |host| {
         let (first, node) = start(&host, Text::default()).await;
         let config = GroupConfig {

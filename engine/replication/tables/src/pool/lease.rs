@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_holder_has_stopped_before_anybody_else_may_begin() {
+    fn lease_expires_for_its_holder_before_another_node_may_acquire_it() {
         let settings = PoolSettings::default();
         let second = Duration::from_secs(1);
         let start = Moment::from_nanos(1_000_000_000_000);
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wall_clock_that_is_set_changes_nothing() {
+    fn wall_clock_jump_does_not_expire_a_lease() {
         let may_take = |mutant| {
             let settings = PoolSettings {
                 mutant,
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lease_that_was_given_back_is_free_at_once() {
+    fn released_lease_can_be_acquired_immediately() {
         let mut observer = LeaseObserver::default();
         let now = (Moment::from_nanos(5), UnixTime::from_nanos(5));
         assert!(!observer.may_take(now, &PoolSettings::default()));

@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn lanes_take_turns_and_have_a_few_rows_under_way_each() {
+    fn lanes_are_served_round_robin_with_bounded_concurrency() {
         let mut work_queue = WorkQueue::default();
         let rows = vec![row(1, "a"), row(2, "a"), row(3, "a"), row(4, "b")];
         work_queue.add(NOW, all(), rows, 256);
@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_tried_again_waits() {
+    fn retry_waits_for_its_delay() {
         let mut work_queue = WorkQueue::default();
         work_queue.add(NOW, all(), vec![row(1, "a")], 256);
         assert_eq!(started(&mut work_queue, 2), [1]);
@@ -365,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_taken_back_is_not_begun() {
+    fn cancelled_rows_are_not_started_or_retried() {
         let mut work_queue = WorkQueue::default();
         let rows = vec![row(1, "a"), row(2, "a"), row(3, "a"), row(4, "b")];
         work_queue.add(NOW, all(), rows, 256);
@@ -409,7 +409,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_lane_stays_in_the_table_and_does_not_hide_the_others() {
+    fn long_lane_is_loaded_incrementally_and_does_not_starve_others() {
         let mut work_queue = WorkQueue::default();
         let count = 2_000;
         let table: Vec<Waiting> = (1..=count).map(|id| row(id, "long")).collect();

@@ -114,7 +114,7 @@ pub(crate) fn add(word: &str) -> Command {
 }
 
 #[test]
-fn commands_are_all_or_nothing_and_the_index_is_with_them() {
+fn commands_are_applied_atomically_with_the_log_index() {
     run(|host| {
         Box::pin(async move {
             let world = host.clone();
@@ -165,7 +165,7 @@ fn commands_are_all_or_nothing_and_the_index_is_with_them() {
 }
 
 #[test]
-fn the_same_request_has_one_effect() {
+fn idempotency_key_deduplicates_requests_until_it_expires() {
     run(|host| {
         Box::pin(async move {
             let world = host.clone();
@@ -204,7 +204,7 @@ fn the_same_request_has_one_effect() {
 }
 
 #[test]
-fn replicas_have_equal_content_however_commands_were_batched_and_a_copy_replaces_one() {
+fn replicas_match_regardless_of_batching_and_after_installing_a_copy() {
     run(|host| {
         Box::pin(async move {
             let world = host.clone();

@@ -174,7 +174,7 @@ async fn settled(host: &Host, tables: &TablesHandle) {
 }
 
 #[test]
-fn everything_is_performed_once_in_effect_and_what_cannot_be_is_a_dead_letter() {
+fn effects_complete_effectively_once_or_become_dead_letters() {
     run(|host| {
         Box::pin(async move {
             let (replica, tables) = start(&host).await;
@@ -223,7 +223,7 @@ fn everything_is_performed_once_in_effect_and_what_cannot_be_is_a_dead_letter() 
 }
 
 #[test]
-fn a_restart_goes_on_and_lost_tables_are_reported() {
+fn outbox_resumes_after_restart_and_missing_tables_are_reported() {
     run(|host| {
         Box::pin(async move {
             let (replica, tables) = start(&host).await;

@@ -5,7 +5,7 @@ use holdfast_tables::{CallError, TablesHandle};
 use std::sync::Arc;
 
 #[test]
-fn a_service_is_used_once_all_members_have_a_program_that_knows_it() {
+fn service_is_enabled_once_all_members_are_upgraded() {
     run(|host| {
         Box::pin(async move {
             let (replica, tables) = start(&host).await;

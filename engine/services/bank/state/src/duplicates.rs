@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn reports_are_compared_by_what_their_formats_share() {
+    fn reports_are_compared_on_fields_common_to_their_formats() {
         let known = report(Camt053, "B1", "Anna Müller KG", "INV-2027-0001");
         let cases = [
             (
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shifted_date_needs_another_format() {
+    fn shifted_date_is_a_possible_duplicate_only_across_formats() {
         let known = report(Camt053, "", "Anna", "INV-2027-0001");
         for (format, expected) in [(Camt053, Different), (Csv, Doubtful)] {
             let mut later = report(format, "", "Anna", "INV-2027-0001");

@@ -265,7 +265,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_are_those_of_rfc_9110() {
+    fn range_parsing_follows_rfc_9110() {
         let tag = EntityTag {
             is_weak: false,
             opaque: b"x".to_vec(),

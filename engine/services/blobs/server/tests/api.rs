@@ -53,7 +53,7 @@ fn put(node: &TestNode, bytes: &[u8]) -> String {
 }
 
 #[test]
-fn a_blob_is_given_in_whole_and_in_part() {
+fn blob_is_served_in_full_and_by_range() {
     let mut node = start();
     // More than one piece, and no multiple of one.
     let blob = bytes(700_001);
@@ -105,7 +105,7 @@ fn a_blob_is_given_in_whole_and_in_part() {
 }
 
 #[test]
-fn limits_hold_and_lists_have_pages() {
+fn limits_are_enforced_and_lists_are_paginated() {
     let node = start();
     node.get("/v1/blobs/0").expect_problem(400, "bad-request");
     let upper = "A".repeat(64);
@@ -150,7 +150,7 @@ fn is_republished(node: &TestNode, id: BlobId) -> bool {
 }
 
 #[test]
-fn what_is_corrupt_is_announced_no_more() {
+fn corrupt_blob_is_no_longer_announced() {
     let mut node = start();
     let _others = network(&node);
     let id: BlobId = put(&node, &bytes(100)).parse().expect("an id");
@@ -164,7 +164,7 @@ fn what_is_corrupt_is_announced_no_more() {
 }
 
 #[test]
-fn what_is_stored_is_announced_and_after_a_start_again() {
+fn stored_blob_is_announced_and_republished_after_restart() {
     let mut node = start();
     let others = network(&node);
     let blob = bytes(100);

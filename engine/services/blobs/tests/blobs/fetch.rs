@@ -202,7 +202,7 @@ fn blob(bytes: usize) -> Vec<u8> {
 }
 
 #[test]
-fn the_next_goes_on_where_one_has_failed() {
+fn fetch_resumes_from_the_next_provider_after_a_failure() {
     let world = World::new();
     let blob = blob(10 * CHUNK + 7);
     let id = BlobId::of(&blob);
@@ -230,7 +230,7 @@ fn the_next_goes_on_where_one_has_failed() {
 }
 
 #[test]
-fn wrong_content_is_detected_whoever_sent_it_and_never_has_the_name() {
+fn wrong_content_from_any_provider_is_detected_and_never_saved_as_the_target() {
     let world = World::new();
     let blob = blob(5 * CHUNK);
     let id = BlobId::of(&blob);
@@ -257,7 +257,7 @@ fn wrong_content_is_detected_whoever_sent_it_and_never_has_the_name() {
 }
 
 #[test]
-fn what_came_before_is_not_requested_again() {
+fn resumed_fetch_skips_downloaded_chunks() {
     let world = World::new();
     let blob = blob(8 * CHUNK);
     let id = BlobId::of(&blob);
@@ -295,7 +295,7 @@ fn a_provider_that_contradicts_itself_is_not_retried_forever() {
 }
 
 #[test]
-fn nobody_is_waited_for_without_end() {
+fn fetch_terminates_with_hanging_or_no_providers() {
     let world = World::new();
     let blob = blob(CHUNK);
     let id = BlobId::of(&blob);

@@ -53,7 +53,7 @@ impl World {
 }
 
 #[test]
-fn what_is_stored_is_there_after_a_start() {
+fn stored_blob_survives_restart() {
     let world = World::new();
     let blobs = world.open();
     let (id, is_new) = world.put(&blobs, &[7; 950]).expect("stored");
@@ -74,7 +74,7 @@ fn what_is_stored_is_there_after_a_start() {
 }
 
 #[test]
-fn limits_hold_and_what_is_given_up_takes_no_room() {
+fn limits_are_enforced_and_abandoned_uploads_are_cleaned_up() {
     let world = World::new();
     let blobs = world.open();
     let large = world.put(&blobs, &[1; 1_001]);
@@ -102,7 +102,7 @@ fn limits_hold_and_what_is_given_up_takes_no_room() {
 }
 
 #[test]
-fn what_was_given_up_goes_before_its_room_is_taken() {
+fn abandoned_upload_is_deleted_before_its_quota_is_reused() {
     let world = World::new();
     let blobs = world.open();
     let upload = |bytes: u8| {
@@ -126,7 +126,7 @@ fn what_was_given_up_goes_before_its_room_is_taken() {
 }
 
 #[test]
-fn what_is_corrupt_is_not_given_and_goes() {
+fn corrupt_blob_is_deleted_instead_of_served() {
     let world = World::new();
     let blobs = world.open();
     let ids = [1, 2].map(|n| world.put(&blobs, &[n; 800]).expect("stored").0);

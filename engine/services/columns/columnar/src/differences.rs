@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_of_every_width_come_back() {
+    fn numbers_of_every_bit_width_round_trip() {
         for (width, count) in (0..62).flat_map(|width| [1, 2, 65, 257, 700].map(|n| (width, n))) {
             let number = |n: i64| (n.wrapping_mul(0x1e37_79b9_7f4a_7c15) & ((1 << width) - 1)) - 9;
             let numbers: Vec<i64> = (0..count).map(number).collect();

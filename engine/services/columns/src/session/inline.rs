@@ -80,7 +80,7 @@ mod tests {
     use holdfast_columnar::sql::{Field, Type, Value};
 
     #[test]
-    fn tables_that_add_work_to_an_insert_are_not_plain() {
+    fn tables_with_defaults_checks_jsonb_or_too_many_columns_are_not_plain() {
         let table = |width: usize| {
             let mut schema = Schema::default();
             for number in 0..width {

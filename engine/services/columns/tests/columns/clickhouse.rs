@@ -106,7 +106,7 @@ fn replaced_rows_never_return() {
 }
 
 #[test]
-fn a_partition_key_follows_its_columns() {
+fn partition_key_survives_column_rename_and_blocks_invalid_changes() {
     let Some(node) = Node::start("columns-clickhouse-partitions", &[]) else {
         return;
     };

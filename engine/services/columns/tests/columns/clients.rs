@@ -67,7 +67,7 @@ fn analysts_tools_work() {
 }
 
 #[test]
-fn results_are_those_of_clickhouse() {
+fn results_match_clickhouse() {
     python("with_chdb.py", &[], None);
 }
 

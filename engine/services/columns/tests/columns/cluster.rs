@@ -5,7 +5,7 @@ use crate::{rows, settings};
 use holdfast_fixtures::Engine;
 
 #[test]
-fn tables_reach_a_node_that_has_lost_its_disk_or_a_file() {
+fn node_recovers_tables_after_losing_its_disk_or_a_file() {
     let small = [
         "raft.snapshot_entries=8".to_owned(),
         "columns.part_bytes=1MiB".to_owned(),

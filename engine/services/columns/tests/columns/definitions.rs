@@ -81,7 +81,7 @@ fn constraints_are_enforced() {
 }
 
 #[test]
-fn views_follow_their_tables() {
+fn views_track_table_changes_and_dependencies() {
     let Some((_node, mut client, mut other)) = connect("views") else {
         return;
     };
@@ -198,7 +198,7 @@ fn numeric_without_a_precision_neither_adds_nor_drops_digits() {
 }
 
 #[test]
-fn a_primary_key_determines_the_other_columns_of_a_group() {
+fn group_by_primary_key_allows_functionally_dependent_columns() {
     let Some((_node, mut client, _)) = connect("dependent-columns") else {
         return;
     };
@@ -249,7 +249,7 @@ fn for_update_conflicts_with_changes_of_its_rows() {
 }
 
 #[test]
-fn copy_forces_nulls_and_rounds_no_numeric() {
+fn copy_supports_force_null_and_does_not_round_numerics() {
     let Some((_node, mut client, _)) = connect("forced-nulls") else {
         return;
     };

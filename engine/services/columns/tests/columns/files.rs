@@ -13,7 +13,7 @@ fn saved(engine: &Engine, name: &str, content: &[u8]) -> String {
 }
 
 #[test]
-fn one_table_is_read_alike_however_it_is_saved() {
+fn import_gives_the_same_rows_for_every_format_and_encoding() {
     let Some(engine) = Engine::start("columns-files") else {
         return;
     };
@@ -60,7 +60,7 @@ fn one_table_is_read_alike_however_it_is_saved() {
 }
 
 #[test]
-fn a_row_that_does_not_fit_is_named_and_the_user_chooses() {
+fn invalid_row_is_reported_by_line_and_options_control_its_handling() {
     let Some(engine) = Engine::start("columns-misfits") else {
         return;
     };
@@ -134,7 +134,7 @@ fn the_commands_of_the_manual_work() {
 }
 
 #[test]
-fn a_guess_that_may_be_wrong_is_reported_or_not_made() {
+fn uncertain_import_inferences_are_reported_or_avoided() {
     let Some(engine) = Engine::start("columns-guesses") else {
         return;
     };

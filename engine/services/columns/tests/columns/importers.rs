@@ -200,7 +200,7 @@ fn start(test: &str) -> Option<Engine> {
 }
 
 #[test]
-fn every_importer_reads_the_same_spellings() {
+fn all_importers_accept_the_same_delimiters_encodings_and_number_formats() {
     let Some(engine) = start("importers-spellings") else {
         return;
     };
@@ -229,7 +229,7 @@ fn every_importer_reads_the_same_spellings() {
 }
 
 #[test]
-fn an_ambiguous_number_has_one_value_or_is_rejected_until_an_option_decides() {
+fn importers_agree_on_an_ambiguous_number_or_require_the_decimal_option() {
     let Some(engine) = start("importers-ambiguous") else {
         return;
     };

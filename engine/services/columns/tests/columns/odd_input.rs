@@ -60,7 +60,7 @@ fn with_tables(engine: &Engine) {
 }
 
 #[test]
-fn no_statement_meets_a_fault_of_the_program() {
+fn mutated_and_deeply_nested_statements_cause_no_internal_error() {
     let Some(Node { engine, .. }) = Node::start("columns-odd-sql", &[]) else {
         return;
     };
@@ -141,7 +141,7 @@ fn no_statement_meets_a_fault_of_the_program() {
 }
 
 #[test]
-fn no_file_or_message_stops_the_node() {
+fn corrupt_files_and_messages_do_not_crash_the_node() {
     let Some(node) = Node::start("columns-odd-bytes", &[]) else {
         return;
     };

@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_of_content_are_not_session_ids() {
+    fn ids_that_vary_between_links_are_not_session_ids() {
         let found = |ids: [&str; 2]| {
             let html = ids
                 .map(|id| format!("<a href='/topic?t=1&sid={}'>", id.repeat(16)))

@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn scopes_end_at_whole_names() {
+    fn scopes_match_on_host_label_and_path_segment_boundaries() {
         for (scope, root, url, expected) in [
             (Scope::Host, "https://a.org/x", "http://www.a.org/y", true),
             (Scope::Host, "https://www.a.org/", "https://a.org/", true),
@@ -350,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn start_urls_are_completed_or_rejected() {
+    fn start_urls_are_normalized_or_rejected() {
         let checked = |url: &str| {
             Options {
                 urls: vec![url.into()],

@@ -411,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn long_texts_are_shown_around_changes() {
+    fn long_texts_are_elided_to_the_context_around_changes() {
         let text = "ä".repeat(200);
         let side = "ä".repeat(CONTEXT);
         assert_eq!(around(&text, true, false), format!(" … {side}"));

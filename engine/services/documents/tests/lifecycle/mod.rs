@@ -32,7 +32,7 @@ fn set(document: &mut Document, key: &str, value: &Any) -> Vec<u8> {
 }
 
 #[test]
-fn a_name_is_used_again_with_its_initial_update_or_an_export() {
+fn deleted_document_can_be_recreated_from_its_initial_update_or_an_export() {
     let Some(engine) = Engine::start("documents-generations") else {
         return;
     };
@@ -73,7 +73,7 @@ fn a_name_is_used_again_with_its_initial_update_or_an_export() {
 }
 
 #[test]
-fn the_content_of_a_deleted_document_leaves_the_tables() {
+fn deleted_document_content_is_erased_from_the_database_file() {
     let Some(mut engine) = Engine::start("documents-erased") else {
         return;
     };
@@ -96,7 +96,7 @@ fn the_content_of_a_deleted_document_leaves_the_tables() {
 }
 
 #[test]
-fn an_update_that_waits_is_not_repeated_with_later_ones() {
+fn pending_update_is_not_rebroadcast_with_later_updates() {
     let Some(engine) = Engine::start("documents-waiting") else {
         return;
     };
@@ -138,7 +138,7 @@ fn an_update_that_waits_is_not_repeated_with_later_ones() {
 }
 
 #[test]
-fn a_node_opens_no_more_documents_than_its_memory_holds() {
+fn open_documents_are_bounded_by_the_memory_limit() {
     let limit = |_| vec!["--set".to_owned(), "limits.memory_bytes=256MiB".to_owned()];
     let Some(nodes) = Engine::cluster_with("documents-rooms", 1, limit) else {
         return;

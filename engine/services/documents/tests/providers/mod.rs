@@ -45,6 +45,6 @@ fn tiptap_editors_keep_saved_edits_through_a_partition_and_a_crash() {
 }
 
 #[test]
-fn hocuspocus_4_sees_the_same_as_with_its_own_server() {
+fn hocuspocus_4_client_behaves_as_with_the_reference_server() {
     run("hocuspocus.mjs", &["HOLDFAST_HOCUSPOCUS"], &[]);
 }

@@ -77,7 +77,7 @@ fn generated_input_is_readable_through_every_path() {
 }
 
 #[test]
-fn half_an_emoji_in_a_mark_is_read_and_appended_to() {
+fn text_with_a_lone_surrogate_in_a_mark_can_be_read_and_appended_to() {
     let Some(engine) = Engine::start("documents-cut-emoji") else {
         return;
     };
@@ -184,7 +184,7 @@ fn a_comparison_shows_changed_embeds_marks_and_emptied_roots() {
 }
 
 #[test]
-fn an_update_that_the_document_has_already_changes_nothing() {
+fn already_applied_update_is_a_no_op() {
     let Some(engine) = Engine::start("documents-known") else {
         return;
     };

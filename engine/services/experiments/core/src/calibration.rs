@@ -400,7 +400,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_short_way_finds_the_same_alarms_as_a_report_a_day() {
+    fn fast_path_finds_the_same_alarms_as_daily_reports() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         for case in CASES {
             // A high alpha and a tilted split make alarms common.

@@ -154,7 +154,7 @@ mod tests {
 
     /// Values of the reference implementation.
     #[test]
-    fn hashes_are_those_of_murmur3() {
+    fn hashes_match_murmur3_reference_values() {
         for (text, hash) in [
             ("", 0),
             ("a", 0x3c25_69b2),

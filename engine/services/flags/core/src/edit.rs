@@ -234,7 +234,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_state_changes() {
+    fn toggling_a_flag_preserves_the_rest_of_the_file() {
         let text = "{ \"flags\": {\n  \"a\": {\"variants\": {\"x\": 1}, \"state\" : \"ENABLED\" } , \"b\": { \"variants\":{\"x\":{}} }}}";
         let off = switch(text, "a", false).expect("it has the flag");
         assert_eq!(off, text.replace("ENABLED", "DISABLED"));

@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_compared_has_no_order() {
+    fn comparison_coerces_types_and_incomparable_values_are_unordered() {
         let ten = Val::Number(10.0);
         let text = Val::Text("9".into());
         assert_eq!(ten.order(&text), Some(Ordering::Greater));

@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn versions_are_read_as_commonly_written() {
+    fn version_parsing_accepts_a_v_prefix_and_missing_components() {
         for (text, version) in [
             ("1.2.3", Some("1.2.3")),
             ("v1.2.3-rc.1+7", Some("1.2.3-rc.1+7")),

@@ -186,7 +186,7 @@ mod tests {
     use serde_json::Value;
 
     #[test]
-    fn yaml_becomes_json_on_the_same_lines() {
+    fn yaml_to_json_preserves_line_numbers() {
         let yaml = "\
 # Flags
 ---
@@ -232,7 +232,7 @@ flags:
     }
 
     #[test]
-    fn what_json_cannot_say_is_rejected_with_its_line() {
+    fn yaml_without_a_json_equivalent_is_rejected_with_its_line() {
         for (yaml, line) in [
             ("flags:\n  a: &a [*a]", 2),
             ("flags: {}\n---\nflags: {}", 2),

@@ -34,7 +34,7 @@ fn write(directory: &Path, name: &str, text: &str) -> String {
 }
 
 #[test]
-fn a_flag_file_is_applied_changed_and_taken_back() {
+fn flag_file_is_applied_changed_and_rolled_back() {
     let Some(engine) = Engine::start("flags") else {
         return;
     };
@@ -234,7 +234,7 @@ fn files_and_requests_that_would_be_misread_are_rejected() {
 }
 
 #[test]
-fn somebody_else_approves_a_change_of_a_protected_set() {
+fn drafts_apply_on_approval_and_protection_requires_api_keys() {
     let Some(engine) = Engine::start("flags-drafts") else {
         return;
     };
@@ -274,7 +274,7 @@ fn somebody_else_approves_a_change_of_a_protected_set() {
 }
 
 #[test]
-fn all_nodes_know_a_change_and_listeners_are_notified() {
+fn changes_replicate_to_all_nodes_and_notify_listeners() {
     let Some(mut nodes) = Engine::cluster("flags-cluster", 3) else {
         return;
     };

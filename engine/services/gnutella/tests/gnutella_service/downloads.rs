@@ -51,7 +51,7 @@ fn chunks_come_from_several_sources() {
 }
 
 #[test]
-fn one_honest_source_among_dishonest_ones_gives_the_file() {
+fn download_succeeds_with_one_honest_source_among_dishonest_ones() {
     let world = World::new();
     let file = content(LENGTH);
     let hub = world.start("hub", |_| {});
@@ -90,7 +90,7 @@ fn one_honest_source_among_dishonest_ones_gives_the_file() {
 }
 
 #[test]
-fn a_file_that_only_a_dishonest_source_has_is_never_named() {
+fn download_from_only_a_dishonest_source_fails_and_leaves_no_file() {
     let world = World::new();
     let file = content(LENGTH);
     let hub = world.start("hub", |section| {
@@ -139,7 +139,7 @@ fn sources_may_send_more_or_less_than_the_range() {
 }
 
 #[test]
-fn a_source_that_breaks_off_and_then_ignores_ranges_is_retried() {
+fn source_that_disconnects_and_then_ignores_ranges_is_retried() {
     let requests = AtomicUsize::new(0);
     fetch_from(
         move |file, start, end| match requests.fetch_add(1, SeqCst) {
@@ -151,7 +151,7 @@ fn a_source_that_breaks_off_and_then_ignores_ranges_is_retried() {
 }
 
 #[test]
-fn a_silent_source_does_not_hold_up_the_others() {
+fn unresponsive_source_does_not_block_the_download() {
     let world = World::new();
     let file = content(LENGTH);
     let hub = world.start("hub", |_| {});
@@ -171,7 +171,7 @@ fn a_silent_source_does_not_hold_up_the_others() {
 }
 
 #[test]
-fn a_firewalled_source_calls_back() {
+fn download_from_a_firewalled_source_uses_push() {
     let world = World::new();
     let file = content(LENGTH);
     let hub = world.start("hub", |_| {});
@@ -182,7 +182,7 @@ fn a_firewalled_source_calls_back() {
 }
 
 #[test]
-fn a_download_resumes_after_a_restart_and_repairs_what_the_disk_lost() {
+fn download_resumes_after_a_restart_and_refetches_lost_chunks() {
     let world = World::new();
     let file = content(LENGTH);
     let hub = world.start("hub", |_| {});
@@ -237,7 +237,7 @@ fn a_download_resumes_after_a_restart_and_repairs_what_the_disk_lost() {
 }
 
 #[test]
-fn a_file_beyond_the_quota_is_rejected_with_the_key() {
+fn download_over_quota_fails_and_names_the_config_key() {
     let world = World::new();
     let file = content(LENGTH);
     let hub = world.start("hub", |section| {

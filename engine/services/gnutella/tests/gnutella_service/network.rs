@@ -29,7 +29,7 @@ fn two_leaves_find_and_fetch_through_an_ultrapeer() {
 }
 
 #[test]
-fn an_added_peer_is_called_after_a_restart() {
+fn added_peer_is_reconnected_after_a_restart() {
     let world = World::new();
     let hub = world.start("hub", |_| {});
     let node = world.start("node", |section| section.discover = false);
@@ -50,7 +50,7 @@ fn an_added_peer_is_called_after_a_restart() {
 }
 
 #[test]
-fn garbage_on_the_port_is_closed_and_harms_nobody() {
+fn garbage_input_closes_only_its_own_connection() {
     let world = World::new();
     let hub = world.start("hub", |_| {});
     let _silent = connect(&hub);
@@ -69,7 +69,7 @@ fn garbage_on_the_port_is_closed_and_harms_nobody() {
 }
 
 #[test]
-fn a_port_that_is_taken_fails_the_start() {
+fn startup_fails_if_the_port_is_in_use() {
     let world = World::new();
     let first = world.start("first", |_| {});
     let mut settings = world.settings("second");
@@ -79,7 +79,7 @@ fn a_port_that_is_taken_fails_the_start() {
 }
 
 #[test]
-fn downloads_that_somebody_deleted_free_their_quota() {
+fn externally_deleted_downloads_free_their_quota() {
     let world = World::new();
     let first_file = content(3 * CHUNK);
     let other = content(3 * CHUNK + 1);
@@ -96,7 +96,7 @@ fn downloads_that_somebody_deleted_free_their_quota() {
 }
 
 #[test]
-fn callers_beyond_the_sockets_are_turned_away() {
+fn connections_over_the_socket_limit_are_closed() {
     let world = World::new();
     let hub = world.start("hub", |section| section.sockets = 1);
     let _leaf = world.leaf("leaf", &hub, |_| {});
@@ -104,7 +104,7 @@ fn callers_beyond_the_sockets_are_turned_away() {
 }
 
 #[test]
-fn downloads_without_a_source_hold_nobody_up() {
+fn downloads_without_a_source_do_not_block_other_downloads() {
     let world = World::new();
     let file = content(CHUNK);
     let hub = world.start("hub", |_| {});

@@ -11,7 +11,7 @@ fn names(node: &Gnutella) -> Vec<String> {
 }
 
 #[test]
-fn links_hidden_files_and_data_directories_are_left_out() {
+fn symlinks_hidden_files_and_data_directories_are_not_shared() {
     let world = World::new();
     for name in [
         "top/a.txt",
@@ -79,7 +79,7 @@ fn shares_and_hashes_survive_a_restart_until_they_are_removed() {
 }
 
 #[test]
-fn nothing_waits_for_a_large_file() {
+fn hashing_a_large_file_does_not_block_other_shares_or_shutdown() {
     let world = World::new();
     for name in ["large/huge.img", "known/a.txt", "new/b.txt"] {
         world.write(name, b"some");
@@ -107,7 +107,7 @@ fn nothing_waits_for_a_large_file() {
 }
 
 #[test]
-fn a_name_that_is_not_utf8_costs_only_its_own_file() {
+fn non_utf8_file_name_skips_only_that_file() {
     use std::os::unix::ffi::OsStrExt;
     let world = World::new();
     world.write("files/a.txt", b"one");

@@ -87,7 +87,7 @@ fn a_changed_file_is_served_only_under_its_new_hash() {
 }
 
 #[test]
-fn a_response_names_its_file_and_a_range_of_another_version_gets_all() {
+fn response_has_a_filename_and_stale_if_range_returns_the_whole_file() {
     let world = World::new();
     world.write("files/café 1.txt", b"some");
     let node = world.start("node", |_| {});

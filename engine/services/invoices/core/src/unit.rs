@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_in_three_languages_have_codes() {
+    fn unit_names_in_three_languages_map_to_unit_codes() {
         for (code, words) in [
             ("HUR", "hours|h|Std.|Stunde(n)|heures|hur|hrs"),
             ("C62", "Stück|STUECK|pcs|pièces|Unité|c62"),

@@ -73,7 +73,7 @@ fn official_examples_are_valid() {
 }
 
 #[test]
-fn official_unit_tests_get_their_verdicts() {
+fn official_unit_tests_give_the_expected_results() {
     let Some(directory) = public("en16931/unit-tests") else {
         return;
     };
@@ -111,7 +111,7 @@ fn official_unit_tests_get_their_verdicts() {
 }
 
 #[test]
-fn every_official_rule_is_known_with_its_flag() {
+fn rule_ids_and_severities_match_the_official_schematron() {
     let Some(directory) = public("en16931/rules") else {
         return;
     };
@@ -230,7 +230,7 @@ fn a_wrong_sum_names_the_location_and_both_values() {
 }
 
 #[test]
-fn the_edge_of_a_tolerance_falls_as_under_saxon() {
+fn tolerance_boundary_matches_saxon() {
     // In floating point 101.10 - 1 is just below 100.10, so a difference of exactly 1 passes there, but not at 101.00.
     let breaks = |line: &str, taxable: &str| {
         let xml = edit(&edit(UBL, ">60.00<", line), ">100.00<", taxable);
@@ -332,7 +332,7 @@ fn a_malformed_value_is_one_fatal_finding() {
 }
 
 #[test]
-fn files_are_read_however_they_were_saved() {
+fn encodings_and_equivalent_xml_forms_give_the_same_findings() {
     // The finding quotes a letter beyond ASCII and names a line, so it shows whether both were read correctly.
     let xml = edit(UBL, ">DE<", ">Ö<");
     let expected = summary(&xml);
@@ -514,7 +514,7 @@ fn many_lines_and_breakdowns_give_a_short_report() {
 }
 
 #[test]
-fn codes_count_only_if_both_syntaxes_accept_them() {
+fn codes_are_valid_only_if_both_syntaxes_accept_them() {
     assert!(codes::is_country("DE") && !codes::is_country("de") && !codes::is_country("EL"));
     assert!(!codes::is_country("SS") && !codes::is_country("AN"));
     assert!(codes::is_vat_prefix("EL") && codes::is_vat_prefix("XI") && !codes::is_vat_prefix("D"));

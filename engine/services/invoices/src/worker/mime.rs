@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_text_can_add_a_header_or_end_the_mail() {
+    fn text_cannot_inject_headers_or_the_smtp_terminator() {
         let hostile = format!("{}\r\nBcc: x@example.org\r\n.\r\n", "ü".repeat(300));
         let letter = Letter {
             subject: hostile.clone(),

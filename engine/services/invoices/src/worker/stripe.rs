@@ -449,7 +449,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_fresh_signature_of_the_same_bytes_counts() {
+    fn signature_check_rejects_wrong_secret_changed_body_and_old_timestamp() {
         let is_signed_by_stripe = |secret, header: &str, body: &[u8], now| {
             check_signature(secret, header, body, now).is_ok()
         };
@@ -467,7 +467,7 @@ mod tests {
     }
 
     #[test]
-    fn amounts_are_counted_as_stripe_does() {
+    fn amounts_are_converted_to_stripe_units() {
         let convert =
             |code: &str, amount| to_stripe_units(amount, code.parse().expect("a currency"));
         assert_eq!(

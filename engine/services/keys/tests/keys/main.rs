@@ -132,7 +132,7 @@ fn revoke(seed: u64) -> Command {
 }
 
 #[test]
-fn a_key_is_created_found_and_revoked_for_good() {
+fn key_is_created_found_and_permanently_revoked() {
     run(|world| {
         let created = world.propose(Command::Create(new(1))).expect("created");
         let expected = KeyRecord {
@@ -172,7 +172,7 @@ fn a_key_is_created_found_and_revoked_for_good() {
 }
 
 #[test]
-fn what_cannot_be_is_rejected_and_nothing_happens() {
+fn invalid_commands_are_rejected_without_side_effects() {
     run(|world| {
         world.propose(Command::Create(new(1))).expect("created");
         let id = key(1).id();
@@ -258,7 +258,7 @@ fn keys_are_listed_page_by_page_the_newest_first() {
 }
 
 #[test]
-fn a_repetition_returns_the_first_outcome_and_the_audit_log_names_the_caller() {
+fn retry_returns_the_first_outcome_and_the_audit_log_names_the_caller() {
     run(|world| {
         let caller = |operation: &str| Caller {
             actor: "root".to_owned(),
@@ -302,7 +302,7 @@ fn a_repetition_returns_the_first_outcome_and_the_audit_log_names_the_caller() {
 
 /// A secret is a long text that stands nowhere.
 #[test]
-fn no_secret_is_in_what_is_written_or_shown() {
+fn secret_is_absent_from_encoded_commands_and_debug_output() {
     run(|world| {
         let command = Command::Create(new(1));
         let secret = key(1).reveal()[16..].to_owned();
@@ -317,7 +317,7 @@ fn no_secret_is_in_what_is_written_or_shown() {
 }
 
 #[test]
-fn the_number_of_keys_is_bounded_and_ended_ones_make_room() {
+fn key_count_is_limited_and_revoked_or_expired_keys_free_capacity() {
     run(|world| {
         let create = |seed: u64, expires_at: Option<u64>| {
             Command::Create(NewKey {

@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_contain_what_their_names_say() {
+    fn range_constructors_contain_the_expected_keys() {
         let check = |range: &KeyRange, inside: &[&[u8]], outside: &[&[u8]]| {
             for key in inside {
                 assert!(range.contains(key), "{range:?} lacks {key:?}");

@@ -7,7 +7,7 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::json;
 
 #[test]
-fn the_wire_has_no_defaults_but_those_of_a_oneof() {
+fn encoding_omits_default_values_except_in_a_oneof() {
     let compare = Compare {
         target: CompareTarget::CREATE,
         key: "a".into(),
@@ -21,7 +21,7 @@ fn the_wire_has_no_defaults_but_those_of_a_oneof() {
 }
 
 #[test]
-fn filters_are_read_packed_or_one_by_one() {
+fn filters_decode_packed_or_unpacked() {
     for wire in [&b"\x2a\x02\x00\x01"[..], b"\x28\x00\x28\x01"] {
         let request = WatchCreateRequest::decode(wire).expect("it decodes");
         assert_eq!(request.filters, [FilterType::NOPUT, FilterType::NODELETE]);
@@ -29,7 +29,7 @@ fn filters_are_read_packed_or_one_by_one() {
 }
 
 #[test]
-fn json_is_read_in_each_spelling() {
+fn json_decoding_accepts_alternative_field_names_and_value_forms() {
     let written =
         json!({"key": "+/8=", "range_end": "AA==", "limit": "3", "sort_order": "DESCEND"});
     let other = json!({"key": "-_8", "rangeEnd": "AA==\n", "limit": 3, "sortOrder": 2, "x": 1, "revision": null});
@@ -55,7 +55,7 @@ fn deep_transactions_are_rejected() {
 }
 
 #[test]
-fn any_bytes_are_rejected_or_survive_both_forms() {
+fn random_bytes_are_rejected_or_round_trip_through_protobuf_and_json() {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     let mut decoded = 0;
     for _ in 0..100_000 {

@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_query_names_one_set_of_keys() {
+    fn query_must_specify_exactly_one_key_range() {
         for (query, expected) in [
             ("key=a%00", KeyRange::key(&b"a\0"[..])),
             ("prefix=a/", KeyRange::prefix("a/")),

@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_are_those_of_a_transaction() {
+    fn conditional_headers_map_to_transaction_comparisons() {
         use Comparison::{Equal, Greater, NotEqual};
         check(None, None, &[]);
         check(Some("\"7\""), None, &[(Equal, 7)]);

@@ -357,7 +357,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn a_transaction_reads_as_documented() {
+    fn documented_transaction_json_parses_and_round_trips() {
         let text = r#"{
             "compare": [{"key": "a%20b", "op": "=", "mod_revision": 3}, {"key": "c", "op": "!=", "value": "eA=="}],
             "success": [{"put": {"key": "a%20b", "value": "eQ=="}}],
@@ -402,19 +402,19 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_make_the_transaction_decoder_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+        fn transaction_decoder_does_not_panic_on_arbitrary_bytes(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
             let _ = serde_json::from_slice::<TxnRequest>(&bytes);
         }
 
         #[test]
-        fn no_json_like_text_makes_the_transaction_decoder_panic(
+        fn transaction_decoder_does_not_panic_on_json_like_text(
             text in r#"\{"(compare|success|failure)": ?\[\{"(put|delete|range|key)": ?[{}\[\]":,a-z0-9%=_-]{0,60}\}?\]?\}?"#
         ) {
             let _ = serde_json::from_str::<TxnRequest>(&text);
         }
 
         #[test]
-        fn keys_and_values_survive_json(key in proptest::collection::vec(any::<u8>(), 0..40), value in proptest::collection::vec(any::<u8>(), 0..40)) {
+        fn keys_and_values_round_trip_through_json(key in proptest::collection::vec(any::<u8>(), 0..40), value in proptest::collection::vec(any::<u8>(), 0..40)) {
             let put = TxnOp::Put(TxnPut { key: key.into(), value: value.into(), prev_kv: true });
             let text = serde_json::to_string(&put).expect("encodes");
             prop_assert_eq!(serde_json::from_str::<TxnOp>(&text).expect("decodes"), put);

@@ -30,7 +30,7 @@ fn snapshot(kv: &Kv) -> Vec<u8> {
 }
 
 #[test]
-fn what_is_no_command_changes_nothing_and_says_so() {
+fn malformed_command_is_rejected_and_changes_nothing() {
     let mut kv = filled();
     let before = kv.digest();
     let longer = [&put("a", "x").encode()[..], b"!"].concat();
@@ -51,7 +51,7 @@ fn what_is_no_command_changes_nothing_and_says_so() {
 }
 
 #[test]
-fn an_outcome_with_something_behind_it_is_none() {
+fn outcome_with_trailing_or_missing_bytes_fails_to_decode() {
     let mut kv = filled();
     let outcome = apply(&mut kv, &put("a", "x"));
     let bytes = outcome.encode();
@@ -61,7 +61,7 @@ fn an_outcome_with_something_behind_it_is_none() {
 }
 
 #[test]
-fn a_snapshot_cut_anywhere_is_corrupt() {
+fn truncated_snapshot_is_rejected() {
     let kv = filled();
     let bytes = snapshot(&kv);
     for cut in 0..bytes.len() {
@@ -71,7 +71,7 @@ fn a_snapshot_cut_anywhere_is_corrupt() {
 }
 
 #[test]
-fn a_snapshot_of_a_later_version_is_rejected_by_name() {
+fn newer_snapshot_is_rejected_with_its_version_number() {
     let kv = filled();
     let mut bytes = snapshot(&kv);
     bytes[0] = 3;
@@ -125,7 +125,7 @@ proptest! {
     }
 
     #[test]
-    fn a_changed_command_is_decoded_or_rejected(which in 0..3_usize, at in any::<usize>(), byte in any::<u8>()) {
+    fn mutated_command_does_not_panic(which in 0..3_usize, at in any::<usize>(), byte in any::<u8>()) {
         let mut bytes = sample_commands()[which].to_vec();
         let at = at % bytes.len();
         bytes[at] = byte;
@@ -135,7 +135,7 @@ proptest! {
     }
 
     #[test]
-    fn a_changed_snapshot_is_read_or_corrupt(edits in vec((any::<usize>(), any::<u8>()), 1..4)) {
+    fn mutated_snapshot_does_not_panic(edits in vec((any::<usize>(), any::<u8>()), 1..4)) {
         let kv = filled();
         let mut bytes = snapshot(&kv);
         for (at, byte) in edits {
@@ -148,7 +148,7 @@ proptest! {
     }
 
     #[test]
-    fn random_bytes_are_no_snapshot(bytes in vec(any::<u8>(), 0..200)) {
+    fn snapshot_reader_does_not_panic_on_random_bytes(bytes in vec(any::<u8>(), 0..200)) {
         let _ = Kv::new().read_snapshot(&mut &bytes[..]);
     }
 }

@@ -232,7 +232,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 600, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_store_does_what_the_model_does(
+    fn store_matches_the_reference_model(
         actions in vec(action(), 1..30),
         ranges in vec(range(), 1..4),
     ) {

@@ -44,7 +44,7 @@ fn run(bounds: KvSection, key: impl Fn(u64) -> String) -> (Kv, usize) {
 }
 
 #[test]
-fn each_bound_holds_and_nearly_that_much_is_retained() {
+fn retained_history_stays_close_to_each_limit() {
     let by_number = KvSection {
         history_versions: 200,
         ..NO_BOUNDS
@@ -73,7 +73,7 @@ fn each_bound_holds_and_nearly_that_much_is_retained() {
 }
 
 #[test]
-fn new_keys_are_no_history() {
+fn new_keys_do_not_count_toward_the_history_limit() {
     let bounds = KvSection {
         history_versions: 10,
         ..NO_BOUNDS
@@ -82,7 +82,7 @@ fn new_keys_are_no_history() {
 }
 
 #[test]
-fn a_long_history_goes_in_steps() {
+fn long_history_is_compacted_in_steps() {
     let mut kv = Kv::new();
     (0..35_000).for_each(|n| put(&mut kv, (n % 7).to_string()));
     let bounds = KvSection {

@@ -43,7 +43,7 @@ fn error_of(command: KvCommand) -> KvError {
 }
 
 #[test]
-fn keys_and_values_have_a_size() {
+fn key_and_value_size_limits_are_enforced() {
     let longest = vec![b'k'; MAX_KEY_BYTES];
     let mut kv = Kv::new();
     let largest = put(longest.clone(), vec![0; MAX_VALUE_BYTES]);
@@ -72,7 +72,7 @@ fn keys_and_values_have_a_size() {
 }
 
 #[test]
-fn a_transaction_has_a_size() {
+fn transaction_step_limit_is_enforced() {
     let steps = |count: usize| -> Vec<Step> {
         (0..count)
             .map(|n| Step::Put(put(format!("{n}"), "")))
@@ -87,7 +87,7 @@ fn a_transaction_has_a_size() {
 }
 
 #[test]
-fn a_revision_changes_a_key_once() {
+fn transaction_that_writes_a_key_twice_is_rejected() {
     let twice = vec![Step::Put(put("b", "1")), Step::Put(put("b", "2"))];
     let duplicate = KvError::DuplicateKey(Bytes::from_static(b"b"));
     assert_eq!(error_of(txn(twice.clone())), duplicate);
@@ -120,7 +120,7 @@ fn a_revision_changes_a_key_once() {
 }
 
 #[test]
-fn a_read_in_a_transaction_is_cut_where_its_response_gets_too_long() {
+fn transaction_read_is_truncated_at_the_response_size_limit() {
     let mut kv = Kv::new();
     for key in ["a", "b", "c"] {
         let value = vec![7; MAX_TXN_RESPONSE_BYTES / 2];
@@ -143,7 +143,7 @@ fn a_read_in_a_transaction_is_cut_where_its_response_gets_too_long() {
 }
 
 #[test]
-fn the_first_pair_comes_whatever_its_size() {
+fn range_returns_the_first_pair_even_over_the_byte_limit() {
     let mut kv = Kv::new();
     apply(&mut kv, &KvCommand::Put(put("a", vec![1; 100])));
     apply(&mut kv, &KvCommand::Put(put("b", "")));
@@ -178,7 +178,7 @@ fn filled(keys: u64, value: &[u8]) -> Kv {
 }
 
 #[test]
-fn a_command_looks_at_so_many_keys() {
+fn keys_scanned_per_command_are_limited() {
     let mut kv = filled(MAX_COMMAND_KEYS + 1, b"");
     let all = |return_previous| Delete {
         keys: KeyRange::all(),
@@ -227,7 +227,7 @@ fn a_command_looks_at_so_many_keys() {
 }
 
 #[test]
-fn an_outcome_has_a_size() {
+fn outcome_size_limit_is_enforced() {
     let value = vec![1; MAX_TXN_RESPONSE_BYTES / 2];
     let mut kv = filled(MAX_OUTCOME_BYTES / value.len() as u64 + 1, &value);
     let everything = Delete {
@@ -263,7 +263,7 @@ fn an_outcome_has_a_size() {
 
 /// The events that a watch receives for one revision are bounded too.
 #[test]
-fn a_command_deletes_so_many_bytes_of_keys() {
+fn key_bytes_deleted_per_command_are_limited() {
     let mut kv = Kv::new();
     let fit = MAX_DELETED_BYTES as usize / MAX_KEY_BYTES;
     for n in 0..=fit {
@@ -285,7 +285,7 @@ fn a_command_deletes_so_many_bytes_of_keys() {
 }
 
 #[test]
-fn a_range_is_counted_so_far() {
+fn range_count_is_capped_unless_more_keys_are_returned() {
     let kv = filled(MAX_COUNTED + 5, b"");
     let count = |keys| {
         let limits = RangeLimits {

@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_sealed_is_split_again() {
+    fn sealed_body_splits_into_the_original_batches() {
         let counts = [8, 4, 0];
         let mut body = vec![1; 12 * 128];
         seal(&mut body, 128, &counts);

@@ -19,7 +19,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn checksums_are_those_of_the_protocol() {
+    fn checksums_match_the_protocol_test_vectors() {
         let of = |bytes: &[u8]| checksum(bytes).to_le_bytes();
         let empty = 0x83cc_600d_c4e3_e7e6_2d40_5582_6174_f149_u128.to_be_bytes();
         assert_eq!(of(&[]), empty);

@@ -157,7 +157,7 @@ mod tests {
 
     /// Inserts and removes many keys, and compares with a map each time.
     #[test]
-    fn finds_what_a_map_finds() {
+    fn lookups_match_a_btreemap() {
         let mut positions = Positions::default();
         let mut keys: Vec<u128> = Vec::new();
         let mut map = BTreeMap::new();

@@ -261,7 +261,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_as_users_write_them() {
+    fn parse_accepts_valid_account_names_and_rejects_malformed_ones() {
         for name in ["assets:bank", "Aktiva:Kasse Süd", "1200 Bank", "é", "7"] {
             assert!(AccountName::parse(name).is_ok(), "{name}");
         }

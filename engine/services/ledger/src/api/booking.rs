@@ -454,7 +454,7 @@ mod tests {
     }
 
     #[test]
-    fn transfers_move_what_the_postings_say() {
+    fn postings_become_linked_transfers_with_matching_amounts() {
         let debits = [side(1, 1, 700), side(2, 1, 300), side(3, 2, 5)];
         let credits = [side(4, 1, 950), side(5, 1, 50), side(6, 2, 5)];
         let created = transfers(9, 1, &debits, &credits).expect("they are equal");

@@ -308,7 +308,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_and_amounts_are_as_the_programs_want_them() {
+    fn names_and_amounts_are_formatted_for_beancount_and_hledger() {
         for (name, class, expected) in [
             ("assets:bank", Some(Class::Asset), "Assets:Bank"),
             ("Erlöse:Süd", Some(Class::Income), "Income:Erlöse:Süd"),

@@ -98,7 +98,7 @@ impl Shop {
 }
 
 #[test]
-fn a_bookkeeper_finds_what_bookkeepers_look_for() {
+fn cli_supports_booking_reversal_and_financial_reports() {
     let Some(shop) = Shop::open("ledger-bookkeeping") else {
         return;
     };
@@ -291,7 +291,7 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
 }
 
 #[test]
-fn rules_mean_the_same_for_every_type() {
+fn no_overdraft_rule_applies_to_asset_and_liability_accounts() {
     let Some(shop) = Shop::open("ledger-rules") else {
         return;
     };
@@ -313,7 +313,7 @@ fn rules_mean_the_same_for_every_type() {
 }
 
 #[test]
-fn accounts_keep_to_their_limits_and_reservations_are_listed() {
+fn balance_limits_are_enforced_and_pending_transfers_are_listed() {
     let Some(shop) = Shop::open("ledger-limits") else {
         return;
     };
@@ -378,7 +378,7 @@ fn accounts_keep_to_their_limits_and_reservations_are_listed() {
 }
 
 #[test]
-fn exports_are_what_programs_for_plain_text_accounting_take() {
+fn exports_are_accepted_by_hledger_and_beancount() {
     if holdfast_fixtures::left_out() {
         return;
     }

@@ -83,7 +83,7 @@ fn future_dates(node: &Engine) -> [bool; 3] {
 }
 
 #[test]
-fn a_restore_moves_the_time_back() {
+fn restore_resets_future_timestamps() {
     let settings = |_| vec!["--set".into(), "ledger.enabled=true".into()];
     let Some(mut nodes) = Engine::cluster_with("reset-time", 1, settings) else {
         return;

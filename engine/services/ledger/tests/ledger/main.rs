@@ -66,7 +66,7 @@ fn follow(mut client: Child, mut on_progress: impl FnMut(usize)) -> String {
 }
 
 #[test]
-fn clients_of_tigerbeetle_keep_books_while_every_node_dies_once() {
+fn tigerbeetle_client_survives_a_restart_of_each_node() {
     let Some((mut nodes, ports)) = nodes::<3>("ledger-cluster") else {
         return;
     };
@@ -83,7 +83,7 @@ fn clients_of_tigerbeetle_keep_books_while_every_node_dies_once() {
 
 /// An operator goes on to the next member as soon as the last one says that it is ready.
 #[test]
-fn members_that_lose_their_data_one_after_the_other_get_the_books_back() {
+fn ledger_survives_rolling_data_loss_on_all_members() {
     let enabled = |_| vec!["--set".into(), "ledger.enabled=true".into()];
     let Some(mut nodes) = Engine::cluster_with("ledger-lost-data", 3, enabled) else {
         return;
@@ -104,7 +104,7 @@ fn members_that_lose_their_data_one_after_the_other_get_the_books_back() {
 
 /// The client brings the tests that its authors run against their own server.
 #[test]
-fn the_tests_of_the_client_for_node_js_pass() {
+fn tigerbeetle_node_js_client_test_suite_passes() {
     if holdfast_fixtures::left_out() {
         return;
     }
@@ -126,7 +126,7 @@ fn the_tests_of_the_client_for_node_js_pass() {
 
 /// The recorded answers are those of TigerBeetle's own server.
 #[test]
-fn recorded_sessions_have_the_same_responses() {
+fn replayed_sessions_match_recorded_tigerbeetle_responses() {
     if holdfast_fixtures::left_out() {
         return;
     }
@@ -153,7 +153,7 @@ fn recorded_sessions_have_the_same_responses() {
 }
 
 #[test]
-fn a_shop_keeps_books_from_the_command_line() {
+fn cli_opens_accounts_and_creates_idempotent_transfers() {
     let settings = |_| vec!["--set".into(), "ledger.enabled=true".into()];
     let Some(nodes) = Engine::cluster_with("ledger-http", 1, settings) else {
         return;
@@ -315,7 +315,7 @@ async fn client_of(host: &Host, port: u16, id: u128) -> Client {
 }
 
 #[test]
-fn a_corrupt_file_comes_back_from_another_member() {
+fn corrupt_file_is_repaired_from_another_member() {
     let Some(cluster) = corrupt_cluster("ledger-damage", 3) else {
         return;
     };

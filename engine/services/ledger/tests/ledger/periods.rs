@@ -20,7 +20,7 @@ fn total(node: &Engine, date: &str) -> u64 {
 }
 
 #[test]
-fn reports_follow_transactions_that_are_dated_between_them() {
+fn report_totals_follow_accounting_dates_booked_out_of_order() {
     let Some(mut node) = start("ledger-dates") else {
         return;
     };

@@ -180,7 +180,7 @@ fn new_transfers_get_the_current_time_and_reservations_expire() {
 }
 
 #[test]
-fn a_ledger_in_the_past_is_unchanged() {
+fn ledger_without_future_timestamps_is_unchanged() {
     on_disk(|disk| {
         let mut books = future_ledger(disk);
         let (mut restored, counts) = reset(&mut books, disk, 2 * FUTURE).unwrap();

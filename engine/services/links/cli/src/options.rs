@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_says_what_the_command_line_does_not() {
+    fn config_file_supplies_options_missing_from_the_command_line() {
         let line = [
             "engine",
             "links",
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_is_none_is_named_with_those_that_are() {
+    fn unknown_config_key_error_lists_valid_keys() {
         let line = ["engine", "links", "check", "--config=f"];
         let error = words("exclud = ['a']", &line)
             .expect_err("no such key")

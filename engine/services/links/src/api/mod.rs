@@ -394,7 +394,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tags_name_a_version_with_and_without_progress() {
+    fn version_is_parsed_from_etag_with_or_without_progress_suffix() {
         let tag = |opaque: &str| EntityTag {
             is_weak: false,
             opaque: opaque.into(),
@@ -418,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_name_one_site_in_one_way() {
+    fn job_request_requires_one_valid_site_and_schedule() {
         let read = |text: &str| new_job(serde_json::from_str(text).expect("a request"));
         let job = read(r#"{"target_domain": "example.com:8443", "every": "1.5h"}"#).expect("good");
         assert_eq!(job.start_urls, ["https://example.com:8443/"]);

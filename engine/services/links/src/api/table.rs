@@ -337,7 +337,7 @@ mod tests {
     use crate::{Verdict, report::Format};
 
     #[test]
-    fn every_choice_is_one_and_none_is_missing() {
+    fn parameter_choices_match_all_verdicts_and_formats() {
         let Kind::Choice(filters) = FILTER.kind else {
             panic!("a choice");
         };
@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn every_format_of_reports_is_described() {
+    fn api_description_lists_every_report_media_type() {
         let types = Format::ALL.map(|format| format.media_type().split(';').next());
         let others: Vec<&str> = types.into_iter().flatten().collect();
         assert_eq!(others[0], "application/json");

@@ -255,7 +255,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_read_back() {
+    fn format_names_round_trip() {
         for format in Format::ALL {
             assert_eq!(format.name().parse(), Ok(format));
             assert!(InvalidFormat.to_string().contains(format.name()));
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn its_own_media_type_asks_for_a_format() {
+    fn each_format_is_selected_by_its_media_type() {
         for format in Format::ALL {
             assert_eq!(Format::for_accept(format.media_type()), Some(format));
         }
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_accept_header_is_read_up_to_a_bound() {
+    fn accept_header_ranges_beyond_the_limit_are_ignored() {
         let long = "a/b,".repeat(MAX_RANGES) + "text/csv";
         assert_eq!(Format::for_accept(&long), None);
         assert_eq!(Format::for_accept(&long[4..]), Some(Format::Csv));

@@ -38,13 +38,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn minutes() {
+    fn timestamp_is_formatted_to_the_minute() {
         let nanos = 951_782_459 * 1_000_000_000;
         assert_eq!(Minute(nanos).to_string(), "2000-02-29 00:00 UTC");
     }
 
     #[test]
-    fn spans() {
+    fn durations_are_formatted_with_suitable_units() {
         let cases = [
             (840, "840 ms"),
             (12_450, "12.4 s"),

@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_broken_is_an_error() {
+    fn only_broken_verdicts_have_error_severity() {
         for verdict in Verdict::ALL {
             assert_eq!(verdict.is_broken(), severity(verdict) == Severity::Error);
         }

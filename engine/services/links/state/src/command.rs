@@ -280,7 +280,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_scope_is_hosts_and_a_path() {
+    fn scope_matches_by_host_and_path_prefix() {
         let mut scope = Scope {
             hosts: vec!["a.test".into(), "b.test:8080".into()],
             subdomains: false,

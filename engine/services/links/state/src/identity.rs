@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parts_are_separated() {
+    fn fingerprint_depends_on_part_boundaries() {
         assert_ne!(fingerprint(&["ab", "c"]), fingerprint(&["a", "bc"]));
         assert_ne!(fingerprint(&["a", ""]), fingerprint(&["a"]));
         // It must never change: others keep it.
@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_that_makes_a_link_counts() {
+    fn link_identity_depends_on_source_kind_target_and_fragment() {
         let a = Some("http://a.test/");
         let b = Some("http://b.test/");
         let all = [

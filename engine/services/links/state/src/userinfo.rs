@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_user_names_and_passwords_go() {
+    fn only_userinfo_is_stripped_from_urls() {
         for (with, out) in [
             ("http://a:b@h.test/x@y", "http://h.test/x@y"),
             ("https://a@h.test", "https://h.test"),
@@ -49,7 +49,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_is_shared_within_its_origin() {
+    fn credentials_are_inherited_only_by_same_origin_urls() {
         let page = Url::parse("http://a:b@h.test/x").expect("a URL");
         let shared = |text: &str| {
             let mut url = Url::parse(text).expect("a URL");

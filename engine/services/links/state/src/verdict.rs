@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_those_of_the_serialised_form() {
+    fn verdict_names_match_their_json_serialisation() {
         for verdict in Verdict::ALL {
             let json = serde_json::to_string(&verdict).expect("it encodes");
             assert_eq!(json, format!("\"{}\"", verdict.name()));

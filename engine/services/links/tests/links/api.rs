@@ -169,7 +169,7 @@ fn a_run_is_compared_with_the_one_before() {
 }
 
 #[test]
-fn pages_lead_from_one_to_the_next() {
+fn cursor_pagination_returns_all_items_and_rejects_foreign_cursors() {
     let node = start();
     let site = Site::start();
     let job = start_check(&node, &site);
@@ -212,7 +212,7 @@ fn pages_lead_from_one_to_the_next() {
 }
 
 #[test]
-fn what_cannot_be_a_job_is_rejected() {
+fn invalid_job_requests_are_rejected() {
     let node = start();
     for (body, field) in [
         (json!({}), "start_urls"),
@@ -273,7 +273,7 @@ fn what_cannot_be_a_job_is_rejected() {
 }
 
 #[test]
-fn what_is_not_there_is_not_found() {
+fn unknown_job_returns_404() {
     let node = start();
     for target in ["", "/results", "/report", "/events", "?consistency=stale"] {
         let response = node.get(&format!("{NO_JOB}{target}"));
@@ -331,7 +331,7 @@ fn a_failed_job_starts_over_when_resumed() {
 }
 
 #[test]
-fn a_job_is_stopped_resumed_and_deleted_by_who_knows_its_version() {
+fn cancel_resume_and_delete_honour_if_match() {
     let node = start();
     let site = Site::start();
     site.hold("/a");
@@ -381,7 +381,7 @@ fn a_job_is_stopped_resumed_and_deleted_by_who_knows_its_version() {
 }
 
 #[test]
-fn a_request_with_a_key_is_executed_once() {
+fn request_with_idempotency_key_is_executed_once() {
     let node = start();
     let site = Site::start();
     let body = json!({"start_urls": [site.url("/")]});

@@ -140,7 +140,7 @@ fn lightgbm_frame(infos: &str, listed: &str, lists: &str) -> Vec<u8> {
 }
 
 #[test]
-fn a_lightgbm_feature_gets_a_list_only_if_no_other_can_be_its_own() {
+fn lightgbm_category_lists_are_assigned_only_when_unambiguous() {
     let two = r#"[["a", "b"], ["x", "y", "z"]]"#;
     let first = json!(["a", "b"]);
     let second = json!(["x", "y", "z"]);

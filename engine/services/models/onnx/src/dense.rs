@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn every_level_and_tile_gives_the_bits_of_a_chain_of_fused_operations() {
+    fn every_simd_level_and_tile_is_bit_identical_to_sequential_fma() {
         let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(1);
         let budget = Budget::new(1 << 20, 1 << 20);
         // The smallest scale makes the sums subnormal.

@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn values_become_their_positions() {
+    fn category_values_are_encoded_as_their_indices() {
         for (values, data, codes) in [
             (
                 r#"["west", "east"]"#,
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn undetermined_categories_take_codes_with_a_warning() {
+    fn column_without_a_category_list_accepts_codes_with_a_warning() {
         assert!(encode("null", true, &Data::I8(vec![4])).starts_with("4 the model file does not"));
         assert!(encode("null", true, &texts(&["east"])).starts_with("column `store` has"));
     }

@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_half_comes_back() {
+    fn f16_and_bf16_round_trip_through_f32() {
         for bits in 0..=u16::MAX {
             assert!(f16_to_f32(bits).is_nan() || f16_from_f32(f16_to_f32(bits)) == bits);
             assert!(bf16_to_f32(bits).is_nan() || bf16_from_f32(bf16_to_f32(bits)) == bits);

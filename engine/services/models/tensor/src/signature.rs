@@ -128,7 +128,7 @@ mod tests {
     use crate::Data;
 
     #[test]
-    fn errors_say_what_is_expected() {
+    fn input_errors_include_the_expected_signature() {
         let spec =
             r#"{"inputs": [{"name": "x", "datatype": "FP32", "shape": [-1, 2]}], "outputs": []}"#;
         let signature: Signature = serde_json::from_str(spec).unwrap();

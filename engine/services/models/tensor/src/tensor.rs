@@ -354,7 +354,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_raw_form_of_every_type_comes_back() {
+    fn raw_encoding_round_trips_for_every_datatype() {
         for &datatype in DataType::ALL {
             let raw: &[u8] = match datatype {
                 DataType::Bytes => b"\x02\0\0\0hi\0\0\0\0",
@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_are_joined_and_cut() {
+    fn rows_are_concatenated_and_sliced() {
         let first = Tensor::new(vec![1, 2], Data::I64(vec![1, 2])).unwrap();
         let two = Tensor::new(vec![2, 2], Data::I64(vec![3, 4, 5, 6])).unwrap();
         let all = Tensor::join([&first, &two]).unwrap();

@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_label_with_a_number_names_a_bill() {
+    fn bill_reference_requires_an_invoice_label_and_a_number() {
         assert!(names_bill("Invoice 117") && names_bill("RE-7"));
         assert!(!names_bill("Flat 117") && !names_bill("Rent 7") && !names_bill("Phone bill"));
     }

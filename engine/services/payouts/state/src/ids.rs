@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_id_gives_an_end_to_end_id_that_banks_take_and_that_leads_back() {
+    fn end_to_end_ids_meet_bank_constraints_and_round_trip() {
         for id in ["PO-0011-1", "x-a1", "INV_2027/001", &"y".repeat(64)] {
             let code = code(id);
             let attempt = 7 * SPAN + 15;

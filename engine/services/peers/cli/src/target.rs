@@ -97,7 +97,7 @@ mod tests {
     const HEX: &str = "c12fe1c06bba254a9dc9f519b335aa7c1367a88a";
 
     #[test]
-    fn torrents_are_named_as_users_have_them() {
+    fn torrent_id_parses_from_hex_and_magnet_links() {
         let id: Id = HEX.parse().expect("an id");
         let base32 = "YEX6DQDLXISUVHOJ6UM3GNNKPQJWPKEK";
         for text in [
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn items_are_named_by_links_too() {
+    fn item_id_parses_from_hex_and_magnet_links() {
         let id = HEX.parse().expect("an id");
         assert_eq!(item(HEX), Ok(Item::Id(id)));
         let link = format!("magnet:?xs=urn:btpk:{}&s=6e", "8".repeat(64));

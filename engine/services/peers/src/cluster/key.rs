@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn clusters_of_one_key_have_items_of_their_own() {
+    fn clusters_sharing_a_key_have_distinct_dht_targets() {
         let key = ClusterSecret::from_seed(&[1; 32]).public();
         let names = [1, 2].map(|cluster| ItemName::new(key, cluster));
         assert_ne!(names[0].target(), names[1].target());

@@ -388,7 +388,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_survives_its_value() {
+    fn roster_round_trips_through_canonical_bencode() {
         let value = three().encode().expect("it fits");
         assert_eq!(
             String::from_utf8_lossy(&value),
@@ -400,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn garbage_has_a_name() {
+    fn invalid_rosters_return_specific_errors() {
         let check = |value: &str, error: RosterError| {
             assert_eq!(Roster::decode(value.as_bytes()), Err(error), "{value}");
         };
@@ -445,7 +445,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_rejected_and_not_cut() {
+    fn oversized_roster_is_rejected_not_truncated() {
         let of = |count: u64| {
             let member = |n| {
                 let address = |port| format!("255.255.255.255:{}", port + n);
@@ -462,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_has_one_owner() {
+    fn reassigned_address_is_removed_from_its_previous_member() {
         let moved = three()
             .with(7, addresses("10.0.0.1:7481", None))
             .expect("a list");
@@ -473,7 +473,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_believed_by_its_signature() {
+    fn roster_file_is_accepted_only_with_a_valid_signature() {
         let secret = ClusterSecret::from_seed(&[3; 32]);
         let name = ItemName::new(secret.public(), 9);
         let signed = SignedRoster::sign(&secret, &name, 5, three()).expect("signed");

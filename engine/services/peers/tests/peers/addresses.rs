@@ -89,7 +89,7 @@ fn each_address_has_an_id_of_its_own_far_from_the_others() {
 /// "Mandatory": who asks at an address is answered from there, by whoever lives there; a token is good where it was
 /// given, and nowhere else.
 #[test]
-fn responses_and_tokens_are_of_the_address_that_was_queried() {
+fn responses_and_tokens_are_specific_to_the_queried_address() {
     let world = World::new();
     let home = home(&world);
     let socket = socket();
@@ -213,7 +213,7 @@ fn an_item_is_put_through_an_address_that_others_respond_to() {
 
 /// What goes through each address is kept by each; what goes through any is stored through another each time.
 #[test]
-fn what_is_republished_through_several_addresses_is_listed_and_forgotten() {
+fn multi_address_republishing_can_be_listed_and_cancelled() {
     let world = World::new();
     let home = home(&world);
     let _other_nodes = other_nodes(&world, &home);
@@ -249,7 +249,7 @@ fn what_is_republished_through_several_addresses_is_listed_and_forgotten() {
 /// What is forgotten while addresses take turns is kept by none of them later; who does not wait for the turns has them
 /// all the same.
 #[test]
-fn turns_end_when_it_is_forgotten_and_not_when_nobody_waits() {
+fn staggered_announces_stop_on_forget_but_not_when_the_caller_aborts() {
     let world = World::new();
     let home = home(&world);
     let _other_nodes = other_nodes(&world, &home);

@@ -17,7 +17,7 @@ fn start(section: DhtSection) -> TestNode {
 }
 
 #[test]
-fn a_node_that_is_none_of_the_dht_says_so() {
+fn dht_endpoints_return_404_when_the_dht_is_disabled() {
     let node = start(DhtSection::default());
     for path in ["/v1/dht", "/v1/dht/nodes", "/v1/dht/kept"] {
         let problem = node.get(path);
@@ -30,7 +30,7 @@ fn a_node_that_is_none_of_the_dht_says_so() {
 }
 
 #[test]
-fn what_is_stored_through_a_node_is_found_by_others_and_the_other_way_round() {
+fn items_round_trip_between_the_http_api_and_other_dht_nodes() {
     let node = start(section());
     let network = network(&node);
     let stored = node.post("/v1/dht/items", r#"{"text": "hello"}"#);

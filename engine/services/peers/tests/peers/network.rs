@@ -138,7 +138,7 @@ fn finds_the_closest(world: &World, handle: &DhtHandle) {
 }
 
 #[test]
-fn nodes_find_each_other_and_the_closest() {
+fn lookups_find_the_closest_nodes() {
     let world = World::new();
     let handle = world.network(40, false);
     finds_the_closest(&world, &handle);
@@ -150,7 +150,7 @@ fn nodes_find_each_other_and_the_closest() {
 }
 
 #[test]
-fn local_nodes_may_do_without_the_network() {
+fn local_nodes_can_communicate_without_network_traffic() {
     let world = World::new();
     let handle = world.network(40, true);
     finds_the_closest(&world, &handle);
@@ -182,7 +182,7 @@ fn a_crawl_finds_every_node() {
 }
 
 #[test]
-fn a_node_in_both_families_has_one_id_and_asks_in_both() {
+fn dual_stack_node_has_one_id_and_queries_over_ipv4_and_ipv6() {
     let world = World::new();
     let v6 = SocketAddrV6::new(Ipv6Addr::LOCALHOST, 0, 0, 0);
     let node = || LocalNode {
@@ -220,7 +220,7 @@ fn a_node_in_both_families_has_one_id_and_asks_in_both() {
 }
 
 #[test]
-fn what_cannot_be_is_rejected() {
+fn invalid_requests_bind_conflicts_and_use_after_shutdown_return_errors() {
     let world = World::new();
     let handle = world.network(2, false);
     let target = Id::ZERO;
@@ -261,7 +261,7 @@ fn what_cannot_be_is_rejected() {
 }
 
 #[test]
-fn a_lookup_among_the_dead_ends_and_one_that_nobody_waits_for_is_given_up() {
+fn lookup_ends_if_peers_are_unresponsive_and_is_cancelled_on_drop() {
     let world = World::new();
     let silent = world.host.network.bind((Ipv4Addr::LOCALHOST, 0).into());
     let silent = world.runtime.block_on(silent).expect("a socket");

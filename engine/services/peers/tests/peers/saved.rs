@@ -14,7 +14,7 @@ fn with_table() -> Settings {
 }
 
 #[test]
-fn a_node_that_starts_again_needs_nobodys_help() {
+fn restarted_node_rejoins_from_its_saved_table_without_bootstrap_nodes() {
     let world = World::new();
     let network = world.network(20, false);
     let first = network.addresses(0)[0].expect("in IPv4");
@@ -37,7 +37,7 @@ fn a_node_that_starts_again_needs_nobodys_help() {
 }
 
 #[test]
-fn a_torn_table_is_none() {
+fn corrupt_saved_routing_table_is_discarded() {
     let world = World::new();
     let node = world.start(with_table());
     let id = node.id(0);
@@ -58,7 +58,7 @@ fn a_torn_table_is_none() {
 }
 
 #[test]
-fn an_id_that_its_address_may_not_have_is_given_up() {
+fn saved_id_is_regenerated_if_invalid_for_the_external_address() {
     let world = World::new();
     let node = world.start(with_table());
     let id = node.id(0);

@@ -8,7 +8,7 @@ use std::num::NonZeroU16;
 const SEED: [u8; 32] = [9; 32];
 
 #[test]
-fn what_one_node_stores_every_other_finds() {
+fn stored_items_and_announced_peers_are_found_from_every_node() {
     let world = World::new();
     let handle = world.network(30, false);
     let item = NewItem::immutable(NewItem::text(b"hello")).expect("an item");
@@ -36,7 +36,7 @@ fn what_one_node_stores_every_other_finds() {
 }
 
 #[test]
-fn mutable_items_change_by_their_owner_and_by_comparison() {
+fn mutable_item_updates_enforce_sequence_numbers_and_cas() {
     let world = World::new();
     let handle = world.network(30, false);
     let signed = |sequence, text: &str, cas| {
@@ -70,7 +70,7 @@ fn mutable_items_change_by_their_owner_and_by_comparison() {
 }
 
 #[test]
-fn a_lookup_streams_what_it_finds_on_its_way() {
+fn lookup_streams_intermediate_results() {
     let world = World::new();
     let handle = world.network(20, false);
     let info_hash = Id::new([4; 20]);
@@ -95,7 +95,7 @@ fn a_lookup_streams_what_it_finds_on_its_way() {
 }
 
 #[test]
-fn what_is_republished_is_listed_until_it_is_forgotten() {
+fn republished_item_is_listed_until_forgotten() {
     let world = World::new();
     let handle = world.network(20, false);
     let item = NewItem::signed(&SEED, b"", 1, NewItem::text(b"kept"), Some(0));
@@ -124,7 +124,7 @@ fn what_is_republished_is_listed_until_it_is_forgotten() {
 }
 
 #[test]
-fn what_no_node_would_take_is_rejected_at_once() {
+fn invalid_items_are_rejected_locally() {
     let world = World::new();
     let handle = world.start(Settings {
         nodes: vec![v4()],

@@ -51,7 +51,7 @@ fn the_strict_syntax_has_precedence() {
 }
 
 #[test]
-fn surprises_are_explained() {
+fn counterintuitive_queries_get_explanatory_notes() {
     for (text, note) in [
         ("a OR b AND c", "no precedence"),
         ("a OR NOT b", "without b"),
@@ -71,7 +71,7 @@ fn surprises_are_explained() {
 }
 
 #[test]
-fn faults_have_a_position_and_a_correction() {
+fn syntax_errors_have_a_position_and_a_suggestion() {
     for (text, position, suggestion) in [
         ("((é b", 6, "((é b))"),
         ("a \"b c", 3, "a \"b c\""),
@@ -108,7 +108,7 @@ fn the_simple_syntax_skips_any_number_of_open_groups() {
 }
 
 #[test]
-fn bounds_are_named() {
+fn errors_identify_the_exceeded_limit() {
     for syntax in [Syntax::Classic, Syntax::Simple, Syntax::Strict] {
         for (text, bound) in [
             ("(".repeat(9000) + "a" + &")".repeat(9000), "64 groups"),
@@ -141,7 +141,7 @@ proptest::proptest! {
     #![proptest_config(Config { cases: 20_000, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
 
     #[test]
-    fn any_text_is_read_or_rejected_at_a_position(text in r#"([-+|!(){}\[\]^"~*?:\\/ aué1<>]| AND | TO ){0,14}"#) {
+    fn arbitrary_text_parses_or_fails_with_a_valid_position(text in r#"([-+|!(){}\[\]^"~*?:\\/ aué1<>]| AND | TO ){0,14}"#) {
         assert!(parse(Syntax::Simple, &text).is_ok());
         for syntax in [Syntax::Classic, Syntax::Strict] {
             assert!(parse(syntax, &text).err().is_none_or(|error| error.position <= text.chars().count() + 1));

@@ -345,7 +345,7 @@ const LANGUAGES: [(&str, &str, &str); 7] = [
 ];
 
 #[test]
-fn words_are_found_as_users_type_them() {
+fn language_analyzers_match_typical_user_queries() {
     let Some(node) = Engine::start("search-languages") else {
         return;
     };

@@ -73,7 +73,7 @@ fn all_nodes_give_the_same_pages_after_crashes_and_a_lost_disk() {
 }
 
 #[test]
-fn a_recovery_reports_how_far_the_log_of_search_goes() {
+fn cluster_recover_reports_the_last_entry_of_the_search_log() {
     let Some(mut node) = Engine::start("search-recover") else {
         return;
     };

@@ -132,7 +132,7 @@ PUT _data_stream/unmatched {}
 "#;
 
 #[test]
-fn a_data_stream_only_grows_and_survives_a_restart() {
+fn data_stream_is_append_only_and_survives_a_restart() {
     let Some(mut node) = Engine::start("search-data-streams") else {
         return;
     };

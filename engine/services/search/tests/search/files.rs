@@ -23,7 +23,7 @@ fn read(name: &str, bytes: &[u8]) -> Value {
 }
 
 #[test]
-fn tables_and_lists_give_the_same_documents() {
+fn csv_and_json_variants_parse_to_the_same_documents() {
     let plain = "name,price,day\nCafé,1234.5,2026-01-31\nTea,,2026-02-01\n";
     let wide: Vec<u8> = format!("\u{feff}{}", plain.replace(',', "\t"))
         .encode_utf16()
@@ -49,7 +49,7 @@ fn tables_and_lists_give_the_same_documents() {
 }
 
 #[test]
-fn doubtful_values_stay_text_and_a_bad_line_costs_only_itself() {
+fn ambiguous_values_stay_text_and_bad_lines_fail_individually() {
     assert_eq!(
         read("a.csv", b"zip,day\n01234,1/2/2026\n\n\"open,x\ny,z\n"),
         json!([{"zip": "01234", "day": "1/2/2026"}, 4])
@@ -65,7 +65,7 @@ fn doubtful_values_stay_text_and_a_bad_line_costs_only_itself() {
 }
 
 #[test]
-fn nothing_is_misread_in_silence() {
+fn malformed_or_ambiguous_input_is_reported() {
     assert_eq!(
         read("a.csv", b"n,t\n1,\"Big\n2,b\n3,\"c\"\n4,\"d\n\"\"e\"\"\""),
         json!([2, {"n": 4, "t": "d\n\"e\""}])
@@ -118,7 +118,7 @@ fn nothing_is_misread_in_silence() {
 }
 
 #[test]
-fn any_text_gives_documents_or_lines() {
+fn arbitrary_text_yields_documents_or_errors_with_valid_line_numbers() {
     let fragments = [
         ",",
         ";",

@@ -236,7 +236,7 @@ fn cranfield() -> Option<(Vec<String>, Vec<Value>)> {
 }
 
 #[test]
-fn scores_are_those_of_lucene_whatever_was_deleted() {
+fn scores_match_lucene_regardless_of_deletions() {
     let (Some((documents, questions)), Some(node)) = (cranfield(), Engine::start("search-scores"))
     else {
         return;
@@ -339,7 +339,7 @@ fn measures(hits: &[Value], relevant: &[Value]) -> [f64; 3] {
 }
 
 #[test]
-fn cranfield_is_ranked_well() {
+fn cranfield_ranking_meets_relevance_thresholds() {
     let (Some((documents, questions)), Some(node)) =
         (cranfield(), Engine::start("search-cranfield"))
     else {

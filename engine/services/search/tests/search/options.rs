@@ -98,7 +98,7 @@ filter POST _analyze {"analyzer": "standard", "filter": ["stop"], "text": "a"}
 "#;
 
 #[test]
-fn what_would_be_ignored_is_rejected_before_any_change() {
+fn unsupported_options_are_rejected_without_side_effects() {
     let Some(node) = Engine::start("search-rejected") else {
         return;
     };

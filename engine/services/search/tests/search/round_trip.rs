@@ -234,7 +234,7 @@ fn check_export(node: &Engine, written: &Documents) {
 }
 
 #[test]
-fn what_any_path_writes_every_path_reads() {
+fn documents_round_trip_through_all_write_and_read_apis() {
     let Some(node) = Engine::start("search-round-trip") else {
         return;
     };

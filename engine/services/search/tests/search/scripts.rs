@@ -76,7 +76,7 @@ fn update_scripts_agree_with_painless() {
 }
 
 #[test]
-fn scripts_in_searches_read_fields_and_leave_their_parameters_alone() {
+fn search_scripts_read_fields_and_cannot_mutate_params() {
     let Some(node) = Engine::start("search-script-fields") else {
         return;
     };

@@ -51,7 +51,7 @@ fn assert_round_trip(length: usize, options: Options) {
 }
 
 #[test]
-fn records_around_every_boundary_come_back() {
+fn records_round_trip_at_lengths_near_every_boundary() {
     for boundary in BOUNDARIES {
         // Lengths are rounded up to eight: each remainder once on either side, and a few that end farther off.
         let near = (boundary - 9..boundary + 10)
@@ -77,6 +77,6 @@ fn small_segments_are_read_in_small_chunks() {
 
 #[test]
 #[should_panic(expected = "range end index")]
-fn a_window_that_moves_back_is_found() {
+fn padding_read_last_mutant_is_detected() {
     assert_round_trip(300 << 10, large(Some(Mutant::PaddingReadLast)));
 }

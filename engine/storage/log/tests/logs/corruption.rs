@@ -132,7 +132,7 @@ fn a_flipped_bit_is_never_silent() {
 }
 
 #[test]
-fn after_a_clean_close_or_with_a_hint_there_is_no_ambiguity() {
+fn corruption_is_not_taken_for_a_torn_tail_after_clean_close_or_with_a_hint() {
     for segment_bytes in [700, 1 << 20] {
         let [_, torn, rejected] = flip_every_byte(segment_bytes, true, 0, None).unwrap();
         assert!(torn == 0 && rejected > 0, "{torn}");
@@ -171,7 +171,7 @@ fn bug_d2_taking_corruption_for_a_torn_tail_is_found() {
 }
 
 #[test]
-fn corruption_names_the_record() {
+fn corruption_error_identifies_the_record() {
     for segment_bytes in [700, 1 << 20] {
         let built = build(segment_bytes, false, None);
         for record in &built.appended[..built.appended.len() - built.last_batch] {
@@ -204,7 +204,7 @@ fn corruption_names_the_record() {
 }
 
 #[test]
-fn rejecting_changes_nothing() {
+fn failed_open_of_a_corrupt_log_loses_no_data() {
     let built = build(700, false, None);
     let (path, offset) = find(&built.disk, &built.appended[2]);
     let mut disk = built.disk.clone();
@@ -294,7 +294,7 @@ fn a_missing_segment_is_noticed() {
 }
 
 #[test]
-fn files_of_others_and_of_the_future_are_rejected() {
+fn files_of_another_log_or_a_newer_format_version_are_rejected() {
     let built = build(700, true, None);
     let other = Options {
         identity: IDENTITY + 1,
@@ -336,7 +336,7 @@ fn files_of_others_and_of_the_future_are_rejected() {
 }
 
 #[test]
-fn an_older_copy_of_a_segment_does_not_fit() {
+fn stale_copy_of_a_segment_is_rejected() {
     // The last segment as it was before records were replaced in it.
     let mut disk = CrashDisk::default();
     let (mut log, ..) = open(&mut disk, options(1 << 20, None)).unwrap();

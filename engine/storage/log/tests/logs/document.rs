@@ -13,7 +13,7 @@ fn hex_dump(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn the_drawing_shows_real_bytes() {
+fn readme_hex_dump_matches_the_segment_bytes() {
     let mut disk = CrashDisk::default();
     let options = Options {
         segment_bytes: 4096,

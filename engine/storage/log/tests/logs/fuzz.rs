@@ -67,7 +67,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1500, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_segment_of_arbitrary_bytes(
+    fn opening_a_segment_of_arbitrary_bytes_does_not_panic(
         bytes in vec(any::<u8>(), 0..3000),
         keeps_header in any::<bool>(),
         name in 1..9_u64,
@@ -98,7 +98,7 @@ proptest! {
     }
 
     #[test]
-    fn a_register_of_arbitrary_bytes(bytes in vec(any::<u8>(), 0..20_000), header in any::<bool>()) {
+    fn register_of_arbitrary_bytes_is_rejected(bytes in vec(any::<u8>(), 0..20_000), header in any::<bool>()) {
         let mut disk = CrashDisk::default();
         let path = directory().join("register");
         let mut bytes = bytes;

@@ -5,7 +5,7 @@ use holdfast_host::Disk;
 use holdfast_log::{Log, LogError, WRITE_BUFFER_BYTES};
 
 #[test]
-fn records_come_back_over_many_segments() {
+fn records_are_recovered_across_many_segments() {
     let mut disk = CrashDisk::default();
     let (mut log, recovery, records) = open(&mut disk, options(1500, None)).unwrap();
     assert_eq!((recovery.torn, records.len()), (None, 0));
@@ -65,7 +65,7 @@ fn a_clean_close_leaves_nothing_to_write_at_the_next_open() {
 }
 
 #[test]
-fn the_ends_can_be_cut() {
+fn log_supports_prefix_and_suffix_truncation_and_reset() {
     let mut disk = CrashDisk::default();
     let (mut log, ..) = open(&mut disk, options(1024, None)).unwrap();
     let mut appended = Vec::new();
@@ -112,7 +112,7 @@ fn the_ends_can_be_cut() {
 }
 
 #[test]
-fn reading_starts_anywhere_and_keeps_to_its_limit() {
+fn read_from_starts_at_any_position_and_respects_the_byte_limit() {
     let mut disk = CrashDisk::default();
     let options = holdfast_log::Options {
         max_record_bytes: 1 << 20,
@@ -164,7 +164,7 @@ fn reading_starts_anywhere_and_keeps_to_its_limit() {
 }
 
 #[test]
-fn limits_reject_and_leave_the_log_as_it_was() {
+fn exceeding_a_limit_fails_and_leaves_the_log_unchanged() {
     let mut disk = CrashDisk::default();
     let options = holdfast_log::Options {
         max_record_bytes: 1 << 24,
@@ -202,7 +202,7 @@ fn limits_reject_and_leave_the_log_as_it_was() {
 }
 
 #[test]
-fn a_failed_sync_poisons() {
+fn failed_sync_poisons_the_log() {
     let mut disk = CrashDisk::default();
     let (mut log, ..) = open(&mut disk, options(1 << 20, None)).unwrap();
     append(&mut log, &mut Vec::new(), 100);

@@ -262,7 +262,7 @@ impl Harness {
 }
 
 #[test]
-fn random_lives_follow_the_model() {
+fn random_operations_and_crashes_match_the_model() {
     let mut crashes = 0;
     let mut torn = 0;
     for seed in 0..1500 {

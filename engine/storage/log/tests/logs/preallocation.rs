@@ -39,7 +39,7 @@ fn few_syncs_extend_a_segment_and_none_beyond_its_limit() {
 }
 
 #[test]
-fn closing_removes_the_zeros() {
+fn close_truncates_preallocated_space() {
     let (mut disk, mut log, ..) = synced_log(110);
     assert!(segment_lengths(&disk)[0] > 111 * 512);
     log.close(&mut disk).unwrap();
@@ -47,7 +47,7 @@ fn closing_removes_the_zeros() {
 }
 
 #[test]
-fn the_zeros_are_neither_a_torn_tail_nor_corruption() {
+fn preallocated_space_is_neither_a_torn_tail_nor_corruption() {
     let options = options(SEGMENT_BYTES, None);
     let (mut disk, _, appended, _) = synced_log(110);
     disk.kill();
@@ -60,7 +60,7 @@ fn the_zeros_are_neither_a_torn_tail_nor_corruption() {
 }
 
 #[test]
-fn a_power_cut_in_the_zeros_loses_only_unsynced_records() {
+fn power_loss_with_preallocation_loses_only_unsynced_records() {
     let options = options(SEGMENT_BYTES, None);
     for seed in 0..100 {
         let (mut disk, mut log, mut appended, _) = synced_log(40 + seed);

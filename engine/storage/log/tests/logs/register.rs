@@ -25,7 +25,7 @@ fn value(number: u64) -> Vec<u8> {
 }
 
 #[test]
-fn values_come_back() {
+fn written_values_survive_power_loss() {
     let mut disk = CrashDisk::default();
     assert_eq!(open(&mut disk, None).unwrap().1, None);
     disk.power_cut(Cut::LoseAll, &mut Rng(0));
@@ -52,7 +52,7 @@ fn values_come_back() {
 }
 
 #[test]
-fn only_the_staged_value_that_is_synced_counts() {
+fn last_staged_value_becomes_durable_only_after_sync() {
     let mut disk = CrashDisk::default();
     let (mut register, _) = open(&mut disk, None).unwrap();
     register.write(&mut disk, b"one").unwrap();
@@ -117,7 +117,7 @@ fn check_every_tear(mutant: Option<Mutant>) -> Result<(), String> {
 }
 
 #[test]
-fn whatever_byte_a_write_is_torn_at_the_old_or_the_new_value_comes_back() {
+fn write_torn_at_any_byte_recovers_the_old_or_new_value() {
     check_every_tear(None).unwrap();
 }
 
@@ -144,7 +144,7 @@ fn bug_r4_mixes_term_and_vote() {
 }
 
 #[test]
-fn creating_may_be_interrupted_anywhere() {
+fn register_creation_survives_a_crash_at_any_step() {
     for seed in 0..200 {
         let mut rng = Rng(seed);
         for step in 1.. {
@@ -162,7 +162,7 @@ fn creating_may_be_interrupted_anywhere() {
 }
 
 #[test]
-fn no_flipped_bit_makes_an_older_value_come_back() {
+fn bit_flip_never_restores_an_older_value() {
     let mut disk = CrashDisk::default();
     let (mut register, _) = open(&mut disk, None).unwrap();
     for number in 1..=3 {
@@ -213,7 +213,7 @@ fn no_flipped_bit_makes_an_older_value_come_back() {
 }
 
 #[test]
-fn a_failed_sync_poisons_and_what_the_next_open_shows_is_durable() {
+fn failed_sync_poisons_the_register_and_the_reopened_value_is_durable() {
     let mut disk = CrashDisk::default();
     let (mut register, _) = open(&mut disk, None).unwrap();
     register.write(&mut disk, &value(1)).unwrap();

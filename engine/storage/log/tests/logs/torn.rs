@@ -106,7 +106,7 @@ fn check_every_tear(mutant: Option<Mutant>) -> Result<u32, String> {
 }
 
 #[test]
-fn whatever_byte_a_write_is_torn_at_a_prefix_with_all_acknowledged_comes_back() {
+fn write_torn_at_any_byte_recovers_a_prefix_with_all_acknowledged_records() {
     let cases = check_every_tear(None).unwrap();
     assert!(cases > 8000, "{cases}");
 }
@@ -130,7 +130,7 @@ fn bug_d4_taking_zeros_for_a_record_is_found() {
 }
 
 #[test]
-fn a_tail_torn_over_several_segments_is_cut() {
+fn torn_tail_spanning_several_segments_is_truncated() {
     let (disk, appended, acknowledged) = torn_log(700, None);
     assert!(disk.files().len() > 4);
     for seed in 0..3000 {
@@ -142,7 +142,7 @@ fn a_tail_torn_over_several_segments_is_cut() {
 }
 
 #[test]
-fn what_was_cut_is_reported() {
+fn recovery_reports_the_truncated_tail() {
     let (mut disk, appended, _) = torn_log(1 << 20, None);
     let (path, len) = newest_segment(&disk);
     disk.edit(&path, |bytes| bytes.truncate(len - 600));
@@ -159,7 +159,7 @@ fn what_was_cut_is_reported() {
 }
 
 #[test]
-fn a_hint_makes_a_torn_tail_corruption() {
+fn torn_tail_below_the_durability_hint_is_corruption() {
     let (mut disk, _, acknowledged) = torn_log(1 << 20, None);
     let (path, _) = newest_segment(&disk);
     disk.edit(&path, |bytes| {
@@ -180,7 +180,7 @@ fn a_hint_makes_a_torn_tail_corruption() {
 
 /// A crash at every single change that an open after a torn write makes, and another one in the open after that.
 #[test]
-fn recovery_may_itself_be_interrupted_anywhere() {
+fn recovery_survives_a_crash_at_any_step() {
     let (disk, appended, acknowledged) = torn_log(900, None);
     for seed in 0..60 {
         let mut rng = Rng(seed);
@@ -213,7 +213,7 @@ fn recovery_may_itself_be_interrupted_anywhere() {
 /// fsyncgate: the sync fails, the process starts again, everything reads well from the page cache, syncs succeed, and
 /// then the power goes.
 #[test]
-fn what_an_open_has_shown_survives_a_power_cut_even_behind_a_failed_sync() {
+fn records_recovered_after_a_failed_sync_survive_power_loss() {
     for segment_bytes in [600, 1 << 20] {
         for failing in 0..3 {
             let mut disk = CrashDisk::default();
@@ -242,7 +242,7 @@ fn what_an_open_has_shown_survives_a_power_cut_even_behind_a_failed_sync() {
 }
 
 #[test]
-fn a_new_log_may_be_interrupted_anywhere() {
+fn log_creation_survives_a_crash_at_any_step() {
     for seed in 0..20 {
         let mut rng = Rng(seed);
         for step in 1.. {

@@ -86,7 +86,7 @@ fn count(database: &mut Database, disk: &mut dyn Disk, sql: &str) -> i64 {
 }
 
 #[test]
-fn what_was_committed_is_there_and_what_was_rejected_is_not() {
+fn committed_transactions_are_visible_and_failed_ones_are_not() {
     on_disk(|disk| {
         let mut database = open(disk, &[FIRST]).unwrap();
         count_word(&mut database, disk, "hello").unwrap();
@@ -97,7 +97,7 @@ fn what_was_committed_is_there_and_what_was_rejected_is_not() {
 }
 
 #[test]
-fn one_at_a_time_and_closing_makes_room() {
+fn database_cannot_be_opened_again_until_closed() {
     on_disk(|disk| {
         let mut database = open(disk, &[FIRST]).unwrap();
         count_word(&mut database, disk, "hello").unwrap();
@@ -110,7 +110,7 @@ fn one_at_a_time_and_closing_makes_room() {
 }
 
 #[test]
-fn a_schema_grows_step_by_step_and_never_changes_its_past() {
+fn migrations_apply_incrementally_and_reject_downgrades_and_edits() {
     on_disk(|disk| {
         let mut database = open(disk, &[FIRST]).unwrap();
         count_word(&mut database, disk, "hello").unwrap();
@@ -152,7 +152,7 @@ fn a_migration_that_fails_leaves_nothing_behind() {
 }
 
 #[test]
-fn a_copy_has_the_same_content_and_a_life_of_its_own() {
+fn copy_has_the_same_content_and_is_independent() {
     on_disk(|disk| {
         let mut database = open(disk, &[FIRST]).unwrap();
         for word in ["one", "two", "three", "two"] {
@@ -209,7 +209,7 @@ fn a_pinned_file_stays_unchanged_while_the_database_changes() {
 }
 
 #[test]
-fn time_is_the_worlds() {
+fn sql_now_uses_the_injected_time() {
     on_disk(|disk| {
         let mut database = open(disk, &[FIRST]).unwrap();
         let now: String = database
@@ -223,7 +223,7 @@ fn time_is_the_worlds() {
 }
 
 #[test]
-fn a_file_that_is_no_database_is_rejected_and_left_alone() {
+fn non_database_file_is_rejected_and_left_unchanged() {
     on_disk(|disk| {
         let path = Path::new("words.db");
         let file = disk.open(path, OpenMode::Create).unwrap();

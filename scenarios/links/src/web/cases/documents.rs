@@ -336,7 +336,7 @@ mod tests {
     use std::io::Read;
 
     #[test]
-    fn the_bomb_is_small_and_unfolds() {
+    fn gzip_bomb_is_small_and_decompresses_to_full_size() {
         let bomb = bomb();
         assert!(bomb.len() < BOMB_BYTES / 500, "{} bytes", bomb.len());
         let mut decoder = flate2::read::GzDecoder::new(&bomb[..]);

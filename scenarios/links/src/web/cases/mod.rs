@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_case_has_one_fault_or_none_as_it_says() {
+    fn each_case_has_the_fault_count_of_its_declared_kind() {
         for case in all() {
             let mut builder = Builder::new(1);
             crate::web::shape::lay_out(&mut builder, &StaticShape::for_tests(), 3);

@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_forbidden_or_requested_twice_is_counted() {
+    fn forbidden_and_duplicate_requests_are_counted() {
         let web = Web::static_site(1, &StaticShape::for_tests());
         let observed = Observed::new(&web);
         let attempts: Vec<u32> = ["/robots.txt", "/p/1.html", "/p/1.html", "/private/x"]
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn haste_and_traps_are_seen() {
+    fn crawl_delay_and_crawler_trap_violations_are_detected() {
         let web = Web::simulated(2, 100);
         let observed = Observed::new(&web);
         let origins = || web.origins().iter().enumerate();

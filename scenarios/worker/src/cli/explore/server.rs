@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_has_its_path_and_body() {
+    fn request_is_parsed_into_method_path_and_body() {
         let text = "POST /play?x=1 HTTP/1.1\r\nHost: localhost:1\r\nOrigin: http://localhost:1\r\nContent-Length: 2\r\n\r\n{}more";
         let request = read_request(&mut text.as_bytes()).unwrap().unwrap();
         assert_eq!((&*request.method, &*request.path), ("POST", "/play"));

@@ -90,7 +90,7 @@ fn visit<'a>(value: &'a Value, see: &mut impl FnMut(&str, &'a Value)) {
 
 /// The rules of the OpenAPI Specification 3.1.1, §4.8, for the objects that the document has.
 #[test]
-fn the_document_keeps_to_the_specification() {
+fn document_conforms_to_openapi_3_1() {
     let node = TestNode::start();
     let document = document(&node);
     let root = ["info", "servers", "tags", "components", "security"];
@@ -348,7 +348,7 @@ impl Checker<'_> {
 }
 
 #[test]
-fn responses_are_as_described() {
+fn responses_match_the_openapi_document() {
     let node = TestNode::start_with(|config| {
         let key_file = config.node.data.with_file_name("cluster-key");
         std::fs::write(&key_file, "5e".repeat(32)).expect("written");
@@ -608,7 +608,7 @@ fn see_keys(node: &TestNode, checker: &mut Checker<'_>) {
 }
 
 #[test]
-fn the_parameters_that_are_described_are_those_that_are_taken() {
+fn documented_query_parameters_match_the_accepted_ones() {
     let node = TestNode::start();
     let document = document(&node);
     let mut checked = 0;
@@ -663,7 +663,7 @@ fn the_parameters_that_are_described_are_those_that_are_taken() {
 }
 
 #[test]
-fn what_may_be_read_also_supports_head() {
+fn head_is_supported_for_the_document_but_not_for_watch() {
     let node = TestNode::start();
     let full = node.get("/openapi.json");
     let head = node.request("HEAD", "/openapi.json", &[], b"");

@@ -42,7 +42,7 @@ impl Case {
 }
 
 #[test]
-fn documents_of_yjs_hold_what_yjs_says() {
+fn recorded_yjs_updates_produce_the_same_content_as_yjs() {
     let Some(file) = holdfast_fixtures::public("yjs/updates.json") else {
         return;
     };

@@ -155,7 +155,7 @@ impl History<'_> {
 }
 
 #[test]
-fn random_edits_end_alike_in_yjs_and_here() {
+fn random_edits_converge_with_yjs() {
     if holdfast_fixtures::left_out() {
         return;
     }

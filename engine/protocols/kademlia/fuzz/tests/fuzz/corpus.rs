@@ -48,12 +48,12 @@ fn replay(target: Target) {
 }
 
 #[test]
-fn datagrams() {
+fn codec_corpus_replays_without_failure() {
     replay(Target::Codec);
 }
 
 #[test]
-fn other_formats() {
+fn formats_corpus_replays_without_failure() {
     replay(Target::Formats);
 }
 
@@ -66,7 +66,7 @@ fn the_corpus_is_small() {
 
 /// Kept histories are more than noise: were the steps read otherwise one day, they would say little, and pass.
 #[test]
-fn histories_of_a_node() {
+fn node_corpus_replays_and_exercises_the_node() {
     replay(Target::Node);
     let mut all = Played::default();
     for input in stored_inputs(Target::Node).values() {
@@ -117,7 +117,7 @@ fn stored_histories_find_planted_bugs() {
 
 /// What libFuzzer does without its coverage, for a moment.
 #[test]
-fn changed_inputs_break_nothing() {
+fn mutated_corpus_inputs_do_not_panic() {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     for (target, changes) in [(Target::Codec, 20_000), (Target::Node, 200)] {
         let inputs: Vec<Vec<u8>> = stored_inputs(target).into_values().collect();

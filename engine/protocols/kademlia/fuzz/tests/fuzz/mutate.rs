@@ -50,7 +50,7 @@ fn foreign() -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn no_change_of_a_datagram_breaks_anything() {
+fn mutated_datagrams_do_not_panic() {
     let corpus = [datagrams(), foreign()].concat();
     let mutations = setting("HOLDFAST_MUTATIONS", MUTATIONS);
     let mut rng = ChaCha8Rng::seed_from_u64(setting("HOLDFAST_SEED", 0));

@@ -111,7 +111,7 @@ fn bug_r18_sessions_missing_from_snapshots_are_found() {
 }
 
 #[test]
-fn a_no_op_and_what_is_no_envelope_change_nothing_but_the_index() {
+fn no_op_and_malformed_entries_only_advance_the_applied_index() {
     let mut state = State::new(Journal::default());
     for (index, payload) in [(1, ""), (2, "no envelope")] {
         let entry = Entry {
@@ -126,7 +126,7 @@ fn a_no_op_and_what_is_no_envelope_change_nothing_but_the_index() {
 }
 
 #[test]
-fn a_state_cut_short_or_changed_is_corrupt_or_read_and_never_a_panic() {
+fn reading_truncated_or_corrupt_state_does_not_panic() {
     let mut state = State::new(Journal::default());
     for sequence in 1..5 {
         apply(&mut state, 1, sequence, "a");

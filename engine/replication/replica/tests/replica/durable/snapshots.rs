@@ -33,7 +33,7 @@ fn snapshot_path(disk: &CrashDisk) -> PathBuf {
 }
 
 #[test]
-fn a_corrupt_snapshot_is_an_error_that_names_it() {
+fn corrupt_snapshot_error_includes_the_file_name() {
     let mut disk = CrashDisk::default();
     let (_, file, _) = with_snapshot(&mut disk);
     disk.kill();
@@ -56,7 +56,7 @@ fn a_corrupt_snapshot_is_an_error_that_names_it() {
 }
 
 #[test]
-fn a_snapshot_under_another_name_is_rejected() {
+fn snapshot_with_a_mismatched_file_name_is_rejected() {
     let mut disk = CrashDisk::default();
     with_snapshot(&mut disk);
     disk.kill();
@@ -68,7 +68,7 @@ fn a_snapshot_under_another_name_is_rejected() {
 }
 
 #[test]
-fn what_interrupted_writes_left_is_removed() {
+fn temporary_and_obsolete_partial_snapshots_are_removed() {
     let mut disk = CrashDisk::default();
     let (_, file, _) = with_snapshot(&mut disk);
     disk.kill();
@@ -147,7 +147,7 @@ fn receive(
 }
 
 #[test]
-fn a_snapshot_travels_in_chunks() {
+fn snapshot_is_transferred_in_chunks() {
     let mut disk_a = CrashDisk::default();
     let mut disk_b = CrashDisk::default();
     let (mut a, file, state) = with_snapshot(&mut disk_a);
@@ -183,7 +183,7 @@ fn a_snapshot_travels_in_chunks() {
 }
 
 #[test]
-fn a_snapshot_corrupt_on_its_way_is_received_again() {
+fn snapshot_corrupted_in_transit_is_received_again() {
     let mut disk_a = CrashDisk::default();
     let mut disk_b = CrashDisk::default();
     let (mut a, file, state) = with_snapshot(&mut disk_a);
@@ -232,7 +232,7 @@ fn with_machine(
 
 /// The receiver dies after every chunk in turn; what it then has is synced, or is not taken for more than it is.
 #[test]
-fn a_snapshot_goes_on_where_a_dead_receiver_left_off() {
+fn snapshot_transfer_resumes_after_a_receiver_crash() {
     let (mut disk_a, file, state) = large();
     let mut a = open(&mut disk_a).unwrap().0;
     let plain = read_chunks(&mut a, &mut disk_a, &file);
@@ -314,7 +314,7 @@ impl SharedFiles for OwnFile {
 }
 
 #[test]
-fn what_the_disk_machine_has_already_is_not_sent() {
+fn snapshot_transfer_skips_ranges_the_receiver_already_has() {
     let (disk_a, file, state) = large();
     let machine: Vec<u8> = (0..5_000_u32).flat_map(u32::to_le_bytes).collect();
     let (file, chunks) = with_machine(&disk_a.bytes(&snapshot_path(&disk_a)), &file, &machine);
@@ -351,7 +351,7 @@ fn what_the_disk_machine_has_already_is_not_sent() {
 }
 
 #[test]
-fn a_snapshot_that_is_being_sent_outlives_the_next_one() {
+fn snapshot_being_sent_is_retained_after_a_newer_one_is_taken() {
     let mut disk = CrashDisk::default();
     let (mut a, old, _) = with_snapshot(&mut disk);
     let newer = state_after(&entries(1, 1..=30));
@@ -375,7 +375,7 @@ fn a_snapshot_that_is_being_sent_outlives_the_next_one() {
 }
 
 #[test]
-fn a_snapshot_that_is_gone_is_reported() {
+fn reading_a_chunk_of_a_missing_snapshot_reports_chunk_gone() {
     let mut disk = CrashDisk::default();
     let (mut a, mut file, _) = with_snapshot(&mut disk);
     file.meta.index += 1;
@@ -393,7 +393,7 @@ fn a_snapshot_that_is_gone_is_reported() {
 
 /// The snapshot is there, and the power goes before the log that it replaces is dropped, or while it is.
 #[test]
-fn an_installed_snapshot_replaces_the_log_at_the_next_start_at_last() {
+fn interrupted_snapshot_install_replaces_the_log_on_restart() {
     for (has_old, step) in [(false, 1), (false, 2), (true, 1), (true, 3), (true, 100)] {
         let mut disk = CrashDisk::default();
         let (_, file, state) = with_snapshot(&mut disk);

@@ -38,7 +38,7 @@ fn a_new_store_is_empty() {
 }
 
 #[test]
-fn what_is_synced_comes_back() {
+fn synced_entries_and_hard_state_survive_power_loss() {
     let mut disk = CrashDisk::default();
     let (mut a, _) = open(&mut disk).unwrap();
     let hard_state = HardState {
@@ -66,7 +66,7 @@ fn what_is_synced_comes_back() {
 }
 
 #[test]
-fn a_torn_tail_is_cut_and_reported_and_the_log_goes_on() {
+fn torn_tail_is_truncated_and_reported_and_appends_continue() {
     let mut torn = 0;
     for seed in 0..200 {
         let mut disk = CrashDisk::default();
@@ -88,7 +88,7 @@ fn a_torn_tail_is_cut_and_reported_and_the_log_goes_on() {
 }
 
 #[test]
-fn replaced_entries_stay_replaced() {
+fn overwritten_entries_do_not_reappear_after_power_loss() {
     let mut disk = CrashDisk::default();
     let (mut a, _) = open(&mut disk).unwrap();
     store(&mut a, &mut disk, persist(entries(1, 1..=9))).unwrap();
@@ -100,7 +100,7 @@ fn replaced_entries_stay_replaced() {
 }
 
 #[test]
-fn a_start_goes_on_from_the_snapshot() {
+fn recovery_starts_from_the_latest_snapshot() {
     let mut disk = CrashDisk::default();
     let (mut a, _) = open(&mut disk).unwrap();
     let all = entries(1, 1..=60);
@@ -171,7 +171,7 @@ fn a_crash_anywhere_loses_nothing_that_was_acknowledged() {
 /// Term, vote and commit index are synced before the entries that are written with them, and unsynced bytes may survive
 /// in any order: whatever the crash leaves, a start must not take the missing rest of a write for corruption.
 #[test]
-fn a_crash_between_term_and_entries_is_no_corruption() {
+fn crash_between_hard_state_and_entries_is_not_reported_as_corruption() {
     let all = entries(1, 1..=40);
     let run = |disk: &mut CrashDisk, acknowledged: &mut usize| -> Result<(), StoreError> {
         let (mut a, _) = open(disk)?;
@@ -197,7 +197,7 @@ fn a_crash_between_term_and_entries_is_no_corruption() {
 }
 
 #[test]
-fn a_log_whose_beginning_no_snapshot_covers_is_rejected() {
+fn compacted_log_without_its_snapshot_is_rejected() {
     let mut disk = CrashDisk::default();
     let (mut a, _) = open(&mut disk).unwrap();
     let all = entries(1, 1..=60);
@@ -239,7 +239,7 @@ fn files_of_other_nodes_and_groups_are_rejected() {
 }
 
 #[test]
-fn a_log_without_its_vote_is_rejected() {
+fn log_without_hard_state_is_rejected() {
     let mut disk = CrashDisk::default();
     let (mut a, _) = open(&mut disk).unwrap();
     store(&mut a, &mut disk, persist(entries(1, 1..=3))).unwrap();
@@ -255,7 +255,7 @@ fn a_log_without_its_vote_is_rejected() {
 }
 
 #[test]
-fn a_vote_without_its_log_is_rejected() {
+fn hard_state_without_a_log_is_rejected() {
     let mut disk = CrashDisk::default();
     let (mut a, _) = open(&mut disk).unwrap();
     let command = StoreCommand::Persist {
@@ -282,7 +282,7 @@ fn a_vote_without_its_log_is_rejected() {
 
 #[test]
 #[should_panic(expected = "entries must not leave a gap")]
-fn a_hole_within_a_batch_panics() {
+fn index_gap_within_a_batch_panics() {
     let mut disk = CrashDisk::default();
     let (mut opened, _) = open(&mut disk).unwrap();
     let command = StoreCommand::Persist {

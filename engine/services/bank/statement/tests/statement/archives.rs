@@ -18,7 +18,7 @@ fn zip(members: &[(&str, &str)]) -> Vec<u8> {
 }
 
 #[test]
-fn each_statement_in_an_archive_is_a_file() {
+fn archive_yields_one_file_per_statement_member() {
     let bytes = zip(&[
         ("a.pdf", "%PDF-1.4"),
         ("a.xml", formats::CAMT),

@@ -47,7 +47,7 @@ fn camt_is_split_by_transaction_and_currency() {
 }
 
 #[test]
-fn camt_lines_keep_the_ids_that_payouts_stored() {
+fn camt_lines_preserve_legacy_payout_ids() {
     let hash = xxhash_rust::xxh3::xxh3_128(
         ["NO9386011117947", "2027-02-01", "1000", "T1", "E1"]
             .join("\0")

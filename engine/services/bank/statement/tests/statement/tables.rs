@@ -14,7 +14,7 @@ fn check(cases: &[(&str, &str)]) {
 }
 
 #[test]
-fn the_headers_of_banks_are_read() {
+fn bank_specific_csv_headers_are_recognised() {
     let line = file(KBC).statements.remove(0).lines.remove(1);
     assert_eq!(
         (
@@ -50,7 +50,7 @@ fn the_headers_of_banks_are_read() {
 }
 
 #[test]
-fn another_currency_never_counts_as_the_default() {
+fn stated_currency_overrides_the_default() {
     check(&[
         (
             "Monn.;Date de valeur;Description 1;Débit;Crédit\nCHF;2027-02-01;a;;2.00\nUSD;2027-02-01;a;1.00;",
@@ -83,7 +83,7 @@ fn another_currency_never_counts_as_the_default() {
 }
 
 #[test]
-fn only_a_known_status_is_a_payment() {
+fn failed_payments_are_skipped_and_unknown_statuses_rejected() {
     let text =
         |status| format!("Date,Status,Amount\n2027-02-01,{status},5\n2027-02-01,Completed,6");
     for status in ["Denied", "REJECTED", "expired", "Storniert", "rejeté"] {
@@ -97,7 +97,7 @@ fn only_a_known_status_is_a_payment() {
 }
 
 #[test]
-fn balances_are_given_only_if_they_chain() {
+fn balances_are_reported_only_if_running_balances_are_consistent() {
     check(&[
         (
             "Date,Amount,Balance\n2027-02-01,5,6\n2027-02-01,2,8",
@@ -259,7 +259,7 @@ fn a_fee_is_a_line_unless_the_amount_includes_it() {
 }
 
 #[test]
-fn the_purchases_of_a_card_are_never_credits() {
+fn card_purchases_are_never_read_as_credits() {
     for (text, expected) in [
         (
             "Date,Card Member,Amount\n2027-02-01,A,5\n2027-02-02,A,7\n2027-02-03,A,-2",
@@ -302,7 +302,7 @@ fn the_purchases_of_a_card_are_never_credits() {
 }
 
 #[test]
-fn the_owner_is_not_the_counterparty_and_a_known_date_stays_first() {
+fn owner_is_not_the_counterparty_and_value_date_overrides_processing_date() {
     let text =
         "Naam;Date Processed;Valuta;Bedrag;Naam tegenpartij\nOwner;2027-02-03;2027-02-01;-3,40;";
     let line = file(text).statements.remove(0).lines.remove(0);

@@ -48,7 +48,7 @@ fn difference(ours: &Rows, theirs: &Rows) -> Option<String> {
 
 /// `HOLDFAST_SQL_SEEDS=0..40` runs 20,000 statements.
 #[test]
-fn generated_statements_give_the_results_of_postgres() {
+fn generated_statements_match_postgres() {
     let Some(mut postgres) = Postgres::start("sql-differential") else {
         return;
     };

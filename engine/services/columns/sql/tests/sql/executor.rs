@@ -66,7 +66,7 @@ fn spilling_does_not_change_a_result() {
 }
 
 #[test]
-fn the_first_rows_are_those_of_the_whole_sort() {
+fn top_n_matches_a_full_sort() {
     let mut database = database();
     for order in ["n", "n DESC", "k NULLS FIRST, url DESC", "id % 10, -f"] {
         let sql = format!("SELECT * FROM t WHERE id % 9 > 0 ORDER BY {order}");

@@ -62,7 +62,7 @@ fn query(rng: &mut StdRng) -> String {
 }
 
 #[test]
-fn generated_inputs_give_the_result_of_postgres_or_an_error() {
+fn generated_inputs_match_postgres_or_are_rejected() {
     let mut postgres = Postgres::start("sql-generated");
     let mut engine = Memory::default();
     let mut rng = StdRng::seed_from_u64(1);

@@ -97,7 +97,7 @@ fn flags_assigner_and_analysis_agree() {
 }
 
 #[test]
-fn a_context_without_a_name_takes_no_part() {
+fn context_without_a_unit_or_cluster_id_is_not_assigned() {
     let design = design(&json!({"flag": "f", "unit": "user", "cluster": "company"}));
     let (set, _) = flag_file(&design, 0);
     let assigner = assigner(&design, 0);
@@ -133,7 +133,7 @@ fn assert_share(holds: impl Fn(usize) -> bool, expected: f64) {
 }
 
 #[test]
-fn experiments_of_a_layer_have_no_unit_in_common() {
+fn experiments_in_a_layer_are_mutually_exclusive() {
     let first = outcomes(&json!({"id": "one", "layer": "l", "traffic": 0.3}), 0);
     let two = outcomes(&json!({"id": "two", "layer": "l", "traffic": 0.7}), 3_000);
     let apart = outcomes(&json!({"id": "three", "layer": "k", "traffic": 0.5}), 0);

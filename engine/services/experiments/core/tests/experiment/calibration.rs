@@ -7,7 +7,7 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::json;
 
 #[test]
-fn no_case_alarms_far_too_often() {
+fn false_positive_rates_stay_within_tolerance() {
     for case in CASES {
         let alarms = case.false_alarms(7, 400, None);
         let expected = 400.0 * case.promise;
@@ -21,7 +21,7 @@ fn no_case_alarms_far_too_often() {
 
 #[test]
 #[cfg_attr(not(debug_assertions), ignore = "planted bugs need debug assertions")]
-fn planted_bugs_alarm_far_too_often() {
+fn mutants_inflate_the_false_positive_rate() {
     if holdfast_fixtures::left_out() {
         return;
     }

@@ -9,7 +9,7 @@ fn capped(kind: &str, cap: &str) -> Value {
 }
 
 #[test]
-fn all_variants_share_the_percentile_of_the_values_above_zero() {
+fn percentile_cap_is_computed_from_positive_values_pooled_across_variants() {
     let data = Data::default()
         .with("control", 4, &[0.0, 0.0, 10.0, 20.0])
         .with("new", 4, &[0.0, 30.0, 40.0, 1_040.0]);
@@ -38,7 +38,7 @@ fn a_stored_plan_keeps_its_percentile() {
 }
 
 #[test]
-fn other_texts_and_kinds_are_rejected() {
+fn invalid_caps_and_unsupported_metric_kinds_are_rejected() {
     for (kind, cap) in [
         ("mean", "99"),
         ("mean", "0%"),

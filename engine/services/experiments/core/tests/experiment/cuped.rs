@@ -64,7 +64,7 @@ fn the_period_of_the_exposure_is_not_in_the_covariate() {
 }
 
 #[test]
-fn a_few_exact_times_do_not_hide_daily_totals() {
+fn daily_resolution_is_detected_despite_a_few_exact_timestamps() {
     let reports = [0.0, 50.0].map(|boost| {
         let mut data = totals(DAY, 0, boost);
         data.events

@@ -230,7 +230,7 @@ fn all_kinds_of_metrics_agree_with_a_plain_join() {
 }
 
 #[test]
-fn the_plain_join_finds_the_planted_bugs() {
+fn reference_join_detects_the_mutants() {
     let data = draw(&mut ChaCha8Rng::seed_from_u64(0));
     let horizon = HORIZONS[3];
     for mutant in [
@@ -249,7 +249,7 @@ fn the_plain_join_finds_the_planted_bugs() {
 }
 
 #[test]
-fn order_and_passes_change_no_bit() {
+fn report_is_identical_regardless_of_row_order_and_pass_count() {
     for seed in 0..4 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut data = draw(&mut rng);

@@ -181,7 +181,7 @@ fn values(report: &Report, metric: usize) -> Vec<f64> {
 }
 
 #[test]
-fn only_the_plans_flag_and_audience_count() {
+fn exposures_are_filtered_by_the_plans_flag_and_audience() {
     let exposures = "time,unit,variant,flag_key,country\n@,a,0,test,NL\n@,b,1,test,NL\n@,c,1,test,US\n@,d,false,test,NL\n@,e,blue,other,NL";
     let report = analyse(
         &json!({"audience": {"==": [{"var": "country"}, "NL"]}}),
@@ -201,7 +201,7 @@ fn ga4_has_the_experiment_and_the_variant_in_one_string() {
 }
 
 #[test]
-fn an_anonymous_id_belongs_to_its_only_user() {
+fn anonymous_id_is_linked_only_if_it_maps_to_one_user() {
     let exposures = "time,unit,variant\n@,a,new\n@,shared,control";
     let events = "time,unit,event,value\n@,a,e,1\n@,ann,e,2\n@,bob,e,4";
     let report = analyse(
@@ -267,7 +267,7 @@ fn events_that_would_be_misread_get_a_warning() {
 }
 
 #[test]
-fn segments_are_corrected_together_and_decide_nothing() {
+fn segments_get_multiple_testing_correction_and_do_not_affect_the_decision() {
     let mut exposures = "time,unit,variant,country".to_owned();
     let mut events = "time,unit,event,value".to_owned();
     for unit in 0..800 {

@@ -155,7 +155,7 @@ fn odd_values() -> Value {
 }
 
 #[test]
-fn mutated_plans_never_panic_and_survive_being_written() {
+fn mutated_plans_never_panic_and_accepted_ones_round_trip() {
     let odd = odd_values();
     let odd = odd.as_array().unwrap();
     let mut rng = ChaCha8Rng::seed_from_u64(1);

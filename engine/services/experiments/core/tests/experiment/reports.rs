@@ -143,7 +143,7 @@ fn a_small_variant_without_a_rare_event_is_not_worse() {
 }
 
 #[test]
-fn a_sequence_of_large_clusters_finds_a_clear_effect() {
+fn sequential_test_with_large_clusters_detects_a_clear_effect() {
     let mut data =
         Data::default()
             .with("control", 5_000, &[9.0, 11.0])
@@ -157,7 +157,7 @@ fn a_sequence_of_large_clusters_finds_a_clear_effect() {
 }
 
 #[test]
-fn cuped_removes_what_the_time_before_explains() {
+fn cuped_removes_variance_explained_by_the_pre_period() {
     let mut data = two(10.5);
     let before = data.events.iter().enumerate();
     let before: Vec<Line> = before
@@ -176,7 +176,7 @@ fn cuped_removes_what_the_time_before_explains() {
 }
 
 #[test]
-fn a_broken_split_comes_before_any_result() {
+fn sample_ratio_mismatch_is_reported_before_any_result() {
     let report = two(12.0)
         .with("control", 150, &[10.0])
         .report(&design(&json!({})), Horizon::Whole);
@@ -188,7 +188,7 @@ fn a_broken_split_comes_before_any_result() {
 }
 
 #[test]
-fn the_page_plots_the_looks() {
+fn html_report_plots_interim_analyses() {
     let mut report = two(12.0).report(&design(&json!({})), Horizon::Whole);
     let look = |time: &str, effect: f64| Point {
         time: time.to_owned(),
@@ -208,7 +208,7 @@ fn the_page_plots_the_looks() {
 }
 
 #[test]
-fn the_page_escapes_names() {
+fn html_report_escapes_names() {
     let odd = |name: &str| format!("<{name}x>`\"'&");
     let variant = odd("v");
     let event = odd("e");
@@ -298,7 +298,7 @@ fn with_guardrail(changes: Value) -> holdfast_experiment::Design {
 }
 
 #[test]
-fn a_guardrail_breaks_although_its_values_do_not_vary() {
+fn guardrail_violation_is_detected_with_constant_or_tied_values() {
     let constant = Data::default()
         .with("control", 200, &[1.0])
         .with("new", 200, &[2.0]);
@@ -315,7 +315,7 @@ fn a_guardrail_breaks_although_its_values_do_not_vary() {
 }
 
 #[test]
-fn shipping_waits_for_a_guardrail_with_an_open_window_and_not_for_one_that_stays_equal() {
+fn guardrail_with_an_open_window_delays_shipping_but_an_unchanged_one_does_not() {
     for (guardrail, decision) in [
         (json!({"kind": "mean", "window": "30d"}), Decision::Wait),
         (json!({"kind": "count"}), Decision::Ship),
@@ -384,7 +384,7 @@ fn a_ratio_needs_twenty_units_with_a_denominator() {
 }
 
 #[test]
-fn one_unit_with_the_majority_of_events_decides_nothing() {
+fn metric_dominated_by_one_unit_is_reported_as_too_early() {
     let mut data = two(10.0);
     let bot = Line {
         value: Some(50.0),

@@ -36,7 +36,7 @@ fn analyse(text: &str, change: fn(&mut TableOptions)) -> Result<Report, String> 
 }
 
 #[test]
-fn the_tests_are_those_of_scipy() {
+fn p_values_match_scipy_welch_t_test() {
     let report = analyse(&game(), |_| {}).unwrap();
     // scipy.stats.ttest_ind(gate_40, gate_30, equal_var=False, nan_policy="omit")
     for (metric, p_value) in report
@@ -60,7 +60,7 @@ fn the_tests_are_those_of_scipy() {
 }
 
 #[test]
-fn only_a_named_metric_decides() {
+fn decision_requires_an_explicitly_selected_metric() {
     let report = analyse(&game(), |_| {}).unwrap();
     assert_eq!(report.decision, Decision::Inconclusive);
     assert!(
@@ -169,7 +169,7 @@ fn a_column_that_determines_the_variant_may_be_the_unit() {
 }
 
 #[test]
-fn the_decimal_mark_follows_the_cells() {
+fn decimal_mark_is_inferred_from_the_cells() {
     for (text, expected) in [
         ("group;spent\na;12.50\nb;1.250\n", [12.5, 1.25]),
         ("group;spent\na;12,50\nb;1.250\n", [12.5, 1_250.0]),

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn the_usual_shapes_are_read() {
+fn common_csv_dialects_are_parsed() {
     for text in [
         "time,user,event,value\n@,a,buy,1.5\n@,b,see,\n",
         "time;user;event;value\r\n@;a;buy;1,5\r\n@;b;see",
@@ -41,7 +41,7 @@ fn an_empty_file_has_no_rows() {
 }
 
 #[test]
-fn doubtful_rows_are_rejected_with_their_line() {
+fn malformed_rows_are_rejected_with_their_line_number() {
     for (text, expected) in [
         (
             "time,user,event,value\n@,a,buy,39,7\n",

@@ -111,7 +111,7 @@ fn properties_may_have_brackets_or_be_json_text() {
 }
 
 #[test]
-fn the_variant_of_a_product_in_segment_is_no_exposure() {
+fn segment_product_variant_is_ignored_when_experiment_events_exist() {
     let track = |event, properties| json!({"type": "track", "event": event, "userId": "a", "timestamp": T, "properties": properties});
     let rows = [
         track("Product Viewed", json!({"sku": "7", "variant": "new"})),

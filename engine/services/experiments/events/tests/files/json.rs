@@ -7,7 +7,7 @@ const B: &str =
     r#"{"event": "see", "userId": "\u0062", "timestamp": 1772460306, "tags": [1, {"x": "]"}]}"#;
 
 #[test]
-fn the_usual_shapes_are_read() {
+fn common_json_layouts_are_parsed() {
     for shape in [
         "A\nB\n",
         "\u{FEFF}A\r\n\r\n\u{FEFF}B",
@@ -53,7 +53,7 @@ fn members_are_read_in_all_their_types() {
 }
 
 #[test]
-fn a_lesser_key_does_not_stand_in() {
+fn missing_unit_does_not_fall_back_to_a_lower_priority_key() {
     let both = r#"{"time":"@","event":"e","userId":"a","sessionId":"x","ms":1}"#;
     let lesser = r#"{"time":"@","event":"e","sessionId":"y","price":2}"#;
     let text = format!("{lesser}\n{both}");
@@ -71,7 +71,7 @@ fn a_lesser_key_does_not_stand_in() {
 }
 
 #[test]
-fn broken_text_is_rejected_with_its_line() {
+fn malformed_json_is_rejected_with_its_line_number() {
     for (shape, expected) in [
         ("[A,\nB", "line 2: unexpected end of JSON"),
         ("[A,\n{\"a\" 1}]", "line 2: invalid JSON"),

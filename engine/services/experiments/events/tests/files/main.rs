@@ -92,7 +92,7 @@ fn options_are_checked() {
 }
 
 #[test]
-fn an_error_of_the_caller_is_a_fault_of_the_row() {
+fn callback_error_is_reported_as_a_row_error() {
     let text = format!("time,user,variant\n{T},a,x\n{T},b,y\n");
     let attempt = |settings| {
         read(
@@ -131,7 +131,7 @@ fn other_formats_are_rejected_by_name() {
 }
 
 #[test]
-fn encodings_are_found() {
+fn encodings_are_detected() {
     let text = format!(
         "time,user,event\n{}{T},Jürgen,€\n",
         format!("{T},a,b\n").repeat(200_000)

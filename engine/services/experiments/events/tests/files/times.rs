@@ -8,7 +8,7 @@ fn time(text: &str, settings: &str) -> Result<String, String> {
 }
 
 #[test]
-fn the_usual_spellings_are_read() {
+fn common_timestamp_formats_are_parsed() {
     let spellings = "2026-03-02t14:05:06z|2026-03-02 15:05:06+01|2026-03-02 14:05:06 UTC|2026-03-02T15:05:06.000+0100|\
         2026-03-02 10:35:06-03:30|2026-03-02 15:05:06 GMT+1|2026-03-02T15:05:06[Europe/Paris]|2026-03-02T15:05:06+01:00[Europe/Paris]|\
         2026-03-02 09:05:06 America/New_York|2026-03-02 15:05:06 CET|2026-03-02 07:05:06 PDT|2026-03-02 15:05:06 +0100 CET|\
@@ -39,7 +39,7 @@ fn the_usual_spellings_are_read() {
 }
 
 #[test]
-fn doubtful_times_are_rejected() {
+fn ambiguous_or_invalid_times_are_rejected() {
     for (text, expected) in [
         ("2026-03-02 14:05:06 IST", "ambiguous"),
         ("2026-03-02 14:05:06 CST", "ambiguous"),
@@ -72,7 +72,7 @@ fn doubtful_times_are_rejected() {
 }
 
 #[test]
-fn options_decide() {
+fn date_order_and_time_zone_options_resolve_ambiguity() {
     for (text, settings) in [
         ("3/2/2026 2:05:06 PM", r#"{"dates":"mdy"}"#),
         ("2/3/26 14:05:06", r#"{"dates":"dmy"}"#),
@@ -107,7 +107,7 @@ fn a_header_may_name_the_zone() {
 }
 
 #[test]
-fn changes_of_the_clocks_are_decided_and_noted() {
+fn dst_gaps_and_overlaps_are_resolved_and_noted() {
     let berlin = r#"{"time_zone":"Europe/Berlin"}"#;
     for (local, utc, note) in [
         ("2026-03-29 02:30", "2026-03-29T01:30:00Z", "skip"),
@@ -119,7 +119,7 @@ fn changes_of_the_clocks_are_decided_and_noted() {
 }
 
 #[test]
-fn other_rows_decide_the_order_of_day_and_month() {
+fn day_month_order_is_inferred_from_other_rows() {
     let file = |dates: &[&str]| format!("date,user,event\n{},a,b\n", dates.join(",a,b\n"));
     assert_rows(
         &file(&["3/2/2026 14:05:06", "3/13/2026"]),

@@ -10,7 +10,7 @@ fn file(values: &str) -> String {
 }
 
 #[test]
-fn the_usual_spellings_are_read() {
+fn common_number_formats_are_parsed() {
     for (values, expected) in [
         (
             "39.7|-2|+3|.5|1e3|1.5E-3|0.30000000000000004|1e15",
@@ -36,7 +36,7 @@ fn the_usual_spellings_are_read() {
 }
 
 #[test]
-fn doubtful_values_are_rejected() {
+fn ambiguous_or_invalid_values_are_rejected() {
     for (values, expected) in [
         ("1,234", "`decimal`"),
         ("1.234|5", "`decimal`"),
@@ -63,7 +63,7 @@ fn doubtful_values_are_rejected() {
 }
 
 #[test]
-fn evidence_beyond_the_look_ahead_may_contradict() {
+fn conflicting_decimal_mark_beyond_the_lookahead_is_rejected() {
     let text = file(&format!("1.234|{}39,7", "1|".repeat(200_000))).replace(';', "\t");
     assert_rejected(
         &text,

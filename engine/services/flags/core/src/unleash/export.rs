@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn an_export_has_what_clients_are_sent() {
+    fn export_is_converted_to_the_client_format() {
         let mut export = json!({
             "features": [
                 {"name": "new-shop", "type": "release", "project": "default"},
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn other_files_are_none() {
+    fn non_export_files_are_not_converted() {
         for text in [
             r#"{"version": 2, "features": [{"name": "a", "description": "see featureStrategies"}]}"#,
             r#"{"flags": {}}"#,

@@ -115,7 +115,7 @@ fn descriptive_members_are_accepted() {
 }
 
 #[test]
-fn half_an_emoji_is_an_error() {
+fn lone_surrogate_is_an_error() {
     assert!(FlagSet::read(r#"{"flags": {"\ud83d": {"variants": {"a": 1}}}}"#).is_err());
 
     let text = r#"{"features": [{"name": "f", "enabled": true, "description": "\ud83d"}]}"#;

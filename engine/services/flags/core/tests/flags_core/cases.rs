@@ -63,7 +63,7 @@ fn every_case_matches_the_official_evaluators() {
 }
 
 #[test]
-fn files_have_the_results_that_are_known() {
+fn flagd_fixture_files_give_the_expected_results() {
     let Some(directory) = data("flagd/files") else {
         return;
     };
@@ -143,7 +143,7 @@ fn files_have_the_results_that_are_known() {
 }
 
 #[test]
-fn a_file_is_right_when_the_official_schema_says_so() {
+fn validation_matches_the_official_schema_tests() {
     let Some(directory) = data("flagd/schema/test") else {
         return;
     };

@@ -146,7 +146,7 @@ fn growthbooks_cases_match_its_libraries() {
 }
 
 #[test]
-fn unleashs_libraries_are_sent_strings_where_users_write_numbers() {
+fn unleash_export_converts_numbers_to_strings() {
     let strategy = json!({"name": "flexibleRollout", "parameters": {"rollout": 50.0, "x": "007", "groupId": null, "stickiness": ""},
         "constraints": [{"contextName": "age", "operator": "IN", "values": [18, "07"]}]});
     let file = json!({"features": [{"name": "a", "strategies": [strategy]}, {"name": "b", "enabled": true}]});
@@ -167,7 +167,7 @@ fn unleashs_libraries_are_sent_strings_where_users_write_numbers() {
 }
 
 #[test]
-fn features_that_need_each_other_in_a_long_row_have_their_callers_defaults() {
+fn overlong_prerequisite_chain_falls_back_to_the_caller_default() {
     let feature = |number: usize| {
         let parent = json!({"id": format!("f{}", number + 1), "condition": {"value": 1}});
         let rule = json!({"parentConditions": [parent], "force": 1});

@@ -30,7 +30,7 @@ fn holds(condition: &Value, context: &Value) -> bool {
 }
 
 #[test]
-fn a_64_bit_id_equals_itself_and_its_digits_but_not_its_neighbour() {
+fn ids_of_64_bits_are_compared_exactly_as_numbers_or_strings() {
     let id = json!({"var": "id"});
     for condition in [
         json!({"in": [id, [7, ID]]}),
@@ -226,7 +226,7 @@ fn libraries_receive_a_shipped_variant_with_its_exclusions() {
 }
 
 #[test]
-fn a_flag_is_added_and_its_percentage_raised_without_moving_anyone_back() {
+fn raising_the_percentage_of_a_new_flag_keeps_enabled_users_enabled() {
     let mut file = add_flag(&add_flag("{\"flags\": {}}", "other").unwrap(), "f").unwrap();
     assert_eq!(add_flag(&file, "f"), Err("the flag exists"));
     let mut before = Vec::new();
@@ -251,7 +251,7 @@ fn a_flag_is_added_and_its_percentage_raised_without_moving_anyone_back() {
 }
 
 #[test]
-fn browsers_get_payloads_and_tracking_data_as_the_files_have_them() {
+fn browser_sdks_get_payloads_and_tracking_data_unchanged() {
     let variant =
         json!({"name": "blue", "weight": 1000, "payload": {"type": "csv", "value": "a,b"}});
     let feature =

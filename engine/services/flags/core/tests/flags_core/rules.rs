@@ -36,7 +36,7 @@ fn chosen(rules: &Value, context: &Value) -> Option<String> {
 }
 
 #[test]
-fn operators_do_what_jsonlogic_says() {
+fn operators_follow_jsonlogic_semantics() {
     let context = json!({
         "email": "ann@example.org", "tests": true, "age": 18, "tags": ["a", "b"], "app": {"version": "v2.4"},
         "orders": [{"total": 5}, {"total": 12}], "empty": "", "zero": 0, "text": "10",
@@ -212,7 +212,7 @@ fn errors_give_location_and_reason() {
 }
 
 #[test]
-fn what_is_probably_not_meant_is_reported() {
+fn likely_mistakes_produce_warnings() {
     for (rules, message) in [
         (json!({"fractional": [["on", 10]]}), "all users get it"),
         (json!({"if": [true, "of", "on"]}), "can select `of`"),
@@ -235,7 +235,7 @@ fn what_is_probably_not_meant_is_reported() {
 }
 
 #[test]
-fn shared_rules_cannot_go_round_or_too_deep() {
+fn cyclic_or_too_deeply_nested_shared_rules_are_errors() {
     let round = json!({
         "$evaluators": {"a": {"!": {"$ref": "b"}}, "b": {"!": {"$ref": "a"}}},
         "flags": {"x": {"variants": {"true": 1}, "targeting": {"$ref": "a"}}},
@@ -284,7 +284,7 @@ fn an_evaluation_is_bounded() {
 }
 
 #[test]
-fn a_rollout_by_time_grows_by_itself() {
+fn time_based_rollout_grows_with_the_timestamp() {
     let part = json!({"-": [{"var": "$flagd.timestamp"}, NOW]});
     let set = set(
         &json!({"fractional": [["on", part], ["off", {"-": [NOW + 100, {"var": "$flagd.timestamp"}]}]]}),
@@ -320,7 +320,7 @@ fn an_explanation_names_attributes_conditions_and_bucket() {
 }
 
 #[test]
-fn a_difference_says_who_gets_something_else() {
+fn diff_lists_the_users_whose_variant_changes() {
     let rollout = |share: u32| set(&json!({"fractional": [["on", share], ["off", 100 - share]]}));
     let users: Vec<Value> = (0..1000)
         .map(|user| json!({"targetingKey": format!("u{user}")}))
@@ -405,7 +405,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(2_000) })]
 
     #[test]
-    fn no_rule_and_no_context_makes_it_fail(rules in any_value(), context in any_value()) {
+    fn evaluation_of_arbitrary_rules_is_deterministic_and_never_panics(rules in any_value(), context in any_value()) {
         let (set, _) = read(&rules);
         let evaluation = set.evaluate("a", &context, NOW);
         prop_assert_eq!(&evaluation, &set.evaluate("a", &context, NOW));
@@ -413,14 +413,14 @@ proptest! {
     }
 
     #[test]
-    fn no_text_makes_the_reader_panic(text in "[\\[\\]{}:,\"a-c0-9 \n]{0,40}") {
+    fn parser_does_not_panic_on_arbitrary_text(text in "[\\[\\]{}:,\"a-c0-9 \n]{0,40}") {
         let _ = FlagSet::read(&text);
     }
 }
 
 /// Rules inside each other are evaluated on the stack.
 #[test]
-fn the_deepest_rules_of_the_longest_row_of_flags_are_evaluated() {
+fn deep_rules_in_a_long_flag_chain_do_not_overflow_the_stack() {
     let row = |depth: u32| {
         let flag = |number: u32| {
             let condition = json!({"==": [{"variant_of": format!("f{}", number + 1)}, "on"]});

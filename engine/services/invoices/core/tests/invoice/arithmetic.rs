@@ -87,7 +87,7 @@ fn halves_are_rounded_away_from_zero() {
 }
 
 #[test]
-fn the_largest_remainders_get_the_rest_of_an_allocation() {
+fn allocation_uses_the_largest_remainder_method() {
     for case in known("allocation") {
         let weights: Vec<u64> = list(&case["weights"])
             .iter()
@@ -141,7 +141,7 @@ fn vat_is_taken_out_of_gross_prices() {
 }
 
 #[test]
-fn the_official_examples_follow_from_their_lines() {
+fn computed_totals_match_the_official_examples() {
     let tax_of = |value: &Value| {
         let category = Category::ALL
             .into_iter()
@@ -187,7 +187,7 @@ fn the_official_examples_follow_from_their_lines() {
 }
 
 #[test]
-fn a_category_keeps_the_reasons_of_all_its_lines() {
+fn tax_category_merges_the_exemption_reasons_of_its_lines() {
     let joined = |reasons: &[(Option<&str>, Option<&str>)]| {
         let items = reasons.iter().map(|(reason, code)| {
             let reason = reason.map(str::to_owned);

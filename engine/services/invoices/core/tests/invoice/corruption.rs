@@ -73,7 +73,7 @@ proptest! {
     }
 
     #[test]
-    fn any_text_may_be_tried_as_an_iban_or_a_unit(text in "(DE89)?\\PC{0,24}") {
+    fn iban_and_unit_parsers_do_not_panic_on_arbitrary_text(text in "(DE89)?\\PC{0,24}") {
         assert!(iban(&text).ok().is_none_or(|compact| compact.is_ascii()));
         assert!(unit_code(&text).is_none_or(|code| code.len() <= 3));
     }

@@ -176,7 +176,7 @@ fn assert_rejected(cases: &[(&str, &str, &str)]) {
 }
 
 #[test]
-fn a_file_that_is_no_clear_table_is_rejected_with_a_remedy() {
+fn malformed_or_ambiguous_table_is_rejected_with_a_hint() {
     assert_rejected(&[
         ("", "the file is empty", "`Name,Quantity,Price,VAT`"),
         (
@@ -281,7 +281,7 @@ const SITE: &str = "Désignation;Qté;PU HT;Total HT\nSite;1;1 000,00 €;1 000,
 const CHAIR: &str = "Item,Qty,Price,Total\nChair,2,100.00,200.00\n";
 
 #[test]
-fn the_totals_give_the_lines_their_vat() {
+fn line_vat_rates_are_inferred_from_total_rows() {
     assert_eq!(rows(SITE.as_bytes()), "Site 1 × 1000 @20");
     let unused = "Item,Price,VAT %\nTea,10,7\nVAT 7%,0.70\nVAT 19%,0.00";
     assert_eq!(rows(unused.as_bytes()), "Tea 1 × 10 @7");
@@ -329,7 +329,7 @@ fn the_totals_give_the_lines_their_vat() {
 }
 
 #[test]
-fn nothing_among_the_totals_is_an_item() {
+fn unexpected_rows_among_the_totals_are_rejected() {
     let paid = format!("{SITE}Acompte versé;;;300,00 €\nReste à payer;;;900,00 €");
     assert_rejected(&[(&paid, "row 6, column D (Total HT)", "on the invoice")]);
     for (rest, start, end) in [
@@ -368,7 +368,7 @@ fn nothing_among_the_totals_is_an_item() {
 }
 
 #[test]
-fn quantities_and_prices_are_found_under_their_other_names() {
+fn quantity_and_price_column_aliases_are_recognized() {
     for (text, expected) in [
         (
             "Artikel;Menge;Preis;Preiseinheit\nSchraube;500;4,50;100",
@@ -414,7 +414,7 @@ fn quantities_and_prices_are_found_under_their_other_names() {
 }
 
 #[test]
-fn a_column_with_two_meanings_is_rejected() {
+fn ambiguous_column_is_rejected() {
     assert_rejected(&[
         (
             "Item,Qty,Price,Tax\nBook,2,20.00,7.60\nPen,1,50.00,9.50",

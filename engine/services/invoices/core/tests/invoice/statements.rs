@@ -164,7 +164,7 @@ fn the_csv_of_banks_is_read() {
 }
 
 #[test]
-fn overlapping_files_agree_on_ids_and_equal_payments_stay_two() {
+fn overlapping_files_share_ids_and_identical_payments_get_distinct_ids() {
     let first = ids("Date,Amount,Text\n2027-02-01,5,a\n2027-02-02,7,b\n2027-02-02,7,b");
     let second = ids("Date,Amount,Text\n2027-02-02,7.00,b\n2027-02-02,7.00,b\n2027-02-02,7.00,c");
     assert_eq!(first[1..], second[..2]);
@@ -183,7 +183,7 @@ fn the_account_and_the_reference_of_the_bank_decide_the_id() {
 }
 
 #[test]
-fn ids_stay_as_they_were_stored() {
+fn statement_line_ids_are_stable() {
     assert_eq!(
         [CAMT, MT940, CSV].map(|text| ids(text).remove(0)),
         [
@@ -255,7 +255,7 @@ fn the_number_of_lines_is_bounded() {
 }
 
 #[test]
-fn any_column_may_say_that_money_went_out() {
+fn debit_indicator_is_detected_in_any_column() {
     for header in ["Art", "Richtung"] {
         let text =
             format!("Datum;Betrag;{header}\n20.12.2026;500,00;Ausgabe\n20.12.2026;7,00;Einnahme");

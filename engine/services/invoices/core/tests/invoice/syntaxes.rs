@@ -29,7 +29,7 @@ fn representable(mut document: Document) -> Document {
 }
 
 #[test]
-fn what_is_written_is_read_back() {
+fn documents_round_trip_in_each_syntax() {
     for (name, document) in named().into_iter().chain(random(200)) {
         for (syntax, write) in SYNTAXES {
             assert_eq!(
@@ -42,7 +42,7 @@ fn what_is_written_is_read_back() {
 }
 
 #[test]
-fn the_writers_supply_and_drop_what_the_rules_demand() {
+fn writers_add_required_fields_and_drop_forbidden_ones() {
     for (_, write) in SYNTAXES {
         let found = read(write(&untidy()).as_bytes()).expect("a document");
         let reasons: Vec<_> = found
@@ -61,7 +61,7 @@ fn the_writers_supply_and_drop_what_the_rules_demand() {
 }
 
 #[test]
-fn what_is_written_passes_the_schemas_and_the_official_rules() {
+fn generated_xml_passes_the_schemas_and_the_official_rules() {
     if holdfast_fixtures::left_out() {
         return;
     }
@@ -181,7 +181,7 @@ fn the_profile_minimum_has_totals_without_lines() {
 }
 
 #[test]
-fn a_price_for_several_units_is_divided() {
+fn price_is_divided_by_the_base_quantity() {
     let written = ubl::write(&document(usual_basis()));
     let xml = written.replace(
         "</cbc:PriceAmount>",

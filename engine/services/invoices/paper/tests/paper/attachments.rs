@@ -78,7 +78,7 @@ fn all_public_samples_give_their_xml() {
 }
 
 #[test]
-fn other_structures_give_the_same_xml() {
+fn xml_is_extracted_from_restructured_pdfs() {
     for options in [
         "--object-streams=generate",
         "--linearize",
@@ -130,7 +130,7 @@ fn each_failure_has_its_own_error() {
 }
 
 #[test]
-fn unpacking_is_bounded() {
+fn decompressed_attachment_size_is_limited() {
     let limit = 32 << 20;
     let bytes = ours(Some(&" ".repeat(limit + 1)));
     assert_eq!(attachment(&bytes), Err(PaperError::TooLarge { limit }));

@@ -66,7 +66,7 @@ fn no_letter_about_a_charged_invoice_asks_for_a_transfer() {
 }
 
 #[test]
-fn a_paid_invoice_asks_for_nothing() {
+fn paid_invoice_has_no_payment_request() {
     let basis = Basis {
         prepaid: 11_900,
         ..basis(vec![item("Plan", "1", "C62", "100", "19")])
@@ -109,7 +109,7 @@ fn text_stays_within_78_columns() {
 }
 
 #[test]
-fn markup_and_controls_in_texts_are_harmless() {
+fn markup_and_control_characters_are_sanitized() {
     let letter = letter(&awkward(), Occasion::Reminder { level: 1, open: 1 });
     assert!(
         letter

@@ -15,7 +15,7 @@ mod tools;
 
 #[test]
 #[cfg(not(feature = "pdf"))]
-fn a_build_without_pdf_says_so() {
+fn build_without_pdf_support_returns_no_pdf_errors() {
     use holdfast_paper::{Extras, Logo, PaperError, attachment, pdf};
     let document = samples::invoice(holdfast_invoice::Language::En);
     assert_eq!(pdf(&document, &Extras::default()), Err(PaperError::NoPdf));

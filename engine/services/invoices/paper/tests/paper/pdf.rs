@@ -39,7 +39,7 @@ fn with_lines(count: usize) -> Document {
 }
 
 #[test]
-fn qpdf_finds_no_fault() {
+fn pdfs_pass_qpdf_check() {
     let logo = Logo::new(JPEG).expect("a logo");
     let jpeg = Extras {
         logo: Some(&logo),
@@ -59,7 +59,7 @@ fn qpdf_finds_no_fault() {
 }
 
 #[test]
-fn the_xml_comes_back_unchanged() {
+fn embedded_xml_round_trips() {
     let bytes = pdf(&invoice(Language::En), &extras()).expect("a PDF");
     assert_eq!(attachment(&bytes).as_deref(), Ok(XML.as_bytes()));
     let scratch = Scratch::with(&bytes);
@@ -95,7 +95,7 @@ fn the_metadata_declares_factur_x_if_there_is_xml() {
 }
 
 #[test]
-fn the_same_input_gives_the_same_bytes() {
+fn pdf_output_is_deterministic() {
     let document = invoice(Language::De);
     let first = pdf(&document, &extras()).expect("a PDF");
     assert!(pdf(&document, &extras()).as_ref() == Ok(&first));
@@ -153,7 +153,7 @@ fn the_figures_are_printed_in_each_language() {
 }
 
 #[test]
-fn a_long_table_repeats_its_head_and_loses_no_line() {
+fn long_table_repeats_its_header_and_prints_every_line() {
     let Some(pages) = print(&with_lines(1000), &extras()).pages() else {
         return;
     };
@@ -205,7 +205,7 @@ fn awkward_texts_are_printed_in_full_and_within_the_margins() {
 }
 
 #[test]
-fn no_character_fails_a_pdf() {
+fn unusual_unicode_characters_produce_a_valid_pdf() {
     let all: String = ('\0'..='\u{3000}')
         .chain('\u{f8f0}'..='\u{10010}')
         .collect();
@@ -215,7 +215,7 @@ fn no_character_fails_a_pdf() {
 }
 
 #[test]
-fn drafts_and_void_invoices_say_so() {
+fn draft_and_void_invoices_are_marked() {
     let draft = Document {
         number: None,
         ..invoice(Language::En)
@@ -303,7 +303,7 @@ fn only_an_amount_to_pay_in_euros_gets_a_qr_code() {
 }
 
 #[test]
-fn a_bad_logo_is_explained() {
+fn invalid_logo_is_rejected_with_a_reason() {
     let mut huge = PNG.to_vec();
     huge[16..24].copy_from_slice(&[0, 0, 0x27, 0x10, 0, 0, 0x27, 0x10]);
     let cases: [(&[u8], &str); 8] = [

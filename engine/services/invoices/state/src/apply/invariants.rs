@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "a final invoice keeps its number")]
-    fn a_second_number_panics() {
+    fn changing_an_invoice_number_panics() {
         change(|invoice| invoice.number = Some("INV-2".to_owned()));
     }
 

@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_is_found_however_a_payer_has_written_it() {
+    fn invoice_number_matching_ignores_case_and_separators() {
         let has = |text: &str| keys(text).contains(&key("INV-2027-0042"));
         for text in [
             "INV-2027-0042",

@@ -24,7 +24,7 @@ async fn watch(channel: &Channel, key: &'static str) -> Watch {
 }
 
 #[tokio::test]
-async fn requests_over_a_limit_or_without_sense_are_rejected_and_the_connection_goes_on() {
+async fn oversized_or_invalid_requests_are_rejected_and_the_connection_stays_open() {
     let Some(server) = subject("etcd's limits").await else {
         return;
     };
@@ -71,7 +71,7 @@ async fn requests_over_a_limit_or_without_sense_are_rejected_and_the_connection_
 }
 
 #[tokio::test]
-async fn a_lease_that_has_expired_takes_its_keys_and_is_of_no_use() {
+async fn expired_lease_deletes_its_keys_and_cannot_be_used() {
     let Some(server) = subject("dead leases").await else {
         return;
     };
@@ -122,7 +122,7 @@ async fn a_lease_that_has_expired_takes_its_keys_and_is_of_no_use() {
 }
 
 #[tokio::test]
-async fn wrong_tokens_read_nothing() {
+async fn reads_with_invalid_tokens_are_rejected() {
     let Some(server) = subject("wrong tokens").await else {
         return;
     };
@@ -203,7 +203,7 @@ async fn wrong_tokens_read_nothing() {
 }
 
 #[tokio::test]
-async fn a_half_closed_watch_goes_on_and_a_half_closed_renewal_ends() {
+async fn half_close_keeps_a_watch_open_and_ends_a_keepalive_stream() {
     let Some(server) = subject("half-closed streams").await else {
         return;
     };
@@ -247,7 +247,7 @@ async fn a_half_closed_watch_goes_on_and_a_half_closed_renewal_ends() {
 }
 
 #[tokio::test]
-async fn a_watcher_that_does_not_read_holds_nobody_up_and_misses_nothing() {
+async fn stalled_watcher_does_not_block_others_or_lose_events() {
     /// 32 MB of events, far more than the windows of HTTP/2 and the server's buffer take.
     const PUTS: i64 = 2_000;
     let Some(server) = subject("a watcher that does not read").await else {

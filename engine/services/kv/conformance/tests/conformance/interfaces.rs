@@ -99,7 +99,7 @@ async fn any_pair_written_through_one_interface_is_read_through_all() {
 }
 
 #[tokio::test]
-async fn a_write_with_a_part_that_would_be_ignored_is_rejected() {
+async fn write_with_an_unsupported_field_is_rejected() {
     let Some(engine) = named("ignored parts", ENGINE) else {
         return;
     };

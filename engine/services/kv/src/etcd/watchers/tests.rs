@@ -52,7 +52,7 @@ fn watching(ranges: &[KeyRange]) -> (Watchers, u64) {
 }
 
 #[test]
-fn a_full_stream_holds_little_and_misses_nothing() {
+fn full_stream_has_a_bounded_buffer_and_loses_no_events() {
     let ranges = [
         KeyRange::key("ab"),
         KeyRange::prefix("a"),

@@ -38,7 +38,7 @@ fn a_key_is_put_read_and_deleted() {
 }
 
 #[test]
-fn ranges_are_cut_where_the_limit_says() {
+fn range_results_are_truncated_at_the_limit() {
     let node = TestNode::start_with(|config| config.limits.range_keys = 3);
     for key in ["a", "k1", "k2", "k3", "k4", "z"] {
         node.put(key, "v").expect_json();
@@ -117,7 +117,7 @@ fn conditions_are_enforced() {
 }
 
 #[test]
-fn transactions_do_one_branch() {
+fn transactions_execute_exactly_one_branch() {
     let node = TestNode::start();
     node.put("a", "1").expect_json();
     let txn = r#"{
@@ -160,7 +160,7 @@ fn transactions_do_one_branch() {
 }
 
 #[test]
-fn a_session_makes_a_retry_harmless() {
+fn retries_within_a_session_are_idempotent() {
     let node = TestNode::start();
     let put = |ticket: &str, value: &[u8]| {
         let header = format!("Holdfast-Session: {ticket}");
@@ -193,7 +193,7 @@ fn a_session_makes_a_retry_harmless() {
 }
 
 #[test]
-fn what_is_over_a_limit_is_rejected_and_changes_nothing() {
+fn oversized_requests_are_rejected_and_change_nothing() {
     let node = TestNode::start_with(|config| {
         config.limits.key_bytes = 10;
         config.limits.value_bytes = 100;
@@ -253,7 +253,7 @@ fn what_is_over_a_limit_is_rejected_and_changes_nothing() {
 }
 
 #[test]
-fn what_cannot_be_understood_is_rejected() {
+fn unknown_routes_and_malformed_requests_are_rejected() {
     let node = TestNode::start();
     for target in [
         "/v1",
@@ -308,7 +308,7 @@ fn what_cannot_be_understood_is_rejected() {
 }
 
 #[test]
-fn the_past_is_readable_down_to_the_compaction() {
+fn history_is_readable_back_to_the_compaction_revision() {
     let node = TestNode::start();
     for value in ["1", "2", "3"] {
         node.put("a", value).expect_json();

@@ -17,7 +17,7 @@ fn lock(node: &TestNode, lease: &str) -> Response {
 }
 
 #[test]
-fn a_key_goes_with_its_lease_in_both_interfaces() {
+fn key_is_deleted_with_its_lease_in_both_interfaces() {
     let node = TestNode::start();
     let lease = grant(&node, r#""1m""#);
     let key = format!("/v1/kv/keys/a?lease={lease}");
@@ -58,7 +58,7 @@ fn a_key_goes_with_its_lease_in_both_interfaces() {
 }
 
 #[test]
-fn a_lock_has_one_holder_and_a_rising_fence() {
+fn lock_is_exclusive_and_its_fencing_token_increases() {
     let node = TestNode::start();
     let lease = grant(&node, "60");
     let other = grant(&node, "60");
@@ -81,7 +81,7 @@ fn a_lock_has_one_holder_and_a_rising_fence() {
 }
 
 #[test]
-fn the_users_of_etcd_cannot_be_passed_by() {
+fn rest_api_cannot_bypass_etcd_authentication() {
     let mut node = TestNode::start_with(|config| config.etcd.password_rounds = 1);
     let root = r#"{"name": "root", "password": "secret"}"#;
     for (method, body) in [

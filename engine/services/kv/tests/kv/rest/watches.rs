@@ -47,7 +47,7 @@ fn a_watch_delivers_past_and_then_live_events() {
 }
 
 #[test]
-fn a_watch_from_now_on_begins_after_what_was_acknowledged() {
+fn watch_without_a_revision_starts_after_the_last_acknowledged_write() {
     let node = TestNode::start();
     node.put("a", "1").expect_json();
     let mut watch = Watch::open(&node, "key=a", "");
@@ -98,7 +98,7 @@ fn many_watches_see_every_revision_once_and_in_order() {
 }
 
 #[test]
-fn a_quiet_watch_gives_signs_of_life() {
+fn idle_watch_sends_progress_notifications() {
     let node =
         TestNode::start_with(|config| config.limits.watch_progress = Duration::from_millis(20));
     node.put("b", "1").expect_json();
@@ -111,7 +111,7 @@ fn a_quiet_watch_gives_signs_of_life() {
 }
 
 #[test]
-fn a_quiet_watch_of_a_busy_store_gives_signs_of_life() {
+fn idle_watch_on_a_busy_store_sends_progress_notifications() {
     let node =
         TestNode::start_with(|config| config.limits.watch_progress = Duration::from_millis(300));
     let mut watch = Watch::open(&node, "key=a", "");
@@ -128,7 +128,7 @@ fn a_quiet_watch_of_a_busy_store_gives_signs_of_life() {
 }
 
 #[test]
-fn server_sent_events_resume_where_they_broke_off() {
+fn server_sent_events_resume_from_last_event_id() {
     let node = TestNode::start();
     for value in ["1", "2", "3"] {
         node.put("a", value).expect_json();
@@ -162,7 +162,7 @@ fn server_sent_events_resume_where_they_broke_off() {
 }
 
 #[test]
-fn what_was_compacted_cannot_be_watched() {
+fn watch_from_a_compacted_revision_is_rejected() {
     let node = TestNode::start();
     for value in ["1", "2", "3"] {
         node.put("a", value).expect_json();
@@ -181,7 +181,7 @@ fn what_was_compacted_cannot_be_watched() {
 }
 
 #[test]
-fn watches_are_counted_and_given_back() {
+fn watch_limit_is_enforced_and_closed_watches_free_their_slots() {
     let node = TestNode::start_with(|config| config.limits.watches = 2);
     let first = Watch::open(&node, "key=a", "");
     let _two = Watch::open(&node, "key=a", "");
@@ -197,7 +197,7 @@ fn watches_are_counted_and_given_back() {
 }
 
 #[test]
-fn a_node_that_stops_ends_its_watches_with_a_word() {
+fn shutdown_ends_watches_with_a_closing_message() {
     let mut node = TestNode::start();
     let mut watch = Watch::open(&node, "prefix=", "");
     assert_eq!(watch.line()["type"], "created");
@@ -210,7 +210,7 @@ fn a_node_that_stops_ends_its_watches_with_a_word() {
 }
 
 #[test]
-fn a_client_that_does_not_listen_loses_its_watch() {
+fn watch_of_a_stalled_client_is_closed_after_the_write_timeout() {
     let node =
         TestNode::start_with(|config| config.limits.write_timeout = Duration::from_millis(200));
     let deaf = Watch::open(&node, "prefix=", "");

@@ -49,7 +49,7 @@ mod tests {
     use crate::archive::run::{Kind, key, spread};
 
     #[test]
-    fn it_has_every_id_and_less_than_one_percent_of_the_others() {
+    fn filter_has_no_false_negatives_and_under_one_percent_false_positives() {
         const IDS: u128 = 50_000;
         let hash = |id| spread(key(Kind::Id, 0, id));
         let mut filter = IdFilter::new(IDS as usize);

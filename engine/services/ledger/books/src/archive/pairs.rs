@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pairs_come_back_from_their_blocks() {
+    fn pairs_round_trip_through_blocks() {
         let pair = |number: u32| match number % 3 {
             0 => (u64::from(number) << 40, number),
             1 => (u64::from(number - 1) << 40, number * 2),
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn any_bytes_are_some_pairs() {
+    fn unpacking_garbage_blocks_does_not_panic() {
         for byte in 0..=255 {
             let mut pairs = Vec::new();
             unpack(&mut pairs, &[byte; BLOCK], (1, 1));

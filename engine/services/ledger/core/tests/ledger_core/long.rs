@@ -78,7 +78,7 @@ fn check(
 }
 
 #[test]
-fn pages_of_a_long_history_are_whole() {
+fn paginating_a_long_history_returns_every_matching_transfer() {
     let (ledger, all) = ledger();
     for (account_id, sides) in [(2, 1), (2, 2), (2, 3), (51, 3), (ACCOUNTS, 3)] {
         for (user_data_64, code) in [(0, 0), (4, 0), (0, 2)] {
@@ -136,7 +136,7 @@ fn pages_of_a_long_history_are_whole() {
 }
 
 #[test]
-fn a_long_history_is_read_as_it_was_written() {
+fn long_history_round_trips_through_serialization() {
     let (ledger, all) = ledger();
     let mut bytes = Vec::new();
     ledger

@@ -84,7 +84,7 @@ fn read(mut bytes: &[u8]) -> Result<Ledger<Memory>, ReadError> {
 }
 
 #[test]
-fn what_is_read_goes_on_as_what_was_written() {
+fn restored_ledger_behaves_like_the_original() {
     let mut ledger = sample();
     let mut again = read(&write(&ledger)).expect("what was written");
     assert_eq!(again.next_expiry(), ledger.next_expiry());
@@ -98,7 +98,7 @@ fn what_is_read_goes_on_as_what_was_written() {
 }
 
 #[test]
-fn a_failed_chain_leaves_no_trace() {
+fn failed_linked_chain_is_fully_rolled_back() {
     let run = |transfers: &[Transfer]| {
         let mut ledger = sample();
         let time = ledger.request_time(0, transfers.len());
@@ -149,7 +149,7 @@ fn accounts_of_a_failed_chain_can_be_created_later() {
 }
 
 #[test]
-fn a_count_without_values_reserves_no_memory() {
+fn huge_length_prefix_is_rejected_without_allocating() {
     let bytes = write(&Ledger::new(Memory::default()));
     for offset in 0..bytes.len() - 8 {
         let mut bytes = bytes.clone();
@@ -172,7 +172,7 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn any_bytes_are_rejected(bytes in vec(any::<u8>(), 0..300), start in 0..60_usize) {
+    fn random_bytes_are_rejected(bytes in vec(any::<u8>(), 0..300), start in 0..60_usize) {
         prop_assert!(read(&bytes).is_err());
         let mut continued = write(&sample())[..start].to_vec();
         continued.extend(bytes);

@@ -43,7 +43,7 @@ fn create(ledger: &mut Ledger<Memory>, time: u64, transfer: Transfer) -> Transfe
 }
 
 #[test]
-fn a_reservation_can_be_posted_until_the_moment_at_which_it_runs_out() {
+fn pending_transfer_can_be_posted_until_it_expires() {
     let post = Transfer {
         id: 2,
         pending_id: 1,
@@ -57,7 +57,7 @@ fn a_reservation_can_be_posted_until_the_moment_at_which_it_runs_out() {
 }
 
 #[test]
-fn a_reservation_ends_at_the_moment_that_is_announced() {
+fn pending_transfer_expires_exactly_at_next_expiry() {
     let mut ledger = ledger(100);
     assert_eq!(ledger.next_expiry(), Some(100 + SECOND));
     assert_eq!(ledger.expire(99 + SECOND), 0);
@@ -68,7 +68,7 @@ fn a_reservation_ends_at_the_moment_that_is_announced() {
 }
 
 #[test]
-fn an_import_may_be_older_than_an_expiry_but_not_have_its_time() {
+fn imported_timestamp_may_precede_but_not_equal_an_expiry_event() {
     let mut ledger = ledger(100);
     ledger.expire(100 + SECOND);
     let import = |id, timestamp| Transfer {
@@ -97,7 +97,7 @@ fn an_import_may_be_older_than_an_expiry_but_not_have_its_time() {
 
 #[test]
 #[should_panic(expected = "time goes on")]
-fn a_time_is_used_once() {
+fn reusing_a_timestamp_panics() {
     let mut ledger = ledger(100);
     create(&mut ledger, 100, transfer(2));
 }

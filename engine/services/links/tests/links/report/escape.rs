@@ -277,7 +277,7 @@ fn harmless(link: &LinkResult) -> LinkResult {
 
 proptest! {
     #[test]
-    fn json_is_read_back(links in links()) {
+    fn json_round_trips(links in links()) {
         let json: serde_json::Value = serde_json::from_str(&write(Format::Json, &links)).unwrap();
         let results: Vec<LinkResult> = serde_json::from_value(json["results"].clone()).unwrap();
         prop_assert_eq!(&results, &links);
@@ -288,7 +288,7 @@ proptest! {
     }
 
     #[test]
-    fn csv_is_read_back_and_holds_no_formula(links in links()) {
+    fn csv_round_trips_and_prevents_formula_injection(links in links()) {
         let rows = read_csv(&write(Format::Csv, &links));
         prop_assert_eq!(rows.len(), links.len() + 1);
         let column = |name: &str| rows[0].iter().position(|field| field == name).unwrap();
@@ -314,7 +314,7 @@ proptest! {
     }
 
     #[test]
-    fn junit_is_read_back(links in links()) {
+    fn junit_round_trips(links in links()) {
         let xml = write(Format::Junit, &links);
         // The production Char of XML 1.0; surrogates are no characters here.
         let allowed = |c: char| matches!(c, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..);
@@ -339,7 +339,7 @@ proptest! {
     }
 
     #[test]
-    fn sarif_texts_are_no_templates_and_no_links(links in links()) {
+    fn sarif_messages_escape_placeholders_and_links(links in links()) {
         let sarif: serde_json::Value = serde_json::from_str(&write(Format::Sarif, &links)).unwrap();
         let results = sarif["runs"][0]["results"].as_array().unwrap();
         for result in results {
@@ -352,7 +352,7 @@ proptest! {
     }
 
     #[test]
-    fn html_keeps_its_form(links in links()) {
+    fn html_report_prevents_markup_injection(links in links()) {
         let page = write(Format::Html, &links);
         let plain: Vec<LinkResult> = links.iter().map(harmless).collect();
         // Groups are made by target, and pages with one have another form: each link is shown alone.
@@ -374,7 +374,7 @@ proptest! {
     }
 
     #[test]
-    fn text_cannot_steer_a_terminal(links in links()) {
+    fn text_report_escapes_terminal_control_characters(links in links()) {
         let text = write(Format::Text, &links);
         prop_assert!(!text.contains(|c: char| c != '\n' && c.is_control()));
         let turns = ['\u{202e}', '\u{2066}', '\u{2028}'];

@@ -52,7 +52,7 @@ fn json() {
 }
 
 #[test]
-fn a_comparison_is_a_member_between_job_and_results() {
+fn json_report_includes_the_comparison_when_present() {
     let member = |options: &ReportOptions| {
         let json = write(Format::Json, options);
         let document: serde_json::Value = serde_json::from_str(&json).expect("JSON");
@@ -73,7 +73,7 @@ fn a_comparison_is_a_member_between_job_and_results() {
 }
 
 #[test]
-fn runs_that_were_not_compared_are_said_not_to_be() {
+fn reports_state_when_the_comparison_was_skipped() {
     let text = write(Format::Text, &not_compared());
     let summary = text.lines().last().expect("a summary");
     assert!(
@@ -141,7 +141,7 @@ fn html() {
 }
 
 #[test]
-fn a_job_that_failed() {
+fn reports_of_a_failed_job_show_the_failure() {
     let mut job = sample::job(&[]);
     job.status = Status::Failed;
     job.failure = Some("no start page could be read: <timeout>\u{7}".to_owned());
@@ -167,7 +167,7 @@ fn a_job_that_failed() {
 }
 
 #[test]
-fn totals_that_are_known_stand_at_the_top_of_junit() {
+fn junit_root_element_includes_known_totals() {
     let results = sample::results();
     let mut totals = Totals::default();
     for result in &results {
@@ -185,7 +185,7 @@ fn totals_that_are_known_stand_at_the_top_of_junit() {
 }
 
 #[test]
-fn file_names_are_plain() {
+fn report_file_names_are_sanitised() {
     let mut job = sample::job(&[]);
     assert_eq!(
         Format::Junit.file_name(&job),

@@ -10,7 +10,7 @@ fn page() -> String {
 }
 
 #[test]
-fn it_asks_for_nothing_over_the_network() {
+fn html_report_loads_no_external_resources() {
     let page = page();
     for tag in [
         "<link",
@@ -28,7 +28,7 @@ fn it_asks_for_nothing_over_the_network() {
 }
 
 #[test]
-fn it_is_read_without_its_script() {
+fn html_report_is_readable_without_javascript() {
     let page = page();
     assert!(page.contains("id=\"filter\" hidden"));
     assert!(!page.contains("<tr hidden"));

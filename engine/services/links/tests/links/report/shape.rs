@@ -19,7 +19,7 @@ fn write(format: Format, results: &[LinkResult]) -> String {
 }
 
 #[test]
-fn streaming_formats_keep_nothing_back() {
+fn streaming_formats_do_not_buffer_results() {
     let results = sample::results();
     let job = sample::job(&results);
     for format in [
@@ -45,7 +45,7 @@ fn streaming_formats_keep_nothing_back() {
 }
 
 #[test]
-fn junit_holds_back_one_suite_at_most() {
+fn junit_buffers_no_more_than_one_suite() {
     let results: Vec<_> = (1..=2_500)
         .map(|id| dead(id, "/long", &format!("https://e.org/{id}")))
         .collect();
@@ -76,7 +76,7 @@ fn junit_holds_back_one_suite_at_most() {
 }
 
 #[test]
-fn twins_have_names_of_their_own() {
+fn duplicate_links_get_unique_junit_test_names() {
     let mut results: Vec<_> = (1..=3)
         .map(|id| dead(id, "/a", "https://e.org/x"))
         .collect();
@@ -142,7 +142,7 @@ fn html_is_bounded_by_bytes_too() {
 }
 
 #[test]
-fn html_without_results_says_so() {
+fn html_without_results_shows_none_in_each_section() {
     let page = write(Format::Html, &[]);
     assert_eq!(page.matches("<p class=\"none\">None.</p>").count(), 3);
 }

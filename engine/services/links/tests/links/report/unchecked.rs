@@ -44,7 +44,7 @@ fn reports_that_omit_working_links_list_unchecked_ones() {
 }
 
 #[test]
-fn the_summary_counts_them_by_cause() {
+fn summary_counts_unchecked_links_by_cause() {
     let report = report(Format::Text);
     let counts = "not checked: 1 external link disallowed by robots.txt, 1 external link over a limit, \
         1 external link skipped on request, 1 external link with an unsupported scheme, \

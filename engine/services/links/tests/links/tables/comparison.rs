@@ -73,7 +73,7 @@ fn newly_broken(world: &mut World<'_>, id: JobId) -> Vec<String> {
 }
 
 #[test]
-fn each_change() {
+fn comparison_counts_newly_broken_still_broken_fixed_and_unclear_links() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         let still = "http://away.test/still";
@@ -120,7 +120,7 @@ fn each_change() {
 }
 
 #[test]
-fn a_link_is_the_same_by_page_target_and_fragment() {
+fn links_are_matched_across_runs_by_page_target_and_fragment() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         let a = "http://site.test/a";
@@ -145,7 +145,7 @@ fn a_link_is_the_same_by_page_target_and_fragment() {
 }
 
 #[test]
-fn of_a_page_that_cannot_be_read_nobody_knows() {
+fn broken_links_on_temporarily_unreadable_pages_count_as_unclear() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         let name = |i: usize| format!("http://site.test/{i}");
@@ -167,7 +167,7 @@ fn of_a_page_that_cannot_be_read_nobody_knows() {
 }
 
 #[test]
-fn of_what_a_run_that_was_stopped_did_not_come_to_nobody_knows() {
+fn broken_links_not_reached_by_a_stopped_run_count_as_unclear() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         let a = "http://site.test/a";
@@ -277,7 +277,7 @@ fn random_web(rng: &mut ChaCha8Rng) -> Web {
 }
 
 #[test]
-fn counts_are_what_both_runs_results_say() {
+fn comparison_counts_match_the_results_of_both_runs() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         let mut rng = ChaCha8Rng::seed_from_u64(11);

@@ -30,7 +30,7 @@ const ALL: &str = "SELECT (SELECT count(*) FROM links_links) + (SELECT count(*) 
     + (SELECT count(*) FROM links_verdicts) + (SELECT count(*) FROM links_deleted)";
 
 #[test]
-fn a_large_job_is_deleted_in_batches_and_nobody_sees_the_rest() {
+fn large_job_is_hidden_immediately_and_deleted_in_batches() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         let web = page(3_500);

@@ -122,7 +122,7 @@ fn check(world: &mut World<'_>, web: &Web, rng: &mut ChaCha8Rng) {
 }
 
 #[test]
-fn verdicts_are_those_of_chains_and_each_url_is_requested_once() {
+fn verdicts_follow_redirect_chains_and_each_url_is_requested_once() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         for seed in 0..150 {
@@ -152,7 +152,7 @@ fn line(length: usize, linked: &[usize]) -> Web {
 }
 
 #[test]
-fn a_target_in_the_middle_of_a_chain_that_is_too_long_for_others_gets_its_own_verdict() {
+fn target_inside_an_overlong_redirect_chain_gets_its_own_verdict() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         for seed in 0..100 {
@@ -167,7 +167,7 @@ fn a_target_in_the_middle_of_a_chain_that_is_too_long_for_others_gets_its_own_ve
 }
 
 #[test]
-fn a_link_that_is_found_later_is_checked_anew_in_a_chain_that_was_left() {
+fn later_link_into_an_abandoned_redirect_chain_is_rechecked() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         let web = line(14, &[6, 0]);
@@ -187,7 +187,7 @@ fn a_link_that_is_found_later_is_checked_anew_in_a_chain_that_was_left() {
 }
 
 #[test]
-fn an_endless_chain_is_left_after_as_many_requests_as_one_that_is_followed() {
+fn endless_redirect_chain_stops_at_the_redirect_limit() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         let web = line(1_000, &[0]);
@@ -204,7 +204,7 @@ fn an_endless_chain_is_left_after_as_many_requests_as_one_that_is_followed() {
 }
 
 #[test]
-fn a_start_page_that_moved_to_another_host_is_read_there() {
+fn start_page_redirected_to_another_host_is_crawled_there() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         let mut web = Web::new();

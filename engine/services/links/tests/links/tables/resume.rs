@@ -20,7 +20,7 @@ fn site() -> Web {
 }
 
 #[test]
-fn a_failed_job_restarts_only_once_all_members_would_restart_it() {
+fn restarting_a_failed_job_is_gated_on_the_cluster_version() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         let id = create(&mut world);

@@ -33,7 +33,7 @@ fn data_may_be_flat_or_nested_and_in_any_position() {
 }
 
 #[test]
-fn elements_have_many_spellings() {
+fn tensor_elements_parse_from_alternative_json_notations() {
     let nan = f32::NAN;
     let infinity = f32::INFINITY;
     for (datatype, data, expected) in [
@@ -83,7 +83,7 @@ fn elements_have_many_spellings() {
 }
 
 #[test]
-fn the_members_around_the_inputs_are_read() {
+fn request_id_outputs_and_parameters_are_parsed() {
     let body = r#"{"outputs": ["a", {"name": "b", "parameters": {"binary_data": false, "classification": 2}}],
         "id": 17, "model_name": "m", "inputs": [], "parameters": {"content_type": "pd", "headers": {}, "none": null,
         "big": 18446744073709551615, "whole": 2.0, "binary_data_output": true}}"#;
@@ -110,7 +110,7 @@ fn the_members_around_the_inputs_are_read() {
 }
 
 #[test]
-fn a_wrong_tensor_is_reported_with_its_location() {
+fn invalid_tensor_error_includes_its_location() {
     let shaped = |shape: &str, data: &str| {
         input(&format!(
             r#""datatype": "FP32", "shape": {shape}, "data": {data}"#
@@ -164,7 +164,7 @@ fn a_wrong_tensor_is_reported_with_its_location() {
 }
 
 #[test]
-fn a_wrong_body_is_shown_the_right_form() {
+fn malformed_body_error_shows_the_expected_format() {
     let message = |body: &str, length| rest::read_request(body.as_bytes(), length).unwrap_err().0;
     for body in [
         "",
@@ -209,7 +209,7 @@ fn a_wrong_body_is_shown_the_right_form() {
 }
 
 #[test]
-fn wrong_grpc_contents_are_rejected() {
+fn invalid_grpc_tensor_contents_are_rejected() {
     for (datatype, raw, expected) in [
         (
             "INT8",
@@ -241,7 +241,7 @@ fn wrong_grpc_contents_are_rejected() {
 }
 
 #[test]
-fn a_zipmap_has_the_order_of_its_first_row() {
+fn zipmap_columns_follow_the_key_order_of_the_first_row() {
     let read = |rows: &str| {
         rest::read_examples(
             format!(r#"{{"inputs": [], "outputs": [{{"name": "p", "zipmap": {rows}}}]}}"#)
@@ -262,7 +262,7 @@ fn a_zipmap_has_the_order_of_its_first_row() {
 }
 
 #[test]
-fn classification_gives_the_best_classes_of_each_row() {
+fn classification_returns_the_top_k_classes_per_row() {
     let scores = tensor(
         &[2, 3],
         Data::F32(vec![0.1, 0.7, 0.2, f32::NAN, -1.0, -1.0]),
@@ -283,7 +283,7 @@ fn classification_gives_the_best_classes_of_each_row() {
 }
 
 #[test]
-fn fields_without_an_effect_are_rejected_by_name() {
+fn unsupported_fields_are_rejected_by_name() {
     let tensor = |more: &str| {
         format!(r#""inputs": [{{"name": "x", "datatype": "BYTES", "data": ["YQ=="], {more}}}]"#)
     };

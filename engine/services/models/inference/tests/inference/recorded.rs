@@ -212,7 +212,7 @@ fn check_inference(exchange: &Value) {
 }
 
 #[test]
-fn grpc_messages_have_the_recorded_meaning() {
+fn recorded_grpc_messages_decode_to_the_expected_values() {
     for exchange in exchanges("grpc.json") {
         let request = &exchange["request_bytes"];
         let response = &exchange["response_bytes"];

@@ -76,7 +76,7 @@ fn as_grpc_request(reply: &Reply) -> grpc::ModelInferRequest {
 }
 
 #[test]
-fn messages_of_every_type_come_back() {
+fn messages_of_every_datatype_round_trip() {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     for _ in 0..2000 {
         let (request, reply) = messages(&mut rng);

@@ -69,7 +69,7 @@ fn mixture(rows: usize, random: &mut ChaCha8Rng) -> Vec<Tensor> {
 }
 
 #[test]
-fn at_most_one_report_in_twenty_is_a_false_alarm() {
+fn false_positive_rate_does_not_exceed_five_percent() {
     type Make = fn(usize, &mut ChaCha8Rng) -> Vec<Tensor>;
     let kinds: [(&str, Make); 4] = [
         ("mixed", mixture),
@@ -104,7 +104,7 @@ fn at_most_one_report_in_twenty_is_a_false_alarm() {
 }
 
 #[test]
-fn real_changes_are_found_among_other_features() {
+fn drifted_feature_is_detected_among_stable_features() {
     let code: Draw = |r| r.random_range(0..4).into();
     let changes: [(&str, usize, Draw, Draw); 5] = [
         ("shift", 400, normal, |r| normal(r) + 0.5),
@@ -277,7 +277,7 @@ fn features_are_named_by_tensor_column_label_or_position() {
 }
 
 #[test]
-fn odd_tensors_are_left_out_or_rejected() {
+fn incompatible_tensors_are_skipped_or_rejected() {
     let good = || floats(1, [1.0; 20]);
     let scalar = Tensor::new(Vec::new(), Data::F64(vec![1.0])).unwrap();
     let hollow = Tensor::new(vec![20, 0], Data::F64(Vec::new())).unwrap();

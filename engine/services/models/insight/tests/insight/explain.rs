@@ -89,7 +89,7 @@ fn of(found: &PredictionExplanation, at: usize) -> &Contribution {
 }
 
 #[test]
-fn a_linear_model_gives_each_weight_times_the_distance_from_the_mean() {
+fn linear_model_contribution_is_weight_times_deviation_from_mean() {
     let model = Formula::new(|x| {
         x.iter()
             .enumerate()
@@ -111,7 +111,7 @@ fn a_linear_model_gives_each_weight_times_the_distance_from_the_mean() {
 }
 
 #[test]
-fn a_product_is_shared_by_its_closed_form() {
+fn product_model_contributions_match_closed_form_shapley_values() {
     let model = Formula::new(|x| x[0] * x[1] * x[2]);
     let found = model.explain(&[2.0, 3.0, 5.0, 9.0], &[1.0; 4], 16);
     assert!(found.is_exact && found.base == 1.0 && found.value == 30.0);
@@ -126,7 +126,7 @@ fn a_product_is_shared_by_its_closed_form() {
 }
 
 #[test]
-fn estimates_repeat_and_lie_within_their_errors() {
+fn sampled_estimates_are_deterministic_with_calibrated_errors() {
     let model = Formula::new(|x| libm::tanh(x.iter().sum()) + (x[0] * x[1] * x[2]).max(x[3]));
     for budget in [1000, 6000] {
         let mut scores = Vec::new();
@@ -151,7 +151,7 @@ fn estimates_repeat_and_lie_within_their_errors() {
 }
 
 #[test]
-fn every_budget_is_respected_and_the_background_is_spread() {
+fn budget_is_respected_and_background_is_sampled_evenly() {
     let model = Formula::new(|x| x[0]);
     for width in 1..7 {
         for budget in (85..400).step_by(7) {
@@ -176,7 +176,7 @@ fn a_model_with_a_fixed_first_dimension_runs_row_by_row() {
 }
 
 #[test]
-fn targets_are_found_and_errors_name_the_cause() {
+fn target_output_is_resolved_and_errors_identify_the_cause() {
     let model = Formula::new(|x| 1.0 / x[0]);
     let run = |row: Tensor, background: Tensor, target, budget| {
         explain(&model, &[], &[row], &[background], target, budget)
@@ -251,7 +251,7 @@ impl Model for Letters {
 }
 
 #[test]
-fn texts_are_features_too() {
+fn string_inputs_get_contributions() {
     let row = [texts(["hello"]), floats(1, [2.0])];
     let model = Letters(Signature {
         inputs: vec![spec("word", &row[0]), spec("price", &row[1])],

@@ -45,12 +45,12 @@ fn hash(cases: &[Case]) -> u64 {
 }
 
 #[test]
-fn converted_models_keep_their_bits() {
+fn converted_model_outputs_match_the_golden_hash() {
     assert_eq!(hash(&cases::converted()), 0x7bb6_f428_0ab7_e8e6);
 }
 
 #[test]
-fn public_models_keep_their_bits() {
+fn public_model_outputs_match_the_golden_hash() {
     let cases = cases::public();
     if !cases.is_empty() {
         assert_eq!((cases.len(), hash(&cases)), (11, 0xe93f_b5ff_1ff2_d001));
@@ -58,7 +58,7 @@ fn public_models_keep_their_bits() {
 }
 
 #[test]
-fn every_nan_has_the_same_bits() {
+fn nan_outputs_are_canonicalised() {
     let model = cases::named("network").load(None);
     let x = Data::F32(vec![
         f32::from_bits(0xffc0_1234),
@@ -73,7 +73,7 @@ fn every_nan_has_the_same_bits() {
 
 #[test]
 #[cfg(debug_assertions)]
-fn planted_bugs_show() {
+fn injected_bugs_change_the_outputs() {
     let forest = cases::named("forest_binary_double");
     let labels = &run(&forest, Some(Mutant::BinaryForestLabelledZero), 1)[0];
     assert_eq!(labels.data(), &Data::I64(vec![0; 141]));

@@ -9,7 +9,7 @@ fn error_of(file: &[u8]) -> ModelError {
 }
 
 #[test]
-fn other_files_are_named() {
+fn non_onnx_file_error_identifies_the_format() {
     let complete = cases::named("xgb_binary").file;
     for (file, expected) in [
         (&b""[..], "empty"),
@@ -71,7 +71,7 @@ fn a_model_that_cannot_run_is_described() {
 }
 
 #[test]
-fn deep_networks_are_left_to_another_runtime() {
+fn deep_networks_are_rejected_for_unsupported_operators() {
     let Some(directory) = holdfast_fixtures::public("models") else {
         return;
     };
@@ -90,7 +90,7 @@ fn deep_networks_are_left_to_another_runtime() {
 }
 
 #[test]
-fn signatures_follow_the_operators() {
+fn output_signatures_are_inferred_from_operators() {
     let outputs = describe(&cases::named("lgb_words").file)
         .unwrap()
         .signature
@@ -128,7 +128,7 @@ fn tree(yes: [i64; 2], feature: i64) -> Vec<u8> {
 }
 
 #[test]
-fn what_cannot_run_is_rejected_at_load() {
+fn invalid_or_unsupported_graphs_are_rejected_at_load() {
     let nest = |inner, _| node("Scan x > y", &[attribute("body", bytes(6, inner))]);
     let fill = |size| vec![list("s", &[size, size]), node("ConstantOfShape s > y", &[])];
     for (parts, expected) in [
@@ -156,7 +156,7 @@ fn what_cannot_run_is_rejected_at_load() {
 }
 
 #[test]
-fn wrong_elements_fail_a_run() {
+fn invalid_input_values_cause_a_runtime_error() {
     let cast = node("Cast x > i", &[attribute("to", int(3, 7))]);
     for (last, element, expected) in [
         (

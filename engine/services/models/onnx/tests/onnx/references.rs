@@ -41,12 +41,12 @@ fn check_all(cases: &[Case]) {
 }
 
 #[test]
-fn public_models_give_their_references() {
+fn public_models_match_reference_outputs() {
     check_all(&cases::public());
 }
 
 #[test]
-fn converted_models_give_their_references() {
+fn converted_models_match_reference_outputs() {
     check_all(&cases::converted());
 }
 

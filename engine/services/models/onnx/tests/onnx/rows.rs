@@ -14,14 +14,14 @@ fn number(name: &str, value: i64) -> Vec<u8> {
 }
 
 #[test]
-fn converted_models_are_independent() {
+fn converted_and_public_models_are_proven_row_independent() {
     for case in cases::converted().into_iter().chain(cases::public()) {
         assert_eq!(prove_independent_rows(&case.file), Ok(()), "{}", case.name);
     }
 }
 
 #[test]
-fn the_node_that_mixes_rows_is_named() {
+fn error_identifies_the_node_that_breaks_row_independence() {
     let last = node("Add x a > y", &[]);
     for (operator, parts) in [
         (
@@ -113,7 +113,7 @@ fn random_node(known: &[String], output: &str, rng: &mut ChaCha8Rng) -> Vec<u8> 
 }
 
 #[test]
-fn a_proven_graph_gives_each_row_its_own_result() {
+fn row_independent_graph_gives_identical_batched_and_per_row_results() {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     let mut proven = 0;
     for seed in 0..20_000 {

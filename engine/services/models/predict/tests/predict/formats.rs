@@ -30,7 +30,7 @@ fn every_format_converts_to_every_other() {
 }
 
 #[test]
-fn json_keeps_its_values_and_late_members() {
+fn json_preserves_values_and_fields_first_seen_in_later_rows() {
     let rows = "{\"x\":[1,2],\"id\":12345678901234567890}\n{\"id\":\"7\",\"x\":[1.50,null],\"late\":{\"a\":true}}\n";
     assert_eq!(
         Case::new(rows, "out.jsonl").text(&pair()),
@@ -54,7 +54,7 @@ fn parquet_lists_are_read() {
 }
 
 #[test]
-fn outputs_get_labels_and_names_that_differ() {
+fn output_columns_use_labels_and_avoid_name_collisions() {
     let mut model = pair();
     model.signature.outputs[0].labels = names(&["cat", "dog"]);
     assert_eq!(
@@ -64,7 +64,7 @@ fn outputs_get_labels_and_names_that_differ() {
 }
 
 #[test]
-fn lists_of_any_length_go_in_separate_calls() {
+fn lists_of_different_lengths_are_sent_in_separate_batches() {
     let model = echo(vec![spec("x", DataType::I64, &[-1, -1])]);
     let rows = "{\"x\":[1,2]}\n{\"x\":[3]}\n{\"x\":[4]}\n";
     assert_eq!(Case::bare(rows).values(&model), "\"[1,2]\" [3] [4]");
@@ -72,7 +72,7 @@ fn lists_of_any_length_go_in_separate_calls() {
 }
 
 #[test]
-fn files_without_rows_give_a_clear_result() {
+fn header_only_file_gives_no_rows_and_empty_file_is_rejected() {
     let header = "a,b,row,y_0,y_1,model,model_version\n";
     assert_eq!(Case::new("a,b\n", "out.csv").text(&pair()), header);
     let case = Case::new("a,b\n", "out.parquet");

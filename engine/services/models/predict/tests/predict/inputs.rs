@@ -4,7 +4,7 @@ use super::*;
 use holdfast_predict::read_sample;
 
 #[test]
-fn ordinary_files_give_the_same_rows() {
+fn common_file_dialects_parse_to_the_same_rows() {
     let wide: Vec<u8> = "\u{feff}a\tb\r\n1\t2\r\n3\t4.5\r\n"
         .encode_utf16()
         .flat_map(u16::to_le_bytes)
@@ -56,7 +56,7 @@ fn no_row_with_missing_values_is_lost() {
 }
 
 #[test]
-fn a_number_with_two_meanings_needs_a_proof() {
+fn ambiguous_decimal_separator_is_inferred_from_other_rows_or_rejected() {
     assert_eq!(
         Case::bare("a;b\n1.234;2\n3;0,5\n").values(&pair()),
         "1234,2 3,0.5"
@@ -69,7 +69,7 @@ fn a_number_with_two_meanings_needs_a_proof() {
 }
 
 #[test]
-fn a_type_may_change_late() {
+fn column_type_may_widen_late_in_the_file() {
     let rows: String = (0..30_000).map(|at| format!("{at},1\n")).collect();
     let mut case = Case::new(format!("a,b\n{rows}2.5,1\n"), "out.parquet");
     case.job.rows = 4096;
@@ -126,7 +126,7 @@ fn columns_are_chosen_by_option_or_by_the_models_names() {
 }
 
 #[test]
-fn inputs_keep_their_own_columns_as_converters_have_renamed_them() {
+fn columns_match_input_names_sanitised_by_converters() {
     let model = echo(
         ["age", "Monthly_Fee"]
             .map(|name| spec(name, DataType::F32, &[-1, 1]))
@@ -140,7 +140,7 @@ fn inputs_keep_their_own_columns_as_converters_have_renamed_them() {
 }
 
 #[test]
-fn rows_without_meaning_are_reported() {
+fn formula_errors_empty_rows_and_nan_rows_are_reported() {
     Case::bare("a,b\n1,#DIV/0!\n")
         .assert_rejected(&pair(), &["row 1", "spreadsheet formula error"]);
     Case::bare("a,b\n,\n3,4\n").assert_rejected(&pair(), &["row 1", "the row is empty"]);
@@ -151,7 +151,7 @@ fn rows_without_meaning_are_reported() {
 }
 
 #[test]
-fn a_bad_row_stops_the_job_or_gets_its_reason() {
+fn bad_row_fails_the_job_or_is_skipped_with_a_reason() {
     let model = echo(vec![spec("n", DataType::U8, &[-1])]);
     let mut case = Case::new("id,n\na,1\nb,2\nc,\nd,2.5\ne,300\nf,6\ng,7,8\n", "out.csv");
     case.assert_rejected(
@@ -198,7 +198,7 @@ fn a_bad_row_stops_the_job_or_gets_its_reason() {
 }
 
 #[test]
-fn calls_respect_the_model_and_the_size_limit() {
+fn batches_respect_the_input_shape_and_the_size_limit() {
     let shapes = |case: Case, input: Spec| {
         let mut shapes = Vec::new();
         let mut predict = |inputs: Vec<Tensor>| {
@@ -223,7 +223,7 @@ fn calls_respect_the_model_and_the_size_limit() {
 }
 
 #[test]
-fn a_response_must_have_each_row() {
+fn response_with_missing_rows_is_rejected() {
     let mut predict = |inputs: Vec<Tensor>| Ok(vec![inputs[0].slice(0..1)]);
     let case = Case::bare("1,2\n3,4\n");
     let error = case

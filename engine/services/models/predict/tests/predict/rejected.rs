@@ -40,7 +40,7 @@ fn only_the_rejected_rows_are_skipped() {
 }
 
 #[test]
-fn the_first_rejected_row_is_named() {
+fn error_identifies_the_first_rejected_row() {
     let mut case = Case::new(ROWS.replace('x', "0"), "out.csv");
     case.job.rows = 100;
     let error = case

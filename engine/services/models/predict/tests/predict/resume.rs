@@ -31,7 +31,7 @@ fn uninterrupted(output: &str) -> Vec<u8> {
 }
 
 #[test]
-fn a_run_goes_on_after_any_call() {
+fn run_resumes_after_failure_at_any_batch() {
     for output in ["out.csv", "out.jsonl", "out.parquet"] {
         for (calls, resumed_rows) in [0, 2, 5, 7].into_iter().enumerate() {
             let case = nine_rows(output);
@@ -65,7 +65,7 @@ fn a_run_goes_on_after_any_call() {
 }
 
 #[test]
-fn torn_work_files_change_nothing() {
+fn torn_checkpoint_and_partial_files_do_not_affect_the_output() {
     let case = nine_rows("out.parquet");
     let expected = uninterrupted("out.parquet");
     run_for(&case, 3, &mut Vec::new()).unwrap_err();
@@ -91,7 +91,7 @@ fn torn_work_files_change_nothing() {
 }
 
 #[test]
-fn a_crash_after_the_rename_is_completed() {
+fn resume_completes_after_a_crash_following_the_rename() {
     let case = nine_rows("out.csv");
     run_for(&case, 1, &mut Vec::new()).unwrap_err();
     let saved = case.directory.path().join("saved");
@@ -151,7 +151,7 @@ fn an_input_that_changes_during_a_run_gives_no_output() {
 }
 
 #[test]
-fn two_runs_exclude_each_other() {
+fn concurrent_run_on_the_same_output_is_rejected() {
     let case = nine_rows("out.csv");
     let mut second = |_: &Progress| case.assert_rejected(&pair(), &["another run"]);
     case.job.run(&pair(), &mut Ok, &mut second).unwrap();

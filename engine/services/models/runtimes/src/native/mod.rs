@@ -186,7 +186,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn its_threads_are_distinguished_from_others() {
+    fn is_on_own_thread_is_true_only_on_pool_threads() {
         assert!(ThreadPool::with_num_threads(1).run(is_on_own_thread));
         assert!(!is_on_own_thread());
     }

@@ -29,7 +29,7 @@ fn graph(datatype: DataType, rank: usize, parts: &[Vec<u8>]) -> Vec<u8> {
 }
 
 #[test]
-fn rewritten_forms_follow_the_standard() {
+fn rewritten_operators_follow_the_onnx_specification() {
     let kernel = field(
         5,
         [field(1, "kernel_shape"), number(8, 2), number(20, 7)].concat(),
@@ -97,7 +97,7 @@ fn an_integer_overflow_fails_the_run() {
 }
 
 #[test]
-fn lossy_forms_are_rejected_by_name() {
+fn rten_rejects_graphs_it_cannot_run_losslessly() {
     let add = |other| node("sum", "Add", &["x", other], "y", &[]);
     let recurrent = node("layer", "LSTM", &["x", "x", "x", "", "x"], "y", &[]);
     for (datatype, parts, message) in [

@@ -15,7 +15,7 @@ fn wrong_paths_are_rejected() {
 }
 
 #[test]
-fn only_the_right_library_opens() {
+fn onnx_runtime_library_opens_and_wrong_paths_are_rejected() {
     wrong_paths_are_rejected();
     let Some(path) = installed() else { return };
     assert_eq!(OnnxRuntime::open(&path, 2).unwrap().name(), "onnxruntime");
@@ -26,7 +26,7 @@ fn only_the_right_library_opens() {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn a_library_that_is_cut_short_is_rejected() {
+fn truncated_library_is_rejected() {
     let program = std::fs::read(std::env::current_exe().unwrap()).unwrap();
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("libonnxruntime.so");
     std::fs::write(&file, &program[..100_000]).unwrap();

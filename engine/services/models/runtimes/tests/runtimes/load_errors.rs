@@ -12,7 +12,7 @@ fn lacks(operator: &str, node: &str) -> Option<ModelError> {
 }
 
 #[test]
-fn an_unknown_operator_is_named_with_its_node() {
+fn unknown_operator_error_identifies_the_operator_and_node() {
     for runtime in runtimes() {
         for operator in ["Guess", "ai.onnx.ml.Guess", "com.example.Relu"] {
             for name in ["second", ""] {
@@ -32,7 +32,7 @@ fn an_unknown_operator_is_named_with_its_node() {
 }
 
 #[test]
-fn an_operator_that_the_build_leaves_out_is_named() {
+fn operator_missing_from_the_build_is_reported() {
     for operator in ["RandomUniformLike", "com.microsoft.FastGelu"] {
         let error = Rten::new(1).load(&unary(operator, DataType::F32)).err();
         assert_eq!(error, lacks(operator, "`only`"));
@@ -43,7 +43,7 @@ fn an_operator_that_the_build_leaves_out_is_named() {
 }
 
 #[test]
-fn what_is_no_model_is_malformed() {
+fn invalid_model_file_is_rejected_as_malformed() {
     let dangling = model(&[
         node("only", "Relu", &["nowhere"], "y", &[]),
         input("x", DataType::F32, 1),
@@ -62,7 +62,7 @@ fn what_is_no_model_is_malformed() {
 }
 
 #[test]
-fn a_model_cannot_take_its_weights_from_a_file() {
+fn model_with_external_weights_is_rejected() {
     // Tests run in the package's directory.
     let entry = |key, value| field(13, [field(1, key), field(2, value)].concat());
     let weights = [

@@ -103,7 +103,7 @@ fn rten_rejects_the_classical_models() {
 }
 
 #[test]
-fn several_callers_run_a_plain_network_at_once() {
+fn concurrent_mlp_runs_match_reference_outputs() {
     let Some((file, json)) = read("mlp_plain") else {
         return;
     };
@@ -122,7 +122,7 @@ fn several_callers_run_a_plain_network_at_once() {
 }
 
 #[test]
-fn the_detector_of_speech_carries_its_state() {
+fn stateful_voice_activity_detector_matches_reference_outputs() {
     let Some((file, json)) = read("silero_vad_16k") else {
         return;
     };
@@ -146,7 +146,7 @@ fn the_detector_of_speech_carries_its_state() {
 }
 
 #[test]
-fn the_direction_of_text_is_found() {
+fn text_direction_classifier_matches_reference_outputs() {
     let Some((file, json)) = read("text_direction") else {
         return;
     };
@@ -162,7 +162,7 @@ fn the_direction_of_text_is_found() {
 }
 
 #[test]
-fn a_file_that_is_cut_short_is_malformed() {
+fn truncated_model_is_rejected_as_malformed() {
     let Some((file, _)) = read("mlp_plain") else {
         return;
     };

@@ -6,7 +6,7 @@ use holdfast_runtimes::Rten;
 use holdfast_tensor::{Data, DataType, ModelError, Runtime, Tensor};
 
 #[test]
-fn every_type_comes_back_or_is_rejected_at_load() {
+fn every_datatype_round_trips_or_is_rejected_at_load() {
     use DataType as T;
     let beyond_rten = [T::U16, T::U32, T::U64, T::I16, T::BF16, T::Bytes];
     for runtime in runtimes() {
@@ -68,7 +68,7 @@ fn outputs_come_in_the_order_of_the_signature() {
 }
 
 #[test]
-fn onnx_runtime_fails_for_bytes_that_are_no_text() {
+fn onnx_runtime_rejects_invalid_utf8_and_nul_bytes() {
     let Some(runtime) = onnxruntime() else { return };
     let model = runtime.load(&unary("Identity", DataType::Bytes)).unwrap();
     for bytes in [b"a\xff", b"a\0"] {

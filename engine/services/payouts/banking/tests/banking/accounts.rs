@@ -8,7 +8,7 @@ fn with_check_digits(country: &str, account: &str) -> String {
 }
 
 #[test]
-fn national_check_digits_find_a_typo_from_before_the_iban_was_made() {
+fn national_check_digits_detect_typos_despite_a_valid_iban_checksum() {
     for (country, account) in [
         ("BE", "539007547034"),
         ("FR", "20041010050500013M02606"),
@@ -41,7 +41,7 @@ fn national_check_digits_find_a_typo_from_before_the_iban_was_made() {
 }
 
 #[test]
-fn numbers_get_their_normal_form() {
+fn bank_identifiers_and_countries_are_normalised() {
     assert_eq!(bic(" coba de ff xxx").as_deref(), Ok("COBADEFFXXX"));
     assert_eq!(routing("0210-0002-1").as_deref(), Ok("021000021"));
     assert_eq!(account_number("00 12-e45").as_deref(), Ok("0012E45"));
@@ -72,7 +72,7 @@ fn an_error_names_its_cause() {
 }
 
 #[test]
-fn sepa_reaches_beyond_the_eea() {
+fn sepa_includes_non_eea_countries_which_require_an_address() {
     let regions = ["NO93", "CH93", "TR33", "é"].map(|iban| (is_in_sepa(iban), needs_address(iban)));
     assert_eq!(
         regions,

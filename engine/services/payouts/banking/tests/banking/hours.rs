@@ -46,7 +46,7 @@ fn each_calendar_has_its_holidays() {
 }
 
 #[test]
-fn a_file_waits_for_a_cut_off_that_it_can_meet() {
+fn file_is_scheduled_for_the_next_reachable_cut_off() {
     use Flow::*;
     // The clocks change on Easter Sunday, 28 March 2027.
     for (flow, requested_at, at, cut_off, arrives) in [
@@ -100,7 +100,7 @@ fn a_file_waits_for_a_cut_off_that_it_can_meet() {
 }
 
 #[test]
-fn times_of_day_are_read_as_users_write_them() {
+fn time_of_day_parses_12_and_24_hour_formats() {
     for (text, expected) in [
         ("9:30", "09:30"),
         ("16:45:00", "16:45"),
@@ -116,7 +116,7 @@ fn times_of_day_are_read_as_users_write_them() {
 }
 
 #[test]
-fn wrong_hours_are_rejected_and_never_panic() {
+fn invalid_banking_hours_are_rejected_and_never_panic() {
     assert_eq!(berlin(Flow::Batches).check(), Ok(()));
     let hours = Hours {
         zone: "Atlantis".into(),
@@ -134,7 +134,7 @@ proptest! {
     #![proptest_config(crate::quick())]
 
     #[test]
-    fn a_plan_holds_until_its_file_leaves(
+    fn schedule_is_valid_and_unchanged_at_submission_time(
         zone in select(vec!["America/Santiago", "America/New_York", "Australia/Lord_Howe", "Pacific/Kiritimati"]),
         calendar in select(vec![Calendar::Target, Calendar::FederalReserve, Calendar::EveryDay]),
         flow in select(vec![Flow::Batches, Flow::Continuous]),

@@ -58,7 +58,7 @@ fn assert_rejected(text: &str, cause: &str) {
 }
 
 #[test]
-fn ordinary_lists_are_read() {
+fn common_payment_list_layouts_are_parsed() {
     for (text, expected) in [
         (
             "Gehälter März\n\nPers.-Nr.;Name;Vorname;Konto;Brutto;Netto;Verwendungszweck\n1;Öz;Ada;@de;2.000;1.500;Lohn\n2;Li;Bo;'@nl;20,00;10,5;\n;Summe;;;2.020;1.510,50\nErstellt von Eva",
@@ -114,7 +114,7 @@ fn ordinary_lists_are_read() {
 }
 
 #[test]
-fn a_doubtful_header_is_rejected_with_its_cause() {
+fn ambiguous_or_incomplete_header_is_rejected_with_a_reason() {
     for (text, cause) in [
         ("Ada,@de,5", "no header row found"),
         ("Name,IBAN,Amount", "no payments"),
@@ -148,7 +148,7 @@ fn a_doubtful_header_is_rejected_with_its_cause() {
 }
 
 #[test]
-fn a_doubtful_row_is_rejected_with_its_cause() {
+fn ambiguous_or_invalid_row_is_rejected_with_a_reason() {
     for (text, cause) in [
         ("Name,IBAN,Amount\nAda,@de,-5", "not greater than 0"),
         ("Name,IBAN,Salary,Bonus\nAda,@de,5,5", "Amount to pay"),
@@ -226,7 +226,7 @@ fn a_doubtful_row_is_rejected_with_its_cause() {
 }
 
 #[test]
-fn further_columns_are_read_or_do_no_harm() {
+fn extra_columns_are_parsed_or_safely_ignored() {
     for (text, expected) in [
         (
             "Name;IBAN;Betrag;Whg\nAda;@de;100,00;CHF",
@@ -271,7 +271,7 @@ fn further_columns_are_read_or_do_no_harm() {
 }
 
 #[test]
-fn a_column_that_casts_doubt_on_a_payment_is_rejected() {
+fn column_that_makes_a_payment_ambiguous_is_rejected() {
     for (headers, cells, cause) in [
         ("Unit", "CHF", "name the column `Currency`"),
         ("Source currency", "GBP", "name the column `Currency`"),
@@ -311,7 +311,7 @@ fn a_garbled_name_is_rejected() {
 }
 
 #[test]
-fn unread_columns_and_the_first_faulty_rows_are_reported() {
+fn ignored_columns_and_the_first_invalid_rows_are_reported() {
     let text = file("Name,Our IBAN,IBAN,Amount,Notes\n\nAda,@nl,@de,5,slow");
     let list = list::read(text.as_bytes(), &USUAL).expect("a list");
     assert_eq!(
@@ -331,7 +331,7 @@ proptest! {
     #![proptest_config(crate::quick())]
 
     #[test]
-    fn a_total_exposes_corruption_of_any_payment(at: Index, cut in 0..4_usize, noise in "[-0-9,;.\"\n é€]{0,2}") {
+    fn list_with_a_total_never_yields_corrupted_payments(at: Index, cut in 0..4_usize, noise in "[-0-9,;.\"\n é€]{0,2}") {
         let mut rows = file("Ada;@de;1.200,50\nBo;@nl;7\nCy;@de;30,25");
         let at = at.index(rows.len());
         rows.replace_range(at..(at + cut).min(rows.len()), &noise);

@@ -9,7 +9,7 @@ use proptest::{
 };
 
 #[test]
-fn a_file_that_is_cut_anywhere_is_rejected() {
+fn file_truncated_at_any_offset_is_rejected() {
     let complete = statement().into_bytes();
     assert!((0..complete.len()).all(|end| read(&complete[..end]).is_err()));
 }
@@ -31,7 +31,7 @@ proptest! {
     #![proptest_config(Config { cases: 2_000, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
 
     #[test]
-    fn corrupt_bytes_are_read_or_rejected_with_a_line(
+    fn corrupt_input_parses_or_is_rejected_with_a_line_number(
         source in 0..2,
         edits in prop::collection::vec((any::<Index>(), any::<Index>(), any::<u8>(), 0..3), 1..4),
     ) {

@@ -12,7 +12,7 @@ fn report(group: &str, batch: &str) -> String {
 }
 
 #[test]
-fn a_transaction_without_a_status_is_rejected_only_if_the_bank_says_so() {
+fn missing_transaction_status_is_inferred_from_group_status_and_reason() {
     let transactions = "TxInfAndSts{OrgnlEndToEndId{bare}}
         TxInfAndSts{OrgnlEndToEndId{coded} StsRsnInf{Rsn{Cd{AC04}}}}";
     let outcome = |group: &str| {
@@ -42,7 +42,7 @@ fn a_transaction_without_a_status_is_rejected_only_if_the_bank_says_so() {
 }
 
 #[test]
-fn a_status_between_banks_finds_its_own_group() {
+fn interbank_transaction_status_is_matched_to_its_original_group() {
     let statuses = items!(
         Statuses,
         xml("Document{FIToFIPmtStsRpt{GrpHdr{MsgId{S}}
@@ -66,7 +66,7 @@ fn a_status_between_banks_finds_its_own_group() {
 }
 
 #[test]
-fn a_resolution_takes_the_nearest_verdict() {
+fn resolution_uses_the_innermost_cancellation_status() {
     let verdicts = |status: &str, details: &str| {
         let text = xml(&format!(
             "Document{{RsltnOfInvstgtn{{Assgnmt{{Id{{A}}}} RslvdCase{{Id{{C}}}} Sts{{Conf{{{status}}}}} {details}}}}}"
@@ -101,7 +101,7 @@ fn returns_must_add_up_to_their_total() {
 }
 
 #[test]
-fn reasons_determine_the_next_step() {
+fn reason_codes_map_to_reason_kinds() {
     let kinds = ["ac04", "CNOR", "TM01", "AM05", "XX99"].map(|code| Some(reason(code)?.kind));
     use ReasonKind::*;
     assert_eq!(

@@ -20,7 +20,7 @@ pub fn statement() -> String {
 }
 
 #[test]
-fn entries_and_details_are_signed_and_classed() {
+fn entries_and_details_have_signed_amounts_and_are_classified() {
     let statement = items!(Statements, statement()).remove(0);
     assert_eq!(
         statement.opening.map(|balance| balance.date),
@@ -49,7 +49,7 @@ fn entries_and_details_are_signed_and_classed() {
 }
 
 #[test]
-fn the_form_of_the_xml_does_not_matter() {
+fn xml_encoding_and_syntax_variants_parse_identically() {
     let plain = statement();
     let utf16 = format!("\u{feff}{plain}");
     let latin = format!("<?xml version='1.0' encoding='ISO-8859-1'?>{plain}");
@@ -70,7 +70,7 @@ fn the_form_of_the_xml_does_not_matter() {
 }
 
 #[test]
-fn intermediate_balances_are_checked_but_not_given() {
+fn interim_balances_are_validated_but_not_returned_as_closing() {
     let closing = "<Cd>CLBD</Cd></CdOrPrtry>";
     for interim in [
         "<Cd>CLBD</Cd></CdOrPrtry><SubTp><Cd>INTM</Cd></SubTp>",
@@ -84,7 +84,7 @@ fn intermediate_balances_are_checked_but_not_given() {
 }
 
 #[test]
-fn faults_name_the_line_the_element_and_the_rule() {
+fn errors_identify_the_line_element_and_rule() {
     #[rustfmt::skip]
     let cases = [
         (">16.5<", ">16.4<", "line 3, Stmt/Bal[2]: the opening balance of 10.00 EUR and booked entries of -26.50 EUR do not give the closing balance of -16.40 EUR"),

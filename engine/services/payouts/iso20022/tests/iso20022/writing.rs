@@ -145,7 +145,7 @@ fn all_messages_are_valid_against_their_schemas() {
 }
 
 #[test]
-fn orders_and_recalls_are_read_back() {
+fn orders_and_recalls_round_trip() {
     for (service, currency) in SERVICES.into_iter().zip(["EUR", "EUR", "JPY", "KWD"]) {
         let currency = currency.parse().expect("a currency");
         let order = Order {
@@ -190,7 +190,7 @@ fn orders_and_recalls_are_read_back() {
 }
 
 #[test]
-fn texts_fit_the_scheme_and_only_true_references_are_structured() {
+fn text_meets_scheme_limits_and_only_valid_rf_references_are_structured() {
     let written = |service| {
         let mut order = order(service);
         order.transfers.push(untidy());

@@ -55,7 +55,7 @@ fn notices(bytes: impl AsRef<[u8]>) -> Vec<Notice> {
 }
 
 #[test]
-fn line_ends_filler_and_encodings_change_nothing() {
+fn line_endings_padding_and_encodings_do_not_affect_parsing() {
     let text = returns();
     let expected = notices(&text);
     assert_eq!(
@@ -91,7 +91,7 @@ fn line_ends_filler_and_encodings_change_nothing() {
 }
 
 #[test]
-fn letters_outside_ascii_shift_no_field() {
+fn non_ascii_characters_do_not_shift_fields() {
     let characters = returns().replace("Ada", "Adé");
     let bytes = returns().replace("Ada Lovelace ", "Adé Lovelace");
     let latin1: Vec<u8> = characters
@@ -121,7 +121,7 @@ fn a_file_may_have_no_entries() {
 }
 
 #[test]
-fn other_formats_are_not_taken_for_ach() {
+fn other_formats_are_not_detected_as_ach() {
     for text in [
         "",
         "<?xml version=\"1.0\"?>",
@@ -237,7 +237,7 @@ fn a_fault_in_a_batch_rejects_only_the_batch() {
 }
 
 #[test]
-fn a_fault_in_the_frame_rejects_the_file() {
+fn invalid_file_header_control_or_structure_rejects_the_file() {
     let returns = returns();
     check(
         &edit(&returns, 1, 26, "13"),
@@ -273,7 +273,7 @@ fn a_fault_in_the_frame_rejects_the_file() {
 }
 
 #[test]
-fn corrections_are_read_with_any_spacing_and_never_in_part() {
+fn corrections_parse_with_any_spacing_and_never_partially() {
     for (code, data, expected) in [
         ("C01", "  744-5678", "/744-5678//"),
         ("C02", "091400606", "091400606///"),

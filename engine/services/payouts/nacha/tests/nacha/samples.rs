@@ -35,7 +35,7 @@ fn records(file: &File) -> Vec<&Record> {
 }
 
 #[test]
-fn every_field_of_every_sample_equals_the_checkers() {
+fn all_sample_fields_match_the_reference_checker() {
     let Some(data) = public("nacha") else { return };
     let mut arguments = vec!["--show".into()];
     let mut ours = Vec::new();
@@ -62,7 +62,7 @@ fn every_field_of_every_sample_equals_the_checkers() {
 }
 
 #[test]
-fn a_rejected_change_has_the_fields_of_the_table() {
+fn rejected_change_addenda_matches_the_reference_record_layout() {
     let Some(data) = public("nacha") else { return };
     let line = "798C65121042880000001      121042881918171614                   C010000088     091012980000088";
     let text = fs::read_to_string(data.join("changes/cor-read.ach")).expect("a sample");
@@ -209,7 +209,7 @@ fn broken_samples_are_tolerated_or_rejected_at_their_level() {
 }
 
 #[test]
-fn the_known_codes_are_those_of_the_tables() {
+fn return_and_change_codes_match_the_reference_tables() {
     let Some(data) = public("nacha") else { return };
     let returns = json(&data.join("return-codes.json"));
     let changes = json(&data.join("change-codes.json"));

@@ -31,7 +31,7 @@ fn a_small_file_has_every_field_in_its_columns() {
 }
 
 #[test]
-fn written_files_pass_the_checker_and_are_read_back() {
+fn written_files_pass_the_checker_and_round_trip() {
     let directory = tempfile::tempdir().expect("a folder");
     let mut paths = Vec::new();
     // The small files end at every place in a block. The large one overflows the entry hash of its batches and of the file.

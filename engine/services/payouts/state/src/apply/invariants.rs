@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "went from batched to cancelled")]
-    fn cancelling_an_attempt_in_a_file_panics() {
+    fn cancelling_a_batched_attempt_panics() {
         assert_transition(&attempt(Status::Batched), Status::Cancelled);
     }
 
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "HF1 went from HandedOver to Staged")]
-    fn staging_a_file_that_has_left_panics() {
+    fn staging_an_already_submitted_file_panics() {
         assert_file_transition("HF1", FileState::HandedOver, FileState::Staged);
     }
 }

@@ -402,7 +402,7 @@ mod tests {
         #![proptest_config(crate::seeded())]
 
         #[test]
-        fn the_short_way_finds_the_words_of_unicode(text in "[aZ19 \n._,;:'’\"(é日カ-]{0,24}") {
+        fn tokenizer_fast_path_matches_unicode_word_segmentation(text in "[aZ19 \n._,;:'’\"(é日カ-]{0,24}") {
             let tokens = Tokenizer::Standard(Emoji::Dropped).cut(&text);
             let found: Vec<&str> = tokens.iter().map(|(term, _)| term).collect();
             assert_eq!(found, text.unicode_words().collect::<Vec<_>>());

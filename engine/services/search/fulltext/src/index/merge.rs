@@ -186,7 +186,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parts_stay_few_and_bytes_are_rewritten_few_times() {
+    fn merging_bounds_part_count_and_write_amplification() {
         let options = StoreOptions::new("unused".into(), 0);
         for added in [
             &[1_000][..],

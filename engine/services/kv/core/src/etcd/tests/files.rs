@@ -150,7 +150,7 @@ fn assert_alike(plain: &Kv, large: &Kv, rng: &mut ChaCha8Rng) {
 }
 
 #[test]
-fn a_store_with_files_responds_like_one_in_memory() {
+fn file_backed_store_matches_in_memory_store() {
     on_a_disk(|disk| {
         let mut merges = 0;
         for seed in 0..24 {
@@ -212,7 +212,7 @@ fn fill(large: &mut Large, disk: &mut dyn Disk, keys: impl Iterator<Item = u32>)
 }
 
 #[test]
-fn files_stay_few_and_a_compaction_gives_their_room_back() {
+fn file_count_is_bounded_and_compaction_reclaims_disk_space() {
     on_a_disk(|disk| {
         let mut large = Large::new(disk, "store", 400_000);
         fill(
@@ -243,7 +243,7 @@ fn files_stay_few_and_a_compaction_gives_their_room_back() {
 }
 
 #[test]
-fn a_missing_or_corrupt_file_is_named_and_never_read_past() {
+fn missing_or_corrupt_file_fails_with_an_error_that_identifies_it() {
     on_a_disk(|disk| {
         let mut large = Large::new(disk, "store", 100_000);
         fill(&mut large, disk, 0..200);
@@ -272,7 +272,7 @@ fn a_missing_or_corrupt_file_is_named_and_never_read_past() {
 }
 
 #[test]
-fn a_sorted_range_with_a_limit_is_the_beginning_of_that_without() {
+fn limited_sorted_range_is_a_prefix_of_the_unlimited_result() {
     on_a_disk(|disk| {
         let mut large = Large::new(disk, "store", 100_000);
         fill(&mut large, disk, (0..700).map(|number| number * 13 % 500));

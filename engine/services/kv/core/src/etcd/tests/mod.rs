@@ -106,7 +106,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_in_the_log_stop_a_replica(kind in 0..14_u8, rest in prop::collection::vec(0..40_u8, 0..24)) {
+    fn arbitrary_log_entries_do_not_crash_a_replica(kind in 0..14_u8, rest in prop::collection::vec(0..40_u8, 0..24)) {
         let mut store = Kv::new();
         apply(&mut store, &[&[0x40, 1, kind], &rest[..]].concat().into());
         prop_assert!(store.read_snapshot(&mut &snapshot(&store)[..]).is_ok());
@@ -114,7 +114,7 @@ proptest! {
 }
 
 #[test]
-fn the_snapshot_stays_that_of_version_one_until_the_first_etcd_command() {
+fn snapshot_format_stays_at_version_1_until_the_first_etcd_command() {
     let mut store = Kv::new();
     let command = KvCommand::Put(crate::Put {
         key: "a".into(),
@@ -133,7 +133,7 @@ fn the_snapshot_stays_that_of_version_one_until_the_first_etcd_command() {
 }
 
 #[test]
-fn a_transaction_over_its_budget_leaves_nothing() {
+fn transaction_over_budget_is_rolled_back() {
     let mut store = Kv::new();
     for key in 0..4 {
         store.execute_put(&put(key, 0)).expect("put");
@@ -153,7 +153,7 @@ fn a_transaction_over_its_budget_leaves_nothing() {
 }
 
 #[test]
-fn a_late_expiry_keeps_a_lease_that_was_renewed() {
+fn stale_expiry_does_not_revoke_a_renewed_lease() {
     let mut store = Kv::new();
     let mut lessor = Lessor::default();
     let at = Duration::from_secs;
@@ -175,7 +175,7 @@ fn a_late_expiry_keeps_a_lease_that_was_renewed() {
 }
 
 #[test]
-fn a_restart_goes_on_from_the_last_checkpoint() {
+fn lease_ttl_resumes_from_the_last_checkpoint_after_a_restart() {
     let mut store = Kv::new();
     let mut lessor = Lessor::default();
     let at = Duration::from_secs;
@@ -191,7 +191,7 @@ fn a_restart_goes_on_from_the_last_checkpoint() {
 }
 
 #[test]
-fn ranges_of_several_roles_cover_what_they_leave_no_gap_in() {
+fn permissions_cover_a_range_only_if_the_grants_leave_no_gap() {
     let mut users = Users::default();
     let mut change = |change| users.apply(change).expect("it is valid");
     for (user, role) in [("root", "root"), ("u", "r")] {

@@ -210,7 +210,7 @@ impl Pair {
 }
 
 #[test]
-fn the_ledger_does_what_the_model_does() {
+fn ledger_matches_the_reference_model() {
     let mut statuses: BTreeMap<&str, usize> = BTreeMap::new();
     for seed in 0..HISTORIES {
         println!("seed {seed}");
