@@ -58,7 +58,7 @@ pub struct SendReply {
     /// The number of payouts sent.
     pub sent: u32,
     /// The number of payouts deferred by a daily limit.
-    pub defer: u32,
+    pub put_off: u32,
     /// The files, up to 1,000.
     pub files: Vec<File>,
 }
@@ -134,7 +134,7 @@ async fn send(
                 outside(context.parts).mutant,
             )
             .await?;
-            (reply.sent, reply.defer) = (reply.sent + done.count, reply.defer + done.left);
+            (reply.sent, reply.put_off) = (reply.sent + done.count, reply.put_off + done.left);
             if (done.count, done.left, done.place) == (0, 0, 0) {
                 break;
             }

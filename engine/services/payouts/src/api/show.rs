@@ -133,10 +133,10 @@ pub(super) fn sent(reply: &SendReply) -> String {
         0 => "no approved payouts are due today\n".to_owned(),
         sent => format!("{sent} payouts were batched for sending\n"),
     };
-    if reply.defer > 0 {
+    if reply.put_off > 0 {
         text += &format!(
             "{} deferred to the next banking day by a daily limit\n",
-            reply.defer
+            reply.put_off
         );
     }
     if reply
