@@ -348,6 +348,21 @@ class Batches(Case):
     def test_sum_then_parts(self):
         self.check(*reversed(self.files()))
 
+    def check_fees(self, order):
+        def fees(is_itemised):
+            total, xml = batch((-10, "Bank", "Account"), (-5, "Bank", "Card"), is_itemised=is_itemised)
+            return total, xml.replace("<NtryDtls>", "<BkTxCd><Prtry><Cd>NCHG</Cd></Prtry></BkTxCd><NtryDtls>")
+
+        for file in order([notification(fees(True)), camt(0, fees(False))]):
+            self.load(file)
+        self.assertEqual(self.bank_balances("expenses"), {"assets:bank:EUR": -15, "expenses:bank-fees:EUR": 15})
+
+    def test_fees_then_their_sum(self):
+        self.check_fees(list)
+
+    def test_a_sum_then_its_fees(self):
+        self.check_fees(reversed)
+
     def test_the_sum_in_two_formats(self):
         parts, statement = self.files()
         self.check(parts, f"Date,Description,Amount\n{day()},Batch of 2,130.00\n".encode(), statement)

@@ -154,31 +154,45 @@ class Payments(Shop):
         self.engine("bank", "unmatch", id)
         self.assertEqual(self.reconciled(), before)
 
+    def statement(self, number, mark, opening, closing, text="Order 4711"):
+        date = day(number - 4)[2:].replace("-", "")
+        rows = [
+            ":20:S",
+            ":25:DE89370400440532013000",
+            f":28C:{number}/1",
+            f":60F:C{date}EUR{opening},00",
+            f":61:{date}{date[2:]}{mark}{abs(closing - opening)},00NTRFNONREF",
+            f":86:166?20{text}?32Arts",
+            f":62F:C{date}EUR{closing},00",
+            "-",
+        ]
+        (self.folder / "bank.sta").write_text("\r\n".join(rows))
+        self.engine("bank", "import", "bank.sta")
+
+    def assign_open_line(self, *arguments):
+        id = json.loads(self.engine("bank", "lines", "--json").stdout)["id"]
+        self.assign(id, "--invoices", "a", *arguments)
+        return id
+
     def test_a_reversal_by_the_bank_takes_the_difference_back(self):
         self.open_abroad()
         self.dollars("a")
         before = self.balances()
-
-        def statement(number, mark, opening, closing):
-            date = day(number - 3)[2:].replace("-", "")
-            rows = [
-                ":20:S",
-                ":25:DE89370400440532013000",
-                f":28C:{number}/1",
-                f":60F:C{date}EUR{opening},00",
-                f":61:{date}{date[2:]}{mark}875,00NTRFNONREF",
-                ":86:166?20Order 4711?32Arts",
-                f":62F:C{date}EUR{closing},00",
-                "-",
-            ]
-            (self.folder / "bank.sta").write_text("\r\n".join(rows))
-            self.engine("bank", "import", "bank.sta")
-
-        statement(1, "C", 0, 875)
-        self.assign(json.loads(self.engine("bank", "lines", "--json").stdout)["id"], "--invoices", "a")
-        statement(2, "RC", 875, 0)
+        self.statement(1, "C", 0, 875)
+        self.assign_open_line()
+        self.statement(2, "RC", 875, 0)
         self.assertEqual(self.reconciled(), before)
         self.assertEqual([one["amount"] for one in self.proof("a")["payments"]], [100000, -100000])
+
+    def test_a_reversal_does_not_undo_a_conversion_twice(self):
+        self.open_abroad()
+        self.dollars("a")
+        self.statement(1, "C", 0, 440)
+        self.assign_open_line("--settles", "500.00")
+        self.statement(2, "C", 440, 880, "Second half")
+        self.engine("bank", "unmatch", self.assign_open_line("--settles", "480.00"))
+        self.statement(3, "RC", 880, 440)
+        self.assertEqual([one["amount"] for one in self.proof("a")["payments"]], [50000, 48000, -48000, -50000])
 
     def test_a_payment_by_hand_is_not_counted_again(self):
         self.open_abroad()

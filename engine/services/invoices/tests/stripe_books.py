@@ -202,6 +202,31 @@ class Charges(StripeCase):
         self.say("retry", "b")
         self.assertEqual((self.proof("b")["invoice"]["paid"], self.stripe.charged()), (1190, [11900, 1190]))
 
+    def test_a_lost_payment_does_not_pay_the_invoice_that_has_taken_its_number(self):
+        def sell():
+            self.stripe.succeed(self.stripe.intent(self.issue(line(100))["number"], 11900, ago(0)), ago(0))
+
+        self.restore_after(sell)
+        self.stripe.broken["/events"] = 403
+        self.resume()
+        self.issue(line(100), id="b")
+        self.stripe.broken.clear()
+        self.read()
+        self.assertEqual(self.proof("b")["invoice"]["paid"], 0)
+        self.say("stripe-assign", "pi_0", "--invoice", "b")
+        self.assertEqual(self.proof("b")["invoice"]["paid"], 11900)
+
+    def test_a_dismissed_payment_stays_dismissed_after_a_restore(self):
+        self.issue(line(1), id="first")
+        self.stripe.succeed(self.stripe.intent("late", 11900, ago(0)), ago(0))
+        self.read()
+        self.issue(line(100), id="late")
+        self.say("stripe-dismiss", "--payment", "pi_0")
+        self.restore_after(lambda: None)
+        self.resume()
+        self.read()
+        self.assertEqual(self.proof("late")["invoice"]["paid"], 0)
+
     def test_a_lost_direct_debit_is_awaited_without_an_alarm(self):
         def debit():
             self.say("collect", "a")

@@ -106,6 +106,29 @@ class Ach(Case):
         self.hear("\n".join([marked(records[0]), records[5]]).encode())
         self.assertIn("rejects the file header in line 1 (REJ06030)", self.findings()[0])
 
+    def test_a_rejected_header_leaves_a_finding_for_the_entries_that_are_not_listed(self):
+        self.open_bank(account=DOLLARS, rails=("ach",))
+        records = self.send_two()
+        self.hear("\n".join([marked(records[0]), *records[1:3], *records[4:]]).encode())
+        self.assertEqual([self.status(id) for id in "ab"], ["failed", "sent"])
+        self.assertIn("rejects the file header", "".join(self.findings()))
+
+    def test_a_rejected_offset_entry_leaves_a_finding(self):
+        self.open_bank(account=DOLLARS, rails=("ach",))
+        self.say("set-rail", "ach", "--balanced")
+        records = [marked(record) if "OFFSET" in record else record for record in self.send_two()]
+        self.hear("\n".join(records).encode())
+        self.assertIn("which names no payout", "".join(self.findings()))
+
+    def test_the_rejection_of_a_second_copy_fails_no_payout(self):
+        self.open_bank(account=DOLLARS, rails=("ach",))
+        records = self.send_two()
+        self.say("resolve-file", self.ask("GET", "/files")["items"][0]["id"], "lost")
+        self.take()
+        self.hear("\n".join(marked(record) if record[0] == "6" else record for record in records).encode())
+        self.assertEqual([self.status(id) for id in "ab"], ["sent", "sent"])
+        self.assertIn("whose file was sent again", "".join(self.findings()))
+
     def import_debit(self, format, date, cents, text):
         amount, account = f"{cents / 100:.2f}", DOLLARS["account_number"]
         comma, iso_date = amount.replace(".", ","), f"20{date[:2]}-{date[2:4]}-{date[4:]}"

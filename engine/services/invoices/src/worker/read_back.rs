@@ -317,7 +317,7 @@ impl ReadBack {
         };
         let known = move |tables: Reader<'_>| stripe::find(tables, &id);
         let known = self.tables.read(Consistency::Stale, known).await?;
-        if known.is_none_or(|payment| payment.paid.is_none()) {
+        if known.is_none_or(|payment| payment.paid.is_none() && !payment.is_dismissed) {
             let created = self.stripe.payment_time(intent).await?;
             let event = json!({"type": kind, "created": created, "data": {"object": intent}});
             self.apply_event(&event).await?;

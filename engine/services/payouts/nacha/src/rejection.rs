@@ -9,7 +9,7 @@ use crate::{
 };
 use holdfast_money::text;
 
-/// A rejected entry, or a rejected batch or file that lists no entries.
+/// A rejected entry, or the header of a rejected batch or file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Rejection {
@@ -28,8 +28,6 @@ pub fn rejections(bytes: &[u8]) -> Vec<Rejection> {
     let mut found = Vec::new();
     let mut file_code = None;
     let mut batch_code = None;
-    // The index of a rejected header that no entry has followed yet.
-    let mut bare_header = None;
     let mut is_complete = false;
     for (line, text) in lines::split(&text) {
         let record = Record::new(line, text, "");
@@ -41,31 +39,18 @@ pub fn rejections(bytes: &[u8]) -> Vec<Rejection> {
         let record_code = code_of(&record);
         let code = match record.kind() {
             b'1' => {
-                bare_header = None;
                 file_code.clone_from(&record_code);
                 record_code
             }
             b'5' => {
-                batch_code = record_code.or(file_code.clone());
-                batch_code.clone()
+                batch_code = record_code.clone().or(file_code.clone());
+                record_code
             }
             b'6' => record_code.or(batch_code.clone()),
-            b'8' => {
-                bare_header = None;
-                None
-            }
             _ => None,
         };
-        let Some(code) = code else {
-            continue;
-        };
-
-        // The records below a header say more precisely what it rejects.
-        if let Some(index) = bare_header.take() {
-            found.truncate(index);
-        }
-        bare_header = (record.kind() != b'6').then_some(found.len());
-        found.push(Rejection { code, record });
+        // A header is reported too, because it also rejects the entries that the bank does not list.
+        found.extend(code.map(|code| Rejection { code, record }));
     }
 
     if is_complete { found } else { Vec::new() }

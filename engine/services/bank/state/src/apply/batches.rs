@@ -35,7 +35,12 @@ impl Batch {
 /// Returns whether a line may still give way to its parts.
 fn is_replaceable(row: &Row) -> bool {
     let is_open = matches!(row.state, State::Unmatched | State::Contradictory);
-    (is_open || row.rule.is_some()) && row.counterpart.is_none()
+    // A fee is matched automatically, like a line with a rule.
+    let is_fee = row.line().is_charge
+        && !row.is_manual
+        && !row.is_frozen
+        && (row.matched.as_ref()).is_some_and(|matched| matched.items.is_empty());
+    (is_open || is_fee || row.rule.is_some()) && row.counterpart.is_none()
 }
 
 fn formats(row: &Row) -> i64 {

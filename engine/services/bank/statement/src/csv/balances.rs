@@ -298,11 +298,7 @@ impl Rows<'_> {
         };
 
         // A card's balance is usually the debt. That is distinguishable from wrong signs only if the directions are explicit.
-        let sign = if reader.columns.amounts()[0].is_inverted {
-            -1
-        } else {
-            1
-        };
+        let sign = i128::from(balance_sign(reader));
         let mismatch = match opening(&steps(sign)) {
             Ok(opening) => return Ok(opening),
             Err(mismatch) => mismatch,
@@ -338,6 +334,15 @@ fn set_balances(statement: &mut Statement, opening: i64, closing: i64) {
     statement.closing = balance(closing, dates.max());
 }
 
+/// Returns -1 if the amounts are a card's charges, so that its balances are debts.
+fn balance_sign(reader: &Reader) -> i64 {
+    if reader.columns.amounts()[0].is_inverted {
+        -1
+    } else {
+        1
+    }
+}
+
 /// Checks a statement against rows such as `Opening balance` and `Closing balance`, if there is one of each among
 /// `others`, and takes its balances from them.
 pub(super) fn check_labelled(
@@ -355,10 +360,9 @@ pub(super) fn check_labelled(
             return None;
         };
         let amount = || currency.exact(reader.amount(row).ok()?.number);
-        Some((
-            row.number,
-            balance_in(reader, row, Role::Balance, currency).or_else(amount)?,
-        ))
+        let stated = balance_in(reader, row, Role::Balance, currency);
+        let stated = stated.map(|balance| balance_sign(reader) * balance);
+        Some((row.number, stated.or_else(amount)?))
     };
     let Some(((_, opening), (row, closing))) = find(Label::Opening).zip(find(Label::Closing))
     else {

@@ -307,7 +307,9 @@ pub(super) const VALUE_DATES: &str =
 pub(super) const ANY_ACCOUNT: &str = "iban|kontonummer|account number|account|konto|compte|numéro de compte|číslo účtu|számlaszám|numer rachunku";
 /// Name columns that hold the account's owner if another column is the counterparty's.
 pub(super) const ANY_NAME: &str = "name|naam|nom";
-pub(super) const COUNTERPARTY: &str = "counterparty name|naam tegenpartij|naam van de tegenpartij|nom de la contrepartie|nom contrepartie";
+/// The counterparty's name. Only headers that already outrank [`ANY_NAME`] may be listed: a line that is imported again
+/// with another name would count as new.
+pub(super) const COUNTERPARTY: &str = "counterparty name|naam tegenpartij|nom de la contrepartie";
 /// Amount columns from which the fee is still to be deducted.
 pub(super) const GROSS: &str = "gross|brutto";
 /// Columns and titles that identify a card.

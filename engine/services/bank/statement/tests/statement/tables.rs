@@ -235,6 +235,16 @@ fn a_balance_that_contradicts_the_rows_is_rejected_with_its_row() {
 }
 
 #[test]
+fn a_cards_labelled_balances_are_debts_even_if_the_rows_cancel_out() {
+    let table = "Date,Description,Amount,Balance\n2027-02-01,Opening balance,,5\n2027-02-02,Payment,-5,0\n\
+                 2027-02-03,Hosting,5,5\n2027-02-04,Closing balance,,5";
+    assert_eq!(
+        with_columns(table, "charge=Amount"),
+        "? EUR -500..-500: [500, -500]"
+    );
+}
+
+#[test]
 fn a_fee_is_a_line_unless_the_amount_includes_it() {
     let table = |row| format!("Date,Amount,Fee,Balance\n2027-02-01,50,0,50\n2027-02-02,{row}");
     check(&[

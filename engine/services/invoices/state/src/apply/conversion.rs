@@ -94,15 +94,28 @@ pub(super) fn to_undo(
     if invoice.currency == currency {
         return Ok(None);
     }
+    let mut standing: Vec<Conversion> = Vec::new();
+    for conversion in conversions(tables, invoice)? {
+        if conversion.currency != currency || !conversion.payment.starts_with("bank:") {
+            continue;
+        }
+        let is_undone = |earlier: &Conversion| {
+            (earlier.settled, earlier.gain) == (-conversion.settled, -conversion.gain)
+        };
+        if conversion.amount == share {
+            standing.push(conversion);
+        } else if conversion.amount == -share {
+            // Of conversions with equal amounts, any one may stand for the undone one.
+            if let Some(index) = standing.iter().position(is_undone) {
+                standing.remove(index);
+            }
+        }
+    }
+
     // A reversal by the bank is a line of its own, and takes the latest payment of its amount.
     let id_prefix = format!("bank:{}:", offer.id);
-    let candidates = conversions(tables, invoice)?
+    Ok(standing
         .into_iter()
-        .filter(|conversion| {
-            (conversion.amount, conversion.currency) == (share, currency)
-                && conversion.payment.starts_with("bank:")
-        });
-    Ok(candidates
         .max_by_key(|conversion| format!("{}:", conversion.payment).starts_with(&id_prefix)))
 }
 

@@ -247,13 +247,15 @@ impl ApplyContext<'_, '_> {
             .transactions()
             .map(|(id, amount)| (id.clone(), amount));
         for (id, amount) in Vec::from_iter(transactions) {
-            if let Some(transaction) = payment.facts.transactions.get(&id).copied()
-                && payment.booked_transactions.insert(id.clone())
-            {
+            let Some(transaction) = payment.facts.transactions.get(&id).copied() else {
+                continue;
+            };
+            if payment.booked_transactions.insert(id.clone()) {
                 self.book_transaction(invoice, &payment, (&id, transaction), amount)?;
-                if payment.dates.is_some() || Progress::read(self.tables())?.since.is_some() {
-                    self.mark_booked(&id)?;
-                }
+            }
+            // An older version may have booked it without the mark.
+            if payment.dates.is_some() || Progress::read(self.tables())?.since.is_some() {
+                self.mark_booked(&id)?;
             }
         }
         self.save_stripe_payment(&payment)
@@ -282,7 +284,8 @@ impl ApplyContext<'_, '_> {
         }
 
         let mut parts = BTreeMap::new();
-        for (date, amount) in moved {
+        // Growth belongs to the latest days: `booked` lacks the amounts that were booked before their dates were known.
+        for (date, amount) in moved.into_iter().rev() {
             let booked = dates.booked.entry(format!("{key}:{date}")).or_insert(0);
             let part = (amount - *booked).clamp(0, growth);
             *booked += part;

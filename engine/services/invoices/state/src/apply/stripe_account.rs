@@ -71,6 +71,10 @@ fn record_restore(change: &Change<'_>) -> Result<(), SqlError> {
     };
 
     let day = day.plus(-RESTORE_MARGIN);
+    if progress.restored.is_none() {
+        let sql = "SELECT ifnull(max(place), 0) FROM invoices";
+        progress.last_restored_invoice = change.one(sql, [], |row| row.get(0))?;
+    }
     progress.restored = Some(progress.restored.map_or(day, |earlier| earlier.min(day)));
     // A round in the backup has not seen what followed it.
     progress.round = None;
@@ -99,7 +103,15 @@ impl ApplyContext<'_, '_> {
                 let times = Times::from_iter(time.map(|time| (RECEIVED.to_owned(), time)));
                 payment.dates.get_or_insert_default().merge(times);
                 self.save_stripe_payment(&payment)?;
+                let progress = Progress::read(self.tables())?;
                 return self.with(&invoice, |context, found| {
+                    let has_id = invoice.strip_prefix("id:").unwrap_or(&invoice) == found.summary.id;
+                    let is_new = progress.restored.is_some() && found.row_id > progress.last_restored_invoice;
+                    if is_new && !has_id && payment.paid.is_none() {
+                        return Err(conflict(
+                            "after a restore, this number may have been issued again: run `engine invoices stripe-assign`",
+                        ));
+                    }
                     context.reported(found, &intent, amount, currency)
                 });
             }

@@ -152,6 +152,8 @@ pub struct Progress {
     pub follows_invoices: bool,
     /// The first day whose payments may have been lost in a restore or recovery. No card is charged while it is set.
     pub restored: Option<Date>,
+    /// The row id of the last invoice that survived it. Later invoices may have the numbers of lost ones.
+    pub last_restored_invoice: i64,
     /// The number of requests for a round.
     pub requested: u64,
     /// The latest request for which a round has completed or failed.

@@ -9,7 +9,7 @@ use super::{
     xml::{Element, Retention},
 };
 use crate::{Body, Fault, Level, Money, Reason, Recalled, Refs, Resolution, Status, Verdict};
-use std::mem::take;
+use std::{collections::BTreeSet, mem::take};
 
 const MESSAGE_ID: [&str; 2] = ["OrgnlGrpInf/OrgnlMsgId", "OrgnlMsgId"];
 const STATUS: [&str; 3] = ["TxSts", "PmtInfSts", "GrpSts"];
@@ -62,7 +62,11 @@ pub(super) fn nearest_reason(levels: &[Element], name: &str) -> Reason {
 }
 
 #[derive(Default)]
-pub(super) struct Statuses(Vec<Status>);
+pub(super) struct Statuses {
+    statuses: Vec<Status>,
+    /// The original messages that have a status.
+    messages: BTreeSet<Option<String>>,
+}
 
 impl Statuses {
     /// Adds the status of the innermost level, if it has or inherits one.
@@ -71,23 +75,24 @@ impl Statuses {
         let mut reason = reason(levels[0], "StsRsnInf");
         let has_reason = reason != Reason::default();
         let above = levels[1..].iter().find_map(code_of);
+        let refs = original_refs(levels);
+        let has_details = level != Level::Transaction && self.messages.contains(&refs.message);
         let code = match (code_of(&levels[0]), above.as_deref()) {
             (Some(code), _) => code,
             (None, Some("RJCT")) => "RJCT".into(),
             (None, Some("PART")) if has_reason && level == Level::Transaction => "RJCT".into(),
             // A reason alone may be a rejection, unless an enclosing level accepts it or a lower level has the details.
-            (None, None) if has_reason && (level == Level::Transaction || self.0.is_empty()) => {
-                String::new()
-            }
+            (None, None) if has_reason && !has_details => String::new(),
             (None, _) => return Ok(()),
         };
         if !has_reason && code == "RJCT" && above.as_deref() == Some("RJCT") {
             reason = nearest_reason(levels, "StsRsnInf");
         }
         let names = ["OrgnlGrpInf/OrgnlMsgNmId", "OrgnlMsgNmId"];
-        self.0.push(Status {
+        self.messages.insert(refs.message.clone());
+        self.statuses.push(Status {
             level,
-            refs: original_refs(levels),
+            refs,
             original_name: levels.iter().find_map(|ancestor| ancestor.text(&names)),
             code,
             reason,
@@ -112,8 +117,8 @@ impl Collector for Statuses {
         for group in message.all("OrgnlGrpInfAndSts") {
             self.add(Level::Group, &[group])?;
         }
-        self.0.sort_by_key(|status| status.level);
-        Ok(Body::Statuses(take(&mut self.0)))
+        self.statuses.sort_by_key(|status| status.level);
+        Ok(Body::Statuses(take(&mut self.statuses)))
     }
 }
 

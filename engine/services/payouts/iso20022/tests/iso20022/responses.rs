@@ -42,6 +42,17 @@ fn missing_transaction_status_is_inferred_from_group_status_and_reason() {
 }
 
 #[test]
+fn a_groups_reason_is_reported_whatever_other_groups_say() {
+    let statuses = items!(
+        Statuses,
+        xml("Document{FIToFIPmtStsRpt{GrpHdr{MsgId{S}}
+        OrgnlGrpInfAndSts{OrgnlMsgId{M1} GrpSts{ACSP}} OrgnlGrpInfAndSts{OrgnlMsgId{M2} StsRsnInf{Rsn{Cd{FF01}}}}}}")
+    );
+    let codes = Vec::from_iter(statuses.iter().map(|status| status.code.as_str()));
+    assert_eq!(codes, ["ACSP", ""]);
+}
+
+#[test]
 fn interbank_transaction_status_is_matched_to_its_original_group() {
     let statuses = items!(
         Statuses,

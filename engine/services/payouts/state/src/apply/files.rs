@@ -330,11 +330,17 @@ impl ApplyContext<'_, '_> {
             self.record_finding(format!("the file {} was withdrawn while it went into the outbox. Take it out, or have the bank stop it", file.id))?;
         }
         // Accept any token: a copy from an earlier round also counts as delivered.
-        if file.state < FileState::HandedOver {
-            Ok(self.hand_over(&mut file)?)
-        } else {
-            Ok(Done::default())
+        if file.state >= FileState::HandedOver {
+            return Ok(Done::default());
         }
+
+        // The move may follow the staging by days, if the member was down.
+        let was_staged_late = file.state == FileState::Staged
+            && is_late(file.leaving.local, file.since - file.created, file.date());
+        if self.control.is_upgraded && !was_staged_late {
+            self.warn_if_late(&file)?;
+        }
+        Ok(self.hand_over(&mut file)?)
     }
 
     /// Records that the bank has received a file, and starts the response timeout.

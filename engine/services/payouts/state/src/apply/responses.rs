@@ -107,6 +107,25 @@ impl ApplyContext<'_, '_> {
                 return self.find_in(source, text).map(|()| Effect::Unmatched);
             }
         };
+        // An ACH rejection has no standard code for a duplicate, so it may concern only the second copy of a file.
+        if let Fact::Attempt {
+            news: BankStatus::Rejected(rejection),
+            ..
+        } = &fact
+            && self.control.is_upgraded
+            && about.ach.is_some()
+            && attempt.status < Status::Settled
+            && let Some(file) = attempt.file
+            && store::file(self.tables(), file)?.round > 0
+        {
+            let text = format!(
+                "{name} rejects {} ({}), whose file was sent again, so the bank may still pay the first copy. \
+                 {UNIDENTIFIED_REMEDY}",
+                attempt.end_to_end(),
+                rejection.reason
+            );
+            return self.find_in(source, text).map(|()| Effect::Unmatched);
+        }
         if let Some((amount, currency)) = about.returned
             && self.control.has_checks
             && currency == self.terms(&attempt.rail)?.currency

@@ -69,7 +69,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<ParsedResponse, ParseError> {
         .collect();
     let mut parsed = ParsedResponse {
         format: "nacha".to_owned(),
-        facts: rejections.into_iter().filter_map(rejection).collect(),
+        facts: rejections.into_iter().map(rejection).collect(),
         faults: Vec::new(),
     };
 
@@ -102,21 +102,17 @@ pub(super) fn read(bytes: &[u8]) -> Result<ParsedResponse, ParseError> {
     Ok(parsed)
 }
 
-/// Converts a rejection, unless it is that of a balanced file's offset entry.
-fn rejection(nacha::Rejection { code, record, .. }: nacha::Rejection) -> Option<Fact> {
+/// Converts a rejection. That of a header or of a balanced file's offset entry needs an operator.
+fn rejection(nacha::Rejection { code, record, .. }: nacha::Rejection) -> Fact {
     let text = |field| record.get(field).unwrap_or_default();
     let id = text("individual_identification_number");
     let is_credit = text("transaction_code").ends_with(['1', '2', '3', '4']);
-    if id == nacha::OFFSET && !is_credit {
-        return None;
-    }
-
     let Some(amount) = record.number("amount").filter(|_| is_credit) else {
-        return Some(Fact::Odd(format!(
+        return Fact::Odd(format!(
             "the bank rejects the {} in line {} ({code}), which names no payout. {UNIDENTIFIED_REMEDY}",
             record.name(),
             record.line()
-        )));
+        ));
     };
     // The code replaces the first eight digits of the trace number.
     let sequence = text("trace_number")
@@ -131,7 +127,7 @@ fn rejection(nacha::Rejection { code, record, .. }: nacha::Rejection) -> Option<
         code: Some(code),
         text: "the bank rejected the entry; its ACH guide explains the code".to_owned(),
     };
-    Some(Fact::Attempt {
+    Fact::Attempt {
         about: About {
             ach: Some(entry),
             amount: Some(amount.cast_signed()),
@@ -141,7 +137,7 @@ fn rejection(nacha::Rejection { code, record, .. }: nacha::Rejection) -> Option<
             reason,
             cause: Cause::Other,
         }),
-    })
+    }
 }
 
 /// Returns the settlement date of the batch that contains a line, if the ACH operator has filled it in.
