@@ -94,6 +94,8 @@ pub(super) fn to_undo(
     if invoice.currency == currency {
         return Ok(None);
     }
+    let id_prefix = format!("bank:{}:", offer.id);
+    let mut of_line = None;
     let mut standing: Vec<Conversion> = Vec::new();
     for conversion in conversions(tables, invoice)? {
         if conversion.currency != currency || !conversion.payment.starts_with("bank:") {
@@ -103,6 +105,9 @@ pub(super) fn to_undo(
             (earlier.settled, earlier.gain) == (-conversion.settled, -conversion.gain)
         };
         if conversion.amount == share {
+            if format!("{}:", conversion.payment).starts_with(&id_prefix) {
+                of_line = Some(conversion.clone());
+            }
             standing.push(conversion);
         } else if conversion.amount == -share {
             // Of conversions with equal amounts, any one may stand for the undone one.
@@ -112,11 +117,8 @@ pub(super) fn to_undo(
         }
     }
 
-    // A reversal by the bank is a line of its own, and takes the latest payment of its amount.
-    let id_prefix = format!("bank:{}:", offer.id);
-    Ok(standing
-        .into_iter()
-        .max_by_key(|conversion| format!("{}:", conversion.payment).starts_with(&id_prefix)))
+    // A reversal by the bank is a line of its own, and takes the latest payment of its amount that is not undone.
+    Ok(of_line.or(standing.pop()))
 }
 
 /// Returns the amount that a payment settles by default, or a refund if `sign` is -1.
