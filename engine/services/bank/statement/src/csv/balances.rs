@@ -369,11 +369,16 @@ pub(super) fn check_labelled(
         return Ok(());
     };
 
-    set_balances(statement, opening, closing);
+    // If the rows cancel out, both signs pass the check. The running balances then decide.
+    let is_opposite = reader.has_explicit_direction()
+        && opening != 0
+        && (statement.opening.as_ref()).is_some_and(|known| known.amount == -opening);
+    let sign = if is_opposite { -1 } else { 1 };
+    set_balances(statement, sign * opening, sign * closing);
     let checked = check_balances(statement);
     if checked.is_err() && reader.has_explicit_direction() {
         // The balances of a card may be its debt.
-        set_balances(statement, -opening, -closing);
+        set_balances(statement, -sign * opening, -sign * closing);
         if check_balances(statement).is_ok() {
             return Ok(());
         }

@@ -242,6 +242,11 @@ fn a_cards_labelled_balances_are_debts_even_if_the_rows_cancel_out() {
         with_columns(table, "charge=Amount"),
         "? EUR -500..-500: [500, -500]"
     );
+    let negative = table.replace(",,5", ",,-5").replace("5,5", "5,-5");
+    assert_eq!(
+        with_columns(&negative, "charge=Amount"),
+        "? EUR -500..-500: [500, -500]"
+    );
 }
 
 #[test]

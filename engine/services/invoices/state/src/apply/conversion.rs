@@ -43,6 +43,9 @@ pub(super) struct Conversion {
     /// The gain in the home currency, or the loss if it is negative.
     gain: i64,
     home: Currency,
+    /// Whether it undoes an earlier conversion, as opposed to being a refund.
+    #[serde(default)]
+    is_undo: bool,
 }
 
 impl Conversion {
@@ -109,14 +112,18 @@ pub(super) fn to_undo(
                 of_line = Some(conversion.clone());
             }
             standing.push(conversion);
-        } else if conversion.amount == -share {
+        } else if conversion.is_undo && conversion.amount == -share {
             // Of conversions with equal amounts, any one may stand for the undone one.
-            if let Some(index) = standing.iter().position(is_undone) {
+            if let Some(index) = standing.iter().rposition(is_undone) {
                 standing.remove(index);
             }
         }
     }
 
+    // The reversal of another line may already have undone this line's conversion.
+    let of_line = of_line.filter(|own| {
+        (standing.iter()).any(|other| (other.settled, other.gain) == (own.settled, own.gain))
+    });
     // A reversal by the bank is a line of its own, and takes the latest payment of its amount that is not undone.
     Ok(of_line.or(standing.pop()))
 }
@@ -269,6 +276,7 @@ impl ApplyContext<'_, '_> {
             currency,
             gain: received.convert(amount)? - billed.convert(payment.amount)?,
             home,
+            is_undo: false,
         };
         Ok(self.book_conversion(invoice, payment, conversion)?)
     }
@@ -285,6 +293,7 @@ impl ApplyContext<'_, '_> {
             settled: -original.settled,
             amount: -original.amount,
             gain: -original.gain,
+            is_undo: true,
             ..*original
         };
         let payment = Payment {

@@ -72,7 +72,8 @@ fn record_restore(change: &Change<'_>) -> Result<(), SqlError> {
 
     let day = day.plus(-RESTORE_MARGIN);
     if progress.restored.is_none() {
-        let sql = "SELECT ifnull(max(place), 0) FROM invoices";
+        // A draft gets its number later, like a new invoice.
+        let sql = "SELECT coalesce((SELECT min(place) - 1 FROM invoices WHERE number IS NULL), max(place), 0) FROM invoices";
         progress.last_restored_invoice = change.one(sql, [], |row| row.get(0))?;
     }
     progress.restored = Some(progress.restored.map_or(day, |earlier| earlier.min(day)));
@@ -106,7 +107,8 @@ impl ApplyContext<'_, '_> {
                 let progress = Progress::read(self.tables())?;
                 return self.with(&invoice, |context, found| {
                     let has_id = invoice.strip_prefix("id:").unwrap_or(&invoice) == found.summary.id;
-                    let is_new = progress.restored.is_some() && found.row_id > progress.last_restored_invoice;
+                    // Without an API key, no read ever ends the restore.
+let is_new = progress.restored.is_some() && progress.since.is_some() && found.row_id > progress.last_restored_invoice;
                     if is_new && !has_id && payment.paid.is_none() {
                         return Err(conflict(
                             "after a restore, this number may have been issued again: run `engine invoices stripe-assign`",

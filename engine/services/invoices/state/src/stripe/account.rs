@@ -152,7 +152,7 @@ pub struct Progress {
     pub follows_invoices: bool,
     /// The first day whose payments may have been lost in a restore or recovery. No card is charged while it is set.
     pub restored: Option<Date>,
-    /// The row id of the last invoice that survived it. Later invoices may have the numbers of lost ones.
+    /// The row id up to which all invoices had their numbers before it. Later ones may have the numbers of lost ones.
     pub last_restored_invoice: i64,
     /// The number of requests for a round.
     pub requested: u64,

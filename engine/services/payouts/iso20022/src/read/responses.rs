@@ -76,7 +76,14 @@ impl Statuses {
         let has_reason = reason != Reason::default();
         let above = levels[1..].iter().find_map(code_of);
         let refs = original_refs(levels);
-        let has_details = level != Level::Transaction && self.messages.contains(&refs.message);
+        let has_details = match level {
+            Level::Transaction => false,
+            // A batch is added right after its transactions.
+            Level::Batch => (self.statuses.last()).is_some_and(|last| {
+                last.level == Level::Transaction && last.refs.batch == refs.batch
+            }),
+            Level::Group => self.messages.contains(&refs.message),
+        };
         let code = match (code_of(&levels[0]), above.as_deref()) {
             (Some(code), _) => code,
             (None, Some("RJCT")) => "RJCT".into(),

@@ -53,6 +53,14 @@ fn a_groups_reason_is_reported_whatever_other_groups_say() {
 }
 
 #[test]
+fn a_batchs_reason_is_reported_whatever_other_batches_say() {
+    let batches = "PmtInfSts{ACSP}} OrgnlPmtInfAndSts{OrgnlPmtInfId{B2} StsRsnInf{Rsn{Cd{FF01}}}";
+    let statuses = items!(Statuses, report("", batches));
+    let codes = Vec::from_iter(statuses.iter().map(|status| status.code.as_str()));
+    assert_eq!(codes, ["ACSP", ""]);
+}
+
+#[test]
 fn interbank_transaction_status_is_matched_to_its_original_group() {
     let statuses = items!(
         Statuses,
