@@ -431,7 +431,7 @@ fn this_workspace_follows_the_layer_and_source_rules() {
 #[test]
 fn tests_that_never_run_are_found() {
     let fixture = Fixture::build();
-    fixture.write("sim/src/plan/draw.rs", "\n#[test]\nfn draws() {}\n");
+    fixture.write("sim/src/plan/draw.rs", "\n#[test]\nfn works() {}\n");
     let never = "sim/src/plan/draw.rs:2: [tests] this test never runs";
     assert!(fixture.finding().starts_with(never));
 
