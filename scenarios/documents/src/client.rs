@@ -1,4 +1,4 @@
-//! What the clients of the full lane share: the document, the framing of messages, and the final read.
+//! Common client code of the full lane: the document, message framing, and the final read.
 
 use bytes::Bytes;
 use holdfast_api::ProblemKind;

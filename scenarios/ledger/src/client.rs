@@ -1,4 +1,4 @@
-//! What the clients of both protocols share: their settings, their view of the clocks, and the liveness check.
+//! Common client code of both protocols: settings, clock readings, and the liveness check.
 
 use holdfast_harness::cluster;
 use holdfast_sim::{

@@ -1,4 +1,4 @@
-//! What a node records about its requests: metrics, traces, the slow-request log and the audit log.
+//! Request observability: metrics, traces, the slow-request log and the audit log.
 
 #[doc(hidden)]
 pub mod admin_trail;

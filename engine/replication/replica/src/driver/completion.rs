@@ -1,4 +1,4 @@
-//! What the storage task, the disk task and background work report to the driver.
+//! Completion messages from the storage task, the disk task and background work to the driver.
 
 use crate::{
     DiskApplied, PinnedFile, SnapshotFile, State, StoreDone, StoreError, snapshot::WholeSnapshot,

@@ -142,7 +142,7 @@ impl SharedFiles for SegmentFiles {
         Segment::of_file(name, 0).map(|segment| self.directory.join(segment.file_name()))
     }
 
-    /// Parses a prefix of the file that [`SegmentMachine::hold`](crate::SegmentMachine::hold) returns.
+    /// Parses a prefix of the file that `DiskMachine::hold` returns.
     fn parts_of(&self, begin: &[u8]) -> KnownParts {
         let Some((length, rest)) = begin.split_first_chunk::<8>() else {
             return KnownParts::Wanted(8);

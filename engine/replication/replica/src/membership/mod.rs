@@ -1,4 +1,4 @@
-//! Who belongs to a cluster: the desired [`Members`] of a group, the [`Cluster`] that additional groups follow, and the
+//! Cluster membership: the desired [`Members`] of a group, the [`Cluster`] that additional groups follow, and the
 //! [`RecoveryId`] of their data. These are plain values; the core and the driver act on them.
 
 mod cluster;

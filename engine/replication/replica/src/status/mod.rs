@@ -1,4 +1,4 @@
-//! What a replica reports to its callers: its role, status, latencies and request errors.
+//! A replica's role, status, latencies and request errors.
 
 mod timings;
 

@@ -66,7 +66,7 @@ pub enum Operation {
     BookAgain,
 }
 
-/// What data version 30 adds to a command. It travels in [`Command::data`], because [`Operation`] is exhaustive and
+/// A command extension of data version 30. It is stored in [`Command::data`], because [`Operation`] is exhaustive and
 /// cannot gain variants. All but `Matching` replace the command's operation.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

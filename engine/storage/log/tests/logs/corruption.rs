@@ -56,7 +56,7 @@ fn find(disk: &CrashDisk, record: &OwnedRecord) -> (PathBuf, usize) {
     panic!("record {} is in no segment", record.0);
 }
 
-/// What one open after corruption did.
+/// The outcome of opening a corrupt log.
 #[derive(Debug, PartialEq, Eq)]
 enum Outcome {
     All,
