@@ -1,4 +1,6 @@
 //! Coverage-guided search: keeps the plans that reached rare states, and mutates them from the time at which they did.
+//!
+//! It is for outside programs. The built-in scenarios run only random seeds.
 
 use crate::{
     draw::{Domain, SeededRng},

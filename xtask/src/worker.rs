@@ -6,7 +6,7 @@
 
 use crate::XtaskError;
 use holdfast_record::coverage::Inventory;
-use holdfast_record::worker::{MutantInfo, ScenarioInfo, Shrunk, Varied};
+use holdfast_record::worker::{MutantInfo, ScenarioInfo, Shrunk};
 use holdfast_record::{Failure, Lane, SeedRecord, Timeline};
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, VecDeque};
@@ -296,27 +296,6 @@ impl Worker {
             arguments.extend(["--mutant", mutant]);
         }
         self.query(&arguments).ok()
-    }
-
-    /// Varies the plans of those `records` of a job that reached rare states, for at most `time`.
-    pub fn vary(
-        &self,
-        job: &Job,
-        records: &[SeedRecord],
-        time: Duration,
-        parallel: usize,
-    ) -> Result<Varied, XtaskError> {
-        let file = temporary(&serde_json::to_vec(records).expect("records are plain data"))?;
-        let lane = job.lane.to_string();
-        let path = file.path().to_string_lossy();
-        let millis = time.as_millis().to_string();
-        let parallel = parallel.to_string();
-        let mut arguments = vec!["vary", &job.scenario, "--lane", &lane, "--records", &path];
-        arguments.extend(["--millis", &millis, "--jobs", &parallel]);
-        if let Some(mutant) = &job.mutant {
-            arguments.extend(["--mutant", mutant]);
-        }
-        self.query(&arguments)
     }
 
     /// Returns whether a plan passes without a planted bug.

@@ -4,13 +4,12 @@
 set -eu
 
 lane_info() {
-    printf '{"lane":"%s","default_seeds":%s,"marks":["leader changed"],"mark_every":{"leader changed":2},"varies":%s}' \
-        "$1" "$2" "${3:-false}"
+    printf '{"lane":"%s","default_seeds":%s,"marks":["leader changed"],"mark_every":{"leader changed":2}}' "$1" "$2"
 }
 
 scenario_info() {
     printf '{"name":"%s","description":"%s","finds":["%s","lost writes"],"lanes":[' "$1" "$2" "$1 things"
-    lane_info fast 40 "$([ "$1" != rare ] || echo true)"
+    lane_info fast 40
     printf ','
     lane_info full 4
     printf ']}'
@@ -56,9 +55,6 @@ record() {
         ;;
     hangs)
         if [ "$1" -eq 3 ]; then exec sleep 600; fi
-        ;;
-    rare)
-        if [ -n "$replay" ]; then failure='{"property":"model","message":"x","at_ns":1,"node":null}'; fi
         ;;
     drifts) hash=$(printf '%016x' $$) ;;
     unreached) reached=0 ;;
@@ -126,7 +122,6 @@ run() {
 case "$1" in
 list) list ;;
 mutants) mutants ;;
-vary) printf '{"runs":3,"new_states":2,"failed":"{}"}' ;;
 run) shift && run "$@" ;;
 *) exit 2 ;;
 esac

@@ -3,7 +3,7 @@
 //! They play the role of FoundationDB's `BUGGIFY`. A production host has no [`Probe`], so each costs one virtual call.
 
 use crate::{Host, Moment};
-use std::time::Duration;
+use std::{net::IpAddr, time::Duration};
 
 /// A simulator's view into one process.
 pub trait Probe: Send + Sync {
@@ -23,6 +23,11 @@ pub trait Probe: Send + Sync {
     /// `attempt` the times that the command was rolled back after such a failure. Both start at 0.
     fn fails_statement(&self, _sql: &'static str, _position: u32, _attempt: u32) -> bool {
         false
+    }
+
+    /// Returns the time for which a message of this Raft group from `peer` must be withheld, if the group is stalled.
+    fn group_stall(&self, _group: u64, _peer: IpAddr) -> Option<Duration> {
+        None
     }
 }
 

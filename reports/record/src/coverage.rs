@@ -1,6 +1,6 @@
-//! The coverage of a run: which operations, fault kinds and fault points it exercised.
+//! The coverage of a run: which operations, fault kinds, fault points and error branches it exercised.
 //!
-//! A [`SeedRecord`] carries operations and fault points as marks with a prefix.
+//! A [`SeedRecord`] carries operations, fault points and branches as marks with a prefix.
 
 use crate::SeedRecord;
 use serde::{Deserialize, Serialize};
@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 const OPERATION: &str = "operation:";
 const POINT: &str = "point:";
+const BRANCH: &str = "branch:";
 
 /// Returns the mark of an HTTP operation that ran under faults. Its count is the number of successful responses.
 pub fn operation_mark(operation: &str) -> String {
@@ -19,9 +20,18 @@ pub fn point_mark(point: &str) -> String {
     format!("{POINT}{point}")
 }
 
+/// Returns the mark of a branch that logs a warning or an error at `location`, which is `FILE:LINE`. Its count is the
+/// number of times that it ran.
+#[doc(hidden)]
+pub fn branch_mark(location: &str) -> String {
+    format!("{BRANCH}{location}")
+}
+
 /// Returns whether a mark is one of these, and not one that a scenario declares.
 pub fn is_coverage_mark(mark: &str) -> bool {
-    mark.starts_with(OPERATION) || mark.starts_with(POINT)
+    [OPERATION, POINT, BRANCH]
+        .iter()
+        .any(|prefix| mark.starts_with(prefix))
 }
 
 /// Everything that a worker can exercise, as printed by `seeds inventory`.
@@ -34,6 +44,9 @@ pub struct Inventory {
     pub faults: BTreeSet<String>,
     /// The fault points.
     pub points: BTreeSet<String>,
+    /// The locations at which the engine logs a warning or an error. A worker does not know them; they are in the sources.
+    #[serde(default)]
+    pub branches: BTreeSet<String>,
 }
 
 /// The parts of an [`Inventory`] that a set of runs did not exercise.
@@ -50,6 +63,9 @@ pub struct Gaps {
     pub faults: Vec<String>,
     /// The fault points at which no trigger fired.
     pub points: Vec<String>,
+    /// The error and recovery branches that never ran.
+    #[serde(default)]
+    pub branches: Vec<String>,
 }
 
 impl Inventory {
@@ -58,6 +74,7 @@ impl Inventory {
         self.operations.extend(other.operations);
         self.faults.extend(other.faults);
         self.points.extend(other.points);
+        self.branches.extend(other.branches);
     }
 
     /// Returns the items that none of `records` exercised.
@@ -80,6 +97,9 @@ impl Inventory {
             }),
             faults: select(&self.faults, &|kind| !counted.contains(kind)),
             points: select(&self.points, &|point| !counted.contains(&point_mark(point))),
+            branches: select(&self.branches, &|branch| {
+                !counted.contains(&branch_mark(branch))
+            }),
         }
     }
 }

@@ -15,8 +15,6 @@
 //!   written, by default in the plan's own lane.
 //! - `seeds shrink SCENARIO --lane LANE --seed S [--mutant NAME] [--black-box]
 //!   [--seconds N]`, or with `--replay`, prints the [`Shrunk`] plan of a failing run.
-//! - `seeds vary SCENARIO --lane LANE --records FILE --millis N --jobs N [--mutant NAME]` varies the plans of those records that
-//!   reached rare states, and prints [`Varied`].
 //!
 //! `--timeline FILE` writes a [`Timeline`](crate::Timeline) as JSON. The exit code is 0 even if a property was
 //! violated, because the record reports that. Any other code means that the worker itself failed, with details on
@@ -55,7 +53,7 @@ pub struct LaneInfo {
     /// The average number of seeds needed to reach each mark once. A run with many times that number must reach it.
     #[serde(default)]
     pub mark_every: BTreeMap<String, u64>,
-    /// Whether `seeds vary` can vary its plans.
+    /// Unused: a search runs only seeds.
     #[serde(default)]
     pub varies: bool,
 }
@@ -102,7 +100,8 @@ pub struct Shrunk {
     pub turn: Option<TurnInfo>,
 }
 
-/// The result of varying the plans that reached rare states.
+/// The result of varying the plans that reached rare states. No worker prints it.
+#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Varied {
     /// The number of runs.

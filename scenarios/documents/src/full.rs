@@ -255,7 +255,7 @@ impl Editor {
         let end = self.world.horizon() + SETTLING;
         let mut connections = 0;
         while self.world.now() < end {
-            let node = rng.range(0, plan.nodes.into()) as u32;
+            let node = self.world.pick_node(&mut rng);
             let address = SocketAddr::new(World::ip(node), CLIENT_PORT);
             let target = format!("ws://{address}/v1/documents/{NOTES}");
             let connected = host.timeout(ATTEMPT, async {

@@ -80,7 +80,7 @@ async fn visit(world: World, host: Host, number: u32) -> Vec<(u64, Option<Copies
     let mut steps = world.steps(100..2_000);
     while let Some(mut rng) = steps.next().await {
         let value = u64::from(steps.number() * VISITORS + number);
-        let node = rng.range(0, world.plan().nodes.into()) as u32;
+        let node = world.pick_node(&mut rng);
         let document = *rng.pick(&[NOTES, NOTES, SCRATCH]);
         let copies = rng.chance(0.75).then(|| Copies::new(&world, node, 1));
         let target = format!(

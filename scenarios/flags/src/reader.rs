@@ -54,7 +54,7 @@ impl Reader {
         let mut steps = world.steps(5..350).until(world.horizon() + 2 * FRESH);
         let mut count = 0;
         while let Some(mut rng) = steps.next().await {
-            let node = rng.range(0, world.plan().nodes.into()) as u32;
+            let node = world.pick_node(&mut rng);
             let mut set = rng.pick(&super::SETS).to_string();
             while self.sets.get(&set).is_frozen {
                 set.push('_');

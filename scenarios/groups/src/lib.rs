@@ -291,7 +291,7 @@ async fn write(world: World, host: Host, number: u32, handles: Handles) -> Writt
     let mean = rng.magnitude(20, 15_000);
     let mut steps = world.steps(1..2 * mean);
     while let Some(mut rng) = steps.next().await {
-        let node = rng.range(0, u64::from(world.plan().nodes)) as u32;
+        let node = world.pick_node(&mut rng);
         let group = rng.range(0, NAMES.len() as u64) as usize;
         let Some(replica) = handles.of(&world, node, group) else {
             continue;

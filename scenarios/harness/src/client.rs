@@ -95,8 +95,7 @@ impl TestClient {
         self.requests += 1;
         let target = &call.target;
         loop {
-            let node =
-                node.unwrap_or_else(|| self.rng.range(0, self.clients.len() as u64) as usize);
+            let node = node.unwrap_or_else(|| self.pick_client());
             let error = match self.clients[node].send(call).await {
                 Ok(response) => return Some(response.body),
                 Err(error) => error,
@@ -116,6 +115,15 @@ impl TestClient {
                 self.world.mark("sent-again");
             }
             self.pause(400).await;
+        }
+    }
+
+    /// Returns the index in `clients` for the next attempt.
+    fn pick_client(&mut self) -> usize {
+        if self.clients.len() == self.world.plan().nodes as usize {
+            self.world.pick_node(&mut self.rng) as usize
+        } else {
+            self.rng.range(0, self.clients.len() as u64) as usize
         }
     }
 

@@ -2,10 +2,11 @@
 
 use holdfast_sim::{
     clock::ClockProfile,
+    disk::DiskFault,
     draw::{Domain, SeededRng},
     plan::{
-        Action, Corruption, DiskProfile, Event, FaultPlan, MemberFault, NetworkProfile, Plan,
-        Reaction, Trigger,
+        Action, Corruption, DiskProfile, Event, FaultPlan, MemberFault, NetworkProfile, NodeFilter,
+        Plan, Reaction, Trigger,
     },
 };
 
@@ -44,7 +45,7 @@ const fn point(name: &'static str, supports: Supports, weight: usize) -> Point {
     }
 }
 
-const POINTS: [Point; 16] = [
+static POINTS: [Point; 16] = [
     point("request", Supports::Delay, 1),
     point("acknowledge", Supports::Delay, 4),
     point("propose", Supports::DelayAndFailure, 8),
@@ -63,19 +64,32 @@ const POINTS: [Point; 16] = [
     point("snapshot-installed", Supports::Nothing, 2),
 ];
 
+/// The points that the simulator provides for every program. Only chains use them.
+static BUILTIN_POINTS: [Point; 3] = [
+    point("restarted", Supports::Nothing, 4),
+    point("disk-job", Supports::Delay, 4),
+    point("external-write", Supports::Nothing, 4),
+];
+
 /// The points after which a node writes several files or records that must stay consistent with each other.
-const PRECEDE_WRITES: [&str; 6] = [
+const PRECEDE_WRITES: [&str; 8] = [
     "apply",
+    "disk-job",
     "log-write",
     "log-conflict",
+    "restarted",
     "snapshot-needed",
     "snapshot-taken",
     "snapshot-installed",
 ];
 
-/// Returns the names of the engine's fault points.
+fn all_points() -> impl Iterator<Item = &'static Point> {
+    POINTS.iter().chain(&BUILTIN_POINTS)
+}
+
+/// Returns the names of the fault points.
 pub fn point_names() -> impl Iterator<Item = &'static str> {
-    POINTS.iter().map(|point| point.name)
+    all_points().map(|point| point.name)
 }
 
 /// The events that a scenario can perform.
@@ -148,8 +162,11 @@ impl EventMenu {
     pub fn draw(&self, plan: &mut Plan) {
         type Draw = fn(&EventMenu, &mut SeededRng, u32) -> Action;
         // The share of seeds, the maximum number of events, and the action, given a random node.
-        let kinds: [(f64, u64, Draw); 14] = [
-            (0.75, 10, |menu, rng, _| Action::On(menu.trigger(rng))),
+        let kinds: [(f64, u64, Draw); 19] = [
+            (0.75, 10, |menu, rng, _| {
+                let point = pick_point(rng, POINTS.iter());
+                Action::On(menu.trigger(rng, point))
+            }),
             (0.15, 3, |_, _, node| Action::WriteError { node }),
             (0.1, 1, |_, rng, node| Action::SlowNode {
                 node,
@@ -178,6 +195,23 @@ impl EventMenu {
                 for_ns: rng.magnitude(SECOND, 8 * SECOND),
             }),
             (0.12, 1, |_, _, node| Action::Diverge { node }),
+            (0.3, 4, |menu, rng, _| Action::On(menu.chain(rng))),
+            (0.25, 1, |_, rng, _| Action::SlowTasks {
+                one_in: rng.magnitude(5, 500) as u32,
+                max_ns: rng.magnitude(MS, 100 * MS),
+            }),
+            (0.12, 2, |_, rng, node| Action::FailingDisk {
+                node,
+                operation: *rng.pick(&[DiskFault::Read, DiskFault::Write, DiskFault::Sync]),
+                for_ns: rng.magnitude(100 * MS, 5 * SECOND),
+            }),
+            // A scenario's first service with its own group has group 1.
+            (0.2, 3, |_, rng, node| Action::StallGroup {
+                node,
+                group: *rng.pick(&[0, 0, 1, 1, 2]),
+                for_ns: rng.magnitude(200 * MS, 8 * SECOND),
+            }),
+            (0.25, 1, |_, _, _| Action::ProbeRestarts),
         ];
         // Such a plan tests a cluster's first moments without faults.
         if plan.horizon_ns < 5 * SECOND || self.draw_faulty_member(plan) {
@@ -204,6 +238,8 @@ impl EventMenu {
                 // Leave time for procedures of several steps, and for triggers to fire.
                 let latest = match action {
                     Action::Upgrade { .. } | Action::ReplaceMember { .. } => plan.horizon_ns / 2,
+                    // These change the rest of the run.
+                    Action::SlowTasks { .. } | Action::ProbeRestarts => plan.horizon_ns / 4,
                     _ => plan.horizon_ns / 10 * 9,
                 };
                 let at_ns = rng.range(SECOND, latest);
@@ -241,12 +277,30 @@ impl EventMenu {
         true
     }
 
-    fn trigger(&self, rng: &mut SeededRng) -> Trigger {
-        let weighted = POINTS
-            .iter()
-            .flat_map(|point| std::iter::repeat_n(point, point.weight));
-        let point = *rng.pick(&Vec::from_iter(weighted));
+    /// Draws up to three triggers, each of which arms the next. They put a fault into the window that an earlier one has
+    /// opened, which independent times would rarely hit.
+    fn chain(&self, rng: &mut SeededRng) -> Trigger {
+        let link = |rng: &mut SeededRng| {
+            let point = pick_point(rng, all_points());
+            let mut trigger = self.trigger(rng, point);
+            trigger.times = trigger.times.min(2);
+            trigger
+        };
 
+        let mut chain = link(rng);
+        for _ in 0..rng.range(0, 3) {
+            chain.nodes = *rng.pick(&[NodeFilter::Any, NodeFilter::Same, NodeFilter::Other]);
+            let mut previous = link(rng);
+            if rng.chance(0.25) {
+                previous.then = Reaction::Continue;
+            }
+            previous.next = Some(Box::new(chain));
+            chain = previous;
+        }
+        chain
+    }
+
+    fn trigger(&self, rng: &mut SeededRng, point: &Point) -> Trigger {
         let is_torn = PRECEDE_WRITES.contains(&point.name) && rng.chance(0.4);
         let (then, max_times) = match rng.range(0, 5) {
             0 | 1 if point.supports == Supports::DelayAndFailure => (Reaction::Fail, 6),
@@ -280,7 +334,7 @@ impl EventMenu {
             _ if self.is_empty => false,
             Action::Restore { .. } => self.restores,
             Action::FaultyMember { fault, .. } => (self.allows_member_fault)(*fault),
-            Action::On(_) => self.has_cluster,
+            Action::On(_) | Action::StallGroup { .. } | Action::ProbeRestarts => self.has_cluster,
             Action::Corrupt { .. } => true,
             action => self.has_cluster || !action.needs_operator(),
         }
@@ -298,7 +352,7 @@ impl EventMenu {
                     "this scenario does not support `{}`",
                     action.name()
                 )),
-                Action::On(trigger) => check_trigger(trigger),
+                Action::On(trigger) => trigger.chain().try_for_each(check_trigger),
                 _ => Ok(()),
             };
             checked.map_err(|problem| format!("events[{index}].action: {problem}"))?;
@@ -313,6 +367,11 @@ pub fn remove_faults(plan: &mut FaultPlan) {
     plan.network = NetworkProfile::default();
     plan.disk = DiskProfile::default();
     plan.clocks.fill(ClockProfile::default());
+}
+
+fn pick_point(rng: &mut SeededRng, points: impl Iterator<Item = &'static Point>) -> &'static Point {
+    let weighted = points.flat_map(|point| std::iter::repeat_n(point, point.weight));
+    rng.pick::<&Point>(&Vec::from_iter(weighted))
 }
 
 /// Draws a fault that starts at the point itself, or just after it.
@@ -338,7 +397,7 @@ fn node_fault(rng: &mut SeededRng) -> Reaction {
 
 fn check_trigger(trigger: &Trigger) -> Result<(), String> {
     let name = &trigger.point;
-    let Some(point) = POINTS.iter().find(|point| point.name == name) else {
+    let Some(point) = all_points().find(|point| point.name == name) else {
         let available = Vec::from_iter(point_names()).join(", ");
         return Err(format!(
             "fault point `{name}` not found (available: {available})"
@@ -401,11 +460,11 @@ mod tests {
             for event in plan.events {
                 kinds.insert(event.action.name());
                 if let Action::On(trigger) = event.action {
-                    points.insert(trigger.point);
+                    points.extend(trigger.chain().map(|link| link.point.clone()));
                 }
             }
         }
-        assert_eq!((kinds.len(), points.len()), (15, POINTS.len()));
+        assert_eq!((kinds.len(), points.len()), (19, all_points().count()));
     }
 
     #[test]

@@ -56,10 +56,7 @@ impl FullLane {
     /// Describes the lane.
     #[doc(hidden)]
     pub fn info(&self) -> LaneInfo {
-        LaneInfo {
-            varies: true,
-            ..lane(self.name, Lane::Full, self.default_seeds, self.marks)
-        }
+        lane(self.name, Lane::Full, self.default_seeds, self.marks)
     }
 
     /// Returns the plan of a seed.

@@ -5,7 +5,7 @@ use holdfast_api::table::Service;
 use holdfast_record::coverage::Inventory;
 
 /// The kinds of fault and operator action, under the names by which records count them.
-const FAULTS: [&str; 41] = [
+const FAULTS: [&str; 44] = [
     "ambush",
     "backup",
     "bit_flip",
@@ -15,6 +15,7 @@ const FAULTS: [&str; 41] = [
     "cut_candidates",
     "delay",
     "diverge",
+    "failing_disk",
     "full_disk",
     "hold",
     "injected_error",
@@ -41,6 +42,8 @@ const FAULTS: [&str; 41] = [
     "rollback",
     "slow_disk",
     "slow_node",
+    "slow_tasks",
+    "stall_group",
     "sync_error",
     "transfer_leadership",
     "trigger",

@@ -41,7 +41,7 @@ pub trait Scenario: Sync {
         &[]
     }
 
-    /// Returns the menu from which its plans are generated, if the search may vary them.
+    /// Returns the menu from which its plans are generated, if it has one.
     fn menu(&self, _lane: Lane) -> Option<Menu> {
         None
     }

@@ -6,10 +6,7 @@
     reason = "a worker is a process, and what it leaves behind are files"
 )]
 
-use holdfast_record::{
-    Lane, SeedRecord, Timeline,
-    worker::{Shrunk, Varied},
-};
+use holdfast_record::{Lane, SeedRecord, Timeline, worker::Shrunk};
 use holdfast_sim::plan::{Action, FaultKind, FaultPlan, Loss, Plan, Target};
 use std::{path::Path, process::Command};
 
@@ -149,51 +146,6 @@ fn a_plan_that_ends_in_the_middle_of_calls_passes() {
         let record = seeds(&["run", "raft-kv", "--replay", &file.path().to_string_lossy()]);
         assert_eq!(record.failure, None, "seed {seed}");
     }
-}
-
-#[test]
-fn mutated_plans_reach_states_that_their_seeds_did_not() {
-    let records =
-        ["0", "1", "2", "3", "4", "5"].map(|seed| seeds(&["run", "raft-kv", "--seed", seed]));
-    let mut file = tempfile::NamedTempFile::new().expect("a file");
-    serde_json::to_writer(&mut file, &records).expect("it is written");
-    let vary = |more: &[&str]| -> Varied {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_seeds"));
-        command.args(["vary", "raft-kv", "--millis", "600000", "--records"]);
-        let output = command
-            .arg(file.path())
-            .args(more)
-            .output()
-            .expect("the worker starts");
-        serde_json::from_slice(&output.stdout).expect("a result")
-    };
-    let clean = vary(&[]);
-    assert_eq!((clean.runs, &clean.failed), (6, &None));
-    assert!(clean.new_states > 0);
-    assert!(
-        vary(&["--mutant", "acknowledge-before-sync"])
-            .failed
-            .is_some()
-    );
-}
-
-#[test]
-fn guided_search_in_the_full_lane_does_not_depend_on_the_number_of_jobs() {
-    let records = ["0", "1", "2", "3"]
-        .map(|seed| seeds(&["run", "groups", "--lane", "full", "--seed", seed]));
-    let mut file = tempfile::NamedTempFile::new().expect("a file");
-    serde_json::to_writer(&mut file, &records).expect("it is written");
-    let vary = |jobs: &str| -> Varied {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_seeds"));
-        command.args([
-            "vary", "groups", "--lane", "full", "--millis", "600000", "--jobs", jobs,
-        ]);
-        let output = command.arg("--records").arg(file.path()).output();
-        serde_json::from_slice(&output.expect("the worker starts").stdout).expect("a result")
-    };
-    let sequential = vary("1");
-    assert_eq!((sequential.runs, &sequential.failed), (4, &None));
-    assert_eq!(vary("3"), sequential);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use holdfast_sim::plan::{FaultPlan, Menu, Plan};
 pub struct FastLane {
     info: ScenarioInfo,
     run: fn(&RunOptions) -> Outcome,
-    /// The menu of its plans, if the search may vary them.
+    /// The menu of its plans, if it has one.
     pub menu: Option<Menu>,
     /// See [`Catalog::planned_clients`].
     pub planned_clients: fn(&FaultPlan) -> u32,

@@ -34,7 +34,7 @@ pub trait Catalog {
         Inventory::default()
     }
 
-    /// Returns the plan of a seed, if the search may vary it.
+    /// Returns the plan of a seed, if it is known before the run.
     fn plan(&self, scenario: &str, lane: Lane, seed: u64) -> Option<Plan>;
 
     /// Returns the plan with which exploring starts, unless that is a seed's plan without its faults.

@@ -39,8 +39,9 @@ pub const MAX_OPEN_FILES: usize = 4_096;
 /// Number of low bits of a [`FileId`] that hold the slot. The remaining bits count opens.
 const HANDLE_BITS: u32 = MAX_OPEN_FILES.trailing_zeros();
 
-/// An error injected into the next matching operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The kind of operation that an injected error fails.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum DiskFault {
     /// A read fails.
     Read,
@@ -111,6 +112,8 @@ pub struct SimDisk {
     /// Whether any fault rate in the profile is above zero. Usually none is, and no random draws are needed.
     unreliable: bool,
     injected: Vec<DiskFault>,
+    /// The kinds of operation that fail until further notice, once for each fault that is active.
+    failing: Vec<DiskFault>,
     space: Space,
     is_nearly_full: bool,
     slowness: u64,
@@ -155,6 +158,7 @@ impl SimDisk {
             has_garbage: false,
             unreliable: rates.iter().any(|rate| *rate > 0.0),
             injected: Vec::new(),
+            failing: Vec::new(),
             space: Space::Free,
             is_nearly_full: false,
             slowness: 1,
@@ -377,6 +381,7 @@ impl SimDisk {
     /// Cancels injected faults that have not been triggered yet.
     pub fn repair(&mut self) {
         self.injected.clear();
+        self.failing.clear();
     }
 
     /// Injects `fault` into the next matching operation. Each queued fault affects one operation.
@@ -452,6 +457,10 @@ impl SimDisk {
     fn fails(&mut self, inode: Option<u32>, fault: DiskFault) -> bool {
         if let Some(index) = self.injected.iter().position(|waiting| *waiting == fault) {
             self.injected.remove(index);
+            self.counts.errors += 1;
+            return true;
+        }
+        if self.failing.contains(&fault) {
             self.counts.errors += 1;
             return true;
         }

@@ -13,6 +13,12 @@ impl SimDisk {
         &self.injected
     }
 
+    /// Returns the kinds of operation that always fail.
+    #[cfg(madsim)]
+    pub(crate) fn failing_mut(&mut self) -> &mut Vec<super::DiskFault> {
+        &mut self.failing
+    }
+
     /// Returns a file's contents as a process would read them. It takes no time and never fails by injection.
     pub fn contents(&self, path: &Path) -> io::Result<Vec<u8>> {
         let Location { directory, name } = self.names.locate(path)?;

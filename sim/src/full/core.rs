@@ -572,6 +572,8 @@ impl Core {
         node.process = process;
         node.disk_busy_until = now;
         self.trace_machine(number, Machine::Running);
+        self.events.last_restart = Some((number, now));
+        self.reach_builtin_point(number, "restarted");
     }
 
     pub(super) fn node_now(&self, node: u32) -> Moment {

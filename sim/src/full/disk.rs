@@ -1,7 +1,7 @@
 //! Disk jobs of a process. They run inline on the node's simulated disk and consume simulated time.
 
 use super::{core::Core, gate::Gate, outcomes::DiskSignal, world::World};
-use crate::disk::SimDisk;
+use crate::disk::{DiskFault, SimDisk};
 use holdfast_host::{Disk, FileId, Job, OpenMode};
 use std::{
     io::{self, Error},
@@ -19,6 +19,8 @@ pub(super) struct NodeDisk<'a> {
     power_failed: bool,
     /// Whether the job has found the disk short of space.
     is_space_low: bool,
+    /// The operations of the job that have met a lasting error.
+    failed: Vec<DiskFault>,
 }
 
 impl NodeDisk<'_> {
@@ -33,11 +35,13 @@ impl NodeDisk<'_> {
             disk: &mut disk,
             power_failed: false,
             is_space_low: false,
+            failed: Vec::new(),
         };
         // The panic is deferred, because it counts only if the power was still on.
         let done = catch_unwind(AssertUnwindSafe(|| job(&mut view)));
         let power_failed = view.power_failed;
         let is_space_low = view.is_space_low;
+        let failed = view.failed;
         let used = disk.take_elapsed();
         // The errors that are no longer pending are those that this job has triggered.
         for pending in disk.pending_errors() {
@@ -47,6 +51,7 @@ impl NodeDisk<'_> {
         drop(disk);
         world.quietly(|core| {
             let signals = errors.into_iter().map(DiskSignal::Error);
+            let signals = signals.chain(failed.into_iter().map(DiskSignal::LastingError));
             let signals = signals.chain(is_space_low.then_some(DiskSignal::LowSpace));
             for signal in signals.chain((used > 0).then_some(DiskSignal::Job)) {
                 core.observe_disk(gate.node, signal);
@@ -83,6 +88,16 @@ impl NodeDisk<'_> {
     }
 
     fn trace(&mut self, kind: DiskOperation, file: u64, offset: u64, bytes: &[u8]) {
+        let fault = match kind {
+            DiskOperation::Read => Some(DiskFault::Read),
+            DiskOperation::Write | DiskOperation::SetLen => Some(DiskFault::Write),
+            DiskOperation::Sync | DiskOperation::SyncDir => Some(DiskFault::Sync),
+            _ => None,
+        };
+        let failing = self.disk.failing_mut();
+        self.failed
+            .extend(fault.filter(|fault| failing.contains(fault)));
+
         let node = self.gate.node;
         self.world
             .with(|core: &mut Core| core.trace_disk(node, kind, file, offset, bytes));

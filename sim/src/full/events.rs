@@ -1,23 +1,25 @@
 //! Performs a plan's [events](crate::plan::Event), and records what the run has covered.
 
 use super::{
-    core::{Core, Machine, TICK},
-    faults::{Command, WAIT_FOR_JOB_NS},
+    core::{Core, Machine},
+    delays::{GroupStall, TaskDelays},
+    faults::Command,
     outcomes::{DiskSignal, FaultId},
     statements::StatementFaults,
+    triggers::Armed,
     world::World,
 };
 use crate::{
     disk::{DiskFault, Space},
-    plan::{Action, Event, Fault, FaultKind, Loss, Phase, Reaction, Step, Target, Trigger},
+    draw::SeededRng,
+    plan::{Action, Event},
     trace::content_hash,
 };
-use holdfast_host::Injection;
 use holdfast_record::TimelineEvent;
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
-/// The id of the first triggered fault. The plan's own faults have lower ids.
-const FIRST_TRIGGERED_ID: u32 = 1 << 31;
+/// The time after a restart during which [`World::pick_node`] prefers a node.
+const PROBE_WINDOW_NS: u64 = 2_000_000_000;
 
 /// The parts of the program that a run has reached.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,8 +38,13 @@ pub struct Coverage {
 #[derive(Default)]
 pub(super) struct Events {
     pub(super) planned: Vec<Event>,
-    /// The triggers, with their event indexes. `skip` and `times` count down.
-    armed: Vec<(usize, Trigger)>,
+    pub(super) armed: Vec<Armed>,
+    pub(super) task_delays: Option<TaskDelays>,
+    pub(super) group_stalls: Vec<GroupStall>,
+    /// The index of the [`Action::ProbeRestarts`] that has begun, if any.
+    probing: Option<usize>,
+    /// The node that has restarted last, and the time at which it did.
+    pub(super) last_restart: Option<(u32, u64)>,
     /// The machines and clients of each region.
     pub(super) regions: BTreeMap<String, Vec<u32>>,
     pub(super) coverage: Coverage,
@@ -79,13 +86,28 @@ impl World {
         self.with(|core| core.nodes[node as usize].data_version = version);
     }
 
+    /// Chooses the node for a client's next request, with one draw from `rng`.
+    ///
+    /// Under [`Action::ProbeRestarts`], it is the node that has restarted in the last two seconds, if there is one. A node
+    /// that serves before it has caught up does so only briefly, and a uniform choice would rarely notice.
+    pub fn pick_node(&self, rng: &mut SeededRng) -> u32 {
+        self.with(|core| {
+            let drawn = rng.range(0, core.plan.nodes.into()) as u32;
+            core.node_to_probe().unwrap_or(drawn)
+        })
+    }
+
     pub(super) fn event_begins(&self, index: usize) {
         let action = self.with(|core| core.events.planned[index].action.clone());
         let effect = match action {
-            Action::On(trigger) => {
+            Action::On(trigger) => return self.with(|core| core.arm(index, trigger)),
+            Action::SlowTasks { one_in, max_ns } => {
+                return self.with(|core| core.slow_down_tasks(index, one_in, max_ns));
+            }
+            Action::ProbeRestarts => {
                 return self.with(|core| {
                     core.entry(FaultId::Event(index));
-                    core.events.armed.push((index, trigger));
+                    core.events.probing = Some(index);
                 });
             }
             Action::Partition(partition) => {
@@ -98,6 +120,26 @@ impl World {
             Action::WriteError { node } => {
                 self.disk(node, |disk| disk.inject(DiskFault::Write));
                 "the next write fails".to_owned()
+            }
+            Action::FailingDisk {
+                node,
+                operation,
+                for_ns,
+            } => {
+                self.disk(node, |disk| disk.failing_mut().push(operation));
+                let repair = Command::RepairDisk { node, operation };
+                self.with(|core| core.schedule_command(core.now + for_ns, repair));
+                let operation = format!("{operation:?}").to_lowercase();
+                format!("every {operation} fails for {:.3} s", for_ns as f64 / 1e9)
+            }
+            Action::StallGroup {
+                node,
+                group,
+                for_ns,
+            } => {
+                self.with(|core| core.stall_group(index, node, group, for_ns));
+                let seconds = for_ns as f64 / 1e9;
+                format!("the messages of Raft group {group} are withheld for {seconds:.3} s")
             }
             Action::FullDisk { node, for_ns } => {
                 self.disk(node, |disk| disk.set_space(Space::Full));
@@ -139,6 +181,17 @@ impl World {
 }
 
 impl Core {
+    fn node_to_probe(&mut self) -> Option<u32> {
+        let event = self.events.probing?;
+        let (node, at) = self.events.last_restart?;
+        let is_recent = self.now < at + PROBE_WINDOW_NS && self.is_in_safety_phase();
+        if !is_recent || !self.process_runs(node) {
+            return None;
+        }
+        self.entry(FaultId::Event(event)).has_effect = true;
+        Some(node)
+    }
+
     /// Determines what shows that a fault of one node has taken effect.
     fn watch_event(&mut self, id: FaultId, node: u32, action: &Action) {
         let horizon = self.plan.horizon_ns;
@@ -148,6 +201,14 @@ impl Core {
             Action::FullDisk { for_ns, .. } | Action::NearlyFullDisk { for_ns, .. } => {
                 (DiskSignal::LowSpace, horizon.min(self.now + for_ns))
             }
+            Action::FailingDisk {
+                operation, for_ns, ..
+            } => (
+                DiskSignal::LastingError(operation),
+                horizon.min(self.now + for_ns),
+            ),
+            // It takes effect with the first message that it withholds.
+            Action::StallGroup { .. } => return,
             Action::SlowNode { delay_ns: 1.., .. } => return self.entry(id).has_effect = true,
             Action::SlowNode { factor: 2.., .. } => (DiskSignal::Job, u64::MAX),
             _ => return self.note_limitation(id, "its values change nothing".to_owned()),
@@ -155,7 +216,12 @@ impl Core {
         self.watch_disk(id, node, signal, until);
     }
 
-    fn note_fault(&mut self, kind: &'static str, nodes: &[u32], detail: impl FnOnce() -> String) {
+    pub(super) fn note_fault(
+        &mut self,
+        kind: &'static str,
+        nodes: &[u32],
+        detail: impl FnOnce() -> String,
+    ) {
         self.count_fault(kind);
         let at = self.now;
         self.trace.timeline(|timeline| {
@@ -170,7 +236,7 @@ impl Core {
     }
 
     /// Returns whether faults are still being injected.
-    fn is_in_safety_phase(&self) -> bool {
+    pub(super) fn is_in_safety_phase(&self) -> bool {
         let end = self.plan.fork.map_or(u64::MAX, |fork| fork.at_ns + 1);
         self.now < self.plan.horizon_ns.min(end)
     }
@@ -183,7 +249,7 @@ impl Core {
         }
     }
 
-    /// Records the abstract state in which `site` is reached, for guided search.
+    /// Records the abstract state in which `site` is reached.
     pub(super) fn reach_state(&mut self, site: &str, task: &str, role: &str) {
         let nodes = self.nodes.iter().take(self.plan.nodes as usize);
         let down = nodes
@@ -191,132 +257,5 @@ impl Core {
             .count();
         let state = content_hash(&(site, task, role, down.min(2))) as u32;
         self.events.coverage.states.entry(state).or_insert(self.now);
-    }
-
-    /// Fires the first trigger that is due when `task` on `node` reaches `point`.
-    pub(super) fn reach_point(&mut self, node: u32, task: &str, point: &'static str) -> Injection {
-        if node >= self.plan.nodes || !self.is_in_safety_phase() {
-            return Injection::None;
-        }
-        self.reach_state(point, task, self.nodes[node as usize].role.0);
-
-        let mut due = None;
-        let mut reached = Vec::new();
-        for (index, trigger) in &mut self.events.armed {
-            if trigger.point != point || !task.starts_with(&trigger.task) || trigger.times == 0 {
-                continue;
-            }
-            reached.push(*index);
-            if trigger.skip > 0 {
-                trigger.skip -= 1;
-            } else if due.is_none() {
-                trigger.times -= 1;
-                due = Some((*index, trigger.then));
-            }
-        }
-        for index in reached {
-            self.entry(FaultId::Event(index)).reached += 1;
-        }
-        due.map_or(Injection::None, |(index, then)| {
-            self.react(index, node, task, point, then)
-        })
-    }
-
-    fn react(
-        &mut self,
-        index: usize,
-        node: u32,
-        task: &str,
-        point: &'static str,
-        then: Reaction,
-    ) -> Injection {
-        *self.events.coverage.points.entry(point).or_default() += 1;
-        let name = self.nodes[node as usize].name.clone();
-        let site = || format!("{name}: task `{task}` reaches `{point}`");
-        self.note_fired(index, site);
-        let id = FaultId::Event(index);
-        let (mut after_ns, for_ns) = then.timing();
-        let targets = vec![Target::Node(node)];
-
-        let kind = match then {
-            Reaction::Fail => {
-                self.note_fault("injected_error", &[node], || {
-                    format!("{}, which fails", site())
-                });
-                self.entry(id).has_effect = true;
-                return Injection::Error;
-            }
-            Reaction::Delay { .. } => {
-                let delay = Duration::from_nanos(for_ns.min(self.plan.horizon_ns - self.now));
-                let detail = || format!("{}, and sleeps for {:.3} s", site(), delay.as_secs_f64());
-                self.note_fault("delay", &[node], detail);
-                self.entry(id).has_effect = true;
-                return Injection::Delay(delay);
-            }
-            Reaction::Kill { .. } => FaultKind::Kill { targets },
-            Reaction::PowerCut { .. } => FaultKind::PowerCut { targets },
-            Reaction::PowerCutDuringIo { operations, .. } => {
-                // The fault cuts the power if the disk stays idle, and restarts the machine in any case.
-                after_ns = WAIT_FOR_JOB_NS;
-                if self.now + after_ns + TICK < self.plan.horizon_ns {
-                    self.nodes[node as usize].crash_after = Some(operations.into());
-                }
-                FaultKind::PowerCut { targets }
-            }
-            Reaction::LoseDisk { .. } => FaultKind::LoseDisk {
-                targets,
-                loss: Loss::Everything,
-            },
-            Reaction::Blackout { .. } => FaultKind::PowerCut {
-                targets: vec![Target::All],
-            },
-            Reaction::Pause { .. } => FaultKind::Pause { targets },
-            Reaction::Partition { .. } => FaultKind::Partition { side: targets },
-        };
-        self.note_fault("trigger", &[node], site);
-        let fault = self.add_fault(id, self.now + after_ns, for_ns.max(TICK), kind);
-        if let (Reaction::PowerCutDuringIo { .. }, Some(fault)) = (then, fault) {
-            self.entry(FaultId::Fault(fault)).is_cut_in_job = true;
-        }
-        if after_ns == 0 {
-            Injection::Delay(Duration::from_nanos(4 * TICK))
-        } else {
-            Injection::None
-        }
-    }
-
-    /// Schedules a triggered fault, unless it would start after the safety phase. Returns its id.
-    fn add_fault(
-        &mut self,
-        trigger: FaultId,
-        at_ns: u64,
-        for_ns: u64,
-        kind: FaultKind,
-    ) -> Option<u32> {
-        if at_ns + TICK >= self.plan.horizon_ns {
-            let reason = "its fault would have started after the end of all faults";
-            self.note_limitation(trigger, reason.to_owned());
-            return None;
-        }
-        let index = self.faults.len();
-        let fault = Fault {
-            id: FIRST_TRIGGERED_ID + (index - self.plan.faults.len()) as u32,
-            at_ns,
-            until_ns: Some(at_ns + for_ns),
-            kind,
-        };
-        let end = fault.ends(self.plan.horizon_ns);
-        for (at_ns, phase) in [(at_ns, Phase::Begin), (end, Phase::End)] {
-            let step = Step {
-                at_ns,
-                phase,
-                fault: index,
-            };
-            self.schedule_command(at_ns, Command::Step(step));
-        }
-        self.entry(trigger).triggered.push(fault.id);
-        self.faults.push(fault);
-        self.strikes.push(None);
-        Some(self.faults[index].id)
     }
 }

@@ -36,6 +36,8 @@ pub(super) enum Command {
     Event(usize),
     /// A full disk has space again.
     FreeSpace { node: u32 },
+    /// A lasting error of a disk ends.
+    RepairDisk { node: u32, operation: DiskFault },
     /// The network fault with this id ends.
     HealLinks(u32),
     /// The plan's fork begins.
@@ -65,6 +67,7 @@ pub(super) async fn injector(world: World) {
             },
             Command::Event(index) => world.event_begins(index),
             Command::FreeSpace { node } => world.free_space(node),
+            Command::RepairDisk { node, operation } => world.repair_disk(node, operation),
             Command::HealLinks(fault) => world.links(|links| links.heal(fault)),
             Command::Fork(seed_offset) => world.fork(seed_offset),
             Command::Heal => world.heal(),
@@ -529,6 +532,16 @@ impl World {
             self.resume(node);
             self.start_if_down(node);
         }
+    }
+
+    fn repair_disk(&self, node: u32, operation: DiskFault) {
+        self.disk(node, |disk| {
+            // Another fault of the same kind may still be active.
+            let failing = disk.failing_mut();
+            if let Some(index) = failing.iter().position(|other| *other == operation) {
+                failing.remove(index);
+            }
+        });
     }
 
     fn free_space(&self, node: u32) {

@@ -19,10 +19,11 @@ use rand_chacha::ChaCha8Rng;
 use std::{
     future::{Future, pending, ready},
     io,
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
+    time::Duration,
 };
 
 /// The implementation of the four [`Host`] traits for one process.
@@ -199,17 +200,21 @@ impl Tasks for Process {
             if !gate.is_alive() || world.with(|core| core.nodes[gate.node as usize].power_failing) {
                 pending::<()>().await;
             }
-            match NodeDisk::run(&world, &gate, job) {
-                None => pending().await,
-                Some(at) => {
-                    SimSleep {
-                        world,
-                        gate,
-                        deadline: Deadline::World(at),
-                        timer: None,
-                    }
-                    .await;
-                }
+            let Some(done_at) = NodeDisk::run(&world, &gate, job) else {
+                return pending().await;
+            };
+            let delay = world.with(|core| core.task_delay(gate.node));
+            let sleep_until = |at| SimSleep {
+                world: world.clone(),
+                gate: gate.clone(),
+                deadline: Deadline::World(at),
+                timer: None,
+            };
+            sleep_until(done_at + delay.unwrap_or(0)).await;
+
+            let injection = world.with(|core| core.reach_builtin_point(gate.node, "disk-job"));
+            if let Injection::Delay(delay) = injection {
+                sleep_until(world.with(|core| core.after(delay))).await;
             }
         })
     }
@@ -246,6 +251,11 @@ impl Probe for Process {
     fn data_version(&self) -> Option<u32> {
         self.world
             .with(|core| core.nodes[self.gate.node as usize].data_version)
+    }
+
+    fn group_stall(&self, group: u64, peer: IpAddr) -> Option<Duration> {
+        self.world
+            .with(|core| core.group_stall(group, peer, self.gate.node))
     }
 
     fn fails_statement(&self, sql: &'static str, position: u32, attempt: u32) -> bool {

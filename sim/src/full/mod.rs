@@ -55,6 +55,7 @@ mod connection;
 mod context;
 mod core;
 mod decode;
+mod delays;
 mod disk;
 mod effects;
 mod endpoint;
@@ -75,6 +76,7 @@ mod steps;
 mod stream;
 mod tasks;
 mod transport;
+mod triggers;
 mod world;
 
 pub use self::core::Counts;

@@ -52,6 +52,8 @@ pub(super) enum DiskSignal {
     Job,
     /// An operation failed with an injected error.
     Error(DiskFault),
+    /// An operation failed on a disk that fails all of its kind.
+    LastingError(DiskFault),
     /// An operation or a query found the disk short of space.
     LowSpace,
 }
@@ -75,9 +77,9 @@ pub(super) struct Entry {
     pub(super) link_fault: Option<u32>,
     /// The reasons why it did less than planned.
     limitations: Vec<String>,
-    /// The number of times that a trigger's point was reached by a matching task.
+    /// The number of times that a matching task has reached the point of the trigger that a chain has armed last.
     pub(super) reached: u32,
-    /// The number of times that a trigger fired.
+    /// The number of times that the triggers of a chain fired.
     fired: u32,
     /// The ids of the faults that a trigger started.
     pub(super) triggered: Vec<u32>,
@@ -228,9 +230,11 @@ impl Core {
         reasons.extend(watches.map(|watch| {
             let activity = match watch.signal {
                 DiskSignal::Job => "did not use its disk",
-                DiskSignal::Error(DiskFault::Read) => "did not read from its disk",
-                DiskSignal::Error(DiskFault::Write) => "did not write to its disk",
-                DiskSignal::Error(DiskFault::Sync) => "did not sync its disk",
+                DiskSignal::Error(fault) | DiskSignal::LastingError(fault) => match fault {
+                    DiskFault::Read => "did not read from its disk",
+                    DiskFault::Write => "did not write to its disk",
+                    DiskFault::Sync => "did not sync its disk",
+                },
                 DiskSignal::LowSpace => "did not notice the lack of space",
             };
             format!("{} {activity} in that time", self.name(watch.node))
@@ -245,14 +249,27 @@ impl Core {
         }
         // Every other fault has recorded a reason.
         if !has_effect && reasons.is_empty() {
-            reasons.push("no leader was elected and killed in that time".to_owned());
+            let reason = match action {
+                Some(Action::StallGroup { .. }) => "that group sent no message in that time",
+                Some(Action::SlowTasks { .. }) => "it delayed no task",
+                Some(Action::ProbeRestarts) => "no client chose a node just after its restart",
+                _ => "no leader was elected and killed in that time",
+            };
+            reasons.push(reason.to_owned());
         }
         (has_effect, reasons)
     }
 }
 
-/// Explains why a trigger fired less often than planned, if it did.
-fn missed_firings(trigger: &Trigger, entry: &Entry) -> Option<String> {
+/// Explains why a chain of triggers fired less often than planned, if it did.
+fn missed_firings(first: &Trigger, entry: &Entry) -> Option<String> {
+    let mut fired = entry.fired;
+    let mut trigger = first;
+    while fired >= trigger.times {
+        fired -= trigger.times;
+        trigger = trigger.next.as_deref()?;
+    }
+
     let Trigger {
         point,
         task,
@@ -260,10 +277,8 @@ fn missed_firings(trigger: &Trigger, entry: &Entry) -> Option<String> {
         times,
         ..
     } = trigger;
-    if entry.fired == *times {
-        None
-    } else if entry.fired > 0 {
-        Some(format!("it fired {} of {times} times", entry.fired))
+    if fired > 0 {
+        Some(format!("it fired {fired} of {times} times"))
     } else if entry.reached > *skip {
         Some(format!("an earlier trigger took each `{point}`"))
     } else if entry.reached > 0 {

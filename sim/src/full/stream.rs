@@ -74,8 +74,20 @@ impl AsyncWrite for SimStream {
         if !self.gate.is_alive() {
             return Poll::Pending;
         }
-        self.world
-            .with(|core| core.poll_write(self.key, self.end, cx, slices))
+        self.world.with(|core| {
+            let written = core.poll_write(self.key, self.end, cx, slices);
+            let is_external = |machine: &u32| *machine >= core.plan.nodes;
+            if self.end == End::Client
+                && matches!(written, Poll::Ready(Ok(1..)))
+                && core
+                    .addresses
+                    .get(&self.remote.ip())
+                    .is_some_and(is_external)
+            {
+                core.reach_builtin_point(self.gate.node, "external-write");
+            }
+            written
+        })
     }
 
     fn is_write_vectored(&self) -> bool {

@@ -1,6 +1,7 @@
 //! Tasks of a simulated process.
 
 use super::{
+    core::Timer,
     entropy,
     gate::{Admission, Gate},
     world::World,
@@ -83,6 +84,8 @@ pub(super) struct ProcessTask {
     name: &'static str,
     future: Option<BoxFuture<'static, ()>>,
     outcome: SharedOutcome,
+    /// The time until which the current wake-up is delayed, and the timer that ends the delay.
+    delay: Option<(u64, Option<Timer>)>,
 }
 
 impl Future for ProcessTask {
@@ -98,6 +101,9 @@ impl Future for ProcessTask {
             }
         }
         let this = &mut *self;
+        if this.is_delayed(cx) {
+            return Poll::Pending;
+        }
         let Some(future) = this.future.as_mut() else {
             return Poll::Ready(());
         };
@@ -119,6 +125,19 @@ impl Future for ProcessTask {
 }
 
 impl ProcessTask {
+    /// Returns whether the task must wait before it handles a wake-up. Further wake-ups meanwhile merge with that one.
+    fn is_delayed(&mut self, cx: &Context<'_>) -> bool {
+        let node = self.gate.node;
+        self.world.with(|core| {
+            if self.delay.is_none() {
+                self.delay = core.task_delay(node).map(|delay| (core.now + delay, None));
+            }
+            self.delay
+                .take_if(|(until, timer)| core.poll_sleep(node, *until, timer, cx));
+            self.delay.is_some()
+        })
+    }
+
     /// Drops the future, then wakes waiters. A panic in a destructor counts as a panic of the process.
     fn discard(&mut self, end: TaskEnd) {
         let future = self.future.take();
@@ -130,7 +149,12 @@ impl ProcessTask {
                 .process_panicked(&self.gate, self.name, &panic_text(&*payload));
         }
         if had_one {
-            self.world.with(|core| core.task_ended(self.gate.node));
+            self.world.with(|core| {
+                if let Some((_, Some(timer))) = self.delay.take() {
+                    core.cancel_sleep(timer);
+                }
+                core.task_ended(self.gate.node);
+            });
             finish(&self.outcome, end);
         }
     }
@@ -158,6 +182,7 @@ pub(super) fn spawn(
         name,
         future: Some(future),
         outcome: outcome.clone(),
+        delay: None,
     };
     if !gate.is_alive() {
         drop(task);

@@ -1,9 +1,10 @@
 //! Events of the full lane: faults that wait for a fault point, disk errors, and operator actions.
 
 use super::{
-    FaultPlan, Partition,
+    FaultPlan, Partition, Trigger,
     check::{FieldError, MAX_DELAY_NS, MAX_FACTOR, MAX_FAULTS, MAX_RUN_NS, require, within},
 };
+use crate::disk::DiskFault;
 use serde::{
     Deserialize, Deserializer, Serialize,
     de::{DeserializeSeed, IntoDeserializer, MapAccess, Visitor, value::MapAccessDeserializer},
@@ -14,8 +15,8 @@ use std::{
     ops::{Deref, DerefMut},
 };
 
-/// The maximum number of times that a trigger fires.
-const MAX_TIMES: u32 = 1_000;
+/// The longest delay of one wake-up. A longer one is a pause.
+const MAX_TASK_DELAY_NS: u64 = 1_000_000_000;
 
 /// A [`FaultPlan`] with [`Event`]s. In a file, `events` is one more field of the fault plan.
 ///
@@ -97,6 +98,20 @@ pub enum Action {
     /// A swarm option: each `partition` or `bridge` fault that starts from now on also puts each client on one side, the
     /// other, or both. The choice depends on the seed, the fault's id and the client's number.
     PartitionClients,
+    /// Every such operation of the node's disk fails for `for_ns`, also after a restart.
+    FailingDisk {
+        node: u32,
+        operation: DiskFault,
+        for_ns: u64,
+    },
+    /// The messages of one Raft group to and from the node are withheld for `for_ns`. Its other groups are not affected.
+    StallGroup { node: u32, group: u64, for_ns: u64 },
+    /// Until the end of the safety phase, one in `one_in` of the nodes' task wake-ups and blocking jobs is late by up to
+    /// `max_ns`.
+    SlowTasks { one_in: u32, max_ns: u64 },
+    /// A swarm option: from now on, clients prefer a node that has just restarted; see
+    /// [`World::pick_node`](crate::full::World::pick_node).
+    ProbeRestarts,
 }
 
 /// A fault of one member that outlasts the safety phase.
@@ -157,70 +172,6 @@ impl Corruption {
     }
 }
 
-/// A fault that starts when a node reaches a fault point; see [`holdfast_host::Probe`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
-pub struct Trigger {
-    /// The name of the fault point.
-    pub point: String,
-    /// The prefix of the names of the tasks that count. If empty, all tasks count.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub task: String,
-    /// The number of times that the point is reached before the trigger first fires.
-    #[serde(default, skip_serializing_if = "super::is_zero")]
-    pub skip: u32,
-    /// The number of consecutive times that it fires.
-    #[serde(default = "once")]
-    pub times: u32,
-    /// The effect on the task or node that has reached the point.
-    pub then: Reaction,
-}
-
-/// The effect of a [`Trigger`]. A fault starts `after_ns` after the point is reached and lasts `for_ns`. If `after_ns`
-/// is zero, the task does not get past the point before the fault starts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case", deny_unknown_fields)]
-#[non_exhaustive]
-#[allow(missing_docs, reason = "the enum describes the fields")]
-pub enum Reaction {
-    /// The task sleeps.
-    Delay { for_ns: u64 },
-    /// The operation fails.
-    Fail,
-    /// The process is killed.
-    Kill { after_ns: u64, for_ns: u64 },
-    /// The machine loses power.
-    PowerCut { after_ns: u64, for_ns: u64 },
-    /// The machine loses power in the middle of its disk I/O, after this many more operations.
-    PowerCutDuringIo { operations: u32, for_ns: u64 },
-    /// The process is killed and its disk is erased, if a majority of the disks stays intact.
-    LoseDisk { after_ns: u64, for_ns: u64 },
-    /// All machines lose power.
-    Blackout { after_ns: u64, for_ns: u64 },
-    /// The process is paused.
-    Pause { after_ns: u64, for_ns: u64 },
-    /// The node is partitioned from the other nodes.
-    Partition { after_ns: u64, for_ns: u64 },
-}
-
-fn once() -> u32 {
-    1
-}
-
-impl Trigger {
-    /// Creates a trigger that fires once, the next time that any task reaches `point`.
-    pub fn new(point: &str, then: Reaction) -> Self {
-        Trigger {
-            point: point.to_owned(),
-            task: String::new(),
-            skip: 0,
-            times: 1,
-            then,
-        }
-    }
-}
-
 impl Action {
     /// Returns the name used in plans and reports.
     pub fn name(&self) -> &'static str {
@@ -242,6 +193,10 @@ impl Action {
             Action::FaultyMember { .. } => "faulty_member",
             Action::Partition(_) => "partition",
             Action::PartitionClients => "partition_clients",
+            Action::FailingDisk { .. } => "failing_disk",
+            Action::StallGroup { .. } => "stall_group",
+            Action::SlowTasks { .. } => "slow_tasks",
+            Action::ProbeRestarts => "probe_restarts",
         }
     }
 
@@ -258,6 +213,10 @@ impl Action {
                 | SlowNode { .. }
                 | Partition(_)
                 | PartitionClients
+                | FailingDisk { .. }
+                | StallGroup { .. }
+                | SlowTasks { .. }
+                | ProbeRestarts
         )
     }
 
@@ -267,11 +226,15 @@ impl Action {
             Action::On(_)
             | Action::Upgrade { .. }
             | Action::Partition(_)
-            | Action::PartitionClients => None,
+            | Action::PartitionClients
+            | Action::SlowTasks { .. }
+            | Action::ProbeRestarts => None,
             Action::ReadError { node }
             | Action::WriteError { node }
             | Action::FullDisk { node, .. }
             | Action::NearlyFullDisk { node, .. }
+            | Action::FailingDisk { node, .. }
+            | Action::StallGroup { node, .. }
             | Action::SlowNode { node, .. }
             | Action::Restart { node }
             | Action::TransferLeadership { node }
@@ -296,13 +259,15 @@ impl Action {
 
     fn check(&self, nodes: u32, field: impl Fn(&str) -> String) -> Result<(), FieldError> {
         match self {
-            Action::On(trigger) => {
-                within(trigger.times, 1, MAX_TIMES, field("on.times"))?;
-                let (after_ns, for_ns) = trigger.then.timing();
-                within(after_ns, 0, MAX_RUN_NS, field("on.then"))?;
-                within(for_ns, 0, MAX_RUN_NS, field("on.then"))
+            Action::On(trigger) => trigger.check(&field("on")),
+            Action::SlowTasks { one_in, max_ns } => {
+                within(*one_in, 1, u32::MAX, field("slow_tasks.one_in"))?;
+                within(*max_ns, 1, MAX_TASK_DELAY_NS, field("slow_tasks.max_ns"))
             }
-            Action::FullDisk { for_ns, .. } | Action::NearlyFullDisk { for_ns, .. } => within(
+            Action::FullDisk { for_ns, .. }
+            | Action::NearlyFullDisk { for_ns, .. }
+            | Action::FailingDisk { for_ns, .. }
+            | Action::StallGroup { for_ns, .. } => within(
                 *for_ns,
                 1,
                 MAX_RUN_NS,
@@ -317,22 +282,6 @@ impl Action {
             Action::Partition(partition) => partition.check(nodes, &field("partition")),
             Action::Upgrade { from } => within(*from, 1, u8::MAX.into(), field("upgrade.from")),
             _ => Ok(()),
-        }
-    }
-}
-
-impl Reaction {
-    /// Returns the delay before the effect and its duration, in nanoseconds.
-    pub(crate) fn timing(self) -> (u64, u64) {
-        match self {
-            Reaction::Fail => (0, 0),
-            Reaction::Delay { for_ns } | Reaction::PowerCutDuringIo { for_ns, .. } => (0, for_ns),
-            Reaction::Kill { after_ns, for_ns }
-            | Reaction::PowerCut { after_ns, for_ns }
-            | Reaction::LoseDisk { after_ns, for_ns }
-            | Reaction::Blackout { after_ns, for_ns }
-            | Reaction::Pause { after_ns, for_ns }
-            | Reaction::Partition { after_ns, for_ns } => (after_ns, for_ns),
         }
     }
 }
@@ -494,7 +443,7 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for BaseFields<A> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::Menu;
+    use crate::plan::{Menu, Reaction};
 
     const SECOND: u64 = 1_000_000_000;
 

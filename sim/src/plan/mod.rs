@@ -17,18 +17,20 @@ mod read;
 mod recipe;
 mod shrink;
 mod swarm_option;
+mod trigger;
 mod turning_point;
 
 pub use crate::compat::plan_aliases::*;
 pub use calls::Calls;
 pub use check::{MAX_FAULTS, MAX_NODES, MAX_RUN_NS, PlanError};
-pub use event::{Action, Corruption, Event, MemberFault, Plan, Reaction, Trigger};
+pub use event::{Action, Corruption, Event, MemberFault, Plan};
 pub use fault::{Affliction, Fault, FaultKind, Loss, Outcast, Strike, Target};
 pub use menu::{Menu, Recipe};
 pub use partition::{GroupMember, Partition};
 pub use profile::{DiskProfile, NetworkProfile, PacketOrder, PowerCutProfile};
 pub use shrink::{PlanTrial, Trial, shrink, shrink_plan};
 pub use swarm_option::SwarmOption;
+pub use trigger::{NodeFilter, Reaction, Trigger};
 pub use turning_point::turn;
 
 use crate::clock::ClockProfile;

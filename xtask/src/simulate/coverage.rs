@@ -1,7 +1,33 @@
 //! Prints what a run did not exercise.
 
+use crate::{XtaskError, lint};
 use holdfast_record::coverage::Gaps;
 use holdfast_reports::{summary::WIDTH, table::wrapped};
+use std::{collections::BTreeSet, path::Path};
+
+/// Returns the locations at which the engine logs a warning or an error, as `FILE:LINE`.
+pub(super) fn error_branches(root: &Path) -> Result<BTreeSet<String>, XtaskError> {
+    let mut branches = BTreeSet::new();
+    let engine = Path::new("engine");
+    if !root.join(engine).is_dir() {
+        return Ok(branches);
+    }
+
+    for file in lint::files(root, engine, &[".rs"])? {
+        if file
+            .iter()
+            .any(|part| part == "tests" || part == "tests.rs")
+        {
+            continue;
+        }
+        let source = crate::read_text(&root.join(&file))?;
+        let lines = (1..).zip(source.lines());
+        let logging =
+            lines.filter(|(_, line)| line.contains("warn!(") || line.contains("::error!("));
+        branches.extend(logging.map(|(number, _)| format!("{}:{number}", file.display())));
+    }
+    Ok(branches)
+}
 
 /// Returns one line with the number of operations that ran under faults.
 pub(super) fn headline(gaps: &Gaps) -> String {
@@ -21,6 +47,7 @@ pub(super) fn lists(gaps: &Gaps) -> String {
         ("operations that only failed", &gaps.never_succeeded),
         ("faults never injected", &gaps.faults),
         ("fault points never triggered", &gaps.points),
+        ("error and recovery branches never reached", &gaps.branches),
     ] {
         if !items.is_empty() {
             text += &wrapped(label, items, WIDTH);
@@ -38,8 +65,9 @@ mod tests {
     fn gaps_distinguish_operations_that_never_ran_from_those_that_only_failed() {
         let record = r#"{"scenario": "s", "lane": "full", "seed": 4, "nodes": 3, "simulated_ns": 9, "cpu_ns": 1,
             "messages": 7, "operations": 5, "unknown": 0, "faults": {"kill": 1, "pause": 0},
-            "marks": {"operation:get": 2, "operation:put": 0, "point:commit": 1}, "trace_hash": "", "failure": null}"#;
-        let inventory = r#"{"operations": ["get", "put", "list"], "faults": ["kill", "pause"], "points": ["commit", "read"]}"#;
+            "marks": {"operation:get": 2, "operation:put": 0, "point:commit": 1, "branch:a.rs:7": 3}, "trace_hash": "", "failure": null}"#;
+        let inventory = r#"{"operations": ["get", "put", "list"], "faults": ["kill", "pause"], "points": ["commit", "read"],
+            "branches": ["a.rs:7", "a.rs:70"]}"#;
         let inventory: Inventory = serde_json::from_str(inventory).unwrap();
 
         let gaps = inventory.gaps(&[serde_json::from_str(record).unwrap()]);
@@ -49,5 +77,6 @@ mod tests {
         );
         assert_eq!([gaps.never_ran, gaps.never_succeeded], [["list"], ["put"]]);
         assert_eq!([gaps.faults, gaps.points], [["pause"], ["read"]]);
+        assert_eq!(gaps.branches, ["a.rs:70"]);
     }
 }

@@ -20,8 +20,6 @@ const MAX_JOB_SEEDS: u64 = 500;
 const MAX_TIMED_JOB_SEEDS: u64 = 4;
 /// The share of a lane's time reserved for rerunning the sample, as a divisor.
 const RERUN_TIME_DIVISOR: u32 = 5;
-/// The share of a lane's time spent varying plans, as a divisor.
-const VARIED: u32 = 3;
 /// The number of initial seeds from which one is chosen for an HTML report when no seed fails.
 const REPORT_CANDIDATES: usize = 50;
 
@@ -75,61 +73,18 @@ impl<'a> Hunt<'a> {
             let left = end.map(|end| end.saturating_duration_since(now));
             // Time that one lane leaves unused goes to the later ones.
             let time = left.map(|left| left / (targets.len() - n) as u32);
-            let varies =
-                target.info.varies && !self.arguments.no_vary && self.arguments.minutes.is_some();
-            let varied = time.filter(|_| varies).map(|time| time / VARIED);
-            let share = self.share(
-                root,
-                target,
-                time.map(|time| time - varied.unwrap_or_default()),
-            )?;
+            let share = self.share(root, target, time)?;
             let (records, determinism) = self.run_target(target, &share)?;
-            let failed = match varied {
-                Some(time) => self.vary(target, &records, time, outcome)?,
-                None => None,
-            };
+            if self.arguments.minutes.is_some() {
+                outcome.searches.extend(Search::of(&records));
+            }
             let line = progress_line(target, &records, now.elapsed());
             outcome.add(target, records, self.arguments.mutant.is_none());
             outcome.determinism.push(determinism);
             self.page(target, outcome)?;
             self.output.note(&line);
-            if let Some(plan) = failed {
-                self.output.note("a varied plan FAILED");
-                one::failed_variant(self.worker, target, &plan, outcome)?;
-            }
         }
         Ok(())
-    }
-
-    /// Varies the plans that reached rare states, unless a seed has failed. Returns a plan that fails.
-    fn vary(
-        &self,
-        target: &Target,
-        records: &[SeedRecord],
-        time: Duration,
-        outcome: &mut Outcome,
-    ) -> Result<Option<String>, XtaskError> {
-        let is_clean = records.iter().all(|record| record.failure.is_none());
-        let Some(search) = Search::of(records).filter(|_| is_clean) else {
-            return Ok(None);
-        };
-        let spinner = self.output.spinner(&format!(
-            "{} {}, varied plans",
-            target.scenario, target.info.lane
-        ));
-        let varied = self.worker.vary(
-            &self.job(target, 0..0, Order::Up),
-            records,
-            time,
-            self.parallel,
-        )?;
-        spinner.finish_and_clear();
-        outcome.searches.push(Search {
-            variants: varied.runs,
-            new_states: varied.new_states,
-            ..search
-        });
-        Ok(varied.failed)
     }
 
     fn share(

@@ -73,12 +73,11 @@ pub struct Arguments {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: Option<u64>,
     /// Run for this many minutes, or a duration such as 90s or 2h, split equally among scenarios and lanes; with
-    /// --seeds, stop at whichever limit comes first. In the fast lane of raft-kv, up to half of the runs then vary the
-    /// plans that reached rare states
+    /// --seeds, stop at whichever limit comes first
     #[arg(long, visible_alias = "time", value_name = "M", value_parser = minutes)]
     pub minutes: Option<f64>,
-    /// Run seeds only, without varying plans. The choice of varied plans depends on timing, so it differs between runs
-    #[arg(long)]
+    /// Accepted for compatibility: every run has only seeds
+    #[arg(long, hide = true)]
     pub no_vary: bool,
     /// The first seed
     #[arg(long, value_name = "S", default_value_t = 0)]
@@ -315,6 +314,7 @@ fn run_stages(
             });
 
             outcome.inventory.extend(worker.inventory()?);
+            outcome.inventory.branches = coverage::error_branches(root)?;
             let started = Instant::now();
             let time = arguments.time().map(|time| time.mul_f64(share));
             Hunt::new(&worker, arguments).rerun_in(rerunner).run(

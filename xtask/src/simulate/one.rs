@@ -90,51 +90,6 @@ pub(super) fn replay(
     outcome.finish(began.elapsed())
 }
 
-/// Adds a failing varied plan to the outcome, with its HTML report and shrunk run.
-pub(super) fn failed_variant(
-    worker: &Worker,
-    target: &Target,
-    plan: &str,
-    outcome: &mut Outcome,
-) -> Result<(), XtaskError> {
-    let scenario = &target.scenario;
-    let lane = target.info.lane;
-    let mutant = outcome.mutant.clone();
-    let name = format!("{scenario}-{lane}-varied");
-    let file = format!("{name}.plan.json");
-    let shown = outcome.folder.write(&file, plan.as_bytes())?;
-    let path = outcome.folder.path(&file);
-    let timeline = timeline_file()?;
-    let record = worker.replay(
-        scenario,
-        Some(lane),
-        mutant.as_deref(),
-        &path,
-        timeline.path(),
-    )?;
-    let again = super::replay(scenario, None, &shown, mutant.as_deref());
-    if record.failure.is_none() {
-        let problem = "failed once, but passed when replayed".into();
-        return Err(XtaskError::Worker {
-            command: again,
-            problem,
-        });
-    }
-    outcome.write_page(
-        &name,
-        &record,
-        read_timeline(timeline.path())?.as_ref(),
-        &again,
-    )?;
-    outcome.add_records(vec![record]);
-    outcome
-        .failures
-        .last_mut()
-        .expect("a failure was just recorded")
-        .reproduce = again;
-    outcome.shrink_first_failure(worker, target, Some(&path))
-}
-
 /// Returns the scenario that a plan was generated for. Only the worker parses the rest of the plan.
 pub(super) fn scenario_of(plan: &Path) -> Result<String, XtaskError> {
     let operation = format!("read the plan {}", plan.display());

@@ -82,7 +82,7 @@ pub struct Outcome {
     pub determinism: Vec<Determinism>,
     /// Declared coverage marks that no seed reached.
     pub unreached: Vec<Unreached>,
-    /// The guided searches of a timed run.
+    /// The states that each lane of a timed run reached.
     pub searches: Vec<Search>,
     /// The HTML reports that were written.
     pub pages: Vec<Page>,

@@ -1,4 +1,4 @@
-//! The guided part of a timed run, with an estimate of how much a longer run would find.
+//! The states that a timed run reached, with an estimate of how much a longer run would find.
 
 use holdfast_record::{Lane, SeedRecord};
 use holdfast_reports::table::grouped;
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The states that seeds and varied plans reached in one scenario and lane.
+/// The states that seeds reached in one scenario and lane.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Search {
     /// The scenario.
@@ -20,9 +20,9 @@ pub struct Search {
     /// The number of seeds that reached a state that no other seed reached. Their share estimates the probability that
     /// the next seed reaches a new state.
     pub unique_seeds: u64,
-    /// The number of varied plans that ran.
+    /// Always 0. Readers of `summary.json` may expect the field.
     pub variants: u64,
-    /// The number of states that only varied plans reached.
+    /// Always 0, like `variants`.
     pub new_states: u64,
 }
 
@@ -50,12 +50,11 @@ impl Search {
 
 impl fmt::Display for Search {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [seeds, states, variants, new] =
-            [self.seeds, self.states, self.variants, self.new_states].map(grouped);
+        let [seeds, states] = [self.seeds, self.states].map(grouped);
         let share = 100.0 * self.unique_seeds as f64 / self.seeds as f64;
         writeln!(
             f,
-            "{:<10}  {} {}: {seeds} seeds reached {states} cluster states, and {variants} varied plans reached {new} more;",
+            "{:<10}  {} {}: {seeds} seeds reached {states} cluster states;",
             "coverage", self.scenario, self.lane
         )?;
         write!(

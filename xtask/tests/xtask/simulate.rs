@@ -352,24 +352,16 @@ fn samples_are_spread_and_bounded() {
 }
 
 #[test]
-fn a_varied_plan_that_fails_is_saved_and_fails_the_run() {
+fn a_timed_run_estimates_how_many_seeds_would_reach_a_new_state() {
     let run = Run::of(Arguments {
         minutes: Some(1.0),
         seeds: Some(4),
         ..arguments("rare", Lane::Fast)
     });
     let outcome = run.outcome();
-    assert!(!outcome.passed && run.file("rare-fast-varied.plan.json").exists());
-    assert!(
-        outcome.failures[0]
-            .reproduce
-            .ends_with("rare-fast-varied.plan.json")
-    );
+    assert!(outcome.passed);
     let text = outcome.brief().to_string();
-    for needed in [
-        "4 seeds reached 4 cluster states, and 3 varied plans reached 2 more",
-        "about 50%",
-    ] {
+    for needed in ["4 seeds reached 4 cluster states", "about 50%"] {
         assert!(text.contains(needed), "{text}");
     }
 }

@@ -116,7 +116,7 @@ impl Counters {
     async fn run(&self, world: &World, host: &Host) {
         let mut steps = world.steps(20..800);
         while let Some(mut rng) = steps.next().await {
-            let node = rng.range(0, world.plan().nodes.into()) as u32;
+            let node = world.pick_node(&mut rng);
             let counter = self.current();
             match rng.range(0, 20) {
                 0..8 => self.increment(world, host, (node, counter), Some(1)).await,

@@ -237,7 +237,7 @@ impl Writer {
             let key = rng.range(0, KEYS);
             let choice = rng.range(0, 10);
             if self.number >= CLIENTS && (self.node.is_none() || rng.chance(0.2)) {
-                self.node = Some(rng.range(0, self.world.plan().nodes.into()) as u32);
+                self.node = Some(self.world.pick_node(&mut rng));
             }
             if choice < 4 {
                 self.read(key).await;

@@ -8,7 +8,8 @@ use holdfast_sim::{check::Violation, full::World};
 const WITHOUT_RESOURCE: [&str; 1] = ["payoutsDismiss"];
 
 /// The faults that can keep a node from storing a pending entry, or that discard it.
-const LOSSY_FAULTS: [&str; 6] = [
+const LOSSY_FAULTS: [&str; 7] = [
+    "failing_disk",
     "write_error",
     "full_disk",
     "sync_error",

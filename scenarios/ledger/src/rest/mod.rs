@@ -154,7 +154,7 @@ impl RestClient {
     }
 
     fn switch_node(&mut self, rng: &mut SeededRng) {
-        self.http.node = rng.range(0, self.world.plan().nodes.into()) as usize;
+        self.http.node = self.world.pick_node(rng) as usize;
     }
 
     /// Returns the date, and the number of days from it beyond which all nodes agree on what is past.

@@ -28,13 +28,16 @@ const TIMED: [&str; 14] = [
     "clock_step",
     "clock_drift",
 ];
-const EVENTS: [&str; 11] = [
+const EVENTS: [&str; 14] = [
     "on",
     "read_error",
     "write_error",
     "full_disk",
     "nearly_full_disk",
+    "failing_disk",
     "slow_node",
+    "slow_tasks",
+    "stall_group",
     "corrupt",
     "restart",
     "transfer_leadership",
@@ -201,6 +204,12 @@ fn action(name: &str, fields: &mut Fields<'_>) -> Checked<Action> {
     if name == "on" {
         return trigger(fields).map(Action::On);
     }
+    if name == "slow_tasks" {
+        return Ok(Action::SlowTasks {
+            one_in: fields.required("one_in")?,
+            max_ns: fields.nanos(name)?,
+        });
+    }
 
     let node = fields.node(name)?;
     Ok(match name {
@@ -212,6 +221,16 @@ fn action(name: &str, fields: &mut Fields<'_>) -> Checked<Action> {
         },
         "nearly_full_disk" => Action::NearlyFullDisk {
             node,
+            for_ns: fields.nanos("for")?,
+        },
+        "failing_disk" => Action::FailingDisk {
+            node,
+            operation: fields.required("operation")?,
+            for_ns: fields.nanos("for")?,
+        },
+        "stall_group" => Action::StallGroup {
+            node,
+            group: fields.required("group")?,
             for_ns: fields.nanos("for")?,
         },
         "slow_node" => Action::SlowNode {
@@ -237,6 +256,11 @@ fn trigger(fields: &mut Fields<'_>) -> Checked<Trigger> {
     trigger.task = fields.optional("task")?.unwrap_or_default();
     trigger.skip = fields.optional("skip")?.unwrap_or(0);
     trigger.times = fields.optional("times")?.unwrap_or(1);
+    trigger.nodes = fields.optional("nodes")?.unwrap_or_default();
+    if let Some(mut next) = fields.nested("next")? {
+        trigger.next = Some(Box::new(self::trigger(&mut next)?));
+        next.finish()?;
+    }
     Ok(trigger)
 }
 
@@ -244,6 +268,7 @@ fn reaction(fields: &mut Fields<'_>) -> Checked<Reaction> {
     let name: String = fields.required("then")?;
     let fault: fn(u64, u64) -> Reaction = match name.as_str() {
         "fail" => return Ok(Reaction::Fail),
+        "continue" => return Ok(Reaction::Continue),
         "delay" => {
             let for_ns = fields.nanos("for")?;
             require(for_ns > 0, fields.key("for"), "`for` must not be 0")?;
@@ -262,7 +287,7 @@ fn reaction(fields: &mut Fields<'_>) -> Checked<Reaction> {
         "pause" => |after_ns, for_ns| Reaction::Pause { after_ns, for_ns },
         "partition" => |after_ns, for_ns| Reaction::Partition { after_ns, for_ns },
         _ => {
-            let names = "fail, delay, kill, power_cut, power_cut_during_io, lose_disk, blackout, pause, partition";
+            let names = "fail, delay, kill, power_cut, power_cut_during_io, lose_disk, blackout, pause, partition, continue";
             return Err(invalid(
                 fields.key("then"),
                 format!("`then` must be one of {names}"),

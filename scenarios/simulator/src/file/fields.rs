@@ -38,6 +38,16 @@ impl<'a> Fields<'a> {
         value.ok_or_else(|| invalid(&self.path, format!("this fault needs the key `{key}`")))
     }
 
+    /// Reads an optional table. The caller must [`finish`](Fields::finish) it.
+    pub fn nested(&mut self, key: &str) -> Checked<Option<Fields<'a>>> {
+        let table = self.optional(key)?;
+        Ok(table.map(|table| Fields {
+            file: self.file,
+            path: self.key(key),
+            table,
+        }))
+    }
+
     pub fn nanos(&mut self, key: &str) -> Checked<u64> {
         self.required(key).map(|Time(nanos)| nanos)
     }

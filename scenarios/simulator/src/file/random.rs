@@ -49,13 +49,16 @@ const DEFAULT: [&str; 7] = [
     "pause",
 ];
 /// The events, by [`Action::name`]. They need a cluster.
-const EVENTS: [&str; 11] = [
+const EVENTS: [&str; 14] = [
     "trigger",
     "read_error",
     "write_error",
     "full_disk",
     "nearly_full_disk",
+    "failing_disk",
     "slow_node",
+    "slow_tasks",
+    "stall_group",
     "corrupt",
     "restart",
     "transfer_leadership",

@@ -110,7 +110,17 @@ fn insert(table: &mut Table, name: &str, fields: Map<String, Json>) {
                 insert(table, reaction, fields);
                 continue;
             }
+            "next" => {
+                let mut next = Table::new();
+                insert(
+                    &mut next,
+                    name,
+                    field.as_object().cloned().unwrap_or_default(),
+                );
+                (key.as_str(), next.into_inline_table().into())
+            }
             "loss" => continue,
+            "max_ns" => (name, time()),
             "point" => ("on", to_toml(field)),
             "probability" => ("rate", to_toml(field)),
             "drift_ppm" => ("ppm", to_toml(field)),

@@ -100,6 +100,14 @@ fn a_trigger_or_procedure_without_effect_fails_the_run() {
             "of 999 times",
         ),
         (
+            "on = 'commit'\nthen = 'continue'\nnext = { on = 'restarted', then = 'kill', for = '1s' }",
+            "no task reached `restarted`",
+        ),
+        (
+            "at = '3s'\nstall_group = 1\ngroup = 7\nfor = '1s'",
+            "that group sent no message",
+        ),
+        (
             "on = 'acknowledge'\nthen = 'kill'\nafter = '9s'\nfor = '1s'",
             "after the end of all faults",
         ),
@@ -154,6 +162,20 @@ fn a_passing_run_lists_its_faults_among_random_ones() {
     assert!(
         code == 0 && listed == 2 && output.contains("random trigger: "),
         "{output}"
+    );
+}
+
+#[test]
+fn a_leader_whose_group_is_stalled_is_replaced() {
+    let text = format!(
+        "duration = '10s'\nseeds = 1\n{KV}[[fault]]\nat = '2s'\ntransfer_leadership = 1\n\
+         [[fault]]\nat = '4s'\nstall_group = 1\ngroup = 0\nfor = '5s'\n\
+         [[fault]]\nat = '4s'\non = 'elected'\nthen = 'pause'\nfor = '1ms'"
+    );
+    check(
+        &text,
+        0,
+        &["Raft group 0 are withheld", "reaches `elected`"],
     );
 }
 

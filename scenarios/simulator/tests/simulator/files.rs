@@ -139,7 +139,8 @@ fn an_error_names_its_line() {
 fn a_saved_file_gives_the_same_plan() {
     let faults = "'partition', 'one_way', 'hold', 'loss', 'kill', 'power_cut', 'pause', 'slow_disk', 'sync_error', \
                   'lose_disk', 'clock_step', 'clock_drift', 'trigger', 'read_error', 'write_error', 'full_disk', \
-                  'nearly_full_disk', 'slow_node', 'corrupt', 'restart', 'transfer_leadership', 'replace_member', 'backup'";
+                  'nearly_full_disk', 'slow_node', 'corrupt', 'restart', 'transfer_leadership', 'replace_member', 'backup', \
+                  'failing_disk', 'slow_tasks', 'stall_group'";
     let text = format!(
         "# A comment.\nnodes = 5\n[network]\nloss = 0.1\n{KV}[random]\nfaults = [{faults}]"
     );
@@ -165,7 +166,7 @@ fn a_saved_file_gives_the_same_plan() {
             "{saved}"
         );
     }
-    assert_eq!(kinds.len(), 26, "{kinds:?}");
+    assert_eq!(kinds.len(), 29, "{kinds:?}");
 }
 
 #[test]

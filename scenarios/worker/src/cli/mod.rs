@@ -4,10 +4,10 @@
     reason = "a tool on a developer's machine writes the files that its arguments name"
 )]
 
+mod branches;
 mod explore;
 mod runner;
 mod shrink;
-mod vary;
 
 use crate::{Catalog, Outcome, RunOptions, Source};
 use clap::{Args, Parser, Subcommand, ValueEnum};
@@ -49,8 +49,6 @@ enum Command {
         #[arg(long, default_value_t = 30)]
         seconds: u64,
     },
-    /// Vary the plans of seeds that reached rare states.
-    Vary(vary::VaryArgs),
     /// Serve a page for stepping through a run, rewinding it and injecting faults.
     Explore {
         #[command(flatten)]
@@ -132,7 +130,6 @@ fn dispatch(catalog: &dyn Catalog, command: Command) -> Result<(), String> {
         Command::Shrink { run, seconds } => {
             print_line(&shrink::smaller(&run, Duration::from_secs(seconds))?)
         }
-        Command::Vary(args) => print_line(&vary::vary(catalog, &args)?),
         Command::Explore {
             run,
             port,
@@ -184,6 +181,8 @@ fn run(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
         let filter = EnvFilter::try_new(filter).map_err(|error| format!("--log: {error}"))?;
         let logs = tracing_subscriber::fmt().with_env_filter(filter);
         logs.with_ansi(false).with_writer(std::io::stderr).init();
+    } else {
+        branches::install();
     }
     if let Some(seconds) = args.cpu_seconds {
         let limit = Rlimit {
@@ -248,7 +247,8 @@ fn check_clients(plan: &FaultPlan, clients: u32) -> Result<(), String> {
 }
 
 fn report(catalog: &dyn Catalog, options: RunOptions, args: &RunArgs) -> Result<Outcome, String> {
-    let outcome = catalog.run(&args.scenario, options, args.mutant.as_deref());
+    let mut outcome = catalog.run(&args.scenario, options, args.mutant.as_deref());
+    outcome.record.marks.extend(branches::take());
     print_line(&outcome.record)?;
     if let (Some(path), Some(timeline)) = (&args.timeline, &outcome.timeline) {
         let json = serde_json::to_vec(timeline).map_err(|error| error.to_string())?;

@@ -1,7 +1,8 @@
 //! The simpler variants of a plan that shrinking tries.
 
 use crate::plan::{
-    Fault, FaultKind, FaultPlan, NetworkProfile, PacketOrder, Plan, Target, usual_drift_bound,
+    Action, Fault, FaultKind, FaultPlan, NetworkProfile, NodeFilter, PacketOrder, Plan, Target,
+    Trigger, usual_drift_bound,
 };
 use std::collections::BTreeSet;
 
@@ -52,6 +53,26 @@ pub(super) fn merged(plan: &Plan, first: usize, second: usize) -> Vec<Plan> {
     BTreeSet::from([fault.until_ns, other.until_ns])
         .into_iter()
         .map(with_end)
+        .collect()
+}
+
+/// Returns the plan with a shorter part of an event's chain of triggers, for each such part, shortest first.
+pub(super) fn shorter_chains(plan: &Plan, event: usize) -> Vec<Plan> {
+    let Action::On(first) = &plan.events[event].action else {
+        return Vec::new();
+    };
+    let chain = Vec::from_iter(first.chain());
+    let parts = (1..chain.len()).flat_map(|length| chain.windows(length));
+    let triggers = parts.filter_map(|part| {
+        let linked = part.iter().rfold(None, |next, trigger| {
+            let trigger = Trigger::clone(trigger);
+            Some(Box::new(Trigger { next, ..trigger }))
+        });
+        let nodes = NodeFilter::Any;
+        Some(Trigger { nodes, ..*linked? })
+    });
+    triggers
+        .map(|trigger| plan.with(|plan| plan.events[event].action = Action::On(trigger)))
         .collect()
 }
 

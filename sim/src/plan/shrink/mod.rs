@@ -5,7 +5,7 @@ mod edits;
 mod tests;
 
 use super::{FaultPlan, Plan, SwarmOption};
-use edits::{SIMPLIFICATIONS, among, fewer_targets, merged, without_faults};
+use edits::{SIMPLIFICATIONS, among, fewer_targets, merged, shorter_chains, without_faults};
 use holdfast_record::{Lane, PlannedCall};
 use std::collections::BTreeSet;
 
@@ -305,6 +305,9 @@ impl Shrinker<'_, '_> {
         let with = |plan: &Plan, events| plan.with(|plan| plan.events = events);
         self.leave_out(budget, |plan| plan.events.clone(), with);
         self.merge_faults(budget.schedules);
+        for event in 0..self.plan.events.len() {
+            self.attempt(shorter_chains(&self.plan, event));
+        }
     }
 
     /// Replaces simultaneous faults of one kind with one fault that has all their targets.

@@ -3,7 +3,11 @@
 use super::*;
 use holdfast_host::write_durably;
 use holdfast_record::TimelineEvent;
-use holdfast_sim::plan::{Action, Plan, Reaction, Trigger};
+use holdfast_sim::{
+    disk::DiskFault,
+    draw::{Domain, SeededRng},
+    plan::{Action, NodeFilter, Plan, Reaction, Trigger},
+};
 use std::{
     path::Path,
     sync::{Arc, Mutex},
@@ -118,6 +122,82 @@ fn writes_fail_once_or_while_the_disk_is_full() {
         (5, Action::FullDisk { node: 0, for_ns }),
     ];
     assert_eq!(successes(plan(events), write), [1, 3, 4, 5, 8, 9, 10, 11]);
+}
+
+#[test]
+fn a_failing_disk_fails_every_operation_of_its_kind_until_it_ends() {
+    let successes_with = |operation| {
+        let fault = Action::FailingDisk {
+            node: 0,
+            operation,
+            for_ns: 3 * SECOND_NS,
+        };
+        successes(plan([(2, fault)]), write)
+    };
+    assert_eq!(successes_with(DiskFault::Write), [1, 2, 6, 7, 8, 9, 10, 11]);
+    assert_eq!(successes_with(DiskFault::Sync), [1, 2, 6, 7, 8, 9, 10, 11]);
+    assert_eq!(successes_with(DiskFault::Read).len(), 11);
+}
+
+#[test]
+fn a_trigger_arms_the_next_one_on_the_nodes_that_it_names() {
+    let successes_with = |nodes| {
+        let mut next = Trigger::new("send", Reaction::Fail);
+        next.skip = 1;
+        next.nodes = nodes;
+        let chain = on_send(Reaction::Fail, |first| first.next = Some(Box::new(next)));
+        successes(chain, send)
+    };
+    assert_eq!(successes_with(NodeFilter::Same)[..4], [1, 2, 4, 6]);
+    assert_eq!(successes_with(NodeFilter::Other)[..4], [1, 2, 4, 5]);
+}
+
+#[test]
+fn a_chain_can_wait_for_a_disk_job_and_a_restart() {
+    let kill = Reaction::Kill {
+        after_ns: 0,
+        for_ns: 3 * SECOND_NS / 2,
+    };
+    let mut first = Trigger::new("disk-job", kill);
+    first.next = Some(Box::new(Trigger::new("restarted", kill)));
+    let plan = plan([(2, Action::On(first))]);
+    assert_eq!(successes(plan, write), [1, 2, 7, 8, 9, 10, 11]);
+}
+
+#[test]
+fn slow_tasks_wake_up_late_until_the_safety_phase_ends() {
+    async fn is_punctual(host: Host) -> bool {
+        let began = host.now();
+        host.sleep(Duration::from_millis(1)).await;
+        host.now() <= began + Duration::from_millis(1)
+    }
+    let slow = Action::SlowTasks {
+        one_in: 1,
+        max_ns: SECOND_NS / 10,
+    };
+    assert_eq!(successes(plan([(2, slow)]), is_punctual), [1, 2, 10, 11]);
+}
+
+#[test]
+fn clients_prefer_a_node_just_after_its_restart() {
+    let mut plan = Plan::from(FaultPlan::quiet("events", 1, 3, 10 * SECOND_NS));
+    plan.add_event(0, Action::ProbeRestarts);
+    let settings = Settings::new(plan.base.clone(), 0);
+    let ended = simulate(settings, |world| async move {
+        world.schedule(&plan.events);
+        for name in ["a", "b", "c"] {
+            world.machine(name, |_| std::future::pending());
+        }
+        let mut rng = SeededRng::new(1, Domain::Workload, 0);
+        let mut picks_only_1 = || (0..20).all(|_| world.pick_node(&mut rng) == 1);
+
+        world.sleep(SECOND).await;
+        world.restart(1);
+        let just_after = picks_only_1();
+        world.sleep(3 * SECOND).await;
+        (just_after, picks_only_1())
+    });
+    assert_eq!(ended.output, Some((true, false)));
 }
 
 #[test]

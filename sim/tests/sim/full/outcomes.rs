@@ -4,6 +4,7 @@ use super::*;
 use holdfast_host::write_durably;
 use holdfast_record::TimelineEvent;
 use holdfast_sim::{
+    disk::DiskFault,
     full::{FaultEffect, FaultOutcome},
     plan::{Action, FaultKind, Loss, Plan, Reaction, Target, Trigger},
 };
@@ -125,6 +126,11 @@ fn event_is_reported_as_effective_only_if_it_affects_a_machine() {
         trigger.times = times;
         Action::On(trigger)
     };
+    let failing = |operation| Action::FailingDisk {
+        node: 0,
+        operation,
+        for_ns: SECOND,
+    };
     let cut = |operations| Reaction::PowerCutDuringIo {
         operations,
         for_ns: SECOND,
@@ -139,6 +145,8 @@ fn event_is_reported_as_effective_only_if_it_affects_a_machine() {
         (on("write", cut(1), 1), "full"),
         (on("write", cut(500), 1), "partial: the disk did too few"),
         (Action::WriteError { node: 0 }, "full"),
+        (failing(DiskFault::Write), "full"),
+        (failing(DiskFault::Read), "none: node-0 did not read"),
         (Action::ReadError { node: 0 }, "none: node-0 did not read"),
         (
             Action::FullDisk {

@@ -247,6 +247,11 @@ async fn take_messages(
                 "the message's sender does not match the handshake",
             ));
         }
+        if let Some(probe) = link.host.probe()
+            && let Some(stall) = probe.group_stall(link.group, stream.get_ref().peer_addr().ip())
+        {
+            link.host.sleep(stall).await;
+        }
         if link
             .arrivals
             .send(PeerEvent::Message(message))
