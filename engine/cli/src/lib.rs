@@ -17,7 +17,7 @@ pub mod verify;
 use crate::os::{environment, without_parents};
 use clap::{Args, ValueEnum};
 use holdfast_api::{ApiKey, MalformedKey, ProblemKind, TlsConnector, client::check_endpoint};
-use holdfast_client::{Client, ClientConfig, ClientError, Retry};
+use holdfast_client::{Client, ClientConfig, ClientError, Retry, TlsMismatch};
 use holdfast_host::{Disk, Host, read_file};
 use std::{
     io::{self, Write},
@@ -246,19 +246,16 @@ impl From<io::Error> for Failure {
 
 /// Reports that a request is still being retried, with a hint.
 fn report_delay(error: &ClientError) {
-    let hint = match error {
-        // A TLS server's response to a plaintext request is not valid HTTP.
-        error if error.to_string().contains("invalid HTTP version") => {
-            " If the node uses TLS, prefix its address with https://"
-        }
-        error if error.to_string().contains("InvalidContentType") => {
-            " If the node uses plain HTTP, omit https://"
-        }
-        error if error.to_string().contains("certificate") => {
+    let hint = match error.tls_mismatch() {
+        Some(TlsMismatch::NodeUsesTls) => " If the node uses TLS, prefix its address with https://",
+        Some(TlsMismatch::NodeUsesPlaintext) => " If the node uses plain HTTP, omit https://",
+        Some(TlsMismatch::Certificate) => {
             " --ca-file must contain the node's certificate or its issuer's, and the endpoint must match a name in the certificate"
         }
-        ClientError::Unreachable { .. } => " Is `engine serve` running there?",
-        _ => "",
+        None if matches!(error, ClientError::Unreachable { .. }) => {
+            " Is `engine serve` running there?"
+        }
+        None => "",
     };
     eprintln!("still trying: {error}.{hint}");
 }

@@ -2,7 +2,7 @@ use holdfast_api::launch::LaunchError;
 use holdfast_cluster::{
     bootstrap::JoinError, config::ConfigError, credentials::CredentialError, data_dir::DataDirError,
 };
-use holdfast_replica::{StartError, StoreError, left_behind};
+use holdfast_replica::{StartError, StoreError, advises_empty_directory, left_behind};
 use holdfast_runtime::LaunchFailure;
 use std::{error::Error, io, net::SocketAddr, path::PathBuf};
 
@@ -269,7 +269,7 @@ impl NodeError {
                 let id = u64::from_str_radix(found_id, 16).ok()?;
                 Some(format!("Start with cluster.id = {id}, or with another data directory"))
             }
-            NodeError::Tls { detail, .. } if detail.contains("Permission denied") => {
+            NodeError::Tls { detail, .. } if detail.contains(PERMISSION_DENIED) => {
                 Some("Change the file's owner to the user who runs the node (chown)".to_owned())
             }
             NodeError::Folder(DataDirError::OtherCluster { found, .. }) => Some(format!(
@@ -300,12 +300,15 @@ impl NodeError {
             | NodeError::Tables { .. } => {
                 let message = self.to_string();
                 advice_on_storage(&message)
-                    .or_else(|| (!message.contains("empty one")).then(|| CORRUPTION_ADVICE.to_owned()))
+                    .or_else(|| (!advises_empty_directory(&message)).then(|| CORRUPTION_ADVICE.to_owned()))
             }
             _ => None,
         }
     }
 }
+
+/// The operating system's text for `EACCES`. [`NodeError`] is exhaustive, and its `Tls` variant has only the text.
+const PERMISSION_DENIED: &str = "Permission denied";
 
 const CORRUPTION_ADVICE: &str = "If its files are corrupt, keep this directory and start the node with an empty one and the --peer list: the other \
  members will replicate the data to it. For a single-member cluster, run `engine restore` with the latest backup";
@@ -319,12 +322,12 @@ pub fn advice_on_storage(failure: &str) -> Option<String> {
      acknowledged write is lost";
     const DENIED: &str = "The user who runs the node must own the data directory and its contents (chown -R); alternatively, choose another \
      directory (--data)";
-    let known = [
+    let advice_by_fragment = [
         (" is corrupt", CORRUPTION_ADVICE),
         ("No space left", FULL),
         ("disk is full", FULL),
         ("quota exceeded", FULL),
-        ("Permission denied", DENIED),
+        (PERMISSION_DENIED, DENIED),
         (
             "Read-only file system",
             "Choose a data directory on a writable disk (--data)",
@@ -338,7 +341,7 @@ pub fn advice_on_storage(failure: &str) -> Option<String> {
             "Raise the limit (ulimit -n, or LimitNOFILE in systemd)",
         ),
     ];
-    let found = known
+    let found = advice_by_fragment
         .iter()
         .find(|(fragment, _)| failure.contains(fragment));
     found.map(|(_, advice)| (*advice).to_owned())

@@ -131,7 +131,32 @@ pub enum ClientError {
     Unknown(String),
 }
 
+/// A mismatch between the TLS settings of a client and a node.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TlsMismatch {
+    NodeUsesTls,
+    NodeUsesPlaintext,
+    Certificate,
+}
+
 impl ClientError {
+    /// Returns the likely TLS mismatch. This enum is exhaustive, and keeps only the text of HTTP and TLS errors.
+    #[doc(hidden)]
+    pub fn tls_mismatch(&self) -> Option<TlsMismatch> {
+        let message = self.to_string();
+        // A TLS server's response to a plaintext request is not valid HTTP.
+        if message.contains("invalid HTTP version") {
+            Some(TlsMismatch::NodeUsesTls)
+        } else if message.contains("InvalidContentType") {
+            Some(TlsMismatch::NodeUsesPlaintext)
+        } else if message.contains("certificate") {
+            Some(TlsMismatch::Certificate)
+        } else {
+            None
+        }
+    }
+
     /// Whether it is certain that the request was not applied and never will be.
     pub fn is_definite(&self) -> bool {
         match self {

@@ -29,12 +29,43 @@ const LENGTHS: [(usize, &str); 18] = [
 /// # Errors
 /// Returns a message that states whether the characters, the country, the length or the check digits are invalid.
 pub fn iban(text: &str) -> Result<String, String> {
+    parse_iban(text).map_err(|error| error.to_string())
+}
+
+/// An input that failed validation.
+#[doc(hidden)]
+#[derive(Debug, thiserror::Error)]
+#[error("`{text}` {cause}")]
+pub struct InvalidValue {
+    text: String,
+    /// The message without the input, such as "is not a valid BIC: ...".
+    pub cause: String,
+}
+
+impl InvalidValue {
+    /// Creates an error for the input `text`.
+    pub fn new(text: &str, cause: impl Into<String>) -> InvalidValue {
+        InvalidValue {
+            text: text.to_owned(),
+            cause: cause.into(),
+        }
+    }
+}
+
+/// Like [`iban`], but with a typed error.
+#[doc(hidden)]
+pub fn parse_iban(text: &str) -> Result<String, InvalidValue> {
     let is_gap =
         |c: char| c.is_whitespace() || is_invisible(c) || matches!(c, '-' | '.' | '‐'..='—');
     let mut compact = text.to_ascii_uppercase();
     compact.retain(|c| !is_gap(c));
     let compact = compact.trim_start_matches("IBAN").trim_start_matches(':');
-    let invalid = |cause: &str| Err(format!("`{text}` is not a valid IBAN: {cause}"));
+    let invalid = |cause: &str| {
+        Err(InvalidValue::new(
+            text,
+            format!("is not a valid IBAN: {cause}"),
+        ))
+    };
     let bytes = compact.as_bytes();
     if !matches!(
         bytes,

@@ -13,4 +13,6 @@ mod iban;
 
 pub use amount::{Currency, MAX_AMOUNT, Number, allocate, rounded, whole};
 pub use date::{Date, Interval, Period};
+#[doc(hidden)]
+pub use iban::{InvalidValue, parse_iban};
 pub use iban::{iban, is_creditor_reference, mod_97};

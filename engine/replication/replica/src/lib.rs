@@ -56,7 +56,8 @@ pub use machine::{
     SharedFiles, SnapshotSource, StateFiles, StateMachine, state_directory,
 };
 pub use membership::{
-    Cluster, GroupCommand, GroupRecord, Members, MembershipError, RecoveryId, left_behind,
+    Cluster, GroupCommand, GroupRecord, Members, MembershipError, RecoveryId,
+    advises_empty_directory, left_behind,
 };
 pub use mutant::Mutant;
 pub use node::EPOCHS_FILE;

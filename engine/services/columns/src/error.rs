@@ -1,7 +1,20 @@
-//! Converts the errors of the node into SQL errors.
+//! The SQL errors of sessions, and the conversion of the node's errors into them.
 
 use holdfast_api::{Problem, ProblemKind};
 use holdfast_columnar::sql::{Error, ErrorKind};
+
+/// The word that distinguishes a write in a read-only session from other denials. [`Error`] and [`ErrorKind`] are
+/// exhaustive and serialized, so only the message can carry this.
+const READ_ONLY: &str = "read-only";
+
+/// Returns the error for a write in a read-only transaction or request.
+pub(crate) fn read_only_violation() -> Error {
+    ErrorKind::Denied.because(format!("this transaction or request is {READ_ONLY}"))
+}
+
+pub(crate) fn is_read_only_violation(error: &Error) -> bool {
+    error.kind == ErrorKind::Denied && error.message.contains(READ_ONLY)
+}
 
 /// Converts a problem from the node into an SQL error.
 pub(crate) fn error_of(problem: Problem) -> Error {

@@ -146,6 +146,7 @@ impl Indexes {
         {
             let cause = self.store.cause(error);
             self.files.fail(disk, &cause);
+            // Tantivy may already have copied the cause into its message, which is all that remains of its error.
             if matches!(cause, SegmentsError::Damaged { .. })
                 && !error.message.contains(&cause.to_string())
             {

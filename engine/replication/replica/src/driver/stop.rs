@@ -1,7 +1,9 @@
 //! Leadership transfer, shutdown and fatal errors.
 
 use super::{Driver, disk_task::Work, storage_task::Stored};
-use crate::{Mark, Mutant, StateMachine, StoreError, storage::exclusion};
+use crate::{
+    Mark, Mutant, StateMachine, StoreError, membership::EMPTY_DIRECTORY, storage::exclusion,
+};
 use holdfast_host::{Disk, Moment};
 use holdfast_planted::planted;
 use holdfast_raft::{Index, NodeId, Role};
@@ -23,7 +25,7 @@ pub(super) enum Failure {
     #[error(
         "entry {0} was committed here, but the other members have a different entry at that index; their data \
          directories may have been restored from older copies. To join them, move this data directory aside and start \
-         with an empty one. To keep this node's data instead, stop them and run `engine cluster recover` on this node"
+         with an {EMPTY_DIRECTORY}. To keep this node's data instead, stop them and run `engine cluster recover` on this node"
     )]
     Contradicted(Index),
     #[error("the state at entry {0} differs from that of a majority of the members")]

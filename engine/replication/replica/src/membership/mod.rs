@@ -8,5 +8,6 @@ mod recovery_id;
 pub use cluster::Cluster;
 pub(crate) use members::Step;
 pub use members::{GroupCommand, GroupRecord, Members, MembershipError};
+pub(crate) use recovery_id::EMPTY_DIRECTORY;
 pub(crate) use recovery_id::SOLE_MEMBER;
-pub use recovery_id::{RecoveryId, left_behind};
+pub use recovery_id::{RecoveryId, advises_empty_directory, left_behind};

@@ -33,11 +33,21 @@ impl RecoveryId {
     }
 }
 
+/// The phrase that marks the advice to replace the data directory.
+pub(crate) const EMPTY_DIRECTORY: &str = "empty one";
+
+/// Returns whether a failure's message already advises replacing the data directory. A stopped replica reports and stores
+/// its failure only as text.
+#[doc(hidden)]
+pub fn advises_empty_directory(message: &str) -> bool {
+    message.contains(EMPTY_DIRECTORY)
+}
+
 /// Returns the error message for a node whose peers `others` have a newer recovery id.
 pub fn left_behind(others: &[NodeId]) -> String {
     format!(
         "nodes {others:?} were recovered with `engine cluster recover`, without this directory's data. To join them, \
-         move this data directory aside, start with an empty one, and run `engine cluster add` on one of them. If the \
+         move this data directory aside, start with an {EMPTY_DIRECTORY}, and run `engine cluster add` on one of them. If the \
          recovery was a mistake, stop those nodes, keep their directories, and run `engine cluster recover` on this \
          node"
     )

@@ -10,7 +10,7 @@ use holdfast_cli::os::files::{read_input, regular_file};
 use holdfast_cli::progress::with_spinner;
 use holdfast_cli::{os::s3::Download, upload::about};
 use holdfast_columns::{
-    api::{IMPORT_PATH, ImportReply, Show, TableRequest},
+    api::{IMPORT_PATH, ImportReply, Show, TableRequest, is_row_error},
     sql::{Type, parse_type},
 };
 use holdfast_host::Host;
@@ -231,7 +231,7 @@ impl Import {
                 ClientError::Refused(problem)
                     if problem.kind == holdfast_api::ProblemKind::BadRequest =>
                 {
-                    let advice = if problem.detail.starts_with("line ") && self.on_error.is_none() {
+                    let advice = if is_row_error(&problem) && self.on_error.is_none() {
                         "; use --on-error skip or --on-error null to import the rest"
                     } else {
                         ""

@@ -6,7 +6,7 @@ use crate::{
 };
 use holdfast_planted::planted;
 use holdfast_sql::{
-    Batch, Error, ErrorKind, FileName, Name, Result, statement::suggestion, time::DAY,
+    Batch, Condition, Error, ErrorKind, FileName, Name, Result, statement::suggestion, time::DAY,
 };
 use imbl::{OrdMap, Vector};
 use serde::{Deserialize, Serialize};
@@ -267,9 +267,8 @@ impl Change<'_> {
         if matches!(step, Step::Drop(_) | Step::Rename(..))
             && self.catalog.dependents(name).next().is_some()
         {
-            return Err(ErrorKind::Invalid.because(format!(
-                "cannot drop or rename {name}, because a view depends on it"
-            )));
+            return Err(Condition::DependentObjects
+                .error(format!("or rename {name}, because a view depends on it")));
         }
         if self.begun.insert(table.id) {
             let last = table.version();

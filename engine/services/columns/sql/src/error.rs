@@ -108,6 +108,61 @@ impl ErrorKind {
     }
 }
 
+/// An error condition that is more specific than its [`ErrorKind`].
+///
+/// [`Error`] and [`ErrorKind`] are exhaustive and serialized, so neither can grow. The start of the message encodes the
+/// condition instead.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Condition {
+    UniqueViolation,
+    CheckViolation,
+    StringTooLong,
+    DependentObjects,
+    NoCursor,
+    NoPreparedStatement,
+}
+
+impl Condition {
+    /// Returns the kind, the message prefix and the SQLSTATE code.
+    fn definition(self) -> (ErrorKind, &'static str, &'static str) {
+        match self {
+            Self::UniqueViolation => (ErrorKind::NotNull, "duplicate key value", "23505"),
+            Self::CheckViolation => (ErrorKind::NotNull, "new row for relation", "23514"),
+            Self::StringTooLong => (ErrorKind::Value, "value too long", "22001"),
+            Self::DependentObjects => (ErrorKind::Invalid, "cannot drop", "2BP01"),
+            Self::NoCursor => (ErrorKind::Invalid, "cursor", "34000"),
+            Self::NoPreparedStatement => (ErrorKind::Invalid, "prepared statement", "26000"),
+        }
+    }
+
+    /// Creates an error whose message is this condition's prefix, a space and `rest`.
+    pub fn error(self, rest: impl std::fmt::Display) -> Error {
+        let (kind, prefix, _) = self.definition();
+        kind.because(format!("{prefix} {rest}"))
+    }
+
+    fn of(error: &Error) -> Option<Condition> {
+        let all = [
+            Self::UniqueViolation,
+            Self::CheckViolation,
+            Self::StringTooLong,
+            Self::DependentObjects,
+            Self::NoCursor,
+            Self::NoPreparedStatement,
+        ];
+        all.into_iter().find(|condition| {
+            let (kind, prefix, _) = condition.definition();
+            let rest = error.message.strip_prefix(prefix);
+            error.kind == kind && rest.is_some_and(|rest| rest.starts_with(' '))
+        })
+    }
+}
+
+/// The phrase that marks an aggregate or window function in a clause that forbids it. As with [`Condition`], only the
+/// message can carry this.
+pub(crate) const MISPLACED: &str = "not allowed here";
+
 impl Error {
     /// Creates an error for an unsupported SQL feature.
     pub fn unsupported(feature: impl std::fmt::Display) -> Error {
@@ -119,18 +174,15 @@ impl Error {
 
     /// Returns the SQLSTATE code. It is more specific than that of the kind for messages that PostgreSQL has too.
     pub fn sqlstate(&self) -> &'static str {
-        let specific = [
-            (ErrorKind::NotNull, "duplicate key value", "23505"),
-            (ErrorKind::NotNull, "new row for relation", "23514"),
-            (ErrorKind::Value, "value too long", "22001"),
-            (ErrorKind::Invalid, "cannot drop", "2BP01"),
-            (ErrorKind::Invalid, "cursor ", "34000"),
-            (ErrorKind::Invalid, "prepared statement ", "26000"),
-        ];
-        let found = specific
-            .into_iter()
-            .find(|(kind, start, _)| self.kind == *kind && self.message.starts_with(start));
-        found.map_or(self.kind.sqlstate(), |(.., code)| code)
+        match Condition::of(self).map(Condition::definition) {
+            Some((.., sqlstate)) => sqlstate,
+            None => self.kind.sqlstate(),
+        }
+    }
+
+    /// Returns whether an aggregate or window function is in a clause that forbids it.
+    pub(crate) fn is_misplaced_function(&self) -> bool {
+        self.message.contains(MISPLACED)
     }
 
     /// Prefixes the message with the location of the error.

@@ -41,6 +41,8 @@ pub use bind::{
     View, WritePlan, Written,
 };
 pub use command::Command;
+#[doc(hidden)]
+pub use error::Condition;
 pub use error::{Error, ErrorKind, Result, excerpt};
 pub use eval::cast;
 pub use functions::ExternalFunction;

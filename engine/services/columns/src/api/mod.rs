@@ -5,6 +5,8 @@ mod sql;
 mod tables;
 
 pub use crate::input::OnError;
+#[doc(hidden)]
+pub use crate::input::is_row_error;
 use crate::{Columns, session::Session};
 use holdfast_api::{
     Parts, Problem, ProblemKind as P, Typed,

@@ -3,6 +3,7 @@
 use super::{IDEMPOTENCY, OF_CHANGES, OF_READS, key, problem, session};
 use crate::{
     access::{READS, WRITES},
+    error::is_read_only_violation,
     output::encoder,
     session::{Reply, Request, Session},
 };
@@ -192,11 +193,14 @@ async fn query(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         format,
     )
     .await
-    .map_err(|error| match error.kind {
-        ErrorKind::Denied if error.message.contains("read-only") => Problem::bad_request(format!(
-            "this statement modifies tables: use POST {SQL_PATH}"
-        )),
-        _ => problem(error),
+    .map_err(|error| {
+        if is_read_only_violation(&error) {
+            Problem::bad_request(format!(
+                "this statement modifies tables: use POST {SQL_PATH}"
+            ))
+        } else {
+            problem(error)
+        }
     })
 }
 

@@ -1,6 +1,7 @@
 //! Reads JSON objects: one per line, spread over several lines, or in a single array.
 
 use super::{
+    LINE,
     records::{Cell, Record, Records},
     table_error,
 };
@@ -94,7 +95,7 @@ impl<'a> Objects<'a> {
             self.input.consume(used);
             if self.bytes.len() > MAX_ROW_BYTES {
                 return Err(ErrorKind::Limit.because(format!(
-                    "line {}: the object exceeds {MAX_ROW_BYTES} bytes",
+                    "{LINE} {}: the object exceeds {MAX_ROW_BYTES} bytes",
                     began.unwrap_or(0)
                 )));
             }
@@ -127,7 +128,7 @@ impl Records for Objects<'_> {
         for (name, json) in members {
             if self.names.len() > MAX_NAMES {
                 return Err(ErrorKind::Limit.because(format!(
-                    "line {line}: the objects have more than {MAX_NAMES} distinct keys"
+                    "{LINE} {line}: the objects have more than {MAX_NAMES} distinct keys"
                 )));
             }
             let index = *self.indexes.entry(name).or_insert_with_key(|name| {

@@ -10,6 +10,7 @@ mod records;
 mod separated;
 
 use crate::{clickhouse::native, job::Job, postgres::binary, spool::Spool};
+use holdfast_api::Problem;
 use holdfast_columnar::{
     self as columnar, Batches, Exchange,
     sql::{
@@ -209,6 +210,15 @@ fn no_target(targets: &Targets, name: &str) -> Error {
         columnar::sql::excerpt(name),
         columnar::sql::excerpt(&names.join(", "))
     ))
+}
+
+/// The first word of an error about one row of a file, here and in [`holdfast_tabular::Error`].
+const LINE: &str = "line";
+
+/// Returns whether an import failed on one row. The reply has no code for this, so only its text tells.
+pub fn is_row_error(problem: &Problem) -> bool {
+    let rest = problem.detail.strip_prefix(LINE);
+    rest.is_some_and(|rest| rest.starts_with(' '))
 }
 
 /// Converts a reader error, distinguishing disk failures from invalid files.

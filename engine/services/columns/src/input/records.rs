@@ -1,6 +1,6 @@
 //! Text records, and their conversion to the column types of a table.
 
-use super::{BoxedRecords, OnError, Report, cells::Reading};
+use super::{BoxedRecords, LINE, OnError, Report, cells::Reading};
 use holdfast_columnar::sql::{
     Batch, Builder, Error, ErrorKind, Field, Result, SessionZone, Type, Value, quote,
 };
@@ -150,12 +150,12 @@ impl Converter<'_> {
         report: &mut Report,
     ) -> Result<()> {
         if let Some(fault) = &record.fault {
-            return Err(ErrorKind::Value.because(format!("line {}: {fault}", record.line)));
+            return Err(ErrorKind::Value.because(format!("{LINE} {}: {fault}", record.line)));
         }
         values.clear();
         for column in &mut self.columns {
             let located = |error: Error, name: &str| {
-                error.at(format!("line {}, column {}", record.line, quote(name)))
+                error.at(format!("{LINE} {}, column {}", record.line, quote(name)))
             };
             values.push(match column.value(record, &self.zone, report) {
                 Ok(value) => value,

@@ -9,8 +9,8 @@ use crate::{
     session::{Reply, Request},
 };
 use holdfast_columnar::sql::{
-    Array, Command, Error, ErrorKind, SqlType, Statement, Type, cast, command::ConnectionCommand,
-    statement::Select,
+    Array, Command, Condition, Error, ErrorKind, SqlType, Statement, Type, cast,
+    command::ConnectionCommand, statement::Select,
 };
 use std::sync::Arc;
 
@@ -32,14 +32,14 @@ impl Connection {
             Command::Connection(ConnectionCommand::Fetch(name, _)) => self
                 .portals
                 .get(name)
-                .ok_or_else(|| missing("cursor", name))?
+                .ok_or_else(|| missing(Condition::NoCursor, name))?
                 .prepared
                 .header
                 .clone(),
             Command::Connection(ConnectionCommand::Execute(name, _)) => self
                 .prepared
                 .get(name)
-                .ok_or_else(|| missing("prepared statement", name))?
+                .ok_or_else(|| missing(Condition::NoPreparedStatement, name))?
                 .header
                 .clone(),
             _ => return self.session.describe(&request).await,
@@ -88,7 +88,7 @@ impl Connection {
                     .portals
                     .get_mut(name)
                     .and_then(|portal| portal.stream.as_mut());
-                let cursor = cursor.ok_or_else(|| missing("cursor", name))?;
+                let cursor = cursor.ok_or_else(|| missing(Condition::NoCursor, name))?;
                 let returns = matches!(command, ConnectionCommand::Fetch(..));
                 cursor.limits = self.session.limits();
                 if returns && *count == usize::MAX {
@@ -112,7 +112,7 @@ impl Connection {
                 .portals
                 .remove(name)
                 .map(|_| ("CLOSE CURSOR", None))
-                .ok_or_else(|| missing("cursor", name))?,
+                .ok_or_else(|| missing(Condition::NoCursor, name))?,
             ConnectionCommand::Close(None) => {
                 self.portals.clear();
                 ("CLOSE CURSOR ALL", None)
@@ -159,7 +159,7 @@ impl Connection {
         let prepared = self
             .prepared
             .get(name)
-            .ok_or_else(|| missing("prepared statement", name))?
+            .ok_or_else(|| missing(Condition::NoPreparedStatement, name))?
             .clone();
         let mut bound = Vec::new();
         if let Some(arguments) = arguments {
@@ -194,7 +194,7 @@ impl Connection {
         };
         Ok(Request {
             parameters,
-            ..request.ok_or_else(|| missing("prepared statement", name))?
+            ..request.ok_or_else(|| missing(Condition::NoPreparedStatement, name))?
         })
     }
 }

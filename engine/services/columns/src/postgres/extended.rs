@@ -3,12 +3,12 @@
 use super::{
     binary,
     connection::{BatchPosition, Connection, MessageError},
-    portal::{Portal, Prepared, missing},
+    portal::{Portal, Prepared, missing, missing_portal},
     rows::{DataRows, describe, is_binary},
     wire::{Fields, utf8},
 };
 use crate::session::Request;
-use holdfast_columnar::sql::{ErrorKind, Result, SessionZone, SqlType, Type, Value};
+use holdfast_columnar::sql::{Condition, ErrorKind, Result, SessionZone, SqlType, Type, Value};
 use std::sync::Arc;
 
 /// The maximum number of prepared statements, and of portals, in a session.
@@ -69,7 +69,7 @@ impl Connection {
                     let prepared = self
                         .prepared
                         .get(name)
-                        .ok_or_else(|| missing("prepared statement", name))?
+                        .ok_or_else(|| missing(Condition::NoPreparedStatement, name))?
                         .clone();
                     self.wire.send(b't', |out| {
                         out.extend(
@@ -87,10 +87,7 @@ impl Connection {
                     self.describe(&prepared, &[]);
                 }
                 (b'D', false, name) => {
-                    let portal = self
-                        .portals
-                        .get(name)
-                        .ok_or_else(|| missing("portal", name))?;
+                    let portal = self.portals.get(name).ok_or_else(|| missing_portal(name))?;
                     self.describe(&portal.prepared.clone(), &portal.formats.clone());
                 }
                 (_, is_statement, name) => {
@@ -183,7 +180,7 @@ impl Connection {
         let prepared = self
             .prepared
             .get(name)
-            .ok_or_else(|| missing("prepared statement", name))?
+            .ok_or_else(|| missing(Condition::NoPreparedStatement, name))?
             .clone();
         let values = fields.list(|fields| {
             usize::try_from(fields.int()?)
@@ -240,7 +237,7 @@ impl Connection {
         let mut portal = self
             .portals
             .remove(name)
-            .ok_or_else(|| missing("portal", name))?;
+            .ok_or_else(|| missing_portal(name))?;
         self.session
             .activity
             .begin(&portal.prepared.text, self.session.columns.now());

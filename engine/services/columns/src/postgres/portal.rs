@@ -4,7 +4,7 @@ use crate::{
     response::{Header, ResultStream},
     session::Request,
 };
-use holdfast_columnar::sql::{Error, ErrorKind, Type, Value};
+use holdfast_columnar::sql::{Condition, Error, ErrorKind, Type, Value};
 use std::sync::Arc;
 
 #[derive(Default)]
@@ -59,6 +59,10 @@ impl Portal {
     }
 }
 
-pub(super) fn missing(kind: &str, name: &str) -> Error {
-    ErrorKind::Invalid.because(format!("{kind} \"{name}\" does not exist"))
+pub(super) fn missing(condition: Condition, name: &str) -> Error {
+    condition.error(format!("\"{name}\" does not exist"))
+}
+
+pub(super) fn missing_portal(name: &str) -> Error {
+    ErrorKind::Invalid.because(format!("portal \"{name}\" does not exist"))
 }

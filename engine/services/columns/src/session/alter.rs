@@ -16,7 +16,7 @@ use crate::{
 use holdfast_columnar::{
     Schema, Step, Table, UniqueKey,
     sql::{
-        Command, Dialect, Error, ErrorKind, Name, Result,
+        Command, Condition, Dialect, Error, ErrorKind, Name, Result,
         command::{Constraint, Identity, KeyKind, Lifetime, RelationKind, TableChange},
         parse_in, quote, rename_column,
         statement::{Alteration, IfAbsent, IfThere},
@@ -316,10 +316,10 @@ impl Definition<'_> {
         let details = &mut self.schema.details;
         let is_used_in = |sql: &str, dialect| uses_column(sql, dialect, &column.field.name);
         if self.schema.sort_by.contains(&column.id) || self.schema.columns.is_empty() {
-            return invalid(format!(
-                "cannot drop column {}: it is part of the sort key, or the table's only column",
+            return Err(Condition::DependentObjects.error(format!(
+                "column {}: it is part of the sort key, or the table's only column",
                 quote(&column.field.name)
-            ));
+            )));
         }
         if details.replacing == Some(Some(column.id))
             || details
@@ -328,10 +328,10 @@ impl Definition<'_> {
                 .chain(&details.partition_by)
                 .any(|sql| is_used_in(sql, Dialect::ClickHouse))
         {
-            return invalid(format!(
-                "cannot drop column {}: the table's engine, partition key or TTL uses it",
+            return Err(Condition::DependentObjects.error(format!(
+                "column {}: the table's engine, partition key or TTL uses it",
                 quote(&column.field.name)
-            ));
+            )));
         }
         details.keys.retain(|key| !key.columns.contains(&column.id));
         details

@@ -5,7 +5,7 @@ use crate::catalog::{StatementContext, user_relations};
 use holdfast_columnar::{
     Schema, Step,
     sql::{
-        Dialect, ErrorKind, Name, Result,
+        Condition, Dialect, ErrorKind, Name, Result,
         command::{DropRelations, KeyKind, RelationKind},
         quote,
         statement::IfAbsent,
@@ -48,7 +48,7 @@ fn drop_all<'a>(
             pending.push((name, true));
             for (view, _) in catalog.dependents(name) {
                 if !cascades && !named.contains(&view) {
-                    return Err(ErrorKind::Invalid.because(format!("cannot drop {name}, because view {view} depends on it; drop the view first, or use DROP ... CASCADE")));
+                    return Err(Condition::DependentObjects.error(format!("{name}, because view {view} depends on it; drop the view first, or use DROP ... CASCADE")));
                 }
                 pending.push((view, false));
             }
@@ -97,8 +97,8 @@ pub(super) fn relations(context: &StatementContext, drop: &DropRelations) -> Res
             .filter(|_| kind == RelationKind::Sequence)
             .find(owns)
         {
-            return Err(ErrorKind::Invalid.because(format!(
-                "cannot drop {name}, because it belongs to a column of table {owner}"
+            return Err(Condition::DependentObjects.error(format!(
+                "{name}, because it belongs to a column of table {owner}"
             )));
         }
         named.push(name);
@@ -124,8 +124,8 @@ fn indexes(
             missing.remove(&Name::new(&name.schema, &key.name))
         }) {
             if key.kind != KeyKind::Index {
-                return Err(ErrorKind::Invalid.because(format!(
-                    "cannot drop index {}: use ALTER TABLE {name} DROP CONSTRAINT",
+                return Err(Condition::DependentObjects.error(format!(
+                    "index {}: use ALTER TABLE {name} DROP CONSTRAINT",
                     quote(&key.name)
                 )));
             }

@@ -8,7 +8,7 @@ use crate::{
 use holdfast_columnar::{
     Table,
     sql::{
-        Command, Dialect, Environment, ErrorKind, Name, Planner, Query, Result, TableRules,
+        Command, Condition, Dialect, Environment, Name, Planner, Query, Result, TableRules,
         WritePlan, parse_in, quote,
     },
 };
@@ -59,9 +59,11 @@ pub(super) fn check_keys(
                         .map(|(field, value)| field.ty.show(&value)),
                 )
                 .join(", ");
-                return Err(ErrorKind::NotNull.because(format!(
-                    "duplicate key value violates unique constraint \"{}\": ({})=({}) is not unique in table {name}",
-                    key.name, names.join(", "), holdfast_columnar::sql::excerpt(&values)
+                return Err(Condition::UniqueViolation.error(format!(
+                    "violates unique constraint \"{}\": ({})=({}) is not unique in table {name}",
+                    key.name,
+                    names.join(", "),
+                    holdfast_columnar::sql::excerpt(&values)
                 )));
             }
         }

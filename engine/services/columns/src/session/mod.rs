@@ -24,7 +24,7 @@ use crate::{
     activity::Activity,
     catalog::UsedValues,
     clickhouse::settings::check_no_effect,
-    error::error_of,
+    error::{error_of, read_only_violation},
     handle::BackgroundTask,
     input::{Input, Report},
     job::JobLimits,
@@ -486,7 +486,7 @@ impl Session {
             return Err(control::aborted());
         }
         if (is_read_only || modes.is_read_only) && statement.writes() {
-            return Err(ErrorKind::Denied.because("this transaction or request is read-only"));
+            return Err(read_only_violation());
         }
         // A batch of inserts does not need a linearizable read for each statement.
         let keeps_snapshot = modes.is_repeatable

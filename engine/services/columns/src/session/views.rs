@@ -14,7 +14,7 @@ use crate::{
 use holdfast_columnar::{
     Details, Schema, Step, ViewDefinition,
     sql::{
-        Batch, Dialect, Error, ErrorKind, Field, Name, Planner, Query, Result, cast,
+        Batch, Condition, Dialect, Error, ErrorKind, Field, Name, Planner, Query, Result, cast,
         command::{CreateView, Lifetime, RelationKind, Write},
         statement::IfThere,
     },
@@ -213,8 +213,8 @@ pub(super) fn check(context: &StatementContext, name: &Name) -> Result<()> {
             None => Ok(()),
         });
     checked.map_err(|error| {
-        ErrorKind::Invalid.because(format!(
-            "cannot drop or change what view {name} depends on: {}",
+        Condition::DependentObjects.error(format!(
+            "or change what view {name} depends on: {}",
             error.message
         ))
     })

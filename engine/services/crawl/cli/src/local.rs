@@ -370,7 +370,7 @@ impl Local {
     }
 }
 
-/// The reason recorded for a job that was paused by a signal.
+/// The reason recorded for a job that was paused by a signal. A job stores its reason only as text.
 const INTERRUPTED: &str = "interrupted";
 
 async fn newest(crawler: &dyn LocalCrawler) -> Result<Option<CrawlJob>, CallError> {

@@ -433,8 +433,11 @@ impl<'a> Recording<'a> {
         }
         if kind == Kind::Root {
             let reported = &mut self.job.told;
-            let start = format!("{} cannot be read: ", entry.url);
-            reported.reason.take_if(|reason| reason.starts_with(&start));
+            // The reason is stored as text, so only this prefix identifies one from an earlier visit to this URL.
+            let prefix = format!("{} cannot be read: ", entry.url);
+            reported
+                .reason
+                .take_if(|reason| reason.starts_with(&prefix));
             let reason = match page.outcome {
                 Outcome::Forbidden => {
                     Some("robots.txt forbids it (ignore-robots is for your own site)")
@@ -445,7 +448,7 @@ impl<'a> Recording<'a> {
             reported.reason = reported
                 .reason
                 .take()
-                .or(reason.map(|reason| start + reason));
+                .or(reason.map(|reason| prefix + reason));
         }
         facts
     }

@@ -21,10 +21,7 @@ use crate::{
     interlock::Interlock,
     render::{Format, Printer},
     store::{self, TaskRow},
-    stripe::{
-        PROCESSING,
-        account::{AccountCommand, Action},
-    },
+    stripe::account::{AccountCommand, Action},
     types::{Entry, Mail, Status, Webhook, Work},
 };
 use booking::{Batcher, LaneLimits};
@@ -321,7 +318,7 @@ impl WorkerContext {
             },
         };
         if let Report::Later(reason) | Report::Failed(reason) = &report
-            && !reason.starts_with(PROCESSING)
+            && !stripe::is_processing(reason)
             && (effect.attempts as usize >= QUICK_RETRIES.len()
                 || matches!(report, Report::Failed(_)))
         {

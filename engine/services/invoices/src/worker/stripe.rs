@@ -245,6 +245,7 @@ impl Stripe {
             )
             .await
         {
+            // Only the mock's message identifies this rejection.
             Err(ApiError::Rejected(reason)) if reason.ends_with("Unexpected off_session") => {
                 self.request(&path, Some((&self.fresh_key(id), &[]))).await
             }
@@ -401,6 +402,11 @@ fn processing(intent: &Value) -> ProviderError {
     ProviderError::Unknown(format!(
         "{PROCESSING} {id}, which takes days for a direct debit"
     ))
+}
+
+/// Returns whether a task's reason comes from [`processing`].
+pub(super) fn is_processing(reason: &str) -> bool {
+    reason.starts_with(PROCESSING)
 }
 
 fn signed(secret: &str, seconds: u64, body: &[u8]) -> (hmac::Key, Vec<u8>) {

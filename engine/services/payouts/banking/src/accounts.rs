@@ -1,7 +1,7 @@
 //! Validation of account numbers and bank identifiers.
 
 use crate::countries::is_country;
-use holdfast_money::{mod_97, text::is_invisible};
+use holdfast_money::{InvalidValue, mod_97, text::is_invisible};
 
 /// Per-country patterns for the characters after an IBAN's check digits: digit (`n`), letter (`a`) or either (`c`). The
 /// last symbol repeats.
@@ -28,10 +28,19 @@ const PATTERNS: [(&str, &str); 12] = [
 /// # Errors
 /// Returns a message describing the cause.
 pub fn iban(text: &str) -> Result<String, String> {
-    let iban = holdfast_money::iban(text)?;
+    parse_iban(text).map_err(|error| error.to_string())
+}
+
+pub(crate) fn parse_iban(text: &str) -> Result<String, InvalidValue> {
+    let iban = holdfast_money::parse_iban(text)?;
     let country = &iban[..2];
     let account = &iban.as_bytes()[4..];
-    let invalid = |cause: String| Err(format!("`{text}` is not a valid IBAN: {cause}"));
+    let invalid = |cause: String| {
+        Err(InvalidValue::new(
+            text,
+            format!("is not a valid IBAN: {cause}"),
+        ))
+    };
     let pattern = PATTERNS.iter().find(|(_, all)| all.contains(country));
     let pattern = pattern.map_or("c", |(pattern, _)| pattern).as_bytes();
     for (at, c) in account.iter().enumerate() {
@@ -114,6 +123,10 @@ fn weighted(digits: &[u8], weights: &[u32]) -> u32 {
 /// # Errors
 /// Returns a message describing the cause.
 pub fn bic(text: &str) -> Result<String, String> {
+    parse_bic(text).map_err(|error| error.to_string())
+}
+
+pub(crate) fn parse_bic(text: &str) -> Result<String, InvalidValue> {
     let bic = compact(text);
     let cause = if !bic.bytes().all(|c| c.is_ascii_alphanumeric()) {
         "it may contain only letters and digits".to_owned()
@@ -127,7 +140,10 @@ pub fn bic(text: &str) -> Result<String, String> {
     } else {
         return Ok(bic);
     };
-    Err(format!("`{text}` is not a valid BIC: {cause}"))
+    Err(InvalidValue::new(
+        text,
+        format!("is not a valid BIC: {cause}"),
+    ))
 }
 
 /// Validates a US routing number and returns its nine digits.
@@ -135,6 +151,10 @@ pub fn bic(text: &str) -> Result<String, String> {
 /// # Errors
 /// Returns a message describing the cause.
 pub fn routing(text: &str) -> Result<String, String> {
+    parse_routing(text).map_err(|error| error.to_string())
+}
+
+pub(crate) fn parse_routing(text: &str) -> Result<String, InvalidValue> {
     let number = compact(text);
     let digits = number.as_bytes();
     let cause = if !digits.iter().all(u8::is_ascii_digit) {
@@ -150,7 +170,10 @@ pub fn routing(text: &str) -> Result<String, String> {
     } else {
         return Ok(number);
     };
-    Err(format!("`{text}` is not a valid routing number: {cause}"))
+    Err(InvalidValue::new(
+        text,
+        format!("is not a valid routing number: {cause}"),
+    ))
 }
 
 /// Validates a US account number and returns it in upper case without spaces or hyphens.
@@ -158,6 +181,10 @@ pub fn routing(text: &str) -> Result<String, String> {
 /// # Errors
 /// Returns a message describing the cause.
 pub fn account_number(text: &str) -> Result<String, String> {
+    parse_account_number(text).map_err(|error| error.to_string())
+}
+
+pub(crate) fn parse_account_number(text: &str) -> Result<String, InvalidValue> {
     let number = compact(text);
     let cause = if is_scientific(text) {
         LOST_DIGITS
@@ -176,7 +203,10 @@ pub fn account_number(text: &str) -> Result<String, String> {
     } else {
         return Ok(number);
     };
-    Err(format!("`{text}` is not a valid account number: {cause}"))
+    Err(InvalidValue::new(
+        text,
+        format!("is not a valid account number: {cause}"),
+    ))
 }
 
 /// The error text for a number such as `1.23457E+11`.

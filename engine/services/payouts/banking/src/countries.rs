@@ -1,6 +1,9 @@
 //! Country codes and SEPA membership.
 
-use holdfast_money::text::{Vocabulary, key};
+use holdfast_money::{
+    InvalidValue,
+    text::{Vocabulary, key},
+};
 use std::sync::LazyLock;
 
 /// ISO 3166 codes, plus XK for Kosovo.
@@ -84,12 +87,19 @@ static NAMES: LazyLock<Vocabulary<&str>> = LazyLock::new(|| {
 /// # Errors
 /// Returns a message that quotes the input.
 pub fn country(text: &str) -> Result<String, String> {
+    parse_country(text).map_err(|error| error.to_string())
+}
+
+pub(crate) fn parse_country(text: &str) -> Result<String, InvalidValue> {
     let code = text.trim().replace('.', "").to_ascii_uppercase();
     let found = is_country(&code)
         .then_some(code.as_str())
         .or_else(|| NAMES.get(&key(text)));
     found.map(str::to_owned).ok_or_else(|| {
-        format!("`{text}` is not a known country: use a two-letter code such as DE or US")
+        InvalidValue::new(
+            text,
+            "is not a known country: use a two-letter code such as DE or US",
+        )
     })
 }
 

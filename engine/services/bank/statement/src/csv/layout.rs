@@ -38,6 +38,7 @@ fn missing(header: &[String]) -> Option<&'static str> {
 
 /// Returns false if the bytes are not a table with a known header.
 pub(super) fn has_header(bytes: &[u8], options: &Options) -> bool {
+    // `SheetError` is exhaustive and has no kind, so the error is compared with its constructor's result.
     read(bytes, options)
         .err()
         .is_none_or(|error| error.row.is_some() || error == SHAPE.too_long())

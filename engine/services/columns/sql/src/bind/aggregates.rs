@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     Error, Result, Subtype, Type, Value,
+    error::MISPLACED,
     expr::{Arithmetic, Expr, Op},
     functions::ParameterType,
     plan::{Aggregate, Fold, SortKey, Window, WindowFunction},
@@ -65,7 +66,7 @@ impl<'a> Planner<'a> {
         };
         if window.is_none() && self.scope().aggregates.is_none() {
             return invalid(format!(
-                "aggregate function {name} is not allowed here; filter groups with HAVING, or use a subquery"
+                "aggregate function {name} is {MISPLACED}; filter groups with HAVING, or use a subquery"
             ));
         }
         // Arguments are evaluated before the aggregate, so they cannot contain another aggregate.

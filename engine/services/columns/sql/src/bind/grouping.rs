@@ -3,6 +3,7 @@
 use super::{Planner, arguments::wrong_count, invalid, scope::lookup};
 use crate::{
     Error, ErrorKind, Result, Type,
+    error::MISPLACED,
     expr::{Expr, Id, Var},
     plan::{Aggregate, Plan},
     shared::{Shared, is_random},
@@ -26,7 +27,7 @@ impl<'a> Planner<'a> {
     /// Binds a call of `grouping()`, whose result has one bit for each argument that a grouping set omits.
     pub(super) fn grouping_call(&mut self, arguments: Vec<Expr>) -> Result<Expr> {
         if self.scope().aggregates.is_none() {
-            return invalid("grouping() is not allowed here");
+            return invalid(format!("grouping() is {MISPLACED}"));
         }
         if !(1..32).contains(&arguments.len()) {
             return Err(wrong_count("grouping", arguments.len()));

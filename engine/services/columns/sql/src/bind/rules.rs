@@ -5,7 +5,7 @@ use super::{
     scope::{Entry, Visibility},
 };
 use crate::{
-    Array, Batch, ErrorKind, Field, Name, Result, Subtype, Value,
+    Array, Batch, Condition, ErrorKind, Field, Name, Result, Subtype, Value,
     expr::{Expr, Var},
     quote,
     run::resolve_columns,
@@ -149,8 +149,8 @@ impl Checks {
         }
         for (name, is_violated) in &self.conditions {
             if is_violated.true_mask(batch)?.set_bits() > 0 {
-                return Err(ErrorKind::NotNull.because(format!(
-                    "new row for relation {} violates check constraint \"{name}\"",
+                return Err(Condition::CheckViolation.error(format!(
+                    "{} violates check constraint \"{name}\"",
                     self.table
                 )));
             }

@@ -8,6 +8,7 @@ use super::{
 };
 use crate::{
     Error, ErrorKind, Result, Type,
+    error::MISPLACED,
     expr::{Arithmetic, Expr, Var},
     parse::EXCLUSIONS,
     plan::{Edge, Window, WindowFunction},
@@ -18,7 +19,9 @@ impl<'a> Planner<'a> {
     /// Binds a window without its function. Its arguments are only those of the frame.
     pub(super) fn window(&mut self, written: &'a WindowType) -> Result<Window> {
         let Some(windows) = self.scope().windows.take() else {
-            return invalid("window functions are not allowed here; use QUALIFY or a subquery");
+            return invalid(format!(
+                "window functions are {MISPLACED}; use QUALIFY or a subquery"
+            ));
         };
         let window = match written {
             WindowType::WindowSpec(spec) => self.window_spec(spec),

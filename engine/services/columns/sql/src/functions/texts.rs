@@ -2,7 +2,7 @@
 
 use super::{Call, Function, INT, ParameterType, TEXT, function, invalid};
 use crate::{
-    ErrorKind, Result, SqlType,
+    Condition, ErrorKind, Result, SqlType,
     Type::{self, Bool, Int32, Text},
     Value,
     eval::{Pattern, Syntax},
@@ -427,7 +427,7 @@ fn fit(call: &mut Call) -> Result<Value> {
     match text.char_indices().nth(call.int(1) as usize) {
         None => Ok(call.values[0].clone()),
         Some((end, _)) if text[end..].bytes().all(|byte| byte == b' ') => Ok(text[..end].into()),
-        Some(_) => invalid(format!("value too long for type {}", call.text(2))),
+        Some(_) => Err(Condition::StringTooLong.error(format!("for type {}", call.text(2)))),
     }
 }
 

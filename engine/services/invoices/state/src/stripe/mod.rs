@@ -17,6 +17,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The number of consecutive failed lookups that raises the alarm. They take more than two hours.
 const MAX_FAILED_LOOKUPS: u32 = 13;
 /// The start of the reason of a charge that waits for a payment in progress. That raises no alarm.
+///
+/// Log entries and task rows store a reason only as text, so this prefix is part of their format.
 pub const PROCESSING: &str = "Stripe is processing the payment";
 pub(crate) const SECOND: u64 = 1_000_000_000;
 const MAX_LOOKUP_BACKOFF: u64 = 3_600 * SECOND;

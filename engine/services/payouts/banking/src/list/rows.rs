@@ -7,12 +7,13 @@ use super::{
     words::{Role, Word, is_credit},
 };
 use crate::{
-    account_number,
-    accounts::{LOST_DIGITS, is_scientific},
-    bic, country, iban, routing,
+    accounts::{
+        LOST_DIGITS, is_scientific, parse_account_number, parse_bic, parse_iban, parse_routing,
+    },
+    countries::parse_country,
 };
 use holdfast_money::{
-    Currency, Date, Number,
+    Currency, Date, InvalidValue, Number,
     table::{Currencies, DateOrder, Day, Figure, Mark, Marks, Options, Record, SheetError, Table},
 };
 use std::{
@@ -129,17 +130,14 @@ impl<'a> Reader<'a> {
             .filter_map(|column| Some((*column, cell(row, *column)?)))
     }
 
-    /// Applies a validator whose error message quotes the cell.
+    /// Applies a validator to a cell.
     fn checked(
         &self,
         row: &Record,
         (column, text): (usize, &str),
-        check: fn(&str) -> std::result::Result<String, String>,
+        check: fn(&str) -> std::result::Result<String, InvalidValue>,
     ) -> Result<String> {
-        check(text).map_err(|cause| {
-            let cause = cause.strip_prefix(&format!("`{text}` ")).unwrap_or(&cause);
-            self.table.error(row, column, cause)
-        })
+        check(text).map_err(|error| self.table.error(row, column, error.cause))
     }
 
     /// Returns the best cell of a role as a single line. Fails if a spreadsheet has corrupted it.
@@ -211,7 +209,7 @@ impl<'a> Reader<'a> {
             country: self
                 .cells(row, Country)
                 .next()
-                .map(|found| self.checked(row, found, country))
+                .map(|found| self.checked(row, found, parse_country))
                 .transpose()?,
             amount: 0,
             currency: holdfast_money::Currency::EUR,
@@ -433,18 +431,18 @@ None => Ok(()),
                 .map(|found| self.checked(row, found, check))
                 .transpose()
         };
-        payment.bic = check(self.cells(row, Bic).chain(bics).next(), bic)?;
+        payment.bic = check(self.cells(row, Bic).chain(bics).next(), parse_bic)?;
         payment.routing = check(
             self.cells(row, Routing).chain(codes).next(),
             routing_with_zero,
         )?;
-        payment.iban = check(self.cells(row, Iban).next(), iban)?;
+        payment.iban = check(self.cells(row, Iban).next(), parse_iban)?;
         if let Some(found @ (column, text)) = self.cells(row, Account).next() {
             let invalid = |cause| Err(self.table.error(row, column, cause));
-            if payment.routing.is_some() && iban(text).is_err() {
-                payment.account = check(Some(found), account_number)?;
+            if payment.routing.is_some() && parse_iban(text).is_err() {
+                payment.account = check(Some(found), parse_account_number)?;
             } else if text.contains(char::is_alphabetic) && !is_scientific(text) {
-                let own = check(Some(found), iban)?;
+                let own = check(Some(found), parse_iban)?;
                 if payment.iban.is_some() && payment.iban != own {
                     return invalid(
                         "is a second IBAN: remove one column, or name the correct one `Recipient IBAN`",
@@ -569,6 +567,6 @@ fn has_cents(text: &str) -> bool {
 }
 
 /// Validates a routing number, restoring the leading zero that spreadsheets drop.
-fn routing_with_zero(text: &str) -> std::result::Result<String, String> {
-    routing(text).or_else(|cause| routing(&format!("0{text}")).map_err(|_| cause))
+fn routing_with_zero(text: &str) -> std::result::Result<String, InvalidValue> {
+    parse_routing(text).or_else(|error| parse_routing(&format!("0{text}")).map_err(|_| error))
 }

@@ -92,7 +92,7 @@ impl<'a> Planner<'a> {
         };
         self.count_relation()?;
         match self.without_own_alias(value) {
-            Err(error) if has_column && error.message.contains("not allowed here") => Ok(None),
+            Err(error) if has_column && error.is_misplaced_function() => Ok(None),
             bound => bound.map(Some),
         }
     }
