@@ -16,8 +16,11 @@ pub mod verify;
 
 use crate::os::{environment, without_parents};
 use clap::{Args, ValueEnum};
-use holdfast_api::{ApiKey, MalformedKey, ProblemKind, TlsConnector, client::check_endpoint};
-use holdfast_client::{Client, ClientConfig, ClientError, Retry, TlsMismatch};
+use holdfast_api::{
+    ApiKey, MalformedKey, ProblemKind, TlsConnector,
+    client::{TlsMismatch, check_endpoint},
+};
+use holdfast_client::{Client, ClientConfig, ClientError, Retry};
 use holdfast_host::{Disk, Host, read_file};
 use std::{
     io::{self, Write},

@@ -5,7 +5,7 @@ use rustls::{CertificateError, Error};
 use thiserror::Error;
 
 /// The message for a server certificate that is a CA certificate. webpki rejects it before checking any signature.
-const OF_AUTHORITY: &str = "it is a CA certificate, not a server certificate; recreate it with `-addext basicConstraints=CA:FALSE`";
+const CA_AS_SERVER_CERTIFICATE: &str = "it is a CA certificate, not a server certificate; recreate it with `-addext basicConstraints=CA:FALSE`";
 
 /// The reason for a TLS failure.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -113,7 +113,7 @@ impl From<&CertificateError> for TlsReason {
                 TlsReason::SelfSigned
             }
             E::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity") => {
-                TlsReason::BadCertificate(OF_AUTHORITY.to_owned())
+                TlsReason::BadCertificate(CA_AS_SERVER_CERTIFICATE.to_owned())
             }
             _ => TlsReason::BadCertificate(error.to_string()),
         }

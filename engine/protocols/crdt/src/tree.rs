@@ -32,7 +32,7 @@ struct Placement {
     at: Vec<f64>,
 }
 
-struct Known {
+struct NodeState {
     value: Any,
     placement: Placement,
     /// The position before the last move.
@@ -44,7 +44,7 @@ struct Known {
 /// The nodes of a tree with their effective positions.
 #[derive(Default)]
 pub(crate) struct Tree {
-    nodes: BTreeMap<String, Known>,
+    nodes: BTreeMap<String, NodeState>,
     /// The ordered children of each parent.
     branches: BTreeMap<Option<String>, Vec<String>>,
 }
@@ -89,7 +89,7 @@ impl Tree {
         }
         let nodes = nodes.into_iter().map(|(id, value)| {
             let location = locations.remove(&id).unwrap_or_default();
-            let known = Known {
+            let known = NodeState {
                 value,
                 placement: Placement::read(&location).unwrap_or_default(),
                 before: location.get("before").and_then(Placement::read),
@@ -376,7 +376,7 @@ impl Edit<'_> {
         }
         self.write_location(name, id, &location);
         self.write_repairs(name, tree);
-        let node = Known {
+        let node = NodeState {
             value,
             placement,
             before,

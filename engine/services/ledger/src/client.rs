@@ -31,7 +31,7 @@ pub struct Client {
     number: u32,
     parent: u128,
     /// The number of retries so far.
-    repetitions: u64,
+    retries: u64,
 }
 
 /// The cluster has evicted this client: its session was displaced, or it sent a malformed request.
@@ -68,7 +68,7 @@ impl Client {
             session: 0,
             number: 0,
             parent: 0,
-            repetitions: 0,
+            retries: 0,
         };
         let (commit, _) = client.call(REGISTER, &[0; REGISTER_BYTES]).await?;
         client.session = commit;
@@ -147,7 +147,7 @@ impl Client {
 
     /// Returns the number of retries caused by missing responses.
     pub fn repetitions(&self) -> u64 {
-        self.repetitions
+        self.retries
     }
 
     /// Sends one batch, and returns the results without their trailer.
@@ -191,7 +191,7 @@ impl Client {
                 self.parent = header.long(160);
                 return Ok((header.number(216), reply));
             }
-            self.repetitions += 1;
+            self.retries += 1;
             self.stream = None;
             self.next += 1;
             host.sleep(PAUSE).await;

@@ -359,7 +359,7 @@ impl Checker {
         checked: &mut Checked,
         collector: &mut LinkCollector<'_>,
     ) {
-        let Ok(Rules::Known(robots)) = self.robots.rules(document, Duration::ZERO).await else {
+        let Ok(Rules::Available(robots)) = self.robots.rules(document, Duration::ZERO).await else {
             return;
         };
         if task.sitemaps {

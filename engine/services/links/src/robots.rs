@@ -36,7 +36,7 @@ pub(crate) const UNREACHABLE: &str = "robots_unreachable";
 #[derive(Clone, Debug)]
 pub(crate) enum Rules {
     /// The host's rules.
-    Known(Robots),
+    Available(Robots),
     /// The server returned an error, so all URLs are disallowed (section 2.3.1.4).
     Unavailable(u16),
     /// The request got no response.
@@ -53,7 +53,7 @@ impl Entry {
         let age = now.since(self.requested_at);
         match self.rules.get() {
             None => false,
-            Some(Rules::Known(_)) => age > BELIEVED,
+            Some(Rules::Available(_)) => age > BELIEVED,
             Some(_) => age > FAILURE_BELIEVED,
         }
     }
@@ -163,7 +163,7 @@ impl RobotsCache {
                 let status = response.head.status.as_u16();
                 match status {
                     429 | 500.. => Rules::Unavailable(status),
-                    _ => Rules::Known(Robots::for_status(
+                    _ => Rules::Available(Robots::for_status(
                         Some(status),
                         &response.body,
                         &self.crawler,
@@ -176,12 +176,12 @@ impl RobotsCache {
                 | FetchError::RedirectLoop { .. }
                 | FetchError::BadRedirect { .. }
                 | FetchError::RedirectScheme { .. },
-            ) => Rules::Known(Robots::allow_all()),
+            ) => Rules::Available(Robots::allow_all()),
             Err(error) => Rules::Failed(error),
         };
         let is_forgotten =
             planted!(self.mutant, DelayForgotten) && self.takeovers.load(Ordering::Relaxed) > 1;
-        if let Rules::Known(robots) = &rules
+        if let Rules::Available(robots) = &rules
             && !is_forgotten
             && !self.open.contains(origin)
             && let Some(delay) = robots.crawl_delay()
@@ -236,9 +236,11 @@ impl Gate for RobotsGate<'_> {
                 });
             }
             match self.robots.rules(hop, self.gap).await {
-                Ok(Rules::Known(_) | Rules::Unavailable(_)) if self.robots.is_open(hop) => Ok(()),
-                Ok(Rules::Known(robots)) if robots.allows(urls::path_and_query(hop)) => Ok(()),
-                Ok(Rules::Known(_)) => Err(GateError {
+                Ok(Rules::Available(_) | Rules::Unavailable(_)) if self.robots.is_open(hop) => {
+                    Ok(())
+                }
+                Ok(Rules::Available(robots)) if robots.allows(urls::path_and_query(hop)) => Ok(()),
+                Ok(Rules::Available(_)) => Err(GateError {
                     name: FORBIDDEN,
                     detail: "disallowed by robots.txt".into(),
                 }),

@@ -41,7 +41,7 @@ pub(crate) struct Start {
 
 /// A local node's ID and addresses, as visible to callers.
 #[derive(Debug)]
-pub(crate) struct Known {
+pub(crate) struct LocalInfo {
     pub id: Mutex<Id>,
     pub v4: Option<SocketAddr>,
     pub v6: Option<SocketAddr>,
@@ -53,7 +53,7 @@ pub(crate) struct Known {
 #[derive(Clone)]
 pub struct DhtHandle {
     pub(crate) commands: mpsc::Sender<Command>,
-    pub(crate) known: Arc<[Known]>,
+    pub(crate) known: Arc<[LocalInfo]>,
 }
 
 impl DhtHandle {

@@ -1,7 +1,7 @@
 use crate::{
     LocalNode, Mutant, Settings, SettingsError,
     driver::Driver,
-    handle::{COMMANDS, Command, DhtHandle, Known},
+    handle::{COMMANDS, Command, DhtHandle, LocalInfo},
     local::{AddressFamily, FamilyState, Local},
     ready::Ready,
     saves,
@@ -83,7 +83,7 @@ impl Dht {
             };
             locals.push(start.local(node, saved).await?);
         }
-        let known = locals.iter().map(|local| Known {
+        let known = locals.iter().map(|local| LocalInfo {
             id: Mutex::new(local.id),
             v4: local
                 .v4
@@ -94,7 +94,7 @@ impl Dht {
                 .as_ref()
                 .map(|family_state| family_state.address.into()),
         });
-        let known: Arc<[Known]> = known.collect();
+        let known: Arc<[LocalInfo]> = known.collect();
         let (commands, queue) = mpsc::channel(COMMANDS);
         let addresses = settings.bootstrap.clone();
         let mut driver = Driver::new(

@@ -191,18 +191,19 @@ fn effects_complete_effectively_once_or_become_dead_letters() {
             let output = tables.propose::<Tally>(None, &Command::Say(words)).await;
             assert_eq!(output.expect("it is proposed").outcome, Ok(303));
             settled(&host, &tables).await;
-            let (output, attempts, unsaid) = tables
+            let (output, attempts, dead_letters) = tables
                 .read(Consistency::Linearizable, |reader| {
                     let output: i64 = reader.one("SELECT count(*) FROM said", [], |r| r.get(0))?;
                     let attempts: i64 =
                         reader.one("SELECT attempts FROM said WHERE word = 'slow'", [], |r| {
                             r.get(0)
                         })?;
-                    let unsaid: Vec<(String, String)> =
-                        reader.all("SELECT word, reason FROM unsaid ORDER BY word", [], |r| {
-                            Ok((r.get(0)?, r.get(1)?))
-                        })?;
-                    Ok((output, attempts, unsaid))
+                    let dead_letters: Vec<(String, String)> = reader.all(
+                        "SELECT word, reason FROM dead_letters ORDER BY word",
+                        [],
+                        |r| Ok((r.get(0)?, r.get(1)?)),
+                    )?;
+                    Ok((output, attempts, dead_letters))
                 })
                 .await
                 .expect("it reads");
@@ -212,7 +213,7 @@ fn effects_complete_effectively_once_or_become_dead_letters() {
                 owned("impossible", "no such word"),
                 owned("never", "not yet"),
             ];
-            assert_eq!(unsaid, expected);
+            assert_eq!(dead_letters, expected);
             let tried = performer.attempts.lock().expect("nobody panics").clone();
             assert_eq!(tried["never"], holdfast_tables::MAX_ATTEMPTS);
             assert_eq!(tried["w0"], 1, "nothing disturbed it");

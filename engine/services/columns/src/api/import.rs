@@ -1,6 +1,6 @@
 //! The file import endpoint.
 
-use super::{ColumnReply, IDEMPOTENCY, OF_CHANGES, key, problem, session, table_name};
+use super::{ColumnReply, IDEMPOTENCY, WRITE_ERRORS, key, problem, session, table_name};
 use crate::{
     access::WRITES,
     input::{Import, Input, OnError},
@@ -106,7 +106,7 @@ pub(super) const IMPORT: Operation = Operation {
         about: "An xlsx file, or CSV, JSON objects, Parquet or Arrow, optionally compressed with gzip, zip, zstd or LZ4.",
     }),
     reply: Reply::json::<ImportReply>("The import was committed."),
-    refusals: OF_CHANGES,
+    refusals: WRITE_ERRORS,
     run: |call| Box::pin(import(call)),
 };
 

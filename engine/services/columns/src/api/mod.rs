@@ -76,7 +76,7 @@ const IDEMPOTENCY: Parameter = Parameter::header(
     "A unique key for this request. A retry with the same key changes nothing, and its response is marked as replayed. \
      The last 100,000 keys are retained for a day.",
 );
-const OF_READS: &[&[P]] = &[
+const READ_ERRORS: &[&[P]] = &[
     &[
         P::NotFound,
         P::Compacted,
@@ -85,7 +85,7 @@ const OF_READS: &[&[P]] = &[
     ],
     READ,
 ];
-const OF_CHANGES: &[&[P]] = &[
+const WRITE_ERRORS: &[&[P]] = &[
     &[
         P::NotFound,
         P::Compacted,

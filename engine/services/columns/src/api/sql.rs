@@ -1,6 +1,6 @@
 //! SQL over REST. All statements of a request run in one transaction.
 
-use super::{IDEMPOTENCY, OF_CHANGES, OF_READS, key, problem, session};
+use super::{IDEMPOTENCY, READ_ERRORS, WRITE_ERRORS, key, problem, session};
 use crate::{
     access::{READS, WRITES},
     error::is_read_only_violation,
@@ -124,7 +124,7 @@ pub(super) const QUERY: Operation = Operation {
     types: None,
     request: None,
     reply: SQL_REPLY,
-    refusals: OF_READS,
+    refusals: READ_ERRORS,
     run: |call| Box::pin(query(call)),
 };
 
@@ -144,7 +144,7 @@ pub(super) const SQL: Operation = Operation {
         limit: BodyLimit::Body,
         about: "The statements, as plain SQL or wrapped in JSON.",
     }),
-    refusals: OF_CHANGES,
+    refusals: WRITE_ERRORS,
     types: None,
     reply: SQL_REPLY,
     run: |call| Box::pin(statements(call)),

@@ -1,6 +1,6 @@
 //! The endpoints that list and describe tables.
 
-use super::{OF_READS, columns, problem, table_name};
+use super::{READ_ERRORS, columns, problem, table_name};
 use crate::{
     access::{READS, visible},
     catalog::user_tables,
@@ -83,7 +83,7 @@ operations! {
     /// Lists the tables.
     List: ListRequest => ListReply, at "/v1/columns/tables", by list,
         Operation::read::<Self>("columnsList", READS, "List tables", "All tables.")
-            .with_errors(OF_READS)
+            .with_errors(READ_ERRORS)
             .verb("list", &[]),
         header: "BYTES\tFILES\tNAME\tROWS\tVERSION";
 
@@ -95,7 +95,7 @@ operations! {
             "Show a table's columns, size and versions",
             "The table.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("show", &[]),
         show: show_show;
 }

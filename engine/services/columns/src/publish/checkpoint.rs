@@ -40,8 +40,8 @@ const MAP: &str = "(MAP) { repeated group key_value { required binary key (UTF8)
 #[derive(Default)]
 struct Leaf {
     values: Vec<Value>,
-    definitions: Vec<i16>,
-    repetitions: Vec<i16>,
+    definition_levels: Vec<i16>,
+    repetition_levels: Vec<i16>,
 }
 
 /// Adds the value of a field to its leaves, and advances `leaves` past them. No repeated field contains another.
@@ -52,8 +52,8 @@ fn shred(ty: &Type, value: &Value, (definition, repetition): (i16, i16), leaves:
         let leaf = leaves.split_off_first_mut().expect("a leaf per column");
         leaf.values
             .extend((!value.is_null()).then(|| value.clone()));
-        leaf.definitions.push(definition);
-        leaf.repetitions.push(repetition);
+        leaf.definition_levels.push(definition);
+        leaf.repetition_levels.push(repetition);
         return;
     }
     if ty.get_basic_info().converted_type() == ConvertedType::NONE {
@@ -121,25 +121,27 @@ pub(super) fn encode(actions: &[Value]) -> Result<Vec<u8>> {
 }
 
 fn write_leaf(writer: &mut ColumnWriter<'_>, leaf: &Leaf) -> Result<usize> {
-    let definitions = Some(&leaf.definitions[..]);
-    let repetitions = Some(&leaf.repetitions[..]);
+    let definition_levels = Some(&leaf.definition_levels[..]);
+    let repetition_levels = Some(&leaf.repetition_levels[..]);
     let values = leaf.values.iter();
     let integers = values.clone().filter_map(Value::as_i64);
     match writer {
         ColumnWriter::BoolColumnWriter(writer) => {
             let values = Vec::from_iter(values.filter_map(Value::as_bool));
-            writer.write_batch(&values, definitions, repetitions)
+            writer.write_batch(&values, definition_levels, repetition_levels)
         }
         ColumnWriter::Int32ColumnWriter(writer) => {
             let values = Vec::from_iter(integers.map(|number| number as i32));
-            writer.write_batch(&values, definitions, repetitions)
+            writer.write_batch(&values, definition_levels, repetition_levels)
         }
-        ColumnWriter::Int64ColumnWriter(writer) => {
-            writer.write_batch(&Vec::from_iter(integers), definitions, repetitions)
-        }
+        ColumnWriter::Int64ColumnWriter(writer) => writer.write_batch(
+            &Vec::from_iter(integers),
+            definition_levels,
+            repetition_levels,
+        ),
         ColumnWriter::ByteArrayColumnWriter(writer) => {
             let values = Vec::from_iter(values.filter_map(Value::as_str).map(ByteArray::from));
-            writer.write_batch(&values, definitions, repetitions)
+            writer.write_batch(&values, definition_levels, repetition_levels)
         }
         _ => unreachable!("the schema has no other types"),
     }

@@ -121,7 +121,7 @@ pub(super) struct Commit {
     /// Whether a node may drop rows from the source.
     pub has_retention: bool,
     /// Whether the added files have the same rows as the removed ones.
-    pub is_merge: bool,
+    pub is_compaction: bool,
 }
 
 /// The state of a Delta table.
@@ -248,7 +248,7 @@ impl Log {
 
     /// Returns the actions of a commit. `new_id` is 32 random hexadecimal digits.
     fn actions(&self, commit: &Commit, new_id: &str, now: u64) -> Vec<Value> {
-        let operation = match (commit.is_merge, commit.removed.is_empty()) {
+        let operation = match (commit.is_compaction, commit.removed.is_empty()) {
             (true, _) => "OPTIMIZE",
             (false, true) => "WRITE",
             (false, false) => "MERGE",
@@ -279,13 +279,13 @@ impl Log {
             actions.push(json!({"txn": {"appId": ARCHIVED, "version": commit.archived}}));
         }
 
-        let remove = |path| json!({"remove": {"path": path, "deletionTimestamp": now, "dataChange": !commit.is_merge}});
+        let remove = |path| json!({"remove": {"path": path, "deletionTimestamp": now, "dataChange": !commit.is_compaction}});
         actions.extend(commit.removed.iter().map(remove));
         actions.extend(
             commit
                 .added
                 .iter()
-                .map(|file| file.action(!commit.is_merge)),
+                .map(|file| file.action(!commit.is_compaction)),
         );
         actions
     }

@@ -122,7 +122,7 @@ impl Publisher {
         let commit = Commit {
             added: vec![merged],
             removed: run.iter().map(|file| file.path.clone()).collect(),
-            is_merge: true,
+            is_compaction: true,
             ..self.log.unchanged()
         };
         self.commit(commit).await?;

@@ -20,7 +20,7 @@ const CLUSTERS: usize = 120;
 /// The number of days on which units arrive.
 const DAYS: i64 = 14;
 /// The days of the looks (interim analyses). Windows last one day, and the experiment starts at time 0.
-const LOOKS: RangeInclusive<i64> = 2..=DAYS + 1;
+const INTERIM_DAYS: RangeInclusive<i64> = 2..=DAYS + 1;
 
 /// A plan, and a data model in which its variants have no effect.
 #[derive(Clone, Copy, Debug)]
@@ -363,8 +363,8 @@ impl Case {
     }
 
     fn ever_alarms(&self, design: &Arc<Design>, rows: &Rows) -> bool {
-        let last = rows.report(design, *LOOKS.end());
-        let mut earlier = *LOOKS.start()..*LOOKS.end();
+        let last = rows.report(design, *INTERIM_DAYS.end());
+        let mut earlier = *INTERIM_DAYS.start()..*INTERIM_DAYS.end();
         let on = |day| self.alarms(&rows.report(design, day));
         self.alarms(&last)
             || match self.alarm {
@@ -414,7 +414,8 @@ mod tests {
                         .iter_mut()
                         .for_each(|subject| subject.arm = 0);
                 }
-                let daily: Vec<Report> = LOOKS.map(|day| rows.report(&design, day)).collect();
+                let daily: Vec<Report> =
+                    INTERIM_DAYS.map(|day| rows.report(&design, day)).collect();
                 let expected = daily.iter().any(|report| case.alarms(report));
                 assert_eq!(case.ever_alarms(&design, &rows), expected, "{}", case.name);
                 // Finding an undeclared change stratifies the earlier looks too, so these cases check every day.

@@ -197,7 +197,7 @@ impl<'a> Reader<'a> {
 }
 
 fn shares<'a>(flag: &'a Flag, split: &Split, by: &'a str) -> Option<Shares<'a>> {
-    let Weights::Known(weights, total) = &split.weights else {
+    let Weights::Constant(weights, total) = &split.weights else {
         return None;
     };
     let parts = split.variants.iter().zip(weights);
@@ -232,7 +232,7 @@ fn value(node: &Node) -> Option<&Value> {
 /// Returns the path of an attribute that has no default value in the rule.
 fn plain_path(attribute: &Attribute) -> Option<Vec<&str>> {
     match (&attribute.name, &attribute.or) {
-        (Name::Known(path), Node::Value(Value::Null)) if !path.is_empty() => {
+        (Name::Constant(path), Node::Value(Value::Null)) if !path.is_empty() => {
             Some(path.iter().map(|name| &**name).collect())
         }
         _ => None,
@@ -302,7 +302,7 @@ fn compare<'a>(
 
 /// Expresses a version comparison with the three operators that all libraries support.
 fn version(versions: &Versions) -> Result<Condition<'_>, Unsupported> {
-    let (Node::Attribute(attribute), Other::Known(operand)) = (&versions.left, &versions.other)
+    let (Node::Attribute(attribute), Other::Constant(operand)) = (&versions.left, &versions.other)
     else {
         return Err(Unsupported::ComputedVersions);
     };

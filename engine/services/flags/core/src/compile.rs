@@ -352,7 +352,7 @@ impl<'t> Compiler<'t> {
             None => Node::Value(Value::Null),
         };
         let name = match arguments.first() {
-            None => Name::Known(Box::new([])),
+            None => Name::Constant(Box::new([])),
             Some(name) => match self.part("[0]", name)? {
                 Node::Value(name) => {
                     let name = Val::from(&name).into_text().into_owned();
@@ -362,7 +362,7 @@ impl<'t> Compiler<'t> {
                         _ => {}
                     }
                     let parts = name.split('.').filter(|part| !part.is_empty());
-                    Name::Known(parts.map(Box::from).collect())
+                    Name::Constant(parts.map(Box::from).collect())
                 }
                 computed => Name::Computed(computed),
             },
@@ -439,7 +439,7 @@ impl<'t> Compiler<'t> {
             return self.nothing(raw, "an argument is not a valid version, such as 1.2.3");
         }
         let other = match known(&other).flatten() {
-            Some(version) => Other::Known(version),
+            Some(version) => Other::Constant(version),
             None => Other::Computed(other),
         };
         Ok(Node::Version(Box::new(Versions { left, range, other })))
@@ -486,7 +486,7 @@ impl<'t> Compiler<'t> {
         let weights = match known {
             None => Weights::Computed(weights.into()),
             Some(known) => match sum_up(&known) {
-                Some((known, total)) => Weights::Known(known.into(), total),
+                Some((known, total)) => Weights::Constant(known.into(), total),
                 None => {
                     return self.nothing(raw, "the sum of the weights exceeds 2147483647");
                 }

@@ -91,7 +91,7 @@ impl<'s> Estimator<'s> {
             Node::Constants(list) => (0, list.items().len() as u64),
             Node::List(parts) => (self.sum(parts), parts.len() as u64),
             Node::Attribute(attribute) => match &attribute.name {
-                Name::Known(_) => (self.sum([&attribute.or]), 1),
+                Name::Constant(_) => (self.sum([&attribute.or]), 1),
                 Name::Computed(name) => (self.sum([name, &attribute.or]), 1),
             },
             Node::If(branches, otherwise) => {
@@ -123,12 +123,12 @@ impl<'s> Estimator<'s> {
                 1,
             ),
             Node::Version(versions) => match &versions.other {
-                Other::Known(_) => (self.sum([&versions.left]), 1),
+                Other::Constant(_) => (self.sum([&versions.left]), 1),
                 Other::Computed(other) => (self.sum([&versions.left, other]), 1),
             },
             Node::Split(split) => {
                 let weights = match &split.weights {
-                    Weights::Known(..) => 0,
+                    Weights::Constant(..) => 0,
                     Weights::Computed(weights) => self.sum(weights),
                 };
                 (

@@ -75,7 +75,7 @@ pub(crate) struct Attribute {
 #[derive(Debug)]
 pub(crate) enum Name {
     /// Path segments, outermost first. An empty path selects the whole value.
-    Known(Box<[Box<str>]>),
+    Constant(Box<[Box<str>]>),
     Computed(Node),
 }
 
@@ -127,7 +127,7 @@ pub(crate) struct Versions {
 
 #[derive(Debug)]
 pub(crate) enum Other {
-    Known(Version),
+    Constant(Version),
     Computed(Node),
 }
 
@@ -144,7 +144,7 @@ pub(crate) struct Split {
 #[derive(Debug)]
 pub(crate) enum Weights {
     /// Constant weights and their sum.
-    Known(Box<[u32]>, u32),
+    Constant(Box<[u32]>, u32),
     Computed(Box<[Node]>),
 }
 
@@ -330,7 +330,7 @@ impl<'a> Run<'a, '_> {
 
     fn attribute(&mut self, attribute: &'a Attribute, data: Data<'a, '_>) -> Evaluated<'a> {
         let (value, name) = match &attribute.name {
-            Name::Known(path) => (data.find(path.iter().map(|name| &**name)), None),
+            Name::Constant(path) => (data.find(path.iter().map(|name| &**name)), None),
             Name::Computed(name) => {
                 let name = self.evaluate(name, data)?.into_text();
                 (find(data, &name), Some(name))
@@ -338,7 +338,7 @@ impl<'a> Run<'a, '_> {
         };
         if self.notes.is_some() && matches!(data, Data::Context(_)) {
             let name = match (&attribute.name, name) {
-                (Name::Known(path), _) => path.join("."),
+                (Name::Constant(path), _) => path.join("."),
                 (_, name) => name.unwrap_or_default().into_owned(),
             };
             let mut text = String::new();
@@ -497,7 +497,7 @@ impl<'a> Run<'a, '_> {
         let left = read(self.evaluate(&versions.left, data)?);
         let computed;
         let other = match &versions.other {
-            Other::Known(version) => Some(version),
+            Other::Constant(version) => Some(version),
             Other::Computed(node) => {
                 computed = read(self.evaluate(node, data)?);
                 computed.as_ref()
@@ -564,7 +564,7 @@ impl<'a> Run<'a, '_> {
             },
         };
         let (weights, total) = match &split.weights {
-            Weights::Known(weights, total) => (Cow::Borrowed(&**weights), *total),
+            Weights::Constant(weights, total) => (Cow::Borrowed(&**weights), *total),
             Weights::Computed(nodes) => match sum_up(&self.all(nodes, data)?) {
                 Some((weights, total)) => (Cow::Owned(weights), total),
                 None => return Ok(None),

@@ -3,7 +3,7 @@
 //! They also serve the lines from before data version 20, and clusters in which a member is that old.
 
 use super::{
-    AtRow, Named, OF_CHANGES, OF_READS, PAGE, Page, READS, WRITES, command, outcome, propose,
+    AtRow, Named, PAGE, Page, READ_ERRORS, READS, WRITE_ERRORS, WRITES, command, outcome, propose,
     read_back, show,
 };
 use crate::{
@@ -239,7 +239,7 @@ operations! {
             "Alias of `engine bank lines` for the lines that concern invoices",
             "A page of lines, oldest first.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("bank-lines", &[]),
         header: "STATE  DATE  AMOUNT  PAYER  INVOICES",
         show: |page| page.items.iter().map(show::bank_line).collect();
@@ -253,7 +253,7 @@ operations! {
             "Alias of `engine bank assign --invoices`",
             Reply::json::<BankLine>("The line."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The invoices.")
         .verb("assign", &[("invoices", "")]),
         show: show::bank_line;
@@ -268,7 +268,7 @@ operations! {
             "Remove a line from `bank-lines`; prefer `engine bank assign --ledger-account`, which also books it",
             Reply::json::<BankLine>("The line."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .verb("dismiss", &[]),
         show: show::bank_line;
 }

@@ -1,7 +1,7 @@
 //! Operations that set, read, list and delete records.
 
 use super::{
-    AtId, Named, OF_CHANGES, OF_READS, PAGE, Page, READS, ReadRequest, WRITES, propose, read,
+    AtId, Named, PAGE, Page, READ_ERRORS, READS, ReadRequest, WRITE_ERRORS, WRITES, propose, read,
     read_back,
 };
 use crate::{
@@ -83,7 +83,7 @@ const fn setting<T: Typed>(
 ) -> Operation {
     let reply = Reply::json::<T::Reply>("The full record.");
     Operation::change::<T>(Method::PATCH, id, WRITES, summary, reply)
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<T>(
             "The fields to set. Omitted fields are unchanged, and an empty string clears a field.",
         )
@@ -99,17 +99,17 @@ const fn setting<T: Typed>(
 }
 
 const fn read_operation<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    Operation::read::<T>(id, READS, summary, "The record.").with_errors(OF_READS)
+    Operation::read::<T>(id, READS, summary, "The record.").with_errors(READ_ERRORS)
 }
 
 const fn listing<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
     Operation::read::<T>(id, READS, summary, "A page of records, ordered by id.")
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
 }
 
 const fn deleting<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
     let reply = Reply::nothing("The record was deleted.");
-    Operation::change::<T>(Method::DELETE, id, WRITES, summary, reply).with_errors(OF_CHANGES)
+    Operation::change::<T>(Method::DELETE, id, WRITES, summary, reply).with_errors(WRITE_ERRORS)
 }
 
 fn deleted((): &()) -> String {
@@ -164,7 +164,7 @@ pub struct SellerRequest {
 
 operations! {
     GetSellerRecord: SellerRequest => SellerRecord, at "/v1/invoices/seller", by get_seller,
-        Operation::read::<Self>("invoicesSeller", READS, "Show the seller", "The seller.").with_errors(OF_READS).verb("seller", &[]);
+        Operation::read::<Self>("invoicesSeller", READS, "Show the seller", "The seller.").with_errors(READ_ERRORS).verb("seller", &[]);
 
     SetSellerRecord: SellerRecord => SellerRecord, at "/v1/invoices/seller", by set,
         setting::<Self>("invoicesSetSeller", "set-seller", "Create or update the seller, the company that issues the invoices");

@@ -1,6 +1,6 @@
 //! Administrative operations that affect all invoices.
 
-use super::{OF_CHANGES, WRITES, propose};
+use super::{WRITE_ERRORS, WRITES, propose};
 use crate::command::Order;
 use holdfast_api::{
     HandlerResult, RequestContext, Typed, operations,
@@ -17,7 +17,7 @@ pub struct NoMembers {}
 
 const fn control<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
     let reply = Reply::nothing("The operation succeeded.");
-    Operation::change::<T>(Method::POST, id, WRITES, summary, reply).with_errors(OF_CHANGES)
+    Operation::change::<T>(Method::POST, id, WRITES, summary, reply).with_errors(WRITE_ERRORS)
 }
 
 async fn order(context: RequestContext<'_>, order: Order) -> HandlerResult<()> {

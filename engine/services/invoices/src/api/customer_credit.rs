@@ -1,6 +1,8 @@
 //! Operations that carry a customer's credit forward.
 
-use super::{InvoiceName, OF_CHANGES, OF_READS, READS, WRITES, invoices::change, propose, show};
+use super::{
+    InvoiceName, READ_ERRORS, READS, WRITE_ERRORS, WRITES, invoices::change, propose, show,
+};
 use crate::{apply::is_credit_automatic, command::Order, store::word, types::Invoice, upgrader};
 use holdfast_api::{
     Consistency, HandlerResult, RequestContext, TypedResponse, operations,
@@ -54,7 +56,7 @@ operations! {
             "Pay an invoice with what its customer has overpaid on other invoices",
             Reply::json::<Invoice>("The document and its state."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .verb("apply-credit", &[]),
         show: |invoice| show::row(&invoice.summary);
 
@@ -66,7 +68,7 @@ operations! {
             "Show whether customers' credit pays new invoices automatically",
             "The policy.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("credit-policy", &[]),
         show: show_policy;
 
@@ -79,7 +81,7 @@ operations! {
             "Set whether customers' credit pays new invoices automatically",
             Reply::json::<CreditPolicy>("The policy."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The policy.")
         .verb("set-credit-policy", &[("mode", "")]),
         show: show_policy;

@@ -1,7 +1,8 @@
 //! Operations whose request or response is a file.
 
 use super::{
-    ImportStatement, OF_CHANGES, OF_READS, PATH, READS, WRITES, command, outcome, outside, read,
+    ImportStatement, PATH, READ_ERRORS, READS, WRITE_ERRORS, WRITES, command, outcome, outside,
+    read,
 };
 use crate::{
     Invoices,
@@ -53,7 +54,7 @@ pub(super) const fn upload(
             about,
         }),
         reply,
-        refusals: OF_CHANGES,
+        refusals: WRITE_ERRORS,
         run,
     }
 }
@@ -79,7 +80,7 @@ const FILE: Operation = Operation {
         content: Content::Bytes,
         ..Reply::text("", "The file.")
     },
-    refusals: OF_READS,
+    refusals: READ_ERRORS,
     run: |call| Box::pin(file(call)),
 };
 

@@ -1,7 +1,7 @@
 //! Operations for the invoice lifecycle.
 
 use super::{
-    Dependency, OF_CHANGES, OF_READS, READS, WRITES, propose, read, read_back, require, show,
+    Dependency, READ_ERRORS, READS, WRITE_ERRORS, WRITES, propose, read, read_back, require, show,
 };
 use crate::{
     apply::{Settlement, SettlementCommand, Settlements},
@@ -87,7 +87,7 @@ pub(super) const fn changing<T: Typed>(
     summary: &'static str,
 ) -> Operation {
     let reply = Reply::json::<T::Reply>("The document and its state.");
-    Operation::change::<T>(method, id, WRITES, summary, reply).with_errors(OF_CHANGES)
+    Operation::change::<T>(method, id, WRITES, summary, reply).with_errors(WRITE_ERRORS)
 }
 
 fn row(invoice: &Invoice) -> String {
@@ -272,7 +272,7 @@ operations! {
             "Show an invoice or a credit note",
             "The document and its state.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("show", &[]),
         show: show_get_invoice;
 
@@ -285,7 +285,7 @@ operations! {
             "Delete a draft",
             Reply::nothing("The draft was deleted."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .verb("delete", &[]),
         show: |()| "deleted\n".to_owned();
 }

@@ -1,6 +1,6 @@
 //! Operations that list invoices, events and unfinished tasks.
 
-use super::{AtRow, OF_READS, PAGE, Page, READS, show};
+use super::{AtRow, PAGE, Page, READ_ERRORS, READS, show};
 use crate::{
     query::{self, Filter},
     store::{self, column, word},
@@ -47,7 +47,7 @@ operations! {
             "List and search invoices and credit notes",
             "A page of invoices and credit notes, newest first.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("list", &[]),
         header: "NUMBER  STATUS  ISSUED  TOTAL  CUSTOMER",
         show: |page| page.items.iter().map(show::row).collect();
@@ -60,7 +60,7 @@ operations! {
             "List the events of all invoices",
             "A page of events, oldest first.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("events", &[]),
         header: "SEQUENCE\tTIME\tTYPE\tINVOICE\tDETAIL",
         show: show_events;
@@ -73,7 +73,7 @@ operations! {
             "List pending and failed ledger entries, emails, charges and webhook calls",
             "A page.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("tasks", &[]),
         header: "INVOICE  STATE  SINCE  TASK",
         show: show_tasks;

@@ -159,8 +159,8 @@ const PATH: Path = Path {
 const READS: Scope = Scope::new("invoices:read");
 const WRITES: Scope = Scope::new("invoices:write");
 /// The problem kinds that reads and writes can return.
-const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor, P::WrongStatus], READ];
-const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::ReadTimeout], COMMAND];
+const READ_ERRORS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor, P::WrongStatus], READ];
+const WRITE_ERRORS: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::ReadTimeout], COMMAND];
 /// The default and maximum page size.
 const PAGE: usize = 100;
 

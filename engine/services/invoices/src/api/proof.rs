@@ -1,6 +1,6 @@
 //! Builds an invoice's audit trail and reconciles it with the ledger.
 
-use super::{InvoiceRequest, OF_READS, READS, dates::DatedEntry, outside, read, show};
+use super::{InvoiceRequest, READ_ERRORS, READS, dates::DatedEntry, outside, read, show};
 use crate::{
     Books, NotBooked,
     apply::{Account, account},
@@ -194,7 +194,7 @@ operations! {
             "Show an invoice's audit trail and pending tasks, and reconcile it with the ledger",
             "The audit trail.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("prove", &[]),
         show: show::proof,
         fault: |proof| (!proof.faults.is_empty()).then(|| proof.faults.join("; "));

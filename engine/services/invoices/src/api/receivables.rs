@@ -1,7 +1,7 @@
 //! The report of receivables by age.
 
 use super::{
-    OF_READS, READS,
+    READ_ERRORS, READS,
     dates::{BOOKING_TIMEOUT, DatedEntry, POLL_INTERVAL, wait_until_decided},
     report::{Source, decimal, scan, table},
 };
@@ -102,7 +102,7 @@ operations! {
             "Show open amounts by customer, currency and age, as of a date",
             "The report.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("receivables", &[]),
         show: show_report;
 }

@@ -1,6 +1,6 @@
 //! Receives Stripe's webhook events.
 
-use super::{OF_CHANGES, command, outcome, outside, stripe_account};
+use super::{WRITE_ERRORS, command, outcome, outside, stripe_account};
 use crate::{
     Invoices, apply::StripeAccount, command::Order, stripe::events, upgrade, upgrader,
     worker::check_signature,
@@ -35,7 +35,7 @@ pub(super) const STRIPE: &[Path] = &[Path {
             about: "The event.",
         }),
         reply: Reply::text("application/json", "The event was processed or ignored."),
-        refusals: OF_CHANGES,
+        refusals: WRITE_ERRORS,
         run: |call| Box::pin(stripe_event(call)),
     }],
 }];

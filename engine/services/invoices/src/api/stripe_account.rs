@@ -1,7 +1,7 @@
 //! Operations on the Stripe account as a whole, and on the collection method of an invoice.
 
 use super::{
-    AtRow, Dependency, InvoiceRequest, OF_CHANGES, OF_READS, PAGE, Page, READS, WRITES, read,
+    AtRow, Dependency, InvoiceRequest, PAGE, Page, READ_ERRORS, READS, WRITE_ERRORS, WRITES, read,
     require,
 };
 use crate::{
@@ -118,7 +118,7 @@ operations! {
             "Read Stripe's events, balance transactions and payouts now, and book what is missing",
             Reply::json::<StripeStatus>("The result so far."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The start date.")
         .verb("stripe-read", &[]),
         show: show_status,
@@ -133,7 +133,7 @@ operations! {
             "List Stripe's balance transactions, including payouts, and whether each is booked",
             "A page of transactions, in the order in which they were read.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("stripe-transactions", &[]),
         header: "ID  DATE  TYPE  AMOUNT  DETAILS",
         show: |page| page.items.iter().map(show_transaction).collect();
@@ -146,7 +146,7 @@ operations! {
             "Show whether an invoice asks for a transfer or is charged",
             "The collection method.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("collection", &[]),
         show: |reply| store::word(&reply.method) + "\n";
 
@@ -159,7 +159,7 @@ operations! {
             "Set whether an invoice asks for a transfer or will be charged; this charges nothing",
             Reply::json::<CollectionMethod>("The collection method."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The method.")
         .verb("set-collection", &[]),
         show: |reply| store::word(&reply.method) + "\n";

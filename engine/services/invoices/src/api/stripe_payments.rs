@@ -1,7 +1,7 @@
 //! Operations that list payments at Stripe, and resolve those that raise the alarm.
 
 use super::{
-    AtRow, OF_CHANGES, OF_READS, PAGE, Page, READS, WRITES, invoices::change, propose, show,
+    AtRow, PAGE, Page, READ_ERRORS, READS, WRITE_ERRORS, WRITES, invoices::change, propose, show,
 };
 use crate::{command::Order, store, stripe::Tracked, types::Invoice, upgrader};
 use holdfast_api::{
@@ -94,7 +94,7 @@ operations! {
             "List Stripe payments with their refunds, disputes and fees",
             "A page of payments, oldest first.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("stripe-payments", &[]),
         header: "ID  INVOICE  RECEIVED  DETAILS",
         show: |page| page.items.iter().map(show_payment).collect();
@@ -108,7 +108,7 @@ operations! {
             "Assign a Stripe payment to an invoice, and book it with its refunds, disputes and fees",
             Reply::json::<Invoice>("The document and its state."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The payment and the invoice.")
         .verb("stripe-assign", &[("payment", "")]),
         show: |invoice| show::row(&invoice.summary);
@@ -122,7 +122,7 @@ operations! {
             "End the alarm for Stripe payments that you book yourself",
             Reply::json::<StripeDismissal>("The number of dismissed payments."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The payments.")
         .verb("stripe-dismiss", &[]);
 }

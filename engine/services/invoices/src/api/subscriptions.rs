@@ -1,8 +1,8 @@
 //! Operations that create, change, cancel and read subscriptions.
 
 use super::{
-    AtId, Dependency, OF_CHANGES, OF_READS, PAGE, Page, READS, ReadRequest, WRITES, propose, read,
-    read_back, require, show,
+    AtId, Dependency, PAGE, Page, READ_ERRORS, READS, ReadRequest, WRITE_ERRORS, WRITES, propose,
+    read, read_back, require, show,
 };
 use crate::{
     command::Order,
@@ -28,7 +28,7 @@ const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static 
         summary,
         Reply::json::<Subscription>("The subscription."),
     )
-    .with_errors(OF_CHANGES)
+    .with_errors(WRITE_ERRORS)
 }
 
 async fn change(
@@ -86,7 +86,7 @@ operations! {
             "Show a subscription",
             "The subscription.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("subscription", &[]),
         show: show::subscription;
 
@@ -98,7 +98,7 @@ operations! {
             "List subscriptions",
             "A page of subscriptions, ordered by id.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("subscriptions", &[]),
         header: "ID  STATUS  CUSTOMER  INTERVAL  INVOICES",
         show: |page| page.items.iter().map(show::subscription).collect();

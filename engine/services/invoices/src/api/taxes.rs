@@ -1,7 +1,7 @@
 //! The report of taxes by country and rate.
 
 use super::{
-    OF_READS, READS,
+    READ_ERRORS, READS,
     dates::{DatedEntry, wait_until_decided},
     report::{Source, decimal, scan, table},
 };
@@ -99,7 +99,7 @@ operations! {
             "Show net amounts and tax by country and rate for a period",
             "The report.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("taxes", &[]),
         show: show_report;
 }

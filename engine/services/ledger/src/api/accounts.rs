@@ -1,7 +1,7 @@
 //! Operations that open, read and list accounts.
 
 use super::{
-    AccountName, Number, OF_CHANGES, OF_READS, READS, Signed, WRITES, account_name,
+    AccountName, Number, READ_ERRORS, READS, Signed, WRITE_ERRORS, WRITES, account_name,
     booking::description_problem,
     create, first_code, first_ledger, moment, money, read,
     sign::{balance, signed_limits},
@@ -249,7 +249,7 @@ operations! {
             Reply::json::<AccountReply>("The new or existing account."),
         )
         .taking(&[])
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The account.")
         .verb("open", &[]);
 
@@ -261,7 +261,7 @@ operations! {
             "Show an account with its current or historical balance",
             "The account.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("account", &[]);
 
     /// Lists accounts.
@@ -272,7 +272,7 @@ operations! {
             "List accounts with their balances",
             "A page of accounts.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("accounts", &[]),
         header: "ACCOUNT\tBALANCE\tLEDGER\tAMOUNT",
         show: show_accounts;

@@ -1,7 +1,7 @@
 //! The change feed: the transfers of all accounts in order, for downstream systems.
 
 use super::{
-    OF_READS, READS,
+    READ_ERRORS, READS,
     booking::Words,
     moment, read,
     transfers::{PAGE, TransferKind, TransferReply, Transfers},
@@ -68,7 +68,7 @@ operations! {
             "List the transfers of all accounts in order, optionally after a given time",
             "A page of changes.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("changes", &[]),
         header: "TIME\tID\tDEBIT\tCREDIT\tAMOUNT\tKIND",
         show: show_changes;

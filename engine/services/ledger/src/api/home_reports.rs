@@ -1,7 +1,7 @@
 //! The operations of the reports, which cover one ledger or, in the home currency, all.
 
 use super::{
-    OF_READS, READS, day,
+    READ_ERRORS, READS, day,
     money::WithCurrency,
     reports::{
         BalanceSheetReply, BalanceSheetReport, Books, IncomeReply, IncomeReport, IncomeRequest,
@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// A missing rate is a `wrong-status` problem.
-const ERRORS: &[&[ProblemKind]] = &[OF_READS[0], OF_READS[1], &[ProblemKind::WrongStatus]];
+const ERRORS: &[&[ProblemKind]] = &[READ_ERRORS[0], READ_ERRORS[1], &[ProblemKind::WrongStatus]];
 
 /// A request for a report as of a date.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]

@@ -1,7 +1,7 @@
 //! The journal: all booked transactions, paginated or exported for plain-text accounting.
 
 use super::{
-    OF_READS, READS,
+    READ_ERRORS, READS,
     booking::{MAX_PARTS, Words, moves, transaction_of},
     day,
     export::{Export, ExportFormat},
@@ -137,7 +137,7 @@ operations! {
             "List all transactions in booking order",
             "A page of the journal.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("journal", &[]),
         show: show_journal;
 
@@ -149,7 +149,7 @@ operations! {
             "Export the journal for hledger or beancount, with balance assertions",
             "A chunk of the file.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("export", &[]),
         show: |reply| reply.text.clone();
 }

@@ -1,7 +1,7 @@
 //! Minimum and maximum account balances.
 
 use super::{
-    AccountName, OF_CHANGES, Signed, WRITES, account_name,
+    AccountName, Signed, WRITE_ERRORS, WRITES, account_name,
     accounts::{AccountReply, account_of, unknown},
     propose, read,
     sign::flip_limits,
@@ -47,7 +47,7 @@ operations! {
             ),
         )
         .taking(&[])
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The limits.")
         .verb("limit", &[]);
 }

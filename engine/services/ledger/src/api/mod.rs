@@ -123,8 +123,8 @@ const DEFINITION: Service = Service {
 const READS: Scope = Scope::new("ledger:read");
 const WRITES: Scope = Scope::new("ledger:write");
 /// Problem kinds of reads and of changes.
-const OF_READS: &[&[P]] = &[&[P::BadRequest, P::NotFound, P::InvalidCursor], READ];
-const OF_CHANGES: &[&[P]] = &[&[
+const READ_ERRORS: &[&[P]] = &[&[P::BadRequest, P::NotFound, P::InvalidCursor], READ];
+const WRITE_ERRORS: &[&[P]] = &[&[
     P::BadRequest,
     P::NotFound,
     P::WrongStatus,

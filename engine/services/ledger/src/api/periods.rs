@@ -1,7 +1,7 @@
 //! Closes an accounting period, after a check for unfinished work.
 
 use super::{
-    AccountName, OF_CHANGES, WRITES,
+    AccountName, WRITE_ERRORS, WRITES,
     account_name::id,
     accounts::unknown,
     booking::{self, Side, date, description_problem, number_of, sum, transfer_problem},
@@ -98,7 +98,7 @@ operations! {
             Reply::json::<ClosedPeriod>("The books are closed."),
         )
         .taking(&[])
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The equity account that receives the net income, and whether to ignore the checks.")
         .verb("close-period", &[]);
 
@@ -112,7 +112,7 @@ operations! {
             Reply::json::<ClosedPeriod>("The books are closed."),
         )
         .taking(&[])
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The equity account that receives the net income of the period.")
         .verb("close", &[]);
 

@@ -1,6 +1,6 @@
 //! The home currency and its exchange rates.
 
-use super::{OF_CHANGES, OF_READS, READS, WRITES, ledger, tables};
+use super::{READ_ERRORS, READS, WRITE_ERRORS, WRITES, ledger, tables};
 use crate::journal::{
     Periods,
     rates::{self, RateCommand, Rates},
@@ -110,7 +110,7 @@ operations! {
     /// Reads the home currency.
     GetHomeCurrency: HomeCurrencyRequest => HomeCurrency, at "/v1/ledger/home-currency", by get_home,
         Operation::read::<Self>("ledgerHomeCurrency", READS, "Show the home currency", "The home currency.")
-            .with_errors(OF_READS)
+            .with_errors(READ_ERRORS)
             .verb("home-currency", &[]),
         show: show_home;
 
@@ -123,7 +123,7 @@ operations! {
             "Set the currency of exchange differences and of reports with `home`",
             Reply::json::<HomeCurrency>("The home currency."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The currency.")
         .verb("set-home-currency", &[("currency", "")]),
         show: show_home;
@@ -131,7 +131,7 @@ operations! {
     /// Lists exchange rates.
     ListRates: RatesRequest => Page<RateReply>, at "/v1/ledger/rates", by list,
         Operation::read::<Self>("ledgerRates", READS, "List the exchange rates", "A page of rates, by currency and date.")
-            .with_errors(OF_READS)
+            .with_errors(READ_ERRORS)
             .verb("rates", &[]),
         header: "CURRENCY\tDATE\tRATE",
         show: |page| page.items.iter().map(show_rate).collect();
@@ -145,7 +145,7 @@ operations! {
             "Set the value of a currency in the home currency, from a date",
             Reply::json::<RateReply>("The rate."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The rate.")
         .verb("set-rate", &[]),
         show: show_rate;
@@ -159,7 +159,7 @@ operations! {
             "Delete an exchange rate",
             Reply::nothing("The rate was deleted."),
         )
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .verb("delete-rate", &[]),
         show: |()| "deleted\n".to_owned();
 }

@@ -1,7 +1,7 @@
 //! Accounting reports: the trial balance, the balance sheet and the income statement.
 
 use super::{
-    Number, OF_READS, READS,
+    Number, READ_ERRORS, READS,
     booking::{date, shown},
     dated::accounts_on,
     day,
@@ -40,14 +40,14 @@ pub(super) struct Books {
 }
 
 /// Reads a ledger's accounts as of the end of a day, by accounting date. Includes closing entries only if
-/// `with_endings` is true.
+/// `with_closings` is true.
 pub(super) async fn books(
     context: &RequestContext<'_>,
     ledger: Option<u32>,
     until: Option<u32>,
-    with_endings: bool,
+    with_closings: bool,
 ) -> Result<Books, Problem> {
-    let accounts = accounts_on(context, ledger.unwrap_or(0), until, with_endings).await?;
+    let accounts = accounts_on(context, ledger.unwrap_or(0), until, with_closings).await?;
     let ledgers: BTreeSet<u32> = accounts.iter().map(|item| item.ledger).collect();
     if ledger.is_none() && ledgers.len() > 1 {
         let reason = format!("`ledger` is required because there are several: {ledgers:?}");
@@ -138,7 +138,7 @@ operations! {
             "Show the trial balance",
             "The trial balance.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("trial-balance", &[]),
         show: show_trial_balance;
 
@@ -150,7 +150,7 @@ operations! {
             "Show the balance sheet",
             "The balance sheet.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("balance-sheet", &[]),
         show: show_balance_sheet;
 
@@ -162,7 +162,7 @@ operations! {
             "Show the income statement for a period",
             "The income statement.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("income-statement", &[]),
         show: show_income;
 

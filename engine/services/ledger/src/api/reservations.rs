@@ -1,7 +1,7 @@
 //! Open reservations: pending transfers that are neither posted nor voided.
 
 use super::{
-    OF_READS, READS,
+    READ_ERRORS, READS,
     booking::Words,
     read,
     transfers::{TransferReply, event_of},
@@ -46,7 +46,7 @@ operations! {
             "List open reservations: pending transfers that are neither posted nor voided",
             "A page of reservations.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("reservations", &[]),
         header: "ID\tDEBIT\tCREDIT\tAMOUNT\tEXPIRES",
         show: show_reservations;

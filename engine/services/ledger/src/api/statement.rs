@@ -1,7 +1,7 @@
 //! The statement of an account.
 
 use super::{
-    AccountName, Number, OF_READS, READS,
+    AccountName, Number, READ_ERRORS, READS,
     account_name::id,
     accounts::{unknown, upper_bound},
     booking::Words,
@@ -127,7 +127,7 @@ operations! {
             "Show an account statement with the running balance",
             "A page of the statement.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("statement", &[]),
         header: "TIME\tID\tCOUNTERPART\tCHANGE\tBALANCE\tKIND\tAMOUNT\tTOTAL\tDESCRIPTION",
         show: show_statement;

@@ -1,7 +1,7 @@
 //! Operations that book, read and reverse transactions: atomic groups of postings with a description.
 
 use super::{
-    AccountName, Number, OF_CHANGES, OF_READS, READS, WRITES,
+    AccountName, Number, READ_ERRORS, READS, WRITE_ERRORS, WRITES,
     account_name::Ids,
     accounts::unknown,
     booking::{
@@ -480,7 +480,7 @@ operations! {
             Reply::json::<TransactionReply>("The new or existing transaction."),
         )
         .taking(&[])
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The transaction.")
         .verb("book", &[("notes", "note")]),
         show: |reply| reply.text();
@@ -496,7 +496,7 @@ operations! {
             "Show a transaction",
             "The transaction.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("transaction", &[]),
         show: |reply| reply.text();
 
@@ -510,7 +510,7 @@ operations! {
             Reply::json::<TransactionReply>("The new or existing reversal."),
         )
         .taking(&[])
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .verb("reverse", &[]),
         show: |reply| reply.text();
 }

@@ -1,7 +1,7 @@
 //! Operations that create and read transfers, singly or in batches.
 
 use super::{
-    AccountName, Number, OF_CHANGES, OF_READS, READS, WRITES,
+    AccountName, Number, READ_ERRORS, READS, WRITE_ERRORS, WRITES,
     account_name::Ids,
     booking::{Cause, Words, create_all, transfer_problem},
     create, first_code, first_ledger, read,
@@ -297,7 +297,7 @@ operations! {
             Reply::json::<TransferReply>("The new or existing transfer."),
         )
         .taking(&[])
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The transfer.")
         .verb(
             "transfer",
@@ -311,7 +311,7 @@ operations! {
     /// Reads a transfer.
     GetTransfer: GetTransferRequest => TransferReply, at Write::PATH, by get_transfer,
         Operation::read::<Self>("ledgerGetTransfer", READS, "Show a transfer", "The transfer.")
-            .with_errors(OF_READS)
+            .with_errors(READ_ERRORS)
             .verb("get", &[]);
 
     /// Creates a batch of transfers.
@@ -324,7 +324,7 @@ operations! {
             Reply::json::<TransfersReply>("One result per transfer."),
         )
         .taking(&[])
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The transfers.")
         .verb("transfers", &[("transfers", "")]),
         fault: transfers_failure;

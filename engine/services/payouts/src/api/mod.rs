@@ -116,8 +116,8 @@ const WRITES: Scope = Scope::new("payouts:write");
 const APPROVES: Scope = Scope::new("approvals:write");
 const TREASURY: Scope = Scope::new("treasury:write");
 /// Problem kinds for reads and for writes.
-const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor, P::WrongStatus], READ];
-const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::ReadTimeout], COMMAND];
+const READ_ERRORS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor, P::WrongStatus], READ];
+const WRITE_ERRORS: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::ReadTimeout], COMMAND];
 /// The default and maximum page size.
 const PAGE: usize = 500;
 
@@ -134,7 +134,7 @@ const fn reading<T: Typed>(
     summary: &'static str,
     about: &'static str,
 ) -> Operation {
-    Operation::read::<T>(id, READS, summary, about).with_errors(OF_READS)
+    Operation::read::<T>(id, READS, summary, about).with_errors(READ_ERRORS)
 }
 
 const fn posting<T: Typed>(
@@ -143,7 +143,7 @@ const fn posting<T: Typed>(
     summary: &'static str,
     reply: Reply,
 ) -> Operation {
-    Operation::change::<T>(Method::POST, id, scope, summary, reply).with_errors(OF_CHANGES)
+    Operation::change::<T>(Method::POST, id, scope, summary, reply).with_errors(WRITE_ERRORS)
 }
 
 /// Returns true if an id collides with a fixed path segment, which would make the payout unreachable.

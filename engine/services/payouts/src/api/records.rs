@@ -1,6 +1,6 @@
 //! Sets, reads, lists and deletes records.
 
-use super::{OF_CHANGES, OF_READS, PAGE, READS, TREASURY, WRITES, books, proposer, read_back};
+use super::{PAGE, READ_ERRORS, READS, TREASURY, WRITE_ERRORS, WRITES, books, proposer, read_back};
 use crate::{
     command::{Applied, Order, invalid, not_found},
     interlock::now,
@@ -264,7 +264,7 @@ const fn setting<T: Typed>(
 ) -> Operation {
     let reply = Reply::json::<T::Reply>("The full record.");
     Operation::change::<T>(Method::PATCH, id, scope, summary, reply)
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .with_body::<T>(
             "The fields to set. Omitted fields are unchanged, and an empty string clears a field.",
         )
@@ -280,17 +280,17 @@ const fn setting<T: Typed>(
 }
 
 const fn read_operation<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    Operation::read::<T>(id, READS, summary, "The record.").with_errors(OF_READS)
+    Operation::read::<T>(id, READS, summary, "The record.").with_errors(READ_ERRORS)
 }
 
 const fn listing<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
     Operation::read::<T>(id, READS, summary, "A page of records, ordered by id.")
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
 }
 
 const fn deleting<T: Typed>(id: &'static str, scope: Scope, summary: &'static str) -> Operation {
     let reply = Reply::nothing("The record was deleted.");
-    Operation::change::<T>(Method::DELETE, id, scope, summary, reply).with_errors(OF_CHANGES)
+    Operation::change::<T>(Method::DELETE, id, scope, summary, reply).with_errors(WRITE_ERRORS)
 }
 
 fn deleted((): &()) -> String {

@@ -1,7 +1,7 @@
 //! Operations whose request or reply is a file.
 
 use super::{
-    ImportReply, OF_CHANGES, OF_READS, READS, TREASURY, WRITES, books,
+    ImportReply, READ_ERRORS, READS, TREASURY, WRITE_ERRORS, WRITES, books,
     import::{self, Options},
     outside,
 };
@@ -51,7 +51,7 @@ const fn upload(
             limit: BodyLimit::Stream("payouts.upload_bytes"),
             about,
         }),
-        refusals: OF_CHANGES,
+        refusals: WRITE_ERRORS,
         id,
         summary,
         parameters,
@@ -129,7 +129,7 @@ const CONTENT: Operation = Operation {
         content: Content::Bytes,
         ..Reply::text("", "The file.")
     },
-    refusals: OF_READS,
+    refusals: READ_ERRORS,
     run: |call| Box::pin(content(call)),
 };
 

@@ -7,7 +7,7 @@ use crate::{
     Mutant, NodeContact, Settings, Status, Traffic, Via,
     direct::{Datagram, Direct},
     error::DhtError,
-    handle::{Command, Known},
+    handle::{Command, LocalInfo},
     local::{AddressFamily, FamilyState, Local, Outboxes},
     pending::Pending,
     ready::Ready,
@@ -54,7 +54,7 @@ pub(crate) struct Driver {
     mutant: Option<Mutant>,
     locals: Vec<Local>,
     /// Ids and addresses of the local nodes, shared with handles.
-    known: Arc<[Known]>,
+    known: Arc<[LocalInfo]>,
     ready: Arc<Ready>,
     commands: mpsc::Receiver<Command>,
     rng: ChaCha8Rng,
@@ -90,7 +90,7 @@ impl Driver {
     pub fn new(
         host: Host,
         settings: &Settings,
-        (locals, known): (Vec<Local>, Arc<[Known]>),
+        (locals, known): (Vec<Local>, Arc<[LocalInfo]>),
         ready: Arc<Ready>,
         commands: mpsc::Receiver<Command>,
         rng: ChaCha8Rng,

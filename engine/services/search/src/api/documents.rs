@@ -1,6 +1,6 @@
 //! Writes and reads documents by their ids.
 
-use super::{OF_CHANGES, OF_READS, access};
+use super::{READ_ERRORS, WRITE_ERRORS, access};
 use crate::{
     error::SearchError,
     scopes::{READS, WRITES},
@@ -99,12 +99,12 @@ operations! {
         )
         .with_body::<Self>("The writes.")
         .taking(&[])
-        .with_errors(OF_CHANGES);
+        .with_errors(WRITE_ERRORS);
 
     /// Reads a document.
     Get: GetRequest => DocumentReply, at "/v1/search/indexes/{index}/documents/{+id}", by get,
         Operation::read::<Self>("searchGet", READS, "Show a document", "The document.")
-            .with_errors(OF_READS)
+            .with_errors(READ_ERRORS)
             .verb("get", &[]),
         show: |reply| format!("{}\n", reply.document);
 
@@ -118,7 +118,7 @@ operations! {
             Reply::nothing("The document was deleted."),
         )
         .taking(&[])
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .verb("delete", &[]);
 }
 

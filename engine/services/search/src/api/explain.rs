@@ -1,7 +1,7 @@
 //! Explains the scores of a search's hits.
 
 use super::{
-    OF_READS,
+    READ_ERRORS,
     query::{Detail, FindRequest, search},
 };
 use crate::scopes::READS;
@@ -47,7 +47,7 @@ operations! {
     /// Explains scores.
     Explain: FindRequest => ExplainReply, at "/v1/search/indexes/{index}/explanation", by explain,
         Operation::read::<Self>("searchExplain", READS, "Explain the scores of a search's hits", "The explanations.")
-            .with_errors(OF_READS)
+            .with_errors(READ_ERRORS)
             .verb("explain", &[("q", "")]),
         show: show_explanations;
 }

@@ -1,6 +1,6 @@
 //! Creates, describes and deletes indexes.
 
-use super::{OF_CHANGES, OF_READS, access};
+use super::{READ_ERRORS, WRITE_ERRORS, access};
 use crate::{
     error::SearchError,
     handle::IndexAccess,
@@ -91,14 +91,14 @@ operations! {
     /// Describes an index.
     Show: IndexRequest => IndexReply, at "/v1/search/indexes/{index}", by handle_show,
         Operation::read::<Self>("searchShow", READS, "Show an index and its fields", "The index.")
-            .with_errors(OF_READS)
+            .with_errors(READ_ERRORS)
             .verb("show", &[]),
         show: show_show;
 
     /// Lists the indexes.
     List: ListRequest => ListReply, at "/v1/search/indexes", by list,
         Operation::read::<Self>("searchList", READS, "List indexes", "The indexes.")
-            .with_errors(OF_READS)
+            .with_errors(READ_ERRORS)
             .verb("list", &[]),
         header: "INDEX\tDOCUMENTS\tSIZE\tVERSION",
         show: show_list;
@@ -114,7 +114,7 @@ operations! {
         )
         .with_body::<Self>("The language and definition of the index.")
         .taking(&[])
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .verb("create", &[]),
         show: |reply| format!("created {}\n", reply.index);
 
@@ -128,7 +128,7 @@ operations! {
             Reply::nothing("The index was deleted."),
         )
         .taking(&[])
-        .with_errors(OF_CHANGES)
+        .with_errors(WRITE_ERRORS)
         .verb("drop", &[]);
 }
 

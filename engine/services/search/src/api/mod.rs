@@ -42,8 +42,8 @@ const DEFINITION: Service = Service {
     ..Service::BARE
 };
 
-const OF_READS: &[&[P]] = &[&[P::NotFound, P::Compacted, P::InvalidCursor], READ];
-const OF_CHANGES: &[&[P]] = &[
+const READ_ERRORS: &[&[P]] = &[&[P::NotFound, P::Compacted, P::InvalidCursor], READ];
+const WRITE_ERRORS: &[&[P]] = &[
     &[
         P::NotFound,
         P::WrongStatus,

@@ -1,7 +1,7 @@
 //! Searches an index with a query in Lucene's syntax.
 
 use super::{
-    OF_READS, access,
+    READ_ERRORS, access,
     documents::raw,
     fuzzy, listed,
     ranking::{self, QueryVector, Ranking},
@@ -165,7 +165,7 @@ operations! {
     /// Searches an index.
     Find: FindRequest => FindReply, at "/v1/search/indexes/{index}/query", by find,
         Operation::read::<Self>("searchQuery", READS, "Search an index", "A page of hits.")
-            .with_errors(OF_READS)
+            .with_errors(READ_ERRORS)
             .verb("query", &[("q", "")]),
         show: show_find;
 }

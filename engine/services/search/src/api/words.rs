@@ -1,6 +1,6 @@
 //! Autocompletion and spelling correction for queries.
 
-use super::{Facet, OF_READS, access, listed};
+use super::{Facet, READ_ERRORS, access, listed};
 use crate::scopes::READS;
 use holdfast_api::{HandlerResult, RequestContext, operations, table::Operation};
 use holdfast_fulltext::{
@@ -45,7 +45,7 @@ operations! {
             "Autocomplete the last word of the input",
             "The completions.",
         )
-        .with_errors(OF_READS)
+        .with_errors(READ_ERRORS)
         .verb("complete", &[("q", "")]),
         show: show_complete;
 }

@@ -129,7 +129,7 @@ impl ApplyContext<'_, '_> {
                 return Ok(if open.is_some() {
                     Effect::Unmatched
                 } else {
-                    Effect::Known
+                    Effect::Duplicate
                 });
             }
         }

@@ -18,7 +18,7 @@ use holdfast_tables::{SqlError, params};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
     New,
-    Known,
+    Duplicate,
     Unmatched,
 }
 
@@ -33,7 +33,11 @@ enum Mismatch {
 
 impl From<bool> for Effect {
     fn from(is_new: bool) -> Effect {
-        if is_new { Effect::New } else { Effect::Known }
+        if is_new {
+            Effect::New
+        } else {
+            Effect::Duplicate
+        }
     }
 }
 
@@ -276,7 +280,7 @@ impl ApplyContext<'_, '_> {
                 return self.find_in(source, text).map(|()| Effect::Unmatched);
             }
             // A bank may forward an order under its own id.
-            (None, _) => return Ok(Effect::Known),
+            (None, _) => return Ok(Effect::Duplicate),
             (Some(file), BankStatus::Rejected(rejection)) if file.recalls.is_some() => {
                 format!("the bank rejects the recall {id} ({})", rejection.reason)
             }
