@@ -13,8 +13,8 @@ pub(super) const READING_CLOCK: u64 = u64::MAX - 1;
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Link {
-    /// Reads a peer's clock unless that has been done. Called before connecting, it ensures that a new leader knows the
-    /// clocks of those that have elected it.
+    /// Reads a peer's clock unless that has been done. Called before a connection's first message, it ensures that a new
+    /// leader knows the clocks and versions of those that have elected it.
     pub(super) async fn read_unknown_clock(&self, peer: NodeId, address: &str) {
         let clock = self.node.clock.get();
         if self.group == 0 && clock.is_some_and(|clock| !clock.has_reading(peer)) {

@@ -457,8 +457,9 @@ impl Sender {
             hello.expected = 0;
         }
         let address = hint.unwrap_or_else(|| self.address.clone());
-        self.link.read_unknown_clock(self.peer, &address).await;
         let stream = call(&self.link.host, &address, hello).await?;
+        // Before the call, this would miss a peer that starts to listen between the two.
+        self.link.read_unknown_clock(self.peer, &address).await;
         Ok((address, stream))
     }
 
