@@ -1,4 +1,4 @@
-//! The checks after the faults: stored state, every node's copy, flagd's streams, and the limits.
+//! The checks after the faults: stored state, every node's copy, and flagd's streams.
 
 use super::{
     ENTITY,
@@ -7,15 +7,13 @@ use super::{
     grpc::decode_definition,
     inspect,
     model::{
-        sets::{Change, Content, LIMIT, Sets},
+        sets::{Change, Content, Sets},
         values::members,
     },
-    race,
     reader::Reader,
     transport::NodeClient,
     users::User,
 };
-use holdfast_api::ProblemKind;
 use holdfast_harness::{
     expect::{Checked, expect_equal, require},
     protobuf::{Field, find},
@@ -28,7 +26,7 @@ use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
 };
-use serde_json::{Value, json};
+use serde_json::json;
 use std::time::Duration;
 
 /// The time within which an open stream must deliver a change.
@@ -74,18 +72,7 @@ pub(super) async fn run(world: World, host: Host, sets: Sets) -> Checked<u64> {
         },
     )
     .await?;
-
-    if world.is_shared_by_workloads() {
-        return Ok(0);
-    }
-    match rng.range(0, 15) {
-        0 => fill_history(&mut editor).await?,
-        1 => fill_drafts(&mut editor).await?,
-        2 => fill_sets(&mut editor).await?,
-        _ => return Ok(0),
-    }
-    world.mark("flags-limit-reached");
-    Ok(LIMIT)
+    Ok(0)
 }
 
 /// Returns a change to a file with one flag, which differs from that of the neighbouring numbers.
@@ -187,77 +174,4 @@ async fn next(client: &NodeClient, stream: &mut Replies) -> Checked<Option<Vec<u
         Violation::new("watch", message).at(client.node)
     })?;
     Ok(message.ok().flatten().map(|message| message.to_vec()))
-}
-
-async fn fill_history(editor: &mut Editor) -> Checked {
-    // The longest valid name.
-    let name = "h".repeat(64);
-    for number in 0..LIMIT + 2 {
-        editor
-            .change(&name, &numbered_file(number), User::Writer)
-            .await?;
-    }
-
-    let set = editor.sets.get(&name);
-    let client = editor.client(User::Reader);
-    inspect::history(client, &name, &set, 0).await?;
-    inspect::show(client, &name, &set, Some(2)).await?;
-    inspect::show(client, &name, &set, Some(3)).await?;
-    editor
-        .change(&name, &Change::Rollback(2), User::Writer)
-        .await?;
-
-    let short = format!("{STREAMED_SET}-0");
-    inspect::history(
-        editor.client(User::Reader),
-        &short,
-        &editor.sets.get(&short),
-        0,
-    )
-    .await
-}
-
-async fn fill_drafts(editor: &mut Editor) -> Checked {
-    let proposal = Change::Propose {
-        content: Content::new(json!({"flags": {}})),
-        note: None,
-    };
-    let count: usize = editor
-        .sets
-        .lock()
-        .values()
-        .map(|set| set.drafts.len())
-        .sum();
-    for _ in count as u64..LIMIT {
-        editor.change(STREAMED_SET, &proposal, User::Writer).await?;
-    }
-    expect_quota_reached(editor, STREAMED_SET, &proposal).await
-}
-
-async fn fill_sets(editor: &mut Editor) -> Checked {
-    let is_contested = race::show(editor.client(User::Reader), "").await? != Value::Null;
-    let modelled = editor
-        .sets
-        .lock()
-        .values()
-        .filter(|set| set.version() > 0)
-        .count();
-    for number in modelled as u64 + u64::from(is_contested)..LIMIT {
-        editor
-            .change(&format!("filler-{number}"), &numbered_file(0), User::Writer)
-            .await?;
-    }
-    expect_quota_reached(editor, "one-too-many", &numbered_file(0)).await?;
-
-    // Existing sets can still be changed.
-    editor
-        .change(STREAMED_SET, &numbered_file(0), User::Writer)
-        .await
-        .map(drop)
-}
-
-async fn expect_quota_reached(editor: &mut Editor, name: &str, change: &Change) -> Checked {
-    let call = editor.request(name, change);
-    let response = editor.client(User::Writer).send(&call).await?;
-    response.expect(Err(ProblemKind::QuotaReached)).map(drop)
 }

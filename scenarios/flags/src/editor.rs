@@ -305,7 +305,7 @@ impl Editor {
         format!("flags-{}-{}", self.name, self.commands)
     }
 
-    pub fn request(&mut self, name: &str, change: &Change) -> Call {
+    fn request(&mut self, name: &str, change: &Change) -> Call {
         let key = self.next_key();
         let mut body = json!({ "set": name });
         if name == "default" {

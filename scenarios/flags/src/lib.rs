@@ -62,7 +62,6 @@ const MARKS: &[&str] = &[
     "draft-approved",
     "flag-off",
     "flag-unanswered",
-    "flags-limit-reached",
     "flags-not-modified",
     "other-editor-was-first",
     "outdated-draft-rejected",

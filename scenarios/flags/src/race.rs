@@ -45,7 +45,7 @@ pub(super) async fn run(world: World, host: Host, name: String) -> Checked<u64> 
 }
 
 /// Reads a version of the set. Returns null if it does not exist.
-pub(super) async fn show(client: &RestClient, query: &str) -> Checked<Value> {
+async fn show(client: &RestClient, query: &str) -> Checked<Value> {
     let response = client
         .get(format!("/v1/flags/definition?set={SET}{query}"))
         .await?;

@@ -1,8 +1,8 @@
-//! [DrillContext](super::drills) in which a member is absent: one that is down during many writes, one that never starts, and
+//! [Drills](super::drills) in which a member is absent: one that is down during many writes, one that never starts, and
 //! one that is removed.
 
 use super::{
-    MAIN, NAMES, SETTLING,
+    MAIN, SETTLING,
     drills::{DrillContext, expect, put, violation},
 };
 use futures_util::future::join_all;
@@ -10,10 +10,9 @@ use holdfast_harness::{
     cluster::{PEER_PORT, name},
     expect::Checked,
 };
-use holdfast_replica::{Fetched, GroupCommand, MemberRole, Rejection, RequestError};
+use holdfast_replica::{GroupCommand, MemberRole, Rejection, RequestError};
 use holdfast_sim::draw::SeededRng;
 use holdfast_worker::settings::choose;
-use std::path::Path;
 
 /// The number of concurrent writes.
 const BURST: u64 = 16;
@@ -29,13 +28,7 @@ impl DrillContext<'_> {
         self.settle(MAIN).await?;
         let leader = self.settle(group).await?.leader;
         let absent = *rng.pick(&self.others(leader));
-        self.expect_fetch(leader, NAMES[0], Fetched::Nowhere)
-            .await?;
-        self.expect_fetch(leader, "unknown", Fetched::Unknown)
-            .await?;
         self.world.kill(absent);
-        self.expect_fetch(leader, NAMES[0], Fetched::Unknown)
-            .await?;
 
         let settings = choose(&self.world.plan(), None).settings;
         let retained = 2 * settings.snapshot_entries + settings.keep_entries;
@@ -97,19 +90,6 @@ impl DrillContext<'_> {
             Some((path, _)) => Err(format!("{} still has /{path}", name(node))),
             None => Ok(()),
         }
-    }
-
-    /// Requests a file that no member has.
-    async fn expect_fetch(&self, node: u32, group: &str, expected: Fetched) -> Checked {
-        let main = self.replica(node, MAIN).map_err(violation)?;
-        let fetched = main
-            .fetch_file(group, "missing", Path::new("/data/fetched"))
-            .await;
-        expect(
-            &format!("the result of fetching a missing file of `{group}`"),
-            expected,
-            fetched,
-        )
     }
 
     /// A new member that never starts stays a learner, is reported as unresponsive, and can be removed again.

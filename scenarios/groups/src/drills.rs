@@ -1,19 +1,17 @@
-//! DrillContext on the healthy cluster after the faults: one operation at a time, on an ideal network.
+//! Drills on the healthy cluster after the faults: one operation at a time, on an ideal network.
 //!
 //! Under faults, a check must allow for any delay and any number of elections. Here the outcome is known exactly, so a drill
 //! detects a leadership transfer that degrades to an election, or a connection that keeps being reopened.
 
 use super::{ATTEMPT, Handles, MAIN, Overrides, SETTLING};
 use holdfast_harness::{
-    cluster::{PEER_PORT, name},
+    cluster::name,
     expect::{Checked, expect_equal},
 };
 use holdfast_host::Host;
 use holdfast_kv::{Kv, KvCommand, Put};
 use holdfast_raft::Role;
-use holdfast_replica::{
-    Consistency, GroupCommand, MembershipError, ReplicaHandle, RequestError, Status,
-};
+use holdfast_replica::{Consistency, ReplicaHandle, RequestError, Status};
 use holdfast_sim::{
     check::Violation,
     draw::{Domain, SeededRng},
@@ -22,7 +20,7 @@ use holdfast_sim::{
 };
 use std::time::Duration;
 
-pub(super) const PROPERTY: &str = "drill";
+const PROPERTY: &str = "drill";
 /// The [`Domain::Workload`] entity of the drills' RNG stream.
 const ENTITY: u64 = (1 << 37) + 1;
 const LINK_DELAY_NS: u64 = 500_000;
@@ -49,7 +47,7 @@ impl DrillContext<'_> {
     pub async fn run(&self) -> Checked {
         let plan = self.world.plan();
         let mut rng = SeededRng::new(plan.seed, Domain::Workload, ENTITY);
-        self.reject_invalid_changes().await?;
+        self.settle(MAIN).await?;
         self.await_epochs().await?;
         if plan.nodes < 3 {
             return Ok(());
@@ -422,53 +420,6 @@ impl DrillContext<'_> {
         }
         self.world.mark("rollback-detected");
         Ok(())
-    }
-
-    /// Membership changes that make no sense are rejected, and change nothing.
-    async fn reject_invalid_changes(&self) -> Checked {
-        use MembershipError::{Invalid, IsMember, LastVoter, NotMember};
-        let nodes = u64::from(self.world.plan().nodes);
-        let unknown = 99;
-        let address = format!("elsewhere:{PEER_PORT}");
-        let add = |node, address: &str| GroupCommand::Add {
-            node,
-            address: address.to_owned(),
-        };
-        let replace = |old, new| GroupCommand::Replace {
-            old,
-            new,
-            address: address.clone(),
-        };
-        let mut changes = vec![
-            (add(0, &address), Invalid),
-            (add(unknown, "no-port"), Invalid),
-            (add(unknown, ":1"), Invalid),
-            (add(unknown, "host:0"), Invalid),
-            (add(unknown, &format!("{}:1", "h".repeat(254))), Invalid),
-            (GroupCommand::Remove { node: unknown }, NotMember),
-            (replace(unknown, unknown + 1), NotMember),
-            (replace(1, nodes), IsMember),
-        ];
-        changes.extend((nodes == 1).then_some((GroupCommand::Remove { node: 1 }, LastVoter)));
-
-        let before = self.settle(MAIN).await?;
-        for (change, expected) in changes {
-            let request = || async {
-                let result = self
-                    .replica(before.leader, MAIN)?
-                    .change_group(change.clone())
-                    .await;
-                result.map_err(|error| error.to_string())
-            };
-            let result = self.within(SETTLING, "a response", request).await?;
-            expect(&format!("the result of {change:?}"), Err(expected), result)?;
-        }
-        let after = &self.settle(MAIN).await?.statuses[0];
-        expect(
-            "the members, and a change in progress",
-            (nodes, false),
-            (after.members.len() as u64, after.is_changing),
-        )
     }
 }
 

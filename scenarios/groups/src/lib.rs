@@ -6,7 +6,6 @@
 
 mod absence;
 mod bootstrap;
-mod components;
 mod drills;
 mod ending;
 
@@ -217,9 +216,6 @@ async fn simulate(world: World, run: Run) -> u64 {
             let mut rng = SeededRng::new(outside.plan().seed, Domain::Workload, BOOTSTRAP);
             if outside.plan().nodes >= 3 && rng.chance(0.4) {
                 bootstrap::bootstrap_twice(&drills, &mut rng).await?;
-            }
-            if outside.failures().is_empty() {
-                components::run(&drills).await?;
             }
             Ok(())
         };

@@ -708,6 +708,7 @@ mod tests {
             (add(4, "a"), MembershipError::Invalid),
             (add(4, "a:0"), MembershipError::Invalid),
             (add(4, ":7481"), MembershipError::Invalid),
+            (add(4, &("h".repeat(254) + ":1")), MembershipError::Invalid),
             (remove(4), MembershipError::NotMember),
             (replace(9, 4), MembershipError::NotMember),
             (replace(3, 2), MembershipError::IsMember),

@@ -144,6 +144,8 @@ fn a_leader_task_runs_only_within_a_term() {
 
     harness.set_leader(1, true);
     harness.advance_to(125);
+    assert_eq!(harness.status().state, TaskState::Idle);
+    assert!(harness.status().last_run.is_some());
     harness.set_leader(1, false);
     harness.advance_to(200);
     assert_eq!(harness.events(), "run@110 run@120 end@125");
@@ -160,6 +162,7 @@ fn a_new_term_cancels_the_run_even_if_the_same_node_leads() {
         let mut harness = Harness::new(schedule, [(20, Ok(Next::Idle))]);
         harness.set_leader(1, true);
         harness.advance_to(5);
+        assert_eq!(harness.status().state, TaskState::Running);
         harness.set_leader(2, true);
         harness.advance_to(50);
         assert_eq!(harness.events(), expected);
@@ -211,6 +214,30 @@ fn wakeups_are_coalesced_and_never_lost() {
     drop(changes);
     harness.advance_to(450);
     assert_eq!(harness.events(), "run@0 done@10 run@15 run@300 run@400");
+}
+
+#[test]
+fn the_result_of_a_run_decides_whether_a_wakeup_starts_the_next() {
+    for (next, unwoken, woken) in [
+        (Next::Now, 0, 0),
+        (Next::After(ms(40)), 40, 40),
+        (Next::Within(ms(30)), 30, 20),
+        (Next::Idle, 50, 20),
+    ] {
+        for (is_woken, expected) in [(false, unwoken), (true, woken)] {
+            let (changes, receiver) = watch::channel(());
+            let schedule = Schedule::on_every_node("t", ms(50)).woken_by(receiver, ms(5));
+            let mut harness = Harness::new(schedule, [(0, Ok(next))]);
+            harness.advance_to(20);
+            if is_woken {
+                changes.send_replace(());
+            }
+            harness.advance_to(60);
+            let events = harness.events();
+            let second = events.split(' ').nth(1);
+            assert_eq!(second, Some(&*format!("run@{expected}")), "{next:?}");
+        }
+    }
 }
 
 #[test]

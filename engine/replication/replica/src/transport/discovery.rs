@@ -271,7 +271,11 @@ fn time_left(host: &Host, until: Moment) -> Option<Duration> {
 }
 
 /// Handles one connection. Returns the caller's id if it is a leader of the group from before the recovery.
-async fn handle_caller(mut stream: Stream, id: NodeId, own: &Met) -> io::Result<Option<NodeId>> {
+pub(super) async fn handle_caller(
+    mut stream: Stream,
+    id: NodeId,
+    own: &Met,
+) -> io::Result<Option<NodeId>> {
     let mut body = Vec::new();
     let hello = read_hello(&mut stream, &mut body).await?;
     if hello.cluster == PROBE_GROUP {

@@ -2,7 +2,8 @@
 
 use super::*;
 use bytes::Bytes;
-use holdfast_host::tokio_host;
+use holdfast_host::{Listener, tokio_host};
+use holdfast_raft::Body;
 use std::{net::SocketAddr, path::PathBuf, pin::pin};
 use tokio::runtime::Runtime;
 
@@ -47,8 +48,7 @@ fn port(link: &Link, callable: Callable, gossip: Gossip) -> PeerPort {
 
 /// Its port for peers, open.
 async fn open(link: &Link) -> SocketAddr {
-    let anywhere = "127.0.0.1:0".parse().expect("an address");
-    let listener = link.host.network.listen(anywhere).await.expect("listens");
+    let listener = listen(link).await;
     let address = listener.local_addr();
     let callable = Callable::default();
     for peer in 1..=3 {
@@ -77,6 +77,40 @@ async fn send(stream: &mut Stream, body: &impl serde::Serialize) {
     let mut frame = Vec::new();
     wire::encode(body, &mut frame);
     stream.write_all(&frame).await.expect("sent");
+}
+
+async fn listen(link: &Link) -> Listener {
+    let anywhere = "127.0.0.1:0".parse().expect("an address");
+    link.host.network.listen(anywhere).await.expect("listens")
+}
+
+/// Returns outboxes whose only peer is node 2, at this listener.
+fn outboxes_to(link: &Link, listener: &Listener, hints: &PeerHints) -> Outboxes {
+    let peers = BTreeMap::from([(2, listener.local_addr().to_string())]);
+    let gossip = Gossip::new(link, hints);
+    Outboxes::start(link, &peers, hints, &Callable::default(), &gossip)
+}
+
+/// Connects, and sends a handshake and the first message in one write.
+async fn call_with(
+    link: &Link,
+    address: SocketAddr,
+    hello: Hello,
+    term: Term,
+    body: Body,
+) -> Stream {
+    let message = Message::Raft(holdfast_raft::Message {
+        from: hello.from,
+        to: hello.to,
+        term,
+        body,
+    });
+    let mut frames = Vec::new();
+    hello.encode(&mut frames);
+    wire::encode(&message, &mut frames);
+    let mut stream = link.host.network.connect(address).await.expect("connects");
+    stream.write_all(&frames).await.expect("sent");
+    stream
 }
 
 fn message(from: NodeId, bytes: usize) -> Message {
@@ -128,7 +162,7 @@ fn only_peers_that_support_membership_changes_are_notified_of_them() {
             from,
             to,
             term: 0,
-            body: holdfast_raft::Body::Ask { incarnation: 5 },
+            body: Body::Ask { incarnation: 5 },
         })
     };
     let runtime = Runtime::new().expect("a runtime");
@@ -404,8 +438,7 @@ fn gossip_reaches_all_other_members() {
 
 /// A leader is accepted in an unknown data directory, because the ids that are known here may be out of date.
 #[test]
-fn peer_with_an_unknown_directory_id_is_accepted_only_as_leader() {
-    use holdfast_raft::Body;
+fn peer_with_an_unknown_directory_id_is_accepted_only_if_it_is_ahead() {
     let runtime = Runtime::new().expect("a runtime");
     let (link, mut arrived) = link(&runtime, LONG);
     let link = Link {
@@ -444,11 +477,267 @@ fn peer_with_an_unknown_directory_id_is_accepted_only_as_leader() {
             commit: 0,
             round: 0,
         };
-        let mut stream = call(&other, address, 2).await;
-        send(&mut stream, &message(heartbeat)).await;
-        let called = arrived.recv().await;
-        assert!(matches!(called, Some(PeerEvent::Called(2, 60))));
-        let first = arrived.recv().await;
-        assert!(matches!(first, Some(PeerEvent::Message(_))));
+        let vote_with_longer_log = Body::Vote {
+            last_index: 1,
+            last_term: 1,
+            pre: true,
+            transfer: false,
+        };
+        for body in [heartbeat, vote_with_longer_log] {
+            let mut stream = call(&other, address, 2).await;
+            send(&mut stream, &message(body)).await;
+            let called = arrived.recv().await;
+            assert!(matches!(called, Some(PeerEvent::Called(2, 60))));
+            let first = arrived.recv().await;
+            assert!(matches!(first, Some(PeerEvent::Message(_))));
+        }
+    });
+}
+
+#[test]
+fn each_service_checks_the_fields_of_the_handshake_that_concern_it() {
+    const ACK: Option<u8> = Some(ACKNOWLEDGED);
+    const OTHER: Option<u8> = Some(OTHER_GROUP);
+    const OUTSIDE: Option<u8> = Some(NO_MEMBER);
+    const FILE: Option<u8> = Some(5);
+    const FRAME: Option<u8> = Some(wire::VERSION);
+    const GOSSIP: u64 = 7 ^ 0x676f_7373_6970;
+    let changes: [fn(&mut Hello); 6] = [
+        |_| {},
+        |hello| hello.from = 99,
+        |hello| hello.to = 99,
+        |hello| hello.data_id = 99,
+        |hello| hello.directory_id = 99,
+        |hello| hello.expected = 99,
+    ];
+    // The first byte of the response after each change, or `None` if the connection is closed.
+    let services = [
+        (7, 0, [ACK, OUTSIDE, None, OTHER, OUTSIDE, None]),
+        (GOSSIP, 0, [ACK, OTHER, OTHER, OTHER, OTHER, OTHER]),
+        (files::FETCHING, 0, [FILE, OTHER, OTHER, FILE, FILE, FILE]),
+        (
+            discovery::PROBE_GROUP,
+            0,
+            [OTHER, OTHER, None, OTHER, OTHER, OTHER],
+        ),
+        (
+            7,
+            announce::ANNOUNCING,
+            [FRAME, None, None, None, None, FRAME],
+        ),
+        (99, announce::ANNOUNCING, [None; 6]),
+        (99, 0, [OTHER; 6]),
+        (7, 99, [None; 6]),
+    ];
+
+    let runtime = Runtime::new().expect("a runtime");
+    let (mut link, _arrived) = link(&runtime, LONG);
+    link.data_id = Arc::new(AtomicU64::new(9));
+    link.directory_id = 11;
+    link.directory_ids.set(&BTreeMap::from([(2, 50)]));
+    runtime.block_on(async {
+        let address = open(&link).await.to_string();
+        for (cluster, group, responses) in services {
+            for (change, expected) in changes.into_iter().zip(responses) {
+                let mut hello = Hello {
+                    from: 2,
+                    group,
+                    directory_id: 50,
+                    expected: 11,
+                    ..link.hello(cluster, 1)
+                };
+                change(&mut hello);
+                let stream = super::call(&link.host, &address, hello).await;
+                let mut stream = stream.expect("connects");
+                if expected == FILE {
+                    send(&mut stream, &(7_u64, "missing")).await;
+                }
+                // The replica may have closed the connection already.
+                let _ = stream.shutdown().await;
+                assert_eq!(stream.read_u8().await.ok(), expected, "{hello:?}");
+            }
+        }
+    });
+}
+
+#[test]
+fn a_corrupt_frame_or_one_from_another_sender_closes_the_connection() {
+    let runtime = Runtime::new().expect("a runtime");
+    let (link, mut arrived) = link(&runtime, LONG);
+    runtime.block_on(async {
+        let address = open(&link).await;
+        for (from, flip) in [(2, 1), (3, 0)] {
+            let mut frame = Vec::new();
+            wire::encode(&message(from, 1), &mut frame);
+            frame[wire::HEADER_BYTES] ^= flip;
+            let mut stream = call(&link, address, 2).await;
+            stream.write_all(&frame).await.expect("sent");
+            assert!(has_ended(&link, &mut stream).await);
+            assert!(arrived.try_recv().is_err());
+        }
+    });
+}
+
+#[test]
+fn silent_connections_are_closed_in_both_directions() {
+    let timeout = Duration::from_millis(100);
+    let runtime = Runtime::new().expect("a runtime");
+    let (link, mut arrived) = link(&runtime, timeout);
+    runtime.block_on(async {
+        let address = open(&link).await;
+        let mut caller = link.host.network.connect(address).await.expect("connects");
+        assert!(has_ended(&link, &mut caller).await);
+
+        let mut silent = listen(&link).await;
+        let mut hinted = listen(&link).await;
+        let hints = PeerHints::default();
+        let outboxes = outboxes_to(&link, &silent, &hints);
+        outboxes.send(2, message(1, 3));
+        let _open = silent.accept().await.expect("a call");
+        hints.set(2, hinted.local_addr().to_string());
+        let mut called = pin!(hinted.accept());
+        for _ in 0..500 {
+            while arrived.try_recv().is_ok() {}
+            outboxes.send(2, message(1, 3));
+            if link.host.timeout(timeout / 4, &mut called).await.is_ok() {
+                return;
+            }
+        }
+        panic!("the hinted address is never dialed");
+    });
+}
+
+#[test]
+fn responses_confirm_an_address_and_report_a_rejection() {
+    let runtime = Runtime::new().expect("a runtime");
+    let (link, mut arrived) = link(&runtime, LONG);
+    runtime.block_on(async {
+        let mut listener = listen(&link).await;
+        let unused = listen(&link).await;
+        let hint = unused.local_addr().to_string();
+        let hints = PeerHints::default();
+        let outboxes = outboxes_to(&link, &listener, &hints);
+        outboxes.send(2, message(1, 3));
+        let (mut peer, _) = listener.accept().await.expect("a call");
+        hints.set(2, hint.clone());
+        assert_eq!(outboxes.present_address(2), Some(hint));
+
+        peer.write_all(&[ACKNOWLEDGED]).await.expect("sent");
+        assert!(matches!(arrived.recv().await, Some(PeerEvent::Met(2))));
+        let connected = listener.local_addr().to_string();
+        assert_eq!(outboxes.present_address(2), Some(connected));
+
+        peer.write_all(&[NO_MEMBER]).await.expect("sent");
+        assert!(matches!(arrived.recv().await, Some(PeerEvent::Rejected(2))));
+    });
+}
+
+#[test]
+fn a_node_that_has_bootstrapped_alone_notices_a_former_member_but_not_a_new_node() {
+    let runtime = Runtime::new().expect("a runtime");
+    let (mut link, mut arrived) = link(&runtime, LONG);
+    link.initial_members = Arc::new(vec![1]);
+    link.settled_at = link.host.now().saturating_add(LONG);
+    runtime.block_on(async {
+        let address = open(&link).await;
+        // A cluster that has grown from this node has its identity.
+        for cluster in [7, 99] {
+            for (to, term, expected) in [(1, 0, false), (99, 1, false), (1, 1, true)] {
+                let hello = Hello {
+                    from: 4,
+                    ..link.hello(cluster, to)
+                };
+                let mut stream = call_with(&link, address, hello, term, Body::TimeoutNow).await;
+                assert!(has_ended(&link, &mut stream).await);
+                let is_noticed = matches!(
+                    (cluster, arrived.try_recv()),
+                    (7, Ok(PeerEvent::NonMember(4))) | (99, Ok(PeerEvent::Claimed(4)))
+                );
+                assert_eq!(is_noticed, expected, "{hello:?} in term {term}");
+            }
+        }
+    });
+}
+
+#[test]
+fn a_node_that_is_about_to_run_alone_notices_the_members_that_still_count_on_it() {
+    let none = RecoveryId::default();
+    let first = none.next(1 << 20);
+    let second = first.next(1 << 21);
+    let heartbeat = || Body::Heartbeat {
+        commit: 0,
+        round: 0,
+    };
+    let runtime = Runtime::new().expect("a runtime");
+    let (link, _arrived) = link(&runtime, LONG);
+    runtime.block_on(async {
+        let mut listener = listen(&link).await;
+        for (recovery, of_caller, to, term, body, expected) in [
+            (none, none, 1, 1, Body::TimeoutNow, Some(2)),
+            (none, first, 1, 1, Body::TimeoutNow, Some(2)),
+            (none, none, 1, 0, heartbeat(), None),
+            (none, none, 99, 1, heartbeat(), None),
+            (first, none, 1, 1, heartbeat(), Some(2)),
+            (second, first, 1, 1, heartbeat(), Some(2)),
+            (first, none, 1, 1, Body::TimeoutNow, None),
+            (first, none, 1, 0, heartbeat(), None),
+            (first, first, 1, 1, heartbeat(), None),
+            (first, second, 1, 1, heartbeat(), None),
+        ] {
+            let waiting = Met {
+                group: 7 ^ recovery.0,
+                recovery,
+                ..Met::default()
+            };
+            let hello = Hello {
+                from: 2,
+                ..link.hello(7 ^ of_caller.0, to)
+            };
+            let _caller = call_with(&link, listener.local_addr(), hello, term, body).await;
+            let (stream, _) = listener.accept().await.expect("a call");
+            let found = discovery::handle_caller(stream, 1, &waiting).await;
+            assert_eq!(
+                found.ok(),
+                Some(expected),
+                "{recovery:?}, {hello:?}, term {term}"
+            );
+        }
+    });
+}
+
+#[test]
+fn the_version_of_a_peer_that_has_just_started_is_read_before_it_gets_a_message() {
+    let runtime = Runtime::new().expect("a runtime");
+    let (link, _arrived) = link(&runtime, LONG);
+    let (clock, _) = crate::ClusterClock::attach(&link.host);
+    assert!(link.node.clock.set(clock).is_ok());
+    runtime.block_on(async {
+        let mut listener = listen(&link).await;
+        let outboxes = outboxes_to(&link, &listener, &PeerHints::default());
+        outboxes.send(2, message(1, 3));
+        let mut body = Vec::new();
+
+        // The peer serves no request for the time until it has accepted a connection for messages.
+        let mut messages = loop {
+            let (mut stream, _) = listener.accept().await.expect("a call");
+            if read_hello(&mut stream, &mut body)
+                .await
+                .expect("a hello")
+                .group
+                == 0
+            {
+                break stream;
+            }
+        };
+        let request = link.host.timeout(LONG / 4, listener.accept()).await;
+        let (mut request, _) = request.expect("a request for the time").expect("a call");
+        let hello = read_hello(&mut request, &mut body).await.expect("a hello");
+        assert_eq!(hello.group, clocks::READING_CLOCK);
+        let response = [&0_u64.to_le_bytes()[..], &DATA_VERSION.to_le_bytes()].concat();
+        request.write_all(&response).await.expect("sent");
+
+        messages.read_u8().await.expect("a message");
+        let versions = link.node.bootstrap_versions.borrow();
+        assert_eq!(versions.get(&2), Some(&DATA_VERSION));
     });
 }

@@ -128,9 +128,18 @@ fn a_halted_state_machine_loses_no_command_and_the_group_continues() {
         assert!(node.is_stopped(FIRST_MACHINE));
         let read = replica.read(Consistency::Stale).await;
         assert_eq!(read.err(), Some(RequestError::Stopped));
+        let captured = replica.capture(Consistency::Stale, "spare".into()).await;
+        assert_eq!(captured.err(), Some(RequestError::Stopped));
+        let pending = replica.capture_at(Consistency::Stale, None, "spare".into());
+        assert!(
+            pending.await.is_ok(),
+            "a capture is dropped without a result"
+        );
         while replica.confirm_current().await.is_err() {
             host.sleep(Duration::from_millis(10)).await;
         }
+        let written = replica.disk().propose("disk".into()).await;
+        assert_eq!(written.map(drop), Ok(()));
         replica.shutdown().await;
 
         let (replica, node) = start(&host, Text::with_bug()).await;

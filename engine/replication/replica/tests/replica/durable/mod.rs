@@ -3,12 +3,16 @@
 #[allow(dead_code, reason = "the log's tests use all of it")]
 #[path = "../../../../../storage/log/tests/logs/disk.rs"]
 mod disk;
+mod failing_disk;
 mod sessions;
 mod snapshots;
 mod store;
+mod tools;
 
 use bytes::Bytes;
-use disk::CrashDisk;
+use disk::{CrashDisk, Cut, Rng};
+use failing_disk::FailingDisk;
+use holdfast_host::Disk;
 use holdfast_raft::{Entry, Membership, SnapshotMeta};
 use holdfast_replica::{
     Command, CorruptSnapshot, Envelope, RequestId, Session, State, StateMachine, Store,
@@ -82,7 +86,7 @@ fn options() -> StoreOptions {
     }
 }
 
-fn open(disk: &mut CrashDisk) -> Result<Opened, StoreError> {
+fn open(disk: &mut dyn Disk) -> Result<Opened, StoreError> {
     Store::open(disk, directory(), options(), Journal::default())
 }
 
@@ -133,11 +137,36 @@ fn compact(before: u64, snapshots_before: u64) -> StoreCommand<Journal> {
 /// Writes and syncs one command.
 fn store(
     store: &mut Store<Journal>,
-    disk: &mut CrashDisk,
+    disk: &mut dyn Disk,
     command: StoreCommand<Journal>,
 ) -> Result<Vec<StoreDone<Journal>>, StoreError> {
     store.write(disk, command)?;
     store.sync(disk)
+}
+
+/// Runs `action` on copies of `disk`, with an error at each operation in turn. It must return each, and not as corruption.
+/// `check_crash` gets the copy after the error and a power cut. Finally runs `action` on `disk` without an error.
+fn with_each_error<T>(
+    disk: &mut CrashDisk,
+    action: impl Fn(&mut dyn Disk) -> Result<T, StoreError>,
+    check_crash: impl Fn(CrashDisk),
+) -> T {
+    let mut operation = 0;
+    loop {
+        let mut copy = FailingDisk::new(disk.clone(), Some(operation));
+        let result = action(&mut copy);
+        if copy.fails_after.is_some() {
+            *disk = copy.inner;
+            return result.expect("no operation has failed");
+        }
+
+        let error = result.err();
+        let is_reported = error.as_ref().is_some_and(|error| !error.is_corruption());
+        assert!(is_reported, "operation {operation}: {error:?}");
+        copy.inner.power_cut(Cut::Random, &mut Rng(operation));
+        check_crash(copy.inner);
+        operation += 1;
+    }
 }
 
 /// The state after these entries.

@@ -3,12 +3,15 @@
 use crate::durable::{
     Journal, Opened, compact, directory,
     disk::{CrashDisk, Cut, Rng},
-    entries, meta, open, persist, state_after, store, take_snapshot,
+    entries, meta, open, options, persist, state_after, store, take_snapshot,
+    tools::{check, verify},
+    with_each_error,
 };
 use bytes::Bytes;
 use holdfast_host::Disk;
 use holdfast_replica::{
     KnownParts, SharedFiles, SnapshotFile, State, Store, StoreCommand, StoreDone, StoreError,
+    StoreOptions,
 };
 use std::{ops::Range, path::PathBuf, sync::Arc};
 
@@ -318,11 +321,12 @@ fn snapshot_transfer_skips_ranges_the_receiver_already_has() {
     let (disk_a, file, state) = large();
     let machine: Vec<u8> = (0..5_000_u32).flat_map(u32::to_le_bytes).collect();
     let (file, chunks) = with_machine(&disk_a.bytes(&snapshot_path(&disk_a)), &file, &machine);
-    for is_corrupt in [false, true] {
+    for (is_corrupt, is_short) in [(false, false), (true, false), (false, true)] {
         let mut disk = CrashDisk::default();
         let known = 1_000..19_000;
         let mut own = machine[known.clone()].to_vec();
         own[9_000] ^= u8::from(is_corrupt);
+        own.truncate(own.len() - usize::from(is_short));
         disk.put_file(&directory().join("own"), own);
         let known = known.start as u64..known.end as u64;
         let mut b = open(&mut disk)
@@ -344,9 +348,149 @@ fn snapshot_transfer_skips_ranges_the_receiver_already_has() {
         assert_eq!(complete.digest(), state.digest());
         if is_corrupt {
             assert!(sent > file.bytes, "all of it is sent after that")
+        } else if is_short {
+            assert_eq!(sent, file.bytes)
         } else {
             assert!(sent < file.bytes - 17_000, "{sent}")
         }
+    }
+}
+
+#[test]
+fn snapshot_of_another_group_or_term_is_rejected() {
+    let mut source = CrashDisk::default();
+    let (_, file, _) = with_snapshot(&mut source);
+    let bytes = Bytes::from(source.bytes(&snapshot_path(&source)));
+    for (group, term) in [(8, 1), (7, 2)] {
+        let mut disk = CrashDisk::default();
+        let options = StoreOptions { group, ..options() };
+        let opened = Store::open(&mut disk, directory(), options, Journal::default());
+        let mut file = file.clone();
+        file.meta.term = term;
+        let chunk = (0, bytes.clone());
+        let (received, state) = receive(&mut opened.unwrap().0, &mut disk, &file, chunk);
+        assert!(received == 0 && state.is_none(), "group {group}");
+    }
+}
+
+#[test]
+fn at_most_64_early_chunks_are_buffered_and_none_past_the_end() {
+    let (mut source, file, _) = large();
+    let chunks = read_chunks(&mut open(&mut source).unwrap().0, &mut source, &file);
+    let mut disk = CrashDisk::default();
+    let (mut receiver, _) = open(&mut disk).unwrap();
+    let past_the_end = (file.bytes, Bytes::from("x"));
+    for chunk in [past_the_end].iter().chain(&chunks[1..70]) {
+        assert_eq!(receive(&mut receiver, &mut disk, &file, chunk.clone()).0, 0);
+    }
+    let (received, _) = receive(&mut receiver, &mut disk, &file, chunks[0].clone());
+    assert_eq!(received, chunks[65].0);
+}
+
+#[test]
+fn each_disk_error_of_writing_and_sending_a_large_snapshot_is_returned() {
+    let mut disk = CrashDisk::default();
+    let (sender, _) = open(&mut disk).unwrap();
+    // This exceeds the writer's buffer.
+    let state = state_after(&entries(1, 1..=6_000));
+    let run = |disk: &mut dyn Disk| {
+        let mut sender = sender.clone();
+        let done = store(&mut sender, disk, take_snapshot(&state))?.pop();
+        let Some(StoreDone::SnapshotTaken(file)) = done else {
+            panic!("{done:?}");
+        };
+        let command = StoreCommand::ReadChunk {
+            to: 2,
+            file,
+            offset: 0,
+        };
+        store(&mut sender, disk, command)
+    };
+    with_each_error(&mut disk, run, drop);
+}
+
+/// Returns the disk of a store that has received a snapshot with a disk machine's file. It abandons an older transfer, takes a
+/// part from a local file, and restarts halfway. Each disk operation is also tried with an error.
+fn receive_with_each_error() -> CrashDisk {
+    let (source, file, state) = large();
+    let machine = [7; 1_000];
+    let (file, chunks) = with_machine(&source.bytes(&snapshot_path(&source)), &file, &machine);
+    let mut older = file.clone();
+    older.meta.index -= 1;
+    let mut disk = CrashDisk::default();
+    disk.put_file(&directory().join("own"), machine[200..900].to_vec());
+
+    for (file, count) in [(&older, 2), (&file, 60), (&file, chunks.len())] {
+        let run = |disk: &mut dyn Disk| {
+            let mut receiver = open(disk)?.0.sharing(Some(Arc::new(OwnFile(200..900))));
+            for (offset, bytes) in chunks[..count].iter().cloned() {
+                let command = StoreCommand::ReceiveChunk {
+                    from: 1,
+                    file: file.clone(),
+                    offset,
+                    bytes,
+                };
+                store(&mut receiver, disk, command)?;
+            }
+            if count == chunks.len() {
+                let install = StoreCommand::Persist {
+                    id: 2,
+                    hard_state: None,
+                    install: Some(file.meta.clone()),
+                    entries: Vec::new(),
+                };
+                store(&mut receiver, disk, install)?;
+                receiver.close(disk, file.meta.index)?;
+            }
+            Ok(())
+        };
+        disk.kill();
+        with_each_error(&mut disk, run, |mut disk| drop(open(&mut disk).unwrap()));
+    }
+    let (_, recovered) = open(&mut disk.clone()).unwrap();
+    assert_eq!(recovered.state.digest(), state.digest());
+    disk
+}
+
+#[test]
+fn each_disk_error_of_a_transfer_is_returned_and_no_partial_file_is_left() {
+    let mut disk = receive_with_each_error();
+    let names = disk.list(directory()).unwrap();
+    assert!(
+        names.iter().all(|name| !name.ends_with(".part")),
+        "{names:?}"
+    );
+    assert_eq!(disk.open_files(), 0);
+}
+
+#[test]
+fn offline_checks_report_each_kind_of_lost_or_corrupt_file() {
+    let intact = receive_with_each_error();
+    assert!(!with_each_error(&mut intact.clone(), check, drop));
+    verify(&mut intact.clone()).expect("it is intact");
+
+    for kind in ["hard-state", "log/", "snapshot-", "machine-"] {
+        let mut files = intact.files();
+        files.retain(|(path, _)| path.to_string_lossy().contains(kind));
+        let mut erased = intact.clone();
+        for (path, len) in files {
+            erased.lose_file(&path);
+            for at in (0..len).step_by(97).filter(|_| kind.ends_with('-')) {
+                let mut corrupt = intact.clone();
+                corrupt.edit(&path, |bytes| bytes[at] ^= 1);
+                let error = verify(&mut corrupt).unwrap_err();
+                assert!(error.is_corruption(), "{path:?} at {at}: {error}");
+            }
+        }
+
+        // The disk machine may have the data of its file already.
+        let is_tolerated = kind == "machine-";
+        assert_eq!(
+            check(&mut erased).ok(),
+            is_tolerated.then_some(true),
+            "{kind}"
+        );
+        assert_eq!(open(&mut erased).is_ok(), is_tolerated, "{kind}");
     }
 }
 

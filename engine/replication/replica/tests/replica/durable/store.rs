@@ -3,11 +3,12 @@
 use crate::durable::{
     Journal, compact, directory,
     disk::{CrashDisk, Cut, Rng},
-    entries, entry, open, options, persist, state_after, store, take_snapshot,
+    entries, entry, open, options, persist, state_after, store, take_snapshot, with_each_error,
 };
 use holdfast_host::Disk;
 use holdfast_raft::{Entry, HardState};
 use holdfast_replica::{Recovered, Store, StoreCommand, StoreError, StoreOptions};
+use std::cell::Cell;
 
 /// Everything that a start has to go on, as entries: those in the snapshot by the state that they make.
 fn check(recovered: &Recovered<Journal>, all: &[Entry], acknowledged: usize) {
@@ -166,6 +167,31 @@ fn a_crash_anywhere_loses_nothing_that_was_acknowledged() {
         a.close(disk, 39)
     };
     crash_anywhere(&all, 30, run);
+}
+
+#[test]
+fn each_disk_error_is_returned_and_loses_nothing_that_was_acknowledged() {
+    let all = entries(2, 1..=40);
+    let mut disk = CrashDisk::default();
+    let acknowledged = Cell::new(0);
+    for part in [0..10, 10..30, 30..40] {
+        let last = part.end;
+        let run = |disk: &mut dyn Disk| {
+            acknowledged.set(part.start);
+            let (mut opened, _) = open(disk)?;
+            // The second batch overwrites the end of the first.
+            store(&mut opened, disk, persist(all[part.clone()].to_vec()))?;
+            store(&mut opened, disk, persist(all[last - 3..last].to_vec()))?;
+            acknowledged.set(last);
+            let snapshot = take_snapshot(&state_after(&all[..last - 1]));
+            store(&mut opened, disk, snapshot)?;
+            store(&mut opened, disk, compact(last as u64, last as u64 - 1))?;
+            opened.close(disk, last as u64)
+        };
+        with_each_error(&mut disk, run, |mut disk| {
+            check(&open(&mut disk).unwrap().1, &all, acknowledged.get());
+        });
+    }
 }
 
 /// Term, vote and commit index are synced before the entries that are written with them, and unsynced bytes may survive

@@ -1,21 +1,20 @@
 //! A disk state machine that concatenates its commands, and fails on request.
 
-use super::transfer::Shared;
 use bytes::Bytes;
 use holdfast_host::{Disk, UnixTime, read_file, write_durably};
-use holdfast_replica::{DiskCommand, DiskMachine, DiskMachineError, SharedFiles};
+use holdfast_replica::{DiskCommand, DiskMachine, DiskMachineError, KnownParts, SharedFiles};
 use std::{
     io,
-    path::Path,
+    path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
-pub(super) const FILE: &str = "/journal";
+pub(crate) const FILE: &str = "/journal";
 
 /// The state of a [`Journal`], and its faults.
 #[derive(Default)]
-pub(super) struct Contents {
+pub(crate) struct Contents {
     pub applied: u64,
     pub commands: Vec<u8>,
     /// The method that fails.
@@ -27,8 +26,6 @@ pub(super) struct Contents {
     pub is_closed: bool,
     /// The number of copies made for followers.
     pub copies: u32,
-    /// Whether commands panic.
-    pub panics: bool,
     /// The time for which the next batch of commands keeps the journal busy.
     pub apply_time: Duration,
     /// The time that the current disk job has spent in the journal.
@@ -36,7 +33,21 @@ pub(super) struct Contents {
 }
 
 #[derive(Clone, Default)]
-pub(super) struct Journal(Arc<Mutex<Contents>>);
+pub(crate) struct Journal(Arc<Mutex<Contents>>);
+
+/// Lets the other members fetch the files in the root directory.
+#[derive(Debug)]
+struct Shared;
+
+impl SharedFiles for Shared {
+    fn path(&self, name: &str) -> Option<PathBuf> {
+        Some(Path::new("/").join(name))
+    }
+
+    fn parts_of(&self, _: &[u8]) -> KnownParts {
+        KnownParts::Found(Vec::new())
+    }
+}
 
 type Result<T = ()> = std::result::Result<T, DiskMachineError>;
 
@@ -83,9 +94,6 @@ impl DiskMachine for Journal {
         commands: &[DiskCommand],
     ) -> Result<Vec<Bytes>> {
         let mut contents = self.enter("apply")?;
-        if contents.panics {
-            std::panic::resume_unwind(Box::new("a command"));
-        }
         contents.busy = std::mem::take(&mut contents.apply_time);
         for command in commands {
             contents.applied = command.index;

@@ -1,24 +1,19 @@
-//! Runs an action once for each of its disk operations, with an error at that operation.
+//! A disk on which one operation fails.
 
-use super::ensure;
-use crate::drills::violation;
-use holdfast_harness::expect::Checked;
 use holdfast_host::{Disk, FileId, OpenMode};
-use holdfast_replica::StoreError;
-use holdfast_sim::disk::SimDisk;
 use std::{io, path::Path};
 
-/// A disk on which one operation fails without effect. Unlike [`SimDisk::fail_after`], it also counts reads.
-pub(super) struct FailingDisk {
-    pub inner: SimDisk,
+/// A disk on which one operation, which may be a read, fails without effect.
+pub(crate) struct FailingDisk<D> {
+    pub inner: D,
     /// The number of operations before the error, or `None` if no error is pending.
     pub fails_after: Option<u64>,
     /// Whether the file that was opened last is a register. It stores its value twice, and so tolerates a read error.
     is_in_register: bool,
 }
 
-impl FailingDisk {
-    pub fn new(inner: SimDisk, fails_after: Option<u64>) -> FailingDisk {
+impl<D> FailingDisk<D> {
+    pub fn new(inner: D, fails_after: Option<u64>) -> Self {
         FailingDisk {
             inner,
             fails_after,
@@ -26,7 +21,7 @@ impl FailingDisk {
         }
     }
 
-    fn admit(&mut self) -> io::Result<&mut SimDisk> {
+    fn admit(&mut self) -> io::Result<&mut D> {
         let is_due = self.fails_after == Some(0);
         self.fails_after = self.fails_after.and_then(|left| left.checked_sub(1));
         if is_due {
@@ -44,7 +39,7 @@ macro_rules! forward {
     )*};
 }
 
-impl Disk for FailingDisk {
+impl<D: Disk> Disk for FailingDisk<D> {
     forward! {
         write_at(file: FileId, offset: u64, bytes: &[u8]) -> usize;
         len(file: FileId) -> u64;
@@ -72,34 +67,5 @@ impl Disk for FailingDisk {
 
     fn close(&mut self, file: FileId) {
         self.inner.close(file);
-    }
-}
-
-/// Checks that `action` reports each error, and not as corruption. `check_crash` gets the disk after the error and a power
-/// cut. Finally runs `action` without an error.
-pub(super) fn with_each_error<T>(
-    disk: &mut SimDisk,
-    subject: &str,
-    action: impl Fn(&mut dyn Disk) -> Result<T, StoreError>,
-    check_crash: impl Fn(SimDisk) -> Checked,
-) -> Checked<T> {
-    let mut operation = 0;
-    loop {
-        let mut copy = FailingDisk::new(disk.clone(), Some(operation));
-        let result = action(&mut copy);
-        if copy.fails_after.is_some() {
-            *disk = copy.inner;
-            return result.map_err(|error| violation(format!("{subject} failed: {error}")));
-        }
-
-        let error = result.err();
-        ensure!(
-            error.as_ref().is_some_and(|error| !error.is_corruption()),
-            "{subject}: expected the error of disk operation {operation}, got {error:?}"
-        );
-        copy.inner.branch(operation as u32);
-        copy.inner.power_cut();
-        check_crash(copy.inner)?;
-        operation += 1;
     }
 }

@@ -1,40 +1,41 @@
-//! A bare replica that runs on the checker's machine, with a disk of its own.
+//! A bare replica that runs on the test's machine, with a disk of its own.
 
-use super::{
-    CLUSTER, directory,
-    disk::FailingDisk,
+use crate::{
+    failing_disk::FailingDisk,
     journal::{self, Journal},
 };
-use crate::drills::violation;
 use holdfast_host::{BoxFuture, Host, Job, TaskHandle, Tasks, race::first};
-use holdfast_replica::{Extras, ReplicaConfig, ReplicaHandle, Settings, StartError, StateMachine};
+use holdfast_kv::Kv;
+use holdfast_replica::{Extras, ReplicaConfig, ReplicaHandle, Settings, StartError};
 use holdfast_sim::{
-    check::Violation,
     disk::SimDisk,
     plan::{DiskProfile, FaultPlan},
 };
 use holdfast_worker::settings::choose;
 use std::{
     net::SocketAddr,
+    path::Path,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 use tokio::sync::watch;
 
-pub(super) const ELECTION_TIMEOUT: Duration = Duration::from_millis(500);
-pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_millis(250);
-pub(super) const SNAPSHOT_ENTRIES: u64 = 16;
+/// The identity of the group.
+pub(crate) const CLUSTER: u64 = 0x5eed_c1a5;
+pub(crate) const ELECTION_TIMEOUT: Duration = Duration::from_millis(500);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_millis(250);
+pub(crate) const SNAPSHOT_ENTRIES: u64 = 16;
 
 /// The tasks and the disk of one process.
 struct Process {
     host: Host,
-    disk: Mutex<FailingDisk>,
+    disk: Mutex<FailingDisk<SimDisk>>,
     journal: Journal,
     is_killed: watch::Sender<bool>,
 }
 
 impl Process {
-    fn disk(&self) -> MutexGuard<'_, FailingDisk> {
+    fn disk(&self) -> MutexGuard<'_, FailingDisk<SimDisk>> {
         self.disk.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -56,9 +57,9 @@ impl Tasks for Process {
 }
 
 /// One incarnation of a member. Dropping it kills its tasks.
-pub(super) struct Member {
+pub(crate) struct Member {
     process: Arc<Process>,
-    pub host: Host,
+    host: Host,
     pub journal: Journal,
 }
 
@@ -84,29 +85,20 @@ impl Member {
         }
     }
 
-    pub fn disk(&self) -> MutexGuard<'_, FailingDisk> {
+    pub fn disk(&self) -> MutexGuard<'_, FailingDisk<SimDisk>> {
         self.process.disk()
     }
 
-    pub async fn start<S: StateMachine>(
-        &self,
-        config: ReplicaConfig,
-        machine: S,
-    ) -> Result<ReplicaHandle<S>, StartError> {
+    pub async fn start(&self, config: ReplicaConfig) -> Result<ReplicaHandle<Kv>, StartError> {
         // The previous incarnation's tasks release the port when they are next polled.
         self.host.sleep(Duration::from_millis(1)).await;
         let extras = Extras {
             disk_machine: Some(Box::new(self.journal.clone())),
-            folder: directory_id(config.settings.raft.id),
+            folder: 100 + config.settings.raft.id,
             ..Extras::default()
         };
-        Box::pin(ReplicaHandle::start_with(
-            self.host.clone(),
-            config,
-            machine,
-            extras,
-        ))
-        .await
+        let start = ReplicaHandle::start_with(self.host.clone(), config, Kv::new(), extras);
+        Box::pin(start).await
     }
 
     pub fn kill(&self) {
@@ -120,20 +112,19 @@ impl Drop for Member {
     }
 }
 
-pub(super) fn empty_disk() -> SimDisk {
+pub(crate) fn empty_disk() -> SimDisk {
     SimDisk::new(0, 0, &DiskProfile::default())
 }
 
-pub(super) fn address(id: u64) -> SocketAddr {
+pub(crate) fn address(id: u64) -> SocketAddr {
     ([127, 0, 0, 1], 9_000 + id as u16).into()
 }
 
-/// Returns the id of a member's data directory.
-pub(super) fn directory_id(id: u64) -> u64 {
-    100 + id
+pub(crate) fn directory() -> &'static Path {
+    Path::new("/replica")
 }
 
-pub(super) fn config(id: u64, members: u32) -> ReplicaConfig {
+pub(crate) fn config(id: u64, members: u32) -> ReplicaConfig {
     let mut settings = Settings {
         snapshot_entries: SNAPSHOT_ENTRIES,
         keep_entries: 2,
@@ -157,8 +148,4 @@ pub(super) fn config(id: u64, members: u32) -> ReplicaConfig {
         snapshot_chunk_bytes: 256,
         settings,
     }
-}
-
-pub(super) fn cannot_start(error: StartError) -> Violation {
-    violation(format!("a replica does not start: {error}"))
 }
