@@ -1,10 +1,9 @@
 //! The company's bank account, and the files that report it.
 
 use crate::model::{
-    amounts::{decimal, fixed},
-    calendar::{Day, date, day_of},
+    amounts::decimal,
+    calendar::{Day, date},
 };
-use serde_json::json;
 use std::ops::RangeInclusive;
 
 pub const IBAN: &str = "DE89370400440532013000";
@@ -90,38 +89,8 @@ impl Account {
     }
 }
 
-/// Writes the camt message of a script. The header is `camt.054 DATE`, or `camt.053 DATE OPENING` and optionally an IBAN.
-/// A row is `number;amount;text`, and optionally the end-to-end id and `CHRG` for a fee.
-pub fn camt_file(header: &str, rows: &[&str]) -> String {
-    let header = Vec::from_iter(header.split(' '));
-    let day = day_of(&json!(header[1])).expect("a date");
-    let cents = |amount: &str| fixed(&json!(amount), 2).expect("an amount");
-
-    let mut entries = String::new();
-    let mut sum = 0;
-    for row in rows {
-        let cells = Vec::from_iter(row.split(';'));
-        let end_to_end = cells.get(3).filter(|id| !id.is_empty());
-        let transfer = Transfer {
-            day,
-            amount: cents(cells[1]),
-            name: "Dorn Logistik",
-            text: cells[2].to_owned(),
-            end_to_end: end_to_end.map(|id| (*id).to_owned()),
-            is_charge: cells.len() > 4,
-            ..Transfer::default()
-        };
-        sum += transfer.amount;
-        entries += &camt_entry(cells[0].parse().expect("a number"), &transfer);
-    }
-
-    let opening = header.get(2).map(|amount| cents(amount));
-    let balances = opening.map(|opening| [(day, opening), (day, opening + sum)]);
-    camt(header.get(3).unwrap_or(&IBAN), balances, &entries)
-}
-
 /// Writes a statement with its opening and closing balances, or else a notification.
-fn camt(iban: &str, balances: Option<[(Day, i64); 2]>, entries: &str) -> String {
+pub fn camt(iban: &str, balances: Option<[(Day, i64); 2]>, entries: &str) -> String {
     let account = format!("<Acct><Id><IBAN>{iban}</IBAN></Id><Ccy>EUR</Ccy></Acct>");
     match balances {
         Some([opening, closing]) => format!(
@@ -151,7 +120,7 @@ fn camt_balance(code: &str, (day, amount): (Day, i64)) -> String {
     )
 }
 
-fn camt_entry(index: usize, transfer: &Transfer) -> String {
+pub fn camt_entry(index: usize, transfer: &Transfer) -> String {
     let Transfer {
         name,
         text,

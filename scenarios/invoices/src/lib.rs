@@ -9,12 +9,10 @@ mod api;
 mod bank_account;
 mod business;
 mod check;
-mod einvoice;
 mod model;
-mod offline;
 mod outside;
+#[cfg(test)]
 mod script;
-mod third_party;
 mod user;
 
 #[doc(hidden)]
@@ -25,7 +23,7 @@ use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
     planted_bugs, record::own_bug,
 };
-use holdfast_invoices::{CheckMutant, Mutant, Secret, render::Format};
+use holdfast_invoices::{CheckMutant, GuaranteeMutant, Mutant, Secret, render::Format};
 use holdfast_node::config::EngineConfig;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{full::World, plan::FaultPlan};
@@ -60,6 +58,19 @@ const MARKS: &[&str] = &[
 
 /// The number of [`CheckMutant::Disabled`], which follows those of [`Mutant`].
 const UNCHECKED: u8 = Mutant::ALL.len() as u8;
+
+/// The planted bugs whose numbers follow [`UNCHECKED`].
+const GUARANTEE_BUGS: [GuaranteeMutant; 5] = [
+    GuaranteeMutant::MessageIdByAttempt,
+    GuaranteeMutant::HookIdByAttempt,
+    GuaranteeMutant::RefundReducesPaid,
+    GuaranteeMutant::VoidNumberReissued,
+    GuaranteeMutant::SentMailRestarted,
+];
+
+const fn number(bug: GuaranteeMutant) -> u8 {
+    UNCHECKED + 1 + bug as u8
+}
 
 const BUGS: &[Planted] = planted_bugs! {
     "invoices" Full {
@@ -108,6 +119,21 @@ const BUGS: &[Planted] = planted_bugs! {
         "I15" "charged-unchecked" "holdfast-invoices" OfScenario(UNCHECKED),
             "common retry bug: the job reruns with stale data from its first attempt",
             "a card is charged for an invoice that has since been paid";
+        "I16" "message-id-by-attempt" "holdfast-invoices" OfScenario(number(GuaranteeMutant::MessageIdByAttempt)),
+            "common retry bug: the mail library generates a Message-ID for each attempt",
+            "a customer cannot tell a repeated email from a new one";
+        "I17" "hook-id-by-attempt" "holdfast-invoices" OfScenario(number(GuaranteeMutant::HookIdByAttempt)),
+            "common webhook bug: the id names the delivery instead of the event",
+            "the customer's system processes an event twice";
+        "I18" "refund-reduces-paid" "holdfast-invoices-state" OfScenario(number(GuaranteeMutant::RefundReducesPaid)),
+            "common accounting bug: a refund is netted against the payments",
+            "an invoice no longer shows that it was paid";
+        "I19" "void-number-reissued" "holdfast-invoices-state" OfScenario(number(GuaranteeMutant::VoidNumberReissued)),
+            "common numbering bug: the next number follows the highest of the valid invoices",
+            "two invoices have the same number";
+        "I20" "sent-mail-restarted" "holdfast-invoices-state" OfScenario(number(GuaranteeMutant::SentMailRestarted)),
+            "common queue bug: a bulk retry also selects completed jobs",
+            "customers get old invoices again";
     }
 };
 
@@ -155,11 +181,9 @@ fn plan(seed: u64) -> FaultPlan {
 }
 
 async fn simulate(world: World, run: Run) -> u64 {
-    let planted = cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)).with(own_bug(
-        &run,
-        &[CheckMutant::Disabled],
-        |_| UNCHECKED,
-    ));
+    let planted = cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8))
+        .with(own_bug(&run, &[CheckMutant::Disabled], |_| UNCHECKED))
+        .with(own_bug(&run, &GUARANTEE_BUGS, number));
     holdfast_node_harness::start(&world, planted, adapt);
     work(world).await
 }

@@ -61,8 +61,14 @@ impl Launcher for InvoicesSection {
             let mut worker = None;
             if self.enabled {
                 let tables = backend.tables.clone();
-                let started =
-                    Worker::start_with(&setup.host, tables, &outside, setup.planted.get());
+                let planted = &setup.planted;
+                let started = Worker::start_planted(
+                    &setup.host,
+                    tables,
+                    &outside,
+                    planted.get(),
+                    planted.get(),
+                );
                 worker = Some(started.map_err(LaunchError::service)?);
                 context.services.push(lifecycle(backend));
             }

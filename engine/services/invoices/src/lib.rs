@@ -22,6 +22,8 @@ pub use apply::Invoices;
 pub use holdfast_invoices_state::recovery::pause_after_recovery;
 pub use holdfast_invoices_state::types;
 pub use launch::MANIFEST;
+#[doc(hidden)]
+pub use mutant::GuaranteeMutant;
 pub use mutant::{CheckMutant, Mutant};
 pub use query::{Backlog, backlog};
 pub use section::{InvoicesSection, PdfSection, Secret};

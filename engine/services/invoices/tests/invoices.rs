@@ -1,6 +1,11 @@
-//! Invoices, used through the binary and checked by the tools of others. The Python scripts beside this file have the cases.
+//! Invoices, used through the binary and checked by the tools of others. The Python scripts beside this file have most cases.
 
 use holdfast_fixtures::{Scripts, public};
+use holdfast_invoices::{
+    InvoicesSection,
+    render::{Format, convert, file_name},
+};
+use serde_json::json;
 use std::path::PathBuf;
 
 const FONT: &str = "/usr/share/fonts/truetype/dejavu/DejaVuSans.ttf";
@@ -110,6 +115,89 @@ fn invoices_are_paid_in_other_currencies() {
 #[test]
 fn reports_are_in_the_home_currency() {
     SCRIPTS.run("currencies.Reports", &[], &[], None);
+}
+
+#[test]
+fn requests_are_checked_on_both_sides_of_each_limit() {
+    SCRIPTS.run("limits.Limits", &[], &[], None);
+}
+
+#[test]
+fn drafts_follow_the_rules_of_en_16931() {
+    SCRIPTS.run("limits.Rules", &[], &[], None);
+}
+
+#[test]
+fn bank_lines_are_matched_by_number_payer_and_amount() {
+    SCRIPTS.run("matching.Matching", &[], &[], None);
+}
+
+#[test]
+fn commands_print_the_facts_of_their_responses() {
+    SCRIPTS.run("printing.Printing", &[], &[], None);
+}
+
+#[test]
+fn invalid_settings_are_named() {
+    for (settings, expected) in [
+        (json!({}), None),
+        (
+            json!({"smtp": "smtps://mail.example", "smtp_user": "a", "smtp_password": "b"}),
+            None,
+        ),
+        (
+            json!({"smtp": "http://mail.example"}),
+            Some("invoices.smtp must be a URL"),
+        ),
+        (
+            json!({"smtp": "smtp:mail.example"}),
+            Some("invoices.smtp must be a URL"),
+        ),
+        (
+            json!({"smtp": "smtp://a@mail.example"}),
+            Some("invoices.smtp must not contain"),
+        ),
+        (
+            json!({"smtp": "smtp://:b@mail.example"}),
+            Some("invoices.smtp must not contain"),
+        ),
+        (json!({"smtp_user": "a"}), Some("invoices.smtp_user and")),
+        (
+            json!({"stripe_url": "smtp://mail.example"}),
+            Some("invoices.stripe_url"),
+        ),
+    ] {
+        let section: InvoicesSection =
+            serde_json::from_value(settings.clone()).expect("known settings");
+        let error = section.fault();
+        assert_eq!(error.is_some(), expected.is_some(), "{settings}: {error:?}");
+        assert!(
+            error
+                .unwrap_or_default()
+                .starts_with(expected.unwrap_or_default()),
+            "{settings}"
+        );
+    }
+}
+
+#[test]
+fn a_file_name_has_only_letters_digits_and_separators() {
+    assert_eq!(file_name("RE_1/ä 2", Format::Cii), "RE_1---2.xml");
+}
+
+#[test]
+fn xml_is_not_taken_for_a_pdf() {
+    let xml = include_str!("../en16931/tests/invoice-ubl.xml");
+    let expected = convert(xml.as_bytes(), Format::Text).expect("an e-invoice");
+    for file in [
+        xml.replacen("<cbc:", "<!--%PDF--><cbc:", 1),
+        format!("\u{feff}{xml}"),
+    ] {
+        assert_eq!(
+            convert(file.as_bytes(), Format::Text).as_ref(),
+            Ok(&expected)
+        );
+    }
 }
 
 #[test]

@@ -4,13 +4,10 @@
 //! misdirected, short or reversed, and some pay invoices in dollars. Card payments are refunded, disputed and paid out,
 //! and their events arrive days late or never. The company closes a month, and continues after the faults. If the plan
 //! has a restore, that loses a day. The balances must equal those of a [model](accounting).
-//!
-//! Some seeds run the scripts of a [`migration`] instead.
 
 mod accounting;
 mod bookkeeper;
 mod cards;
-mod migration;
 
 use super::{
     MAX_CLOCK_ERROR, SECOND,
@@ -33,7 +30,7 @@ const NAME: &str = "business";
 /// The seconds of a day.
 const DAY: i64 = 86_400;
 /// The data version of the last release.
-const RELEASED: u32 = 16;
+pub const RELEASED: u32 = 16;
 
 const BUGS: &[Planted] = planted_bugs! {
     "business" Full {
@@ -115,15 +112,12 @@ async fn simulate(world: World, run: Run) -> u64 {
         config.invoices.stripe_webhook_secret = Some(Secret(cards::SECRET.to_owned()));
         config.payouts.enabled = true;
     });
-    let result = if migration::is_selected(&world) {
-        migration::work(&world).await
-    } else {
-        work(&world).await
-    };
-    result.unwrap_or_else(|Violation(property, message)| {
-        world.fail(property, message, None);
-        0
-    })
+    work(&world)
+        .await
+        .unwrap_or_else(|Violation(property, message)| {
+            world.fail(property, message, None);
+            0
+        })
 }
 
 async fn work(world: &World) -> Result<u64, Violation> {

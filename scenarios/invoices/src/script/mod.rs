@@ -1,5 +1,5 @@
-//! Runs scripts of requests whose results follow from the manual. They cover the rules and limits that generated
-//! requests do not reach.
+//! Tests that need simulated clocks, data versions or external services. Each runs scripts of requests on one node
+//! without faults. Their results follow from the manual.
 //!
 //! A step is one line and the indented lines that follow it. `#` starts a comment.
 //!
@@ -8,63 +8,108 @@
 //! | `METHOD PATH BODY` | A request below `/v1`. The body is JSON, CSV or a [camt message](camt_file), with `//` between rows |
 //! | `EVENT TYPE OBJECT` | An event from Stripe, which has the object's `created` and `livemode` |
 //! | `STRIPE PATH OBJECT` | Stores an object in Stripe's API |
-//! | `TEXT KIND` | The previous response as the CLI prints it |
-//! | `CLOCK SECONDS` | Sets all clocks to a Unix time. With a sign, it is relative to the fastest clock |
+//! | `TEXT` | The previous response, a list of Stripe's payments, as the CLI prints it |
+//! | `CLOCK SECONDS` | Sets the clock to a Unix time. With a sign, it is relative |
 //! | `LET NAME TEXT` | Defines `$NAME` |
 //! | `REPEAT COUNT STEP` | Runs a step several times, with the number in `$n` |
 //! | `AWAIT STEP && STEP` | Repeats one or more steps until the last has its expected result |
-//! | `PROPERTY NAME` | Names the property that the following steps check |
+//! | `UPGRADE` | Upgrades the node. In a script with this step, it starts with the last release |
 //!
 //! A step must succeed, unless it ends with `=> ! KIND WORDS` for an error. After `=>` may also come JSON for
-//! [`compare`], in which `"~a&b|c"` stands for any value that contains both `a` and `b`, or `c`. `"=name"` defines
+//! [`compare`], in which `"~a&b"` stands for any value that contains both `a` and `b`. `"=name"` defines
 //! `$name`, and an object in place of an array stands for any of its items.
 
 use super::{
-    SECOND,
-    api::{Api, Backoff, Response, node_seconds},
-    bank_account::camt_file,
+    SECOND, adapt,
+    api::{Api, Backoff, node_seconds},
+    bank_account::{IBAN, Transfer, camt, camt_entry},
+    business::RELEASED,
     check::{Check, Violation, compare, ensure},
-    model::text,
-    outside::Outside,
-    user::text_output::show,
+    model::{amounts::fixed, calendar::day_of, text},
+    outside::{Outside, provider::EVENT_SECRET},
 };
 use bytes::Bytes;
-use holdfast_harness::cluster;
-use holdfast_invoices::api::{GetInvoice, Prove, StripePayments, Taxes};
-use holdfast_node::client::{Call, Effect};
-use holdfast_sim::full::World;
+use holdfast_invoices::api::StripePayments;
+use holdfast_node::{
+    client::{Call, Effect},
+    http::{Planted, Typed},
+};
+use holdfast_sim::{
+    full::{self, Settings, World},
+    plan::FaultPlan,
+};
 use http::Method;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-/// For a cluster of the last release. The bank book must later take over what it has imported.
-pub const BEFORE_UPGRADE: &str = include_str!("before_upgrade.txt");
-pub const AFTER_UPGRADE: &str = include_str!("after_upgrade.txt");
-/// Resets the records that the scripts below depend on.
-pub const SETUP: &str = include_str!("setup.txt");
-pub const STRIPE: &str = include_str!("stripe.txt");
-pub const TIMERS: &str = include_str!("timers.txt");
-pub const RULES: &str = include_str!("rules.txt");
-pub const LIMITS: &str = include_str!("limits.txt");
-pub const TASKS: &str = include_str!("tasks.txt");
-pub const LEDGER: &str = include_str!("ledger.txt");
+const SETUP: &str = include_str!("setup.txt");
 
-/// The time that a cluster without faults has for an awaited result.
+const PROPERTY: &str = "script";
+/// The time for an awaited result.
 const AWAIT_TIMEOUT: Duration = Duration::from_secs(90);
-/// The same after a step has failed, when later steps are likely to fail too.
-const SHORT_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The state that consecutive scripts share.
-pub struct Interpreter {
+#[test]
+fn the_bank_book_takes_over_what_the_last_release_imported() {
+    run(&[
+        include_str!("before_upgrade.txt"),
+        include_str!("after_upgrade.txt"),
+    ]);
+}
+
+#[test]
+fn invalid_contradictory_and_late_stripe_events_are_resolved() {
+    run(&[
+        SETUP,
+        include_str!("stripe.txt"),
+        include_str!("timers.txt"),
+    ]);
+}
+
+#[test]
+fn tasks_back_off_and_raise_alarms() {
+    run(&[SETUP, include_str!("tasks.txt")]);
+}
+
+fn run(scripts: &[&str]) {
+    let script = scripts.concat();
+    // The external services fail only before the horizon.
+    let mut plan = FaultPlan::quiet(super::NAME, 0, 1, 0);
+    plan.liveness_ns = 400 * SECOND;
+    let mut settings = Settings::new(plan, 2);
+    settings.marks = super::MARKS;
+
+    let ended = full::run(settings, move |world| async move {
+        holdfast_node_harness::start(&world, Planted::default(), |node, config| {
+            adapt(node, config);
+            config.payouts.enabled = true;
+        });
+        if script.contains("\nUPGRADE\n") {
+            world.set_data_version(0, Some(RELEASED));
+        }
+        let mut interpreter = Interpreter {
+            world: world.clone(),
+            outside: Outside::serve(&world),
+            variables: BTreeMap::new(),
+            last: Value::Null,
+        };
+        let user = world.client("user", move |host| async move {
+            let mut api = Api::new(&interpreter.world, &host);
+            Box::pin(interpreter.run(&mut api, &script)).await
+        });
+        user.await
+    });
+    assert!(ended.failures.is_empty(), "{:?}", ended.failures);
+    if let Err(Violation(_, message)) = ended.output.flatten().expect("the script ends") {
+        panic!("{message}");
+    }
+}
+
+struct Interpreter {
     world: World,
     outside: Arc<Outside>,
-    /// The secret of Stripe's events.
-    secret: &'static str,
     variables: BTreeMap<String, String>,
     /// The last response that was a JSON object.
     last: Value,
-    property: &'static str,
-    violations: Vec<Violation>,
 }
 
 fn first_word(line: &str) -> (&str, &str) {
@@ -73,6 +118,36 @@ fn first_word(line: &str) -> (&str, &str) {
 
 fn parse(json: &str) -> Value {
     serde_json::from_str(json).unwrap_or_else(|error| panic!("invalid script: {json}: {error}"))
+}
+
+/// Writes a camt message. The header is `camt.054 DATE`, or `camt.053 DATE OPENING` and optionally an IBAN.
+/// A row is `number;amount;text`, and optionally the end-to-end id and `CHRG` for a fee.
+fn camt_file(header: &str, rows: &[&str]) -> String {
+    let header = Vec::from_iter(header.split(' '));
+    let day = day_of(&json!(header[1])).expect("a date");
+    let cents = |amount: &str| fixed(&json!(amount), 2).expect("an amount");
+
+    let mut entries = String::new();
+    let mut sum = 0;
+    for row in rows {
+        let cells = Vec::from_iter(row.split(';'));
+        let end_to_end = cells.get(3).filter(|id| !id.is_empty());
+        let transfer = Transfer {
+            day,
+            amount: cents(cells[1]),
+            name: "Dorn Logistik",
+            text: cells[2].to_owned(),
+            end_to_end: end_to_end.map(|id| (*id).to_owned()),
+            is_charge: cells.len() > 4,
+            ..Transfer::default()
+        };
+        sum += transfer.amount;
+        entries += &camt_entry(cells[0].parse().expect("a number"), &transfer);
+    }
+
+    let opening = header.get(2).map(|amount| cents(amount));
+    let balances = opening.map(|opening| [(day, opening), (day, opening + sum)]);
+    camt(header.get(3).unwrap_or(&IBAN), balances, &entries)
 }
 
 fn request(method: &str, arguments: &str) -> Call {
@@ -100,41 +175,21 @@ fn request(method: &str, arguments: &str) -> Call {
 }
 
 impl Interpreter {
-    pub fn new(world: &World, outside: Arc<Outside>, secret: &'static str) -> Interpreter {
-        Interpreter {
-            world: world.clone(),
-            outside,
-            secret,
-            variables: BTreeMap::new(),
-            last: Value::Null,
-            property: "rejection",
-            violations: Vec::new(),
-        }
-    }
-
     fn define(&mut self, name: &str, value: &str) {
         self.variables.insert(format!("${name}"), value.to_owned());
     }
 
-    /// Runs scripts. Reports all steps that fail, under the property of the first.
-    pub async fn run(&mut self, api: &mut Api, scripts: &[&'static str]) -> Check {
-        let lines = scripts.iter().flat_map(|script| script.lines());
-        let lines = Vec::from_iter(lines.filter(|line| !line.is_empty() && !line.starts_with('#')));
+    async fn run(&mut self, api: &mut Api, script: &str) -> Check {
+        let lines = Vec::from_iter(
+            script
+                .lines()
+                .filter(|line| !line.is_empty() && !line.starts_with('#')),
+        );
         for lines in lines.chunk_by(|_, next| next.starts_with(' ')) {
-            if let Some(property) = lines[0].strip_prefix("PROPERTY ") {
-                self.property = property;
-                continue;
-            }
             let step = Vec::from_iter(lines.iter().map(|line| line.trim())).join(" ");
-            let result = Box::pin(self.run_step(api, &step)).await;
-            self.violations.extend(result.err());
+            self.run_step(api, &step).await?;
         }
-
-        let messages = Vec::from_iter(self.violations.iter().map(|violation| &*violation.1));
-        match self.violations.first() {
-            Some(Violation(property, _)) => Err(Violation(property, messages.join("\n"))),
-            None => Ok(()),
-        }
+        Ok(())
     }
 
     async fn run_step(&mut self, api: &mut Api, step: &str) -> Check {
@@ -153,19 +208,14 @@ impl Interpreter {
     }
 
     async fn await_result(&mut self, api: &mut Api, steps: &str) -> Check {
-        let timeout = if self.violations.is_empty() {
-            AWAIT_TIMEOUT
-        } else {
-            SHORT_TIMEOUT
-        };
-        let deadline = cluster::time_since_faults(&self.world) + timeout;
+        let deadline = self.world.now() + AWAIT_TIMEOUT;
         let mut backoff = Backoff::default();
         loop {
             let mut result = Ok(());
             for step in steps.split(" && ") {
                 result = self.check(api, step).await;
             }
-            if result.is_ok() || cluster::time_since_faults(&self.world) > deadline {
+            if result.is_ok() || self.world.now() > deadline {
                 return result;
             }
             backoff.wait(&self.world, || steps.to_owned()).await?;
@@ -190,12 +240,12 @@ impl Interpreter {
                 let event = json!({
                     "type": kind, "created": object["created"], "livemode": object["livemode"], "data": {"object": object},
                 });
-                api.send_event(&event, self.secret, 0).await?
+                api.send_event(&event, EVENT_SECRET, 0).await?
             }
             // `send` would retry it until it succeeds.
             (method, arguments) if is_temporary => {
                 let response = api.attempt(&request(method, arguments)).await;
-                return ensure(response.is_none(), self.property, || {
+                return ensure(response.is_none(), PROPERTY, || {
                     format!("{step}: expected a temporary error, got {response:?}")
                 });
             }
@@ -203,50 +253,33 @@ impl Interpreter {
                 let call = api.with_key(request(method, arguments));
                 api.send_until_ready(&call).await?
             }
-            (directive, arguments) => Ok(self.perform(directive, arguments)?),
+            (directive, arguments) => Ok(self.perform(directive, arguments)),
         };
-        // A late attempt could take effect among the next steps.
-        api.drain().await?;
 
         let subject = String::from_iter(step.chars().take(160));
         match (response, error) {
-            (Ok(body), None) => self.check_body(api, &subject, expected, body),
+            (Ok(body), None) => self.check_body(&subject, expected, body),
             (Err(problem), Some((kind, words)))
                 if problem.kind.slug() == kind && problem.detail.contains(words) =>
             {
                 Ok(())
             }
-            (response, _) => Err(self.unexpected(&subject, expected, response)),
+            (response, _) => Err(Violation(
+                PROPERTY,
+                format!("{subject}: expected {expected:?}, got {response:?}"),
+            )),
         }
     }
 
-    fn unexpected(&self, subject: &str, expected: &str, response: Response) -> Violation {
-        let message = match response {
-            Ok(_) => format!("{subject}: expected {expected}, got success"),
-            Err(problem) if expected.starts_with('!') => {
-                let kind = problem.kind.slug();
-                let detail = problem.detail;
-                format!("{subject}: expected {expected}, got ! {kind} {detail}")
-            }
-            Err(problem) => format!("{subject}: expected success, got {problem}"),
-        };
-        Violation(self.property, message)
-    }
-
-    fn check_body(&mut self, api: &Api, subject: &str, expected: &str, body: Value) -> Check {
+    fn check_body(&mut self, subject: &str, expected: &str, body: Value) -> Check {
         if body.is_object() {
             self.last = body.clone();
         }
         if expected.is_empty() {
             return Ok(());
         }
-        let mut expected = parse(expected);
-        // An earlier attempt may have imported the same file.
-        if let Some(fields) = expected.as_object_mut().filter(|_| api.was_retried) {
-            fields.retain(|name, _| name != "new" && name != "unmatched");
-        }
-        let expected = self.resolve(&expected, &body);
-        compare(self.property, subject, &expected, &body)
+        let expected = self.resolve(&parse(expected), &body);
+        compare(PROPERTY, subject, &expected, &body)
     }
 
     /// Replaces the patterns that `actual` matches with its values.
@@ -258,8 +291,7 @@ impl Interpreter {
             }
             (Value::String(pattern), _) if pattern.starts_with('~') => {
                 let string = actual.as_str().map_or(actual.to_string(), str::to_owned);
-                let has_all = |parts: &str| parts.split('&').all(|part| string.contains(part));
-                let matches = pattern[1..].split('|').any(has_all);
+                let matches = pattern[1..].split('&').all(|part| string.contains(part));
                 if matches { actual } else { expected }.clone()
             }
             (Value::Object(_), Value::Array(items)) => {
@@ -282,34 +314,29 @@ impl Interpreter {
     }
 
     /// Performs a step that sends no request.
-    fn perform(&mut self, directive: &str, arguments: &str) -> Check<Value> {
+    fn perform(&mut self, directive: &str, arguments: &str) -> Value {
         let (name, rest) = first_word(arguments);
-        match (directive, name) {
-            ("TEXT", "invoice") => return show::<GetInvoice>(&self.last).map(Value::from),
-            ("TEXT", "proof") => return show::<Prove>(&self.last).map(Value::from),
-            ("TEXT", "payments") => return show::<StripePayments>(&self.last).map(Value::from),
-            ("TEXT", "taxes") => return show::<Taxes>(&self.last).map(Value::from),
-            ("LET", _) => self.define(name, rest),
-            ("STRIPE", _) => {
+        match directive {
+            "TEXT" => {
+                let reply = serde_json::from_value(self.last.clone()).expect("a list of payments");
+                return StripePayments::show(&reply).into();
+            }
+            "LET" => self.define(name, rest),
+            "STRIPE" => {
                 let objects = &mut self.outside.state().provider.objects;
                 objects.insert(name.to_owned(), vec![parse(rest)]);
             }
-            ("CLOCK", _) => self.set_clocks(name),
+            "UPGRADE" => self.world.set_data_version(0, None),
+            "CLOCK" => {
+                let mut seconds: i64 = name.parse().expect("a number of seconds");
+                if !name.starts_with(['+', '-']) {
+                    seconds -= node_seconds(&self.world, 0);
+                }
+                self.world
+                    .clock(0, |clock, _| clock.step(seconds * SECOND as i64));
+            }
             _ => panic!("invalid script: {directive} {arguments}"),
         }
-        Ok(Value::Null)
-    }
-
-    fn set_clocks(&self, seconds: &str) {
-        let nodes = 0..self.world.plan().nodes;
-        let times = Vec::from_iter(nodes.map(|node| node_seconds(&self.world, node)));
-        let mut target: i64 = seconds.parse().expect("a number of seconds");
-        if seconds.starts_with(['+', '-']) {
-            target += times.iter().max().expect("there is a node");
-        }
-        for (node, time) in (0..).zip(times) {
-            let step = (target - time) * SECOND as i64;
-            self.world.clock(node, |clock, _| clock.step(step));
-        }
+        Value::Null
     }
 }

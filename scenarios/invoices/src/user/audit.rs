@@ -1,21 +1,17 @@
 //! The final checks, once no task is pending.
 
-use super::{User, files::PROFILES, reads::Filter, text_output, values::CURRENCIES};
+use super::{User, files::E_INVOICES, reads::Filter, values::CURRENCIES};
 use crate::{
     api::{Api, Backoff},
     check::{Check, Violation, compare, ensure},
     model::{amounts::fixed, items, text},
-    offline,
-    outside::provider::EVENT_SECRET,
-    script::{self, Interpreter},
-    third_party,
 };
 use holdfast_harness::cluster;
 use holdfast_host::Host;
 use holdfast_node::client::{Call, Effect};
 use holdfast_sim::draw::{Domain, SeededRng};
 use http::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::BTreeMap;
 
 /// Maximum number of documents whose e-invoices are checked.
@@ -45,64 +41,21 @@ impl User {
         trail.map_err(|violation| Violation(violation.property, violation.message))?;
         for index in 0..self.model.invoices.len() {
             self.check_mails(index)?;
-            let invoice = &self.model.invoices[index];
-            if !invoice.entries.is_empty() {
-                let proof = self.api.get(&format!("/{}/proof", invoice.id)).await?;
+            if !self.model.invoices[index].entries.is_empty() {
+                let proof = self.read_proof(index).await?;
                 self.check_proof(index, &proof)?;
                 compare(
                     "books-agree",
-                    &invoice.id,
+                    &self.model.invoices[index].id,
                     &json!({"books_agree": true}),
                     &proof,
                 )?;
-                text_output::check_proof(&proof)?;
             }
         }
-        self.audit_files().await?;
-        self.check_examples().await
+        self.audit_files().await
     }
 
-    /// Checks a part of the fixed examples. They come last, because the model does not follow their changes.
-    async fn check_examples(&mut self) -> Check {
-        self.check_sheet_examples().await?;
-        third_party::check()?;
-        offline::check()?;
-        // Other workloads share the seller, and check totals that would include the examples' invoices.
-        if self.world.is_shared_by_workloads() {
-            return Ok(());
-        }
-        match self.world.plan().seed % 3 {
-            0 => self.check_bank_examples().await?,
-            1 => self.check_file_examples().await?,
-            _ => {}
-        }
-        self.run_script().await
-    }
-
-    /// Runs one of the scripts. The seed determines which.
-    async fn run_script(&mut self) -> Check {
-        // The scripts count the tasks and the webhooks.
-        let webhooks = Vec::from_iter(self.model.records["webhooks"].keys().cloned());
-        for id in webhooks {
-            self.write_example(Method::DELETE, &format!("/webhooks/{id}"), Value::Null)
-                .await?;
-        }
-
-        let scripts = [
-            script::RULES,
-            script::LIMITS,
-            script::TASKS,
-            script::LEDGER,
-            script::STRIPE,
-        ];
-        let chosen = scripts[(self.world.plan().seed % 5) as usize];
-        let mut interpreter = Interpreter::new(&self.world, self.outside.clone(), EVENT_SECRET);
-        interpreter
-            .run(&mut self.api, &[script::SETUP, chosen])
-            .await
-    }
-
-    /// Checks the e-invoices of some documents and a part of the validation, which steps reach too rarely.
+    /// Checks the reports, and the e-invoices of some documents.
     async fn audit_files(&mut self) -> Check {
         let mut rng = SeededRng::new(self.world.plan().seed, Domain::Workload, crate::SWARM + 1);
         let invoices = &self.model.invoices;
@@ -112,12 +65,10 @@ impl User {
         rng.shuffle(&mut issued);
 
         for index in issued.into_iter().take(MAX_EXPORTS) {
-            for format in ["ubl", "cii", *rng.pick(&PROFILES)] {
-                self.export(index, format, &mut rng).await?;
-            }
+            let format = *rng.pick(&E_INVOICES);
+            self.export(index, format).await?;
         }
-        self.read_reports(&mut rng).await?;
-        self.send_malformed(&mut rng).await
+        self.read_reports(&mut rng).await
     }
 
     /// Follows the manual's procedure. Nothing was billed after the backup, so no subscription must be cancelled.

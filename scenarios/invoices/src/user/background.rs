@@ -63,12 +63,31 @@ impl User {
         Ok(())
     }
 
+    /// Reads a document's proof, and checks that none of its completed tasks has started again.
+    pub(super) async fn read_proof(&mut self, index: usize) -> Check<Value> {
+        let id = &self.model.invoices[index].id;
+        let proof = self.api.get(&format!("/{id}/proof")).await?;
+        for task in items(&proof["tasks"]) {
+            let task_id = text(&task["id"]);
+            if task["state"] == "done" {
+                self.completed_tasks.insert(task_id.to_owned());
+            } else {
+                ensure(
+                    !self.completed_tasks.contains(task_id),
+                    "task-stays-done",
+                    || format!("invoice {id}: expected {task_id} to stay done, got {task}"),
+                )?;
+            }
+        }
+        Ok(proof)
+    }
+
     /// Waits until a document has no pending tasks of the given kinds. Returns its proof.
     pub(super) async fn await_tasks(&mut self, index: usize, kinds: &[&str]) -> Check<Value> {
         let id = self.model.invoices[index].id.clone();
         let mut backoff = Backoff::default();
         loop {
-            let proof = self.api.get(&format!("/{id}/proof")).await?;
+            let proof = self.read_proof(index).await?;
             let pending = Vec::from_iter(items(&proof["tasks"]).iter().filter(|task| {
                 !matches!(text(&task["state"]), "done" | "failed")
                     && kinds.iter().any(|kind| !task["work"][kind].is_null())

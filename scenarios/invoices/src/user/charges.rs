@@ -154,7 +154,7 @@ impl User {
         let id = self.model.invoices[index].id.clone();
         let mut backoff = Backoff::default();
         loop {
-            let proof = self.api.get(&format!("/{id}/proof")).await?;
+            let proof = self.read_proof(index).await?;
             let task = items(&proof["tasks"])
                 .iter()
                 .rfind(|task| !task["work"]["charge"].is_null());

@@ -1,64 +1,83 @@
 //! The steps that exchange files.
 
-use super::{User, sheets};
+use super::User;
 use crate::{
     api::{call, upload},
-    check::{Check, agree, compare, ensure},
-    einvoice,
-    model::{
-        Invoice, Rejection,
-        amounts::{decimal, decimals},
-        conflict, text,
-    },
+    check::{Check, Violation, agree, compare, ensure},
+    model::{Invoice, amounts::decimals, conflict, items, text},
 };
 use holdfast_sim::draw::SeededRng;
 use http::Method;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-/// The formats of e-invoices that follow a profile of EN 16931.
-pub const PROFILES: [&str; 3] = ["xrechnung", "xrechnung-cii", "peppol"];
+pub const E_INVOICES: [&str; 5] = ["ubl", "cii", "xrechnung", "xrechnung-cii", "peppol"];
 
-/// Returns whether an e-invoice must name a charge instead of an account to pay into.
-fn is_charged(invoice: &Invoice, file: &str) -> bool {
-    // A pending charge may already have been declined, so either is right.
-    if invoice.charge.is_some() {
-        return file.contains("Code>68<");
+/// The fields of a document, a party and a line that every e-invoice states.
+const DOCUMENT_FIELDS: [&str; 8] = [
+    "kind",
+    "number",
+    "issue_date",
+    "due_date",
+    "currency",
+    "totals",
+    "preceding",
+    "foreign",
+];
+const PARTY_FIELDS: [&str; 5] = ["id", "name", "email", "address", "registration"];
+const LINE_FIELDS: [&str; 4] = ["name", "quantity", "price", "amount"];
+
+/// Checks that an e-invoice reads back as its document.
+fn check_content(subject: &str, document: &Value, file: &str) -> Check {
+    let actual = holdfast_invoice::read(file.as_bytes())
+        .map_err(|error| Violation("documents", format!("{subject} cannot be read: {error}")))?;
+    let select = |object: &Value, names: &[&str]| -> Value {
+        names
+            .iter()
+            .map(|name| (*name, object[name].clone()))
+            .collect()
+    };
+    let mut expected = select(document, &DOCUMENT_FIELDS);
+    for party in ["seller", "buyer"] {
+        expected[party] = select(&document[party], &PARTY_FIELDS);
     }
+    let lines = items(&document["lines"]).iter();
+    expected["lines"] = lines.map(|line| select(line, &LINE_FIELDS)).collect();
+    compare("documents", subject, &expected, &json!(actual))
+}
+
+/// Returns whether an e-invoice must name a charge instead of an account to pay into. Returns `None` during a charge,
+/// which may already have been declined.
+fn is_charged(invoice: &Invoice) -> Option<bool> {
     let mut ids = invoice
         .payments
         .iter()
         .filter_map(|payment| payment.id.as_ref());
-    invoice.open() == 0 && ids.any(|id| id.starts_with("stripe:"))
+    let is_paid_at_stripe = invoice.open() == 0 && ids.any(|id| id.starts_with("stripe:"));
+    invoice.charge.is_none().then_some(is_paid_at_stripe)
 }
 
 impl User {
-    pub(super) async fn use_file(&mut self, rng: &mut SeededRng) -> Check {
+    pub(super) async fn remove_logo(&mut self) -> Check {
+        let call = upload(Method::PUT, "/logo", String::new());
+        self.api.expect(&call).await.map(drop)
+    }
+
+    pub(super) async fn export_any(&mut self, rng: &mut SeededRng) -> Check {
         let index = self.pick(rng, |invoice| invoice.number.is_some());
-        match (rng.range(0, 8), index) {
-            (0, _) => self
-                .api
-                .expect(&upload(Method::PUT, "/logo", String::new()))
-                .await
-                .map(drop),
-            (3.., Some(index)) if !self.model.invoices[index].is_deleted => {
-                let profile = *rng.pick(&PROFILES);
-                let format = *rng.pick(&["ubl", "cii", profile, profile, "html", "text"]);
-                self.export(index, format, rng).await
-            }
-            _ => self.read_sheets(rng).await,
+        let e_invoice = *rng.pick(&E_INVOICES);
+        let format = *rng.pick(&[e_invoice, e_invoice, e_invoice, e_invoice, "html", "text"]);
+        match index.filter(|index| !self.model.invoices[*index].is_deleted) {
+            Some(index) => self.export(index, format).await,
+            None => Ok(()),
         }
     }
 
-    /// Exports a document, and validates it if it is an e-invoice. PDFs depend on the build's features.
-    pub(super) async fn export(
-        &mut self,
-        index: usize,
-        format: &str,
-        rng: &mut SeededRng,
-    ) -> Check {
-        let is_xml = !matches!(format, "html" | "text");
+    /// Exports a document, and checks the file. PDFs depend on the build's features.
+    pub(super) async fn export(&mut self, index: usize, format: &str) -> Check {
+        let is_xml = E_INVOICES.contains(&format);
+        let has_profile = is_xml && !matches!(format, "ubl" | "cii");
         // The model does not know the seller's fields that other workloads set.
-        if PROFILES.contains(&format) && self.world.is_shared_by_workloads() {
+        if has_profile && self.world.is_shared_by_workloads() {
             return Ok(());
         }
         let invoice = &self.model.invoices[index];
@@ -67,7 +86,7 @@ impl User {
         let mut violated = self
             .model
             .missing_fields(&invoice.document, format == "peppol");
-        violated.retain(|_| has_e_invoice && PROFILES.contains(&format));
+        violated.retain(|_| has_e_invoice && has_profile);
         let predicted = if is_xml && !has_e_invoice {
             Err(conflict("it has no e-invoice"))
         } else if !violated.is_empty() {
@@ -75,8 +94,7 @@ impl User {
         } else {
             Ok(())
         };
-        let own_path = format!("/{}", invoice.id);
-        let path = format!("{own_path}/file?format={format}");
+        let path = format!("/{}/file?format={format}", invoice.id);
         let response = self
             .api
             .send(&call(Method::GET, &path, &Value::Null))
@@ -94,78 +112,58 @@ impl User {
         };
 
         let file = text(&file);
-        let decimals = decimals(&invoice.document.currency);
-        let payable = decimal(invoice.document.amounts.payable(), decimals);
-        let element = if !format.ends_with("cii") {
-            "</cbc:PayableAmount>"
-        } else {
-            "</ram:DuePayableAmount>"
-        };
         let number = invoice.number.as_deref().unwrap_or_default();
         ensure(file.contains(number), "documents", || {
             format!("{path}: expected the number {number}, got {file}")
         })?;
-        if !is_xml {
-            return Ok(());
+        if is_xml {
+            self.check_e_invoice(index, &path, file, has_profile)
+                .await?;
         }
-        let shown = self.api.get(&own_path).await?;
-        self.check_document(index, &shown)?;
-        let document = &self.model.invoices[index].document;
-        let supplement = einvoice::Supplement {
-            format,
-            tax_in_euros: document.tax_in_euros(),
-            participant_ids: [
-                &self.model.seller()["peppol_id"],
-                self.model.buyer_id(document),
-            ]
-            .map(Value::as_str),
-            is_charged: is_charged(&self.model.invoices[index], file),
-        };
-        // The profiles tolerate less rounding than whole units, so such amounts are stated in other terms.
-        if decimals == 2 || !PROFILES.contains(&format) {
-            einvoice::check(&path, &shown["document"], &supplement, file)?;
-        }
-
-        let is_corrupt = rng.chance(0.3);
-        let mut file = file.to_owned();
-        if is_corrupt {
-            file = file.replace(
-                &format!(">{payable}{element}"),
-                &format!(">987654{element}"),
-            );
-        }
-        let verdict = self
-            .api
-            .expect(&upload(Method::POST, "/validation", file))
-            .await?;
-        ensure(verdict["is_valid"] == !is_corrupt, "documents", || {
-            format!(
-                "validation of {path}: expected `is_valid` to be {}, got {verdict}",
-                !is_corrupt
-            )
-        })
+        Ok(())
     }
 
-    /// Reads some sheets of lines, and creates an invoice from the last.
-    async fn read_sheets(&mut self, rng: &mut SeededRng) -> Check {
-        let mut draft = self.terms(rng);
-        for _ in 0..10 {
-            let (file, predicted) = sheets::draw(rng);
-            let subject = format!("the sheet {file:?}");
-            let response = self
-                .api
-                .send(&upload(Method::POST, "/sheets", file))
-                .await?;
-            if let (Err(Rejection(_, cause)), Err(problem)) = (&predicted, &response) {
-                ensure(problem.detail.contains(cause), "rejection", || {
-                    format!("{subject}: expected an error with {cause:?}, got {problem}")
-                })?;
-            }
-            if let Some((expected, sheet)) = agree(&subject, predicted, response)? {
-                compare("documents", &subject, &expected, &sheet)?;
-                draft["lines"] = sheet["draft"]["lines"].clone();
-            }
+    /// Checks that an e-invoice is valid, and agrees with its document and the state of its invoice.
+    async fn check_e_invoice(
+        &mut self,
+        index: usize,
+        path: &str,
+        file: &str,
+        has_profile: bool,
+    ) -> Check {
+        let invoice = &self.model.invoices[index];
+        let shown = self.api.get(&format!("/{}", invoice.id)).await?;
+        self.check_document(index, &shown)?;
+        // The profiles tolerate less rounding than whole units, so such amounts are stated in other terms.
+        let is_restated = has_profile && decimals(&invoice.document.currency) != 2;
+        if !is_restated {
+            check_content(path, &shown["document"], file)?;
         }
-        self.create_from(draft, rng).await
+
+        // 68 is the payment means of an online payment service.
+        let expected = is_charged(invoice);
+        let actual = file.contains("Code>68<");
+        ensure(
+            expected.is_none_or(|expected| expected == actual),
+            "documents",
+            || format!("{path}: expected the payment means 68 to be {expected:?}, got {file}"),
+        )?;
+
+        // These terms come from records that may have changed since the invoice was issued.
+        let tax = invoice.document.tax_in_euros().filter(|_| !is_restated);
+        let tax = tax.map(|tax| format!("currencyID=\"EUR\">{tax}<"));
+        let buyer_id = text(self.model.buyer_id(&invoice.document)).split_once(':');
+        let buyer_id = buyer_id.map(|(scheme, id)| format!("schemeID=\"{scheme}\">{id}<"));
+        for term in tax.into_iter().chain(buyer_id) {
+            ensure(file.contains(&term), "documents", || {
+                format!("{path}: expected {term}, got {file}")
+            })?;
+        }
+
+        let validation = upload(Method::POST, "/validation", file.to_owned());
+        let verdict = self.api.expect(&validation).await?;
+        ensure(verdict["is_valid"] == true, "documents", || {
+            format!("{path}: expected a valid e-invoice, got {verdict}")
+        })
     }
 }

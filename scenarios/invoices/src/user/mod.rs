@@ -4,21 +4,15 @@
 mod audit;
 mod background;
 mod bank;
-mod bank_examples;
 mod catalog;
 mod charges;
 mod drafts;
-mod file_examples;
 mod files;
 mod invoices;
-mod malformed;
 mod reads;
 mod reports;
-mod sheet_examples;
-mod sheets;
 mod statements;
 mod subscriptions;
-pub mod text_output;
 mod time;
 mod values;
 
@@ -34,7 +28,11 @@ use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
 };
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 /// Faults may leave time for only a few steps. The user then continues after them, within these bounds.
 const MIN_STEPS: u32 = 110;
@@ -60,8 +58,8 @@ enum Action {
     Statement,
     Assign,
     Read,
-    File,
-    Malformed,
+    Export,
+    RemoveLogo,
     Tasks,
     Pause,
     AdvanceDate,
@@ -88,8 +86,8 @@ const ACTIONS: [(Action, usize); 24] = [
     (Action::Statement, 5),
     (Action::Assign, 3),
     (Action::Read, 7),
-    (Action::File, 6),
-    (Action::Malformed, 1),
+    (Action::Export, 6),
+    (Action::RemoveLogo, 1),
     (Action::Tasks, 2),
     (Action::Pause, 2),
     (Action::AdvanceDate, 5),
@@ -113,6 +111,8 @@ pub struct User {
     last_sequence: i64,
     /// The number of events that were read from that list for each invoice.
     listed: BTreeMap<String, usize>,
+    /// The ids of the emails, webhook calls and charges that a proof has shown as done.
+    completed_tasks: BTreeSet<String>,
 }
 
 /// Returns whether a summary belongs to this workload.
@@ -133,6 +133,7 @@ impl User {
             delivered: BTreeMap::new(),
             last_sequence: 0,
             listed: BTreeMap::new(),
+            completed_tasks: BTreeSet::new(),
         }
     }
 
@@ -212,8 +213,8 @@ impl User {
             Action::Statement => self.import_statement(rng).await,
             Action::Assign => self.assign(rng).await,
             Action::Read => self.read(rng).await,
-            Action::File => self.use_file(rng).await,
-            Action::Malformed => self.send_malformed(rng).await,
+            Action::Export => self.export_any(rng).await,
+            Action::RemoveLogo => self.remove_logo().await,
             Action::Tasks => self.manage_tasks(rng).await,
             Action::Pause => self.pause_with_mail(rng).await,
             Action::AdvanceDate => self.advance_date(rng).await,

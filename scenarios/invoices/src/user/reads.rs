@@ -108,11 +108,11 @@ impl User {
         if self.model.invoices[index].is_deleted {
             return Ok(());
         }
-        self.settle(index).await?;
-        let proof = self
-            .api
-            .get(&format!("/{}/proof", self.model.invoices[index].id))
-            .await?;
+        // Settling checks the last proof that it reads.
+        if self.is_busy(index) {
+            return self.settle(index).await;
+        }
+        let proof = self.read_proof(index).await?;
         self.check_proof(index, &proof)
     }
 

@@ -1,6 +1,6 @@
 //! The steps that read the receivables and the taxes.
 
-use super::{User, catalog::CUSTOMERS, text_output, values::offset};
+use super::{User, catalog::CUSTOMERS, values::offset};
 use crate::{
     api::call,
     check::{Check, agree, compare, ensure},
@@ -38,7 +38,6 @@ impl User {
             .receivables(day, customer, after.unwrap_or_default());
         let actual = self.api.get(&path).await?;
         compare("reports", &path, &expected, &actual)?;
-        text_output::check_receivables(&actual)?;
         // `compare` ignores the number of decimals.
         let open = |report: &Value| {
             Vec::from_iter(
@@ -70,10 +69,7 @@ impl User {
             .send(&call(Method::GET, &path, &Value::Null))
             .await?;
         match agree(&path, predicted, response)? {
-            Some((expected, actual)) => {
-                compare("reports", &path, &expected, &actual)?;
-                text_output::check_taxes(&actual)
-            }
+            Some((expected, actual)) => compare("reports", &path, &expected, &actual),
             None => Ok(()),
         }
     }

@@ -60,6 +60,7 @@ use crate::{
     Invoices, Outside,
     apply::{Settlements, StripeAccount},
     command::{Applied, Command, Order, Outcome, separated},
+    mutant::Mutated,
     upgrade::Upgrade,
 };
 use holdfast_api::{
@@ -89,9 +90,14 @@ const DEFINITION: Service = Service {
         let services = services.with(StripeAccount {
             mutant: planted.get(),
         });
-        services.with(Upgrade).with(Invoices {
+        let services = services.with(Upgrade);
+        let invoices = Invoices {
             mutant: planted.get(),
-        })
+        };
+        match planted.get().filter(|_| holdfast_planted::ENABLED) {
+            Some(mutant) => services.with(Mutated(invoices, mutant)),
+            None => services.with(invoices),
+        }
     }),
     page: Some(include_str!("../console.js")),
     ..Service::BARE

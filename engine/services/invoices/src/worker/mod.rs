@@ -15,7 +15,7 @@ pub(crate) use stripe::check_signature;
 pub use stripe::signature as stripe_signature;
 
 use crate::{
-    CheckMutant, Invoices, InvoicesSection, Mutant,
+    CheckMutant, GuaranteeMutant, Invoices, InvoicesSection, Mutant,
     apply::StripeAccount,
     command::{CommandError, Report},
     interlock::Interlock,
@@ -139,6 +139,16 @@ impl Worker {
         outside: &Outside,
         check_mutant: Option<CheckMutant>,
     ) -> Result<Worker, String> {
+        Worker::start_planted(host, tables, outside, check_mutant, None)
+    }
+
+    pub(crate) fn start_planted(
+        host: &Host,
+        tables: TablesHandle,
+        outside: &Outside,
+        check_mutant: Option<CheckMutant>,
+        guarantee_mutant: Option<GuaranteeMutant>,
+    ) -> Result<Worker, String> {
         let client = |addresses| {
             let user_agent = format!("holdfast/{}", env!("CARGO_PKG_VERSION"));
             let mut config = ClientConfig {
@@ -167,6 +177,7 @@ impl Worker {
             printer: outside.printer.clone(),
             attachment: outside.section.attachment,
             check_mutant,
+            guarantee_mutant,
             mutant: outside.mutant,
         };
         let mut tasks = vec![
@@ -226,6 +237,7 @@ struct WorkerContext {
     printer: Printer,
     mutant: Option<Mutant>,
     check_mutant: Option<CheckMutant>,
+    guarantee_mutant: Option<GuaranteeMutant>,
 }
 
 struct TaskPerformer(Arc<WorkerContext>);
@@ -278,13 +290,23 @@ impl WorkerContext {
         let (
             TaskRow {
                 invoice_row_id,
-                task,
+                mut task,
                 ..
             },
             pause_reason,
         ) = read.await?;
         if let Some(pause_reason) = pause_reason {
             return Ok(Report::Braked(pause_reason));
+        }
+        let has_unstable_id = match task.work {
+            Work::Mail(_) => planted!(self.guarantee_mutant, GuaranteeMutant::MessageIdByAttempt),
+            Work::Webhook { .. } => {
+                planted!(self.guarantee_mutant, GuaranteeMutant::HookIdByAttempt)
+            }
+            Work::Entry(_) | Work::Charge(_) => false,
+        };
+        if has_unstable_id {
+            task.id = format!("{}_{now}", task.id);
         }
         let report = match &task.work {
             Work::Entry(entry) => self.book(&task.id, entry).await,

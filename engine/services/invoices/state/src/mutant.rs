@@ -1,3 +1,11 @@
+//! The planted bugs.
+
+use crate::{
+    Invoices,
+    command::{Applied, Command, CommandError, Order, Outcome},
+};
+use holdfast_tables::{Change, Effect, Schema, Service, SqlError};
+
 /// A planted bug for measuring the simulator. Active only with debug assertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
@@ -57,4 +65,98 @@ impl Mutant {
 pub enum CheckMutant {
     /// I15: a prepared charge is confirmed without the check.
     Disabled,
+}
+
+/// A planted bug against one of the manual's guarantees. Active only with debug assertions.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum GuaranteeMutant {
+    /// I16: each attempt to send an email has a different `Message-ID`.
+    MessageIdByAttempt,
+    /// I17: each attempt to call a webhook has a different `webhook-id`.
+    HookIdByAttempt,
+    /// I18: a refund is subtracted from the sum of the payments.
+    RefundReducesPaid,
+    /// I19: voiding the latest invoice of a series frees its number.
+    VoidNumberReissued,
+    /// I20: `resume` also restarts the emails that were sent.
+    SentMailRestarted,
+}
+
+/// The service with a [`GuaranteeMutant`]. It changes the tables after a command, where no assertion sees it, so that
+/// only a scenario's checks can find the bug.
+pub struct Mutated(pub Invoices, pub GuaranteeMutant);
+
+impl Service for Mutated {
+    type Command = Command;
+    type Outcome = Outcome;
+    type Refusal = CommandError;
+
+    const SCHEMA: Schema = Invoices::SCHEMA;
+    const SINCE: u32 = Invoices::SINCE;
+
+    fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied<Outcome> {
+        let is_affected = matches!(
+            (self.1, &command.order),
+            (GuaranteeMutant::RefundReducesPaid, Order::Refund(_))
+                | (GuaranteeMutant::VoidNumberReissued, Order::Void { .. })
+                | (GuaranteeMutant::SentMailRestarted, Order::Resume)
+        );
+        let outcome = self.0.apply(change, command)?;
+        if is_affected {
+            self.1.damage(change, outcome.place)?;
+        }
+        Ok(outcome)
+    }
+
+    fn performed(
+        &self,
+        change: &mut Change<'_>,
+        effect: Effect,
+        result: &[u8],
+    ) -> Result<(), SqlError> {
+        self.0.performed(change, effect, result)
+    }
+
+    fn buried(
+        &self,
+        change: &mut Change<'_>,
+        effect: Effect,
+        reason: &str,
+    ) -> Result<(), SqlError> {
+        self.0.buried(change, effect, reason)
+    }
+
+    fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
+        self.0.restored(change)
+    }
+}
+
+impl GuaranteeMutant {
+    fn damage(self, change: &Change<'_>, invoice_row_id: i64) -> Result<(), SqlError> {
+        match self {
+            GuaranteeMutant::RefundReducesPaid => {
+                let sql = "UPDATE invoices
+                           SET summary = json_set(summary, '$.paid', (summary ->> 'paid') - (summary ->> 'refunded'), '$.refunded', 0)
+                           WHERE place = ?1";
+                change.execute(sql, [invoice_row_id])?;
+            }
+            GuaranteeMutant::VoidNumberReissued => {
+                let sql = "UPDATE invoices_counters SET last = last - 1
+                           WHERE (SELECT number FROM invoices WHERE place = ?1) LIKE replace(form, '{}', '%' || last)";
+                if change.execute(sql, [invoice_row_id])? > 0 {
+                    let sql = "UPDATE invoices SET number = NULL WHERE place = ?1";
+                    change.execute(sql, [invoice_row_id])?;
+                }
+            }
+            GuaranteeMutant::SentMailRestarted => {
+                let sql = "UPDATE invoices_tasks SET state = 'waiting', retry_at = 0, body = json_set(body, '$.state', 'waiting')
+                           WHERE state = 'done' AND lane = 'mail'";
+                change.execute(sql, [])?;
+            }
+            GuaranteeMutant::MessageIdByAttempt | GuaranteeMutant::HookIdByAttempt => {}
+        }
+        Ok(())
+    }
 }

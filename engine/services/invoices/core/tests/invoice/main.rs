@@ -6,11 +6,13 @@
 )]
 
 mod arithmetic;
+mod bindings;
 mod corruption;
 mod documents;
 mod sheets;
 mod statements;
 mod syntaxes;
+mod third_party;
 
 use holdfast_invoice::Number;
 use proptest::test_runner::{Config, RngSeed};

@@ -15,6 +15,10 @@ pub const GERMAN: &str = "Rechnung Januar;;;;;;;\r\n;;;;;;;\r\n\
 fn rows(bytes: &[u8]) -> String {
     let sheet = sheet::read(bytes)
         .unwrap_or_else(|error| panic!("{}: {error}", String::from_utf8_lossy(bytes)));
+    describe_rows(sheet)
+}
+
+fn describe_rows(sheet: sheet::Sheet) -> String {
     let rows = sheet.rows.into_iter().map(|row| {
         let parts = [
             row.name,
@@ -22,7 +26,7 @@ fn rows(bytes: &[u8]) -> String {
             row.product.map(|id| format!("#{id}")),
             Some(row.quantity.trimmed().to_string()),
             row.unit
-                .map(|unit| unit_code(&unit).expect("a unit").to_owned()),
+                .map(|unit| unit_code(&unit).unwrap_or(&unit).to_owned()),
             row.price.map(|price| format!("× {}", price.trimmed())),
             row.discount_percent
                 .map(|percent| format!("-{}%", percent.trimmed())),
@@ -33,6 +37,39 @@ fn rows(bytes: &[u8]) -> String {
         parts.into_iter().flatten().collect::<Vec<_>>().join(" ")
     });
     rows.collect::<Vec<_>>().join(" | ")
+}
+
+/// Writes a sheet in the notation of `sheets.txt`.
+fn describe(sheet: sheet::Sheet) -> String {
+    let gross = (sheet.prices == Some(Prices::Gross)).then(|| " [gross]".to_owned());
+    let currency = sheet.currency.map(|currency| format!(" [{currency}]"));
+    let ignored = sheet
+        .ignored
+        .iter()
+        .map(|header| format!(" [ignores {header}]"));
+    let properties: String = gross.into_iter().chain(currency).chain(ignored).collect();
+    describe_rows(sheet) + &properties
+}
+
+#[test]
+fn the_examples_mean_what_the_manual_says() {
+    let examples = include_str!("sheets.txt").lines();
+    let mut differences = Vec::new();
+    for (example, expected) in examples.filter_map(|line| line.split_once(" => ")) {
+        let file = Vec::from_iter(example.split("//").map(str::trim)).join("\n");
+        let actual =
+            sheet::read(file.as_bytes()).map_or_else(|error| format!("! {error}"), describe);
+        let agrees = match expected.strip_prefix("! ") {
+            Some(parts) => {
+                actual.starts_with('!') && parts.split(" & ").all(|part| actual.contains(part))
+            }
+            None => actual == expected,
+        };
+        if !agrees {
+            differences.push(format!("{example}: expected `{expected}`, got `{actual}`"));
+        }
+    }
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
 }
 
 #[test]

@@ -243,6 +243,15 @@ fn an_error_names_the_location_and_the_cause() {
 }
 
 #[test]
+fn a_symbol_that_several_currencies_share_names_none() {
+    let lines = read("Date;Amount;Description\n2025-12-03;$7.00;Tea");
+    assert_eq!(
+        Vec::from_iter(lines.iter().map(|line| line.currency)),
+        [None]
+    );
+}
+
+#[test]
 fn the_number_of_lines_is_bounded() {
     let text = format!(
         ":25:1\n{}:62F:C270201EUR1,",

@@ -1,11 +1,10 @@
 //! E-invoices as other programs write them, with the terms of EN 16931 that the service never writes itself.
 
-use super::check::{Check, Violation, compare, ensure};
-use holdfast_node_harness::xml::element;
+use holdfast_invoice::{Number, read};
 use serde_json::{Value, json};
 
 /// Minimal invoices. The comments mark where a case inserts elements.
-pub const UBL: &str = "<Invoice><ID>7</ID><IssueDate>2027-01-31</IssueDate><InvoiceTypeCode>380</InvoiceTypeCode>\
+const UBL: &str = "<Invoice><ID>7</ID><IssueDate>2027-01-31</IssueDate><InvoiceTypeCode>380</InvoiceTypeCode>\
     <DocumentCurrencyCode>EUR</DocumentCurrencyCode><!--root-->\
     <AccountingSupplierParty><Party><!--seller--><PartyName><Name>Seller</Name></PartyName></Party></AccountingSupplierParty>\
     <AccountingCustomerParty><Party><PartyName><Name>Buyer</Name></PartyName></Party></AccountingCustomerParty>\
@@ -27,6 +26,13 @@ const CII: &str = "<CrossIndustryInvoice><ExchangedDocument><ID>7</ID><TypeCode>
 
 /// A text of the file, its replacement, and the fields of the document or words of the error.
 type Case = (&'static str, String, Result<Value, &'static str>);
+
+/// Writes nested elements with `content` in the innermost.
+fn element(path: &str, content: &str) -> String {
+    path.rsplit('/').fold(content.to_owned(), |inner, name| {
+        format!("<{name}>{inner}</{name}>")
+    })
+}
 
 fn plain() -> Value {
     json!({
@@ -112,29 +118,46 @@ fn cii_cases() -> Vec<Case> {
     ]
 }
 
-fn check_file(file: &str, expected: Result<Value, &str>) -> Check {
-    match (holdfast_invoice::read(file.as_bytes()), expected) {
-        (Ok(document), Ok(expected)) => compare("documents", file, &expected, &json!(document)),
-        (Err(error), Err(words)) => ensure(error.to_string().contains(words), "documents", || {
-            format!("{file}: expected an error with {words:?}, got {error}")
-        }),
-        (actual, expected) => Err(Violation(
-            "documents",
-            format!("{file}: expected {expected:?}, got {actual:?}"),
-        )),
+/// Returns whether `actual` has the fields of `expected`. A missing field counts as null.
+fn has_fields(actual: &Value, expected: &Value) -> bool {
+    let number = |value: &Value| value.as_str()?.parse::<Number>().ok();
+    match expected {
+        Value::Object(fields) => fields
+            .iter()
+            .all(|(name, field)| has_fields(&actual[name], field)),
+        Value::Array(items) => {
+            actual.as_array().map(Vec::len) == Some(items.len())
+                && (items.iter().enumerate()).all(|(index, item)| has_fields(&actual[index], item))
+        }
+        _ => actual == expected || (number(actual).is_some() && number(actual) == number(expected)),
     }
 }
 
-/// Checks what `engine invoices read` makes of each case.
-pub fn check() -> Check {
-    for (file, cases) in [(UBL, ubl_cases()), (CII, cii_cases())] {
-        for (old, new, expected) in common_cases().into_iter().chain(cases) {
-            check_file(&file.replace(old, &new), expected)?;
-        }
+fn assert_cases(file: &str, cases: Vec<Case>) {
+    for (old, new, expected) in common_cases().into_iter().chain(cases) {
+        let actual = read(file.replace(old, &new).as_bytes()).map(|document| json!(document));
+        let agrees = match (&actual, &expected) {
+            (Ok(document), Ok(fields)) => has_fields(document, fields),
+            (Err(error), Err(words)) => error.to_string().contains(words),
+            _ => false,
+        };
+        assert!(agrees, "{new}: expected {expected:?}, got {actual:?}");
     }
-    check_file(
-        &element("StandardBusinessDocument", &format!("<Header/>{UBL}")),
-        Ok(plain()),
-    )?;
-    check_file("<Order/>", Err("not an e-invoice"))
+}
+
+#[test]
+fn ubl_of_other_programs_is_read() {
+    assert_cases(UBL, ubl_cases());
+}
+
+#[test]
+fn cii_of_other_programs_is_read() {
+    assert_cases(CII, cii_cases());
+}
+
+#[test]
+fn an_invoice_in_a_peppol_envelope_is_read() {
+    let envelope = element("StandardBusinessDocument", &format!("<Header/>{UBL}"));
+    let document = read(envelope.as_bytes()).expect("a document");
+    assert!(has_fields(&json!(document), &plain()), "{document:?}");
 }

@@ -1,137 +1,172 @@
 //! The syntax bindings of EN 16931: where UBL and CII state each business term of a document.
 
-use super::{
-    check::{Check, Violation, compare},
-    model::{
-        amounts::{CATEGORIES, decimal, decimals},
-        items, text,
-    },
+use crate::{documents::*, number};
+use holdfast_invoice::{
+    Collection, Currency, Document, Language, Number, Profile, Supplement, cii, ubl,
 };
-use holdfast_node_harness::xml;
+use roxmltree::Node;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// The UNTDID 5305 codes of [`CATEGORIES`].
-const CATEGORY_CODES: [&str; 7] = ["S", "Z", "E", "AE", "K", "G", "O"];
+/// The VAT categories with their UNTDID 5305 codes.
+const CATEGORIES: [(&str, &str); 9] = [
+    ("standard", "S"),
+    ("zero", "Z"),
+    ("exempt", "E"),
+    ("reverse-charge", "AE"),
+    ("intra-community", "K"),
+    ("export", "G"),
+    ("outside-scope", "O"),
+    ("canary-islands", "L"),
+    ("ceuta-melilla", "M"),
+];
 const BILLING_PROCESS: &str = "urn:fdc:peppol.eu:2017:poacc:billing:01:1.0";
 const TRANSACTION: &str = "SupplyChainTradeTransaction";
 
 /// The paths of a term in UBL and in CII. An empty path means that the syntax does not state it here.
 type Paths<'a> = [&'a str; 2];
 
-/// The terms of an e-invoice that its document's JSON does not have.
-pub struct Supplement<'a> {
-    pub format: &'a str,
-    pub tax_in_euros: Option<String>,
-    /// The Peppol participant ids of the seller and the buyer.
-    pub participant_ids: [Option<&'a str>; 2],
-    /// Whether Stripe is collecting the invoice, or has paid it.
-    pub is_charged: bool,
+/// The texts at each path of local names below the root, in document order. An attribute's path ends in `@name`.
+type Texts = BTreeMap<String, Vec<String>>;
+
+#[test]
+fn each_term_of_a_document_is_at_its_path() {
+    let mut documents = named();
+    // The writers add, escape or omit terms of these. The round trip covers them.
+    documents.retain(|(name, _)| !["draft", "markup", "bare"].contains(&name.as_str()));
+    for (name, document) in documents.into_iter().chain(random(20)) {
+        assert_terms(&name, &document, &Supplement::default(), None);
+    }
 }
 
-/// Checks that an e-invoice has exactly the terms of a document, and that the engine reads them back.
-pub fn check(subject: &str, document: &Value, supplement: &Supplement<'_>, file: &str) -> Check {
-    check_reading(subject, document, file)?;
-    let mut document = document.clone();
-    if !matches!(supplement.format, "ubl" | "cii") {
-        enclose_periods(&mut document);
+#[test]
+fn an_adjustment_without_a_reason_gets_one_in_the_language_of_the_document() {
+    let mut document = document(usual_basis());
+    for adjustment in &mut document.adjustments {
+        adjustment.reason = None;
     }
-    let document = &document;
-    let mut terms = Terms {
-        document,
-        supplement,
-        syntax: usize::from(supplement.format.ends_with("cii")),
-        prefix: String::new(),
-        expected: BTreeMap::new(),
-    };
-    terms.all();
-
-    let leaves = xml::leaves(file).map_err(|problem| Violation("documents", problem))?;
-    let mut actual: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for (path, text) in leaves.into_iter().filter(|(_, text)| !text.is_empty()) {
-        terms.expected.entry(path.clone()).or_default();
-        actual.entry(path).or_default().push(text);
+    for language in [Language::En, Language::De, Language::Fr] {
+        document.language = language;
+        assert_terms("no reasons", &document, &Supplement::default(), None);
     }
-    compare("documents", subject, &json!(terms.expected), &json!(actual))
 }
 
-/// Applies PEPPOL-EN16931-R110 and R111: the period of a document includes those of its lines.
-fn enclose_periods(document: &mut Value) {
-    let own = document["period"].clone();
-    let lines = items(&document["lines"]).iter();
-    let periods = Vec::from_iter(lines.map(|line| &line["period"]).chain([&own]));
-    let dates = |name: &'static str| {
-        periods
-            .iter()
-            .filter_map(move |period| period[name].as_str())
-    };
-    let enclosing = json!({"start": dates("start").min(), "end": dates("end").max()});
-    if own.is_null() || own == enclosing {
-        return;
-    }
-    document["period"] = enclosing;
-    for line in document["lines"].as_array_mut().into_iter().flatten() {
-        if line["period"].is_null() {
-            line["period"] = own.clone();
+#[test]
+fn each_term_of_a_supplement_is_at_its_path() {
+    let mut basis = usual_basis();
+    basis.currency = currency("CHF");
+    let mut document = document(basis);
+    document.totals.tax = 1_900;
+    let mut supplement = Supplement::default();
+    supplement.exchange = Some((Currency::EUR, number("1.05")));
+    supplement.seller_peppol_id = Some("9930:DE123456789".to_owned());
+    supplement.buyer_peppol_id = Some("9957:FR32123456789".to_owned());
+    supplement.collection = Collection::Automatic;
+    assert_terms("supplement", &document, &supplement, Some("19.95"));
+}
+
+/// Asserts that the file of each syntax and profile has exactly the terms of a document.
+fn assert_terms(
+    name: &str,
+    document: &Document,
+    supplement: &Supplement,
+    tax_in_euros: Option<&str>,
+) {
+    let fields = json!(document);
+    for profile in [Profile::En16931, Profile::XRechnung, Profile::Peppol] {
+        let mut files = vec![ubl::write_with(document, supplement, profile)];
+        // Peppol BIS has only UBL.
+        if profile != Profile::Peppol {
+            files.push(cii::write_with(document, supplement, profile));
+        }
+        for (syntax, file) in files.iter().enumerate() {
+            let mut terms = Terms {
+                document: &fields,
+                supplement,
+                tax_in_euros,
+                profile,
+                syntax,
+                prefix: String::new(),
+                expected: Texts::new(),
+            };
+            terms.all();
+            let actual = texts(file);
+            for path in terms.expected.keys().chain(actual.keys()) {
+                assert_eq!(
+                    actual.get(path),
+                    terms.expected.get(path),
+                    "{name} in {profile:?}: {path}"
+                );
+            }
         }
     }
 }
 
-fn check_reading(subject: &str, document: &Value, file: &str) -> Check {
-    let read = holdfast_invoice::read(file.as_bytes())
-        .map_err(|error| Violation("documents", format!("{subject} cannot be read: {error}")))?;
-    let select = |object: &Value, names: &[&str]| -> Value {
-        names
-            .iter()
-            .map(|name| (*name, object[name].clone()))
-            .collect()
-    };
-    let names = [
-        "kind",
-        "number",
-        "issue_date",
-        "due_date",
-        "currency",
-        "totals",
-        "preceding",
-        "foreign",
-    ];
-    let mut expected = select(document, &names);
-    for party in ["seller", "buyer"] {
-        expected[party] = select(
-            &document[party],
-            &["id", "name", "email", "address", "registration"],
-        );
+/// Adds a text, unless it is empty. Numbers are compared by value.
+fn add(texts: &mut Texts, path: String, text: &str) {
+    let number = text.parse::<Number>().ok().filter(|_| text.contains('.'));
+    let text = number.map_or(text.to_owned(), |number| number.trimmed().to_string());
+    if !text.is_empty() {
+        texts.entry(path).or_default().push(text);
     }
-    let lines = items(&document["lines"]).iter();
-    expected["lines"] = lines
-        .map(|line| select(line, &["name", "quantity", "price", "amount"]))
-        .collect();
-    compare(
-        "documents",
-        &format!("{subject}, read back"),
-        &expected,
-        &json!(read),
-    )
+}
+
+/// Reads the root's namespace, the attributes and the leaves of a file.
+fn texts(file: &str) -> Texts {
+    let tree = roxmltree::Document::parse(file).expect("XML");
+    let root = tree.root_element().tag_name();
+    let mut texts = Texts::new();
+    add(
+        &mut texts,
+        root.name().to_owned(),
+        root.namespace().unwrap_or_default(),
+    );
+    collect(tree.root_element(), "", &mut texts);
+    texts
+}
+
+fn collect(parent: Node<'_, '_>, prefix: &str, texts: &mut Texts) {
+    for element in parent.children().filter(Node::is_element) {
+        let path = format!("{prefix}{}", element.tag_name().name());
+        for attribute in element.attributes() {
+            add(
+                texts,
+                format!("{path}@{}", attribute.name()),
+                attribute.value(),
+            );
+        }
+        match element.first_element_child() {
+            Some(_) => collect(element, &format!("{path}/"), texts),
+            None => add(texts, path, element.text().unwrap_or_default()),
+        }
+    }
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
 }
 
 struct Terms<'a> {
     document: &'a Value,
-    supplement: &'a Supplement<'a>,
+    supplement: &'a Supplement,
+    tax_in_euros: Option<&'a str>,
+    profile: Profile,
     /// The index into [`Paths`].
     syntax: usize,
     prefix: String,
-    /// The texts at each path, in document order.
-    expected: BTreeMap<String, Vec<String>>,
+    expected: Texts,
 }
 
 impl Terms<'_> {
     /// Expects a text, unless it is empty.
     fn text(&mut self, paths: Paths<'_>, text: &str) {
         let path = paths[self.syntax];
-        if !path.is_empty() && !text.is_empty() {
-            let texts = self.expected.entry(format!("{}{path}", self.prefix));
-            texts.or_default().push(text.to_owned());
+        if !path.is_empty() {
+            add(&mut self.expected, format!("{}{path}", self.prefix), text);
         }
     }
 
@@ -165,15 +200,15 @@ impl Terms<'_> {
     }
 
     fn amount(&mut self, paths: Paths<'_>, amount: &Value) {
-        let currency = text(&self.document["currency"]);
+        let code = text(&self.document["currency"]);
         if let Some(amount) = amount.as_i64() {
-            let number = decimal(amount, decimals(currency));
+            let number = currency(code).major(amount).to_string();
             let in_cii = if paths[1] == "TaxTotalAmount" {
-                currency
+                code
             } else {
                 ""
             };
-            self.attributed(paths, &number, "currencyID", [currency, in_cii]);
+            self.attributed(paths, &number, "currencyID", [code, in_cii]);
         }
     }
 
@@ -206,9 +241,9 @@ impl Terms<'_> {
             ["", "CrossIndustryInvoice"],
             "urn:un:unece:uncefact:data:standard:CrossIndustryInvoice:100",
         );
-        let (specification, process) = match self.supplement.format {
-            "ubl" | "cii" => ("urn:cen.eu:en16931:2017", ""),
-            "peppol" => (
+        let (specification, process) = match self.profile {
+            Profile::En16931 => ("urn:cen.eu:en16931:2017", ""),
+            Profile::Peppol => (
                 "urn:cen.eu:en16931:2017#compliant#urn:fdc:peppol.eu:2017:poacc:billing:3.0",
                 BILLING_PROCESS,
             ),
@@ -239,7 +274,7 @@ impl Terms<'_> {
                     .map(|note| text(note).to_owned()),
             );
             // PEPPOL-EN16931-R002
-            if terms.supplement.format == "peppol" {
+            if terms.profile == Profile::Peppol {
                 notes = vec![notes.join("\n")];
             }
             for note in notes {
@@ -319,10 +354,10 @@ impl Terms<'_> {
     }
 
     fn category(&mut self, tax: &Value) {
-        let Some(category) = CATEGORIES.iter().position(|name| tax["category"] == *name) else {
+        let Some((_, code)) = CATEGORIES.iter().find(|(name, _)| tax["category"] == *name) else {
             return;
         };
-        self.text(["ID", "CategoryCode"], CATEGORY_CODES[category]);
+        self.text(["ID", "CategoryCode"], code);
         self.text(["TaxScheme/ID", "TypeCode"], "VAT");
         // BR-O-05
         if tax["category"] != "outside-scope" {
@@ -382,11 +417,21 @@ impl Terms<'_> {
         self.value(order, &document["order_reference"]);
         self.group(
             ["AccountingSupplierParty/Party", "SellerTradeParty"],
-            |terms| terms.party(&document["seller"], terms.supplement.participant_ids[0]),
+            |terms| {
+                terms.party(
+                    &document["seller"],
+                    terms.supplement.seller_peppol_id.as_deref(),
+                )
+            },
         );
         self.group(
             ["AccountingCustomerParty/Party", "BuyerTradeParty"],
-            |terms| terms.party(&document["buyer"], terms.supplement.participant_ids[1]),
+            |terms| {
+                terms.party(
+                    &document["buyer"],
+                    terms.supplement.buyer_peppol_id.as_deref(),
+                )
+            },
         );
     }
 
@@ -518,7 +563,7 @@ impl Terms<'_> {
             ],
             Terms::totals,
         );
-        if let Some(tax) = &self.supplement.tax_in_euros {
+        if let Some(tax) = self.tax_in_euros {
             self.text(["TaxCurrencyCode"; 2], "EUR");
             let paths = [
                 "TaxTotal/TaxAmount",
@@ -556,11 +601,11 @@ impl Terms<'_> {
             ["PaymentMeans", "SpecifiedTradeSettlementPaymentMeans"],
             |terms| {
                 // UNTDID 4461: 1 is unspecified, 30 a transfer, 58 a SEPA transfer and 68 an online payment service.
-                if terms.supplement.is_charged {
+                if terms.supplement.collection == Collection::Automatic {
                     return terms.text(["PaymentMeansCode", "TypeCode"], "68");
                 }
                 if payment["iban"].is_null() {
-                    let in_cii = if terms.supplement.format == "cii" {
+                    let in_cii = if terms.profile == Profile::En16931 {
                         ""
                     } else {
                         "TypeCode"
