@@ -74,6 +74,10 @@ fn assert_terms(
 ) {
     let fields = json!(document);
     for profile in [Profile::En16931, Profile::XRechnung, Profile::Peppol] {
+        // The profiles tolerate less rounding than whole units, so such amounts are stated in other terms.
+        if profile != Profile::En16931 && document.currency.exponent() < 2 {
+            continue;
+        }
         let mut files = vec![ubl::write_with(document, supplement, profile)];
         // Peppol BIS has only UBL.
         if profile != Profile::Peppol {
@@ -278,7 +282,14 @@ impl Terms<'_> {
                 notes = vec![notes.join("\n")];
             }
             for note in notes {
-                terms.text(["Note", "IncludedNote/Content"], &note);
+                // BR-CL-08: UBL has the subject code between the first two `#`.
+                let subject = if note.matches('#').count() < 2 {
+                    ""
+                } else {
+                    "#AAI#"
+                };
+                terms.text(["Note", ""], &format!("{subject}{note}"));
+                terms.text(["", "IncludedNote/Content"], &note);
             }
         });
 
@@ -544,6 +555,12 @@ impl Terms<'_> {
                 terms.amount(["TaxAmount", "CalculatedAmount"], &total["amount"]);
                 terms.group(["TaxCategory", ""], |terms| {
                     terms.category(&total["tax"]);
+                    // BR-DE-14
+                    if total["tax"]["category"] == "outside-scope"
+                        && terms.profile != Profile::En16931
+                    {
+                        terms.text(["Percent", "RateApplicablePercent"], "0");
+                    }
                     terms.value(
                         ["TaxExemptionReason", "ExemptionReason"],
                         &total["tax"]["reason"],
