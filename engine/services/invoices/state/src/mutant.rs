@@ -105,7 +105,7 @@ impl Service for Mutated {
         );
         let outcome = self.0.apply(change, command)?;
         if is_affected {
-            self.1.damage(change, outcome.place)?;
+            self.1.corrupt(change, outcome.place)?;
         }
         Ok(outcome)
     }
@@ -134,7 +134,7 @@ impl Service for Mutated {
 }
 
 impl GuaranteeMutant {
-    fn damage(self, change: &Change<'_>, invoice_row_id: i64) -> Result<(), SqlError> {
+    fn corrupt(self, change: &Change<'_>, invoice_row_id: i64) -> Result<(), SqlError> {
         match self {
             GuaranteeMutant::RefundReducesPaid => {
                 let sql = "UPDATE invoices
