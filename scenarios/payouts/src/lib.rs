@@ -13,23 +13,19 @@ mod calendar;
 mod catalog;
 mod json;
 mod model;
-mod mount;
 mod server;
-mod text_output;
 mod webdav;
 mod workload;
 
-use api::{Api, LIMITED_USER};
+use api::LIMITED_USER;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
     planted_bugs, record::own_bug,
 };
 use holdfast_node::config::{AuthKey, AuthMode, EngineConfig};
-use holdfast_payouts::{CheckMutant, Mutant};
+use holdfast_payouts::{CheckMutant, GuaranteeMutant, Mutant};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{full::World, plan::FaultPlan};
-use mount::Mount;
-use server::BankServer;
 use workload::Workload;
 
 /// The scenario.
@@ -41,6 +37,9 @@ const MAX_CLOCK_ERROR: u64 = 10 * SECOND;
 const SECOND: u64 = 1_000_000_000;
 
 const MARKS: &[&str] = &[
+    "ach-copy-rejected",
+    "ach-entry-rejected",
+    "ach-offset-rejected",
     "corrected-account-used",
     "date-checked",
     "date-corrected",
@@ -62,6 +61,11 @@ const MARKS: &[&str] = &[
 
 /// The switch number of [`CheckMutant::Disabled`], following those of [`Mutant`].
 const UNCHECKED: u8 = Mutant::ALL.len() as u8;
+
+/// Returns the switch number of a bug that follows [`UNCHECKED`].
+const fn switch(bug: GuaranteeMutant) -> u8 {
+    UNCHECKED + 1 + bug as u8
+}
 
 const BUGS: &[Planted] = planted_bugs! {
     "payouts" Full {
@@ -104,6 +108,27 @@ const BUGS: &[Planted] = planted_bugs! {
         "P13" "sent-unchecked" "holdfast-payouts" OfScenario(UNCHECKED),
             "common bank portal problem: a file is uploaded twice and the duplicate is rejected",
             "a payout that the bank has paid and then rejected is paid again";
+        "P14" "payout-id-expires" "holdfast-payouts-state" OfScenario(switch(GuaranteeMutant::IdExpires)),
+            "common idempotency bug: keys expire before clients stop retrying",
+            "an order that is repeated after a day is paid again";
+        "P15" "resume-skips-approval" "holdfast-payouts-state" OfScenario(switch(GuaranteeMutant::ResumeSkipsApproval)),
+            "common restore bug: a restored queue runs its jobs again",
+            "payouts that were sent after the backup are sent again";
+        "P16" "webhook-failure-ignored" "holdfast-payouts" OfScenario(switch(GuaranteeMutant::WebhookFailureIgnored)),
+            "common outbox bug: the cursor advances past a failed delivery",
+            "a webhook misses an event";
+        "P17" "webhook-events-race" "holdfast-payouts" OfScenario(switch(GuaranteeMutant::WebhookEventsRace)),
+            "common queue bug: events are partitioned by their id instead of their subject",
+            "a webhook receives a payout's events out of order";
+        "P18" "charges-not-split" "holdfast-payouts-state" OfScenario(switch(GuaranteeMutant::ChargesNotSplit)),
+            "common reconciliation bug: a tolerated difference is not booked",
+            "the bank's charges stay in the in-transit account";
+        "P19" "withdrawn-file-reopened" "holdfast-payouts-state" OfScenario(switch(GuaranteeMutant::WithdrawnFileReopened)),
+            "common state machine bug: a resend does not check for a final state",
+            "a withdrawn file can be sent";
+        "P20" "resend-forgotten" "holdfast-payouts-state" OfScenario(switch(GuaranteeMutant::ResendForgotten)),
+            "common ACH bug: the rejection of a duplicate file has no code of its own",
+            "an ACH payout that the bank pays is marked as failed";
     }
 };
 
@@ -192,21 +217,8 @@ fn configure(config: &mut EngineConfig) {
 async fn simulate(world: World, run: Run) -> u64 {
     let bug = own_bug(&run, &Mutant::ALL, |bug| bug as u8);
     let check_bug = own_bug(&run, &[CheckMutant::Disabled], |_| UNCHECKED);
-    let mount = world.shared::<Mount>();
-    let planted = cluster::plant(bug).with(check_bug);
-    holdfast_node_harness::start(&world, planted, move |node, config| {
-        configure(config);
-        mount.configure(node, &mut config.payouts);
-    });
-    let server = BankServer::start(&world);
-
-    let inside = world.clone();
-    let users = world.client("users", move |host| async move {
-        let mut workload = Workload::new(inside.clone(), Api::new(&inside, &host), server);
-        if let Err(violation) = Box::pin(workload.run()).await {
-            inside.report(violation);
-        }
-        workload.requests()
-    });
-    users.await.unwrap_or(0)
+    let guarantee_bug = own_bug(&run, GuaranteeMutant::ALL, switch);
+    let planted = cluster::plant(bug).with(check_bug).with(guarantee_bug);
+    holdfast_node_harness::start(&world, planted, |_, config| configure(config));
+    Workload::drive(&world, |workload| Box::pin(workload.run())).await
 }

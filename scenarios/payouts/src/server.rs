@@ -52,9 +52,10 @@ pub(super) struct BankServer {
 impl BankServer {
     /// Serves until the simulation ends.
     pub fn start(world: &World) -> BankServer {
-        let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, FAILURES);
+        let seed = world.plan().seed;
+        let mut rng = SeededRng::new(seed, Domain::Workload, FAILURES);
         let state = State {
-            dav: WebDav::new(*rng.pick(&MISSING_SOURCE)),
+            dav: WebDav::new(*rng.pick(&MISSING_SOURCE), seed.is_multiple_of(2)),
             rng,
             is_outbox_down: false,
             requests: Vec::new(),
@@ -104,13 +105,15 @@ impl BankServer {
             .iter()
             .any(|prefix| request.starts_with(prefix));
         self.lock().requests.push(request);
-        if is_down || is_failing || self.fails(0.01) {
+        let is_webhook = head.method == "POST";
+        if is_down || is_failing || self.fails(if is_webhook { 0.1 } else { 0.01 }) {
             return unavailable;
         }
 
-        let reply = match head.method.as_str() {
-            "POST" => self.receive_webhook(head, &body),
-            _ => self.serve_files(head, body),
+        let reply = if is_webhook {
+            self.receive_webhook(head, &body)
+        } else {
+            self.serve_files(head, body)
         };
         let is_rename = head.method == "MOVE";
         if self.fails(if is_rename { 0.15 } else { 0.01 }) {

@@ -21,7 +21,7 @@ pub(super) type Reply = (StatusCode, Bytes);
 
 pub(super) struct WebDav {
     /// Whether listings have a namespace prefix, properties and directories, as those of most servers do.
-    pub has_full_listings: bool,
+    has_full_listings: bool,
     /// Whether the bank takes files out of the outbox.
     pub is_collecting: bool,
     /// The files, by path.
@@ -29,14 +29,14 @@ pub(super) struct WebDav {
     /// The files that the bank has collected from the outbox and not yet parsed, with their names.
     pub collected: Vec<(String, Bytes)>,
     /// The paths of the directories, each with a trailing slash.
-    directories: BTreeSet<String>,
+    pub directories: BTreeSet<String>,
     missing_source: StatusCode,
 }
 
 impl WebDav {
-    pub fn new(missing_source: StatusCode) -> WebDav {
+    pub fn new(missing_source: StatusCode, has_full_listings: bool) -> WebDav {
         WebDav {
-            has_full_listings: false,
+            has_full_listings,
             is_collecting: true,
             files: BTreeMap::new(),
             collected: Vec::new(),
@@ -70,17 +70,6 @@ impl WebDav {
             _ => StatusCode::METHOD_NOT_ALLOWED,
         };
         (status, Bytes::new())
-    }
-
-    /// Returns whether the path of any file contains `part`.
-    pub fn has_file(&self, part: &str) -> bool {
-        self.files.keys().any(|path| path.contains(part))
-    }
-
-    /// Removes a directory with its files.
-    pub fn remove_directory(&mut self, directory: &str) {
-        self.directories.remove(directory);
-        self.files.retain(|path, _| !path.starts_with(directory));
     }
 
     fn has_parent(&self, path: &str) -> bool {

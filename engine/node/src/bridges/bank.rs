@@ -20,9 +20,7 @@ const CODE: u16 = 493;
 pub(crate) fn tables(planted: &Planted) -> Bank {
     let participants: Vec<Box<dyn Participant>> = vec![
         #[cfg(feature = "payouts")]
-        Box::new(holdfast_payouts::Payouts {
-            mutant: planted.get(),
-        }),
+        holdfast_payouts::participant(planted),
         #[cfg(feature = "invoices")]
         Box::new(holdfast_invoices::Invoices {
             mutant: planted.get(),

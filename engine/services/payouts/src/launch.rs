@@ -1,15 +1,32 @@
 //! Starts the payouts worker.
 
-use crate::{Outside, PayoutsSection, Worker, api::SERVICE, lifecycle::lifecycle};
-use holdfast_api::launch::{
-    LaunchError, Launcher, Manifest, NodeSettings, Outbound, StartContext, Step,
+use crate::{
+    Outside, Payouts, PayoutsSection, Worker, api::SERVICE, guarantee_mutant::WithBug,
+    lifecycle::lifecycle,
 };
+use holdfast_api::{
+    Planted,
+    launch::{LaunchError, Launcher, Manifest, NodeSettings, Outbound, StartContext, Step},
+};
+use holdfast_bank::participant::Participant;
 
 #[doc(hidden)]
 pub const MANIFEST: Manifest = Manifest {
     has_alarm: true,
     ..Manifest::new(&SERVICE)
 };
+
+/// Returns the service's part in the bank book's commands.
+#[doc(hidden)]
+pub fn participant(planted: &Planted) -> Box<dyn Participant> {
+    let payouts = Payouts {
+        mutant: planted.get(),
+    };
+    match planted.get() {
+        Some(bug) if holdfast_planted::ENABLED => Box::new(WithBug(payouts, bug)),
+        _ => Box::new(payouts),
+    }
+}
 
 impl Launcher for PayoutsSection {
     fn validate(&self, _node: &NodeSettings) -> Option<String> {
@@ -31,7 +48,8 @@ impl Launcher for PayoutsSection {
                 mutant: setup.planted.get(),
             };
 
-            let worker = Worker::start(&backend, &outside).map_err(LaunchError::service)?;
+            let worker = Worker::start_with(&backend, &outside, setup.planted.get())
+                .map_err(LaunchError::service)?;
             if self.enabled {
                 let errors = outside.troubles.clone();
                 context.services.push(lifecycle(backend, errors));

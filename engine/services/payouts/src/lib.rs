@@ -21,10 +21,14 @@ mod worker;
 
 pub use apply::Payouts;
 pub use compat::*;
+#[doc(hidden)]
+pub use guarantee_mutant::GuaranteeMutant;
 pub use health::{Backlog, backlog};
 pub use holdfast_payouts_state::types;
 pub use interlock::pause_after_recovery;
 pub use launch::MANIFEST;
+#[doc(hidden)]
+pub use launch::participant;
 pub use mutant::{CheckMutant, Mutant};
 #[doc(hidden)]
 pub use positions::positions;
@@ -32,5 +36,6 @@ pub use section::{DropSection, PayoutsSection};
 pub use worker::{Books, Movement, Outside, Phase, ReservationState, Worker, WorkerFailures};
 
 use holdfast_payouts_state::{
-    apply, check, command, fact, formats, ids, interlock, mutant, plan, rails, store, upgrade, view,
+    apply, check, command, fact, formats, guarantee_mutant, ids, interlock, mutant, plan, rails,
+    store, upgrade, view,
 };

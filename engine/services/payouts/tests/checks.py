@@ -17,9 +17,6 @@ def returned(end_to_end: str, amount: str, original: str | None = None) -> bytes
 
 
 class Checks(Case):
-    def troubles(self) -> str:
-        return "\n".join(self.ask("GET", "/troubles")["troubles"])
-
     def fund_seller(self, cents: int) -> None:
         self.engine("ledger", "open", SELLER, "--ledger", "978", "--rule", "no-overdraft")
         self.engine("ledger", "open", "assets:sales", "--ledger", "978")

@@ -1,6 +1,8 @@
 //! Payouts, used through the binary and checked by the tools of others. The Python scripts beside this file have the cases.
 
 use holdfast_fixtures::{Scripts, public};
+use holdfast_payouts::PayoutsSection;
+use serde_json::json;
 use std::path::PathBuf;
 
 const SCRIPTS: Scripts = Scripts {
@@ -36,6 +38,58 @@ fn ach_rejections_and_debits_are_matched_to_payouts() {
 #[test]
 fn references_and_addresses_are_checked() {
     SCRIPTS.run("responses.Orders", &[], &[], None);
+}
+
+#[test]
+fn contradictory_reports_and_interventions_follow_the_lifecycle() {
+    SCRIPTS.run("lifecycles.Lifecycles", &[], &[], None);
+}
+
+#[test]
+fn status_reports_returns_and_recall_responses_are_applied() {
+    SCRIPTS.run("reports.Iso", &[], &[], None);
+}
+
+#[test]
+fn ach_returns_and_notifications_of_change_are_applied() {
+    SCRIPTS.run("reports.Ach", &[], &[], None);
+}
+
+#[test]
+fn statement_lines_are_matched_or_left_with_candidates() {
+    SCRIPTS.run("matching.Matching", &[], &[], None);
+}
+
+#[test]
+fn requests_are_validated_and_limits_hold() {
+    SCRIPTS.run("validation.Validation", &[], &[], None);
+}
+
+#[test]
+fn invalid_outboxes_and_inboxes_are_rejected() {
+    #[rustfmt::skip]
+    let cases = [
+        (json!({"outbox": "/srv/out", "inbox": "https://bank/in"}), "valid"),
+        (json!({"outbox": "out", "user": "a", "password": "b"}), "valid"),
+        (json!({"outbox": ""}), "payouts.outbox must be"),
+        (json!({"outbox": "~/out"}), "payouts.outbox must be"),
+        (json!({"inbox": "/srv/../in"}), "payouts.inbox must be"),
+        (json!({"inbox": "sftp://bank/in"}), "payouts.inbox must be"),
+        (json!({"inbox": "http://a@bank/"}), "payouts.inbox must not"),
+        (json!({"inbox": "http://:b@bank/"}), "payouts.inbox must not"),
+        (json!({"outbox": "/a", "user": "a"}), "payouts.user and"),
+        (json!({"outbox": "/a", "inbox": "/a/"}), "payouts.inbox is also"),
+        (json!({"outbox": "/a", "accounts": {"b": {"inbox": "/a"}}}), "payouts.accounts.b.inbox is also"),
+    ];
+    for (settings, expected) in cases {
+        let mut section: PayoutsSection = serde_json::from_value(settings).expect("a section");
+        let error = section.fault().unwrap_or_else(|| "valid".to_owned());
+        assert!(error.starts_with(expected), "{section:?}: {error}");
+
+        assert!(section.has_drop());
+        section.enabled = false;
+        assert!(!section.has_drop());
+    }
 }
 
 #[test]

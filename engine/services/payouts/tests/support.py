@@ -1,6 +1,7 @@
 """A node with accounts and rails, and the answers of a bank."""
 
 import datetime
+import re
 
 from node import NodeCase
 
@@ -30,6 +31,34 @@ def statement(opening, *lines, day=0):
     entries = [f"<Ntry>{signed(cents)}<Sts><Cd>BOOK</Cd></Sts><BookgDt><Dt>{date}</Dt></BookgDt>{details(end)}<AddtlNtryInf>{text}</AddtlNtryInf></Ntry>" for cents, end, text in lines]
     balances = balance("OPBD", opening) + balance("CLBD", opening + sum(line[0] for line in lines))
     return document("camt.053.001.08", "BkToCstmrStmt", f"<Stmt><Id>S</Id><Acct><Id><IBAN>{IBAN}</IBAN></Id></Acct>{balances}{''.join(entries)}</Stmt>")
+
+
+def xml(short):
+    """Expands `A/B(x)` to `<A><B>x</B></A>`. A currency follows its element's name after `@`."""
+    text, ends = "", []
+    for path, currency, content in re.findall(r"\s*([\w/]+)(?:@(\w+))?\(|([^()]*)\)", short):
+        if path:
+            names = path.split("/")
+            text += "<" + "><".join(names) + (f' Ccy="{currency}">' if currency else ">")
+            ends.append("".join(f"</{name}>" for name in reversed(names)))
+        else:
+            text += content + ends.pop()
+    return text
+
+
+def entry(cents, date, more="", currency="EUR"):
+    """A booked entry of a statement, in the notation of `xml`."""
+    direction = "DBIT" if cents < 0 else "CRDT"
+    return f"Ntry(Amt@{currency}({abs(cents) / 100:.2f}) CdtDbtInd({direction}) Sts/Cd(BOOK) BookgDt/Dt({date}) {more})"
+
+
+def entries(*booked, account=f"IBAN({IBAN})"):
+    """A camt.053 without balances."""
+    return document("camt.053.001.08", "BkToCstmrStmt", xml(f"Stmt(Id(S) Acct/Id({account}) {' '.join(booked)})"))
+
+
+def today(offset=0):
+    return datetime.datetime.now(datetime.UTC).date() + datetime.timedelta(offset)
 
 
 class Case(NodeCase):
@@ -70,3 +99,24 @@ class Case(NodeCase):
 
     def findings(self):
         return [one["text"] for one in self.ask("GET", "/findings")["items"]]
+
+    def troubles(self):
+        return "\n".join(self.ask("GET", "/troubles")["troubles"])
+
+    def add_manual_rail(self, id, scheme, **more):
+        """Adds a rail whose next cut-off is hours away, so that it sends only on request."""
+        cut_off = f"{(datetime.datetime.now(datetime.UTC).hour + 6) % 24:02}:45"
+        terms = {"scheme": scheme, "zone": "UTC", "calendar": "every-day", "cut_offs": [cut_off]}
+        self.ask("PATCH", f"/rails/{id}", {**terms, **more})
+
+    def attempt(self, id):
+        return self.ask("GET", f"/{id}")["attempts"][-1]
+
+    def file_date(self, payout):
+        return datetime.date.fromisoformat(self.ask("GET", f"/files/{self.attempt(payout)['file']}")["date"])
+
+    def counts(self, response):
+        """Imports a valid response. Returns the numbers of its records: all, new and unmatched."""
+        reply = self.hear(response)
+        self.assertEqual(reply["faults"], [])
+        return reply["facts"], reply["new"], reply["unmatched"]

@@ -1,9 +1,8 @@
 //! The simulated bank. It parses each file with its own code, compares every field with the model, and writes the
 //! responses. Each response carries its meaning, which the model applies when the response is delivered.
 
-pub(super) mod corrupt;
 mod iso;
-pub(super) mod nacha;
+mod nacha;
 mod responses;
 mod statements;
 pub(super) mod xml;
@@ -59,6 +58,8 @@ pub(super) struct Bank {
     pub files: BTreeMap<String, Bytes>,
     /// The payment files that were reported as lost, and must arrive again.
     pub lost: BTreeSet<String>,
+    /// The payment files that have arrived twice.
+    resent: BTreeSet<String>,
     /// The responses that have not been delivered.
     pub outgoing: Vec<Message>,
     transfers: BTreeMap<AttemptId, Transfer>,
@@ -80,6 +81,7 @@ impl Bank {
         )?;
         if let Some((id, _)) = self.files.iter().find(|(_, known)| *known == bytes) {
             let expected = 1 + usize::from(self.lost.remove(id));
+            self.resent.insert(id.clone());
             return expect_equal(
                 "handed-once",
                 format!("copies of {name} at the bank"),

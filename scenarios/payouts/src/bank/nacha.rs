@@ -18,7 +18,7 @@ fn is_credit(record: &str) -> bool {
     record.starts_with("622") || record.starts_with("632")
 }
 
-fn is_debit(record: &str) -> bool {
+pub fn is_debit(record: &str) -> bool {
     record.starts_with('6') && !is_credit(record)
 }
 
@@ -230,4 +230,18 @@ pub fn response([header, batch, entry]: &Records, code: &str, data: &str) -> Str
         format!("900000100000100000002{sums}"),
     ];
     records.join("\n")
+}
+
+/// Builds a file that sends an entry back, with a code such as `REJ06030` in columns 80 to 87.
+pub fn rejection([header, batch, entry]: &Records, code: &str) -> String {
+    let entry = format!("{}0{code}{}", &entry[..78], &entry[87..]);
+    let (_, sums) = totals(&[&entry]);
+    let batch_control = format!(
+        "8{}000001{sums}{}{:25}{}",
+        &batch[1..4],
+        &batch[40..50],
+        "",
+        &batch[79..]
+    );
+    format!("{header}\n{batch}\n{entry}\n{batch_control}\n900000100000100000001{sums}")
 }

@@ -13,6 +13,7 @@ const REROUTING_REJECTIONS: [&str; 6] = ["CNOR", "AB05", "AM14", "TM01", "TM01",
 const FILE_REJECTIONS: [&str; 3] = ["FF01", "AC03", "TM01"];
 const ISO_RETURNS: [&str; 5] = ["MS02", "MS03", "FOCR", "AC04", "MD07"];
 const ACH_RETURNS: [&str; 7] = ["R23", "R23", "R23", "R02", "R03", "R04", "R16"];
+const ACH_REJECTION: &str = "REJ06030";
 const ACKNOWLEDGEMENTS: [(&str, StatusUpdate); 6] = [
     ("RCVD", StatusUpdate::Received),
     ("ACTC", StatusUpdate::Received),
@@ -303,6 +304,44 @@ impl Bank {
             messages.pop();
         }
         self.outgoing.append(&mut messages);
+    }
+
+    /// Returns the ACH entries of the files that nobody has decided on.
+    pub fn rejectable_entries(&self, model: &Model) -> Vec<AttemptId> {
+        let is_undecided =
+            |id: &AttemptId| self.is_untouched(*id) && model[*id].status == Status::Sent;
+        let mut entries = self.with_state(State::Pending);
+        entries.retain(|id| {
+            let in_file = model.in_file(&self.transfers[id].file);
+            model.rail(*id).scheme.is_ach() && in_file.iter().all(is_undecided)
+        });
+        entries
+    }
+
+    /// Rejects an ACH entry, or an offset entry of its file. If the file has arrived twice, the bank pays the first copy.
+    pub fn reject_ach(&mut self, rng: &mut SeededRng, id: AttemptId, number: u32) -> Message {
+        let transfer = &self.transfers[&id];
+        let mut records = transfer
+            .instruction
+            .ach_records
+            .clone()
+            .expect("it is an ACH entry");
+        let content = String::from_utf8_lossy(&self.files[&transfer.file]);
+        if let Some(offset) = content.lines().find(|record| nacha::is_debit(record))
+            && rng.chance(0.4)
+        {
+            records[2] = offset.to_owned();
+            let code = format!("REJ0{number:04}");
+            return Message::new(nacha::rejection(&records, &code), Fact::Unknown(code));
+        }
+
+        let fact = if self.resent.contains(&transfer.file) {
+            Fact::RejectedCopy(id)
+        } else {
+            self.close(id);
+            Fact::Attempt(id, StatusUpdate::Rejected(Some(ACH_REJECTION)))
+        };
+        Message::new(nacha::rejection(&records, ACH_REJECTION), fact)
     }
 
     fn ach_response(

@@ -48,6 +48,8 @@ pub(crate) enum Fact {
     Attempt(AttemptId, StatusUpdate),
     File(String, StatusUpdate),
     PartialReturn(AttemptId),
+    /// The rejection of an ACH entry in the second copy of its file. The bank may still pay the first.
+    RejectedCopy(AttemptId),
     Correction(AttemptId, Correction),
     Recall(AttemptId, &'static str),
     Statement(Statement),
@@ -64,6 +66,7 @@ impl Model {
                 self.expect_finding(self.end_to_end(*id));
                 self.report(*id, StatusUpdate::Settled);
             }
+            Fact::RejectedCopy(id) => self.expect_finding(self.end_to_end(*id)),
             Fact::Correction(id, new) => {
                 let key = self[*id].payee.key();
                 let known = &mut self.notices.entry(key).or_default().correction;
@@ -87,6 +90,7 @@ impl Model {
         match fact {
             Fact::Attempt(id, _)
             | Fact::PartialReturn(id)
+            | Fact::RejectedCopy(id)
             | Fact::Correction(id, _)
             | Fact::Recall(id, _) => vec![*id],
             Fact::File(file, _) => self.in_file(file),
@@ -101,6 +105,7 @@ impl Model {
                 Fact::Attempt(_, update) => format!("{update:?}"),
                 Fact::File(file, update) => format!("{update:?} for file {file}"),
                 Fact::PartialReturn(_) => "a partial return".to_owned(),
+                Fact::RejectedCopy(_) => "the rejection of a second copy".to_owned(),
                 Fact::Correction(_, correction) => format!("{correction:?}"),
                 Fact::Recall(_, state) => format!("recall {state}"),
                 Fact::Statement(statement) => {

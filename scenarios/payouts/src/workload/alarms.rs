@@ -1,13 +1,9 @@
-//! Waits for single alarms and findings, and checks that monitoring sees them.
+//! Waits for single alarms, and checks that monitoring sees the findings.
 
 use super::Workload;
-use crate::{
-    api::post,
-    json::{items, text},
-};
+use crate::json::items;
 use holdfast_harness::expect::{Checked, expect_equal};
 use holdfast_node::client::{Call, Effect};
-use holdfast_sim::check::Violation;
 use http::Method;
 
 impl Workload {
@@ -36,46 +32,6 @@ impl Workload {
             self.api.switch_nodes();
         }
         Ok(())
-    }
-
-    /// Waits until all nodes have cleared an alarm.
-    pub(super) async fn await_alarm_end(&mut self, words: &str) -> Checked {
-        let began = self.world.now();
-        for _ in 0..self.world.plan().nodes {
-            while let Err(difference) = self.compare_alarm(words, false).await? {
-                self.poll_again(began, difference).await?;
-            }
-            self.api.switch_nodes();
-        }
-        Ok(())
-    }
-
-    /// Returns the id and the text of an open finding that contains `words`.
-    async fn find_finding(&mut self, words: &str) -> Checked<Option<(String, String)>> {
-        let findings = self.api.list("/findings?", 500).await?;
-        let found = findings
-            .iter()
-            .find(|finding| text(&finding["text"]).contains(words));
-        Ok(found.map(|finding| (finding["id"].to_string(), finding["text"].to_string())))
-    }
-
-    /// Waits for a finding, and dismisses it.
-    pub(super) async fn await_finding(&mut self, words: &str) -> Checked {
-        let began = self.world.now();
-        loop {
-            if let Some((id, _)) = self.find_finding(words).await? {
-                let dismiss = post(&format!("/findings/{id}/dismiss"));
-                return self.api.succeed(dismiss).await.map(drop);
-            }
-            let message = format!("expected a finding that says `{words}`");
-            self.poll_again(began, Violation::new("findings", message))
-                .await?;
-        }
-    }
-
-    pub(super) async fn expect_no_finding(&mut self, words: &str) -> Checked {
-        let found = self.find_finding(words).await?;
-        expect_equal("findings", "unexpected finding", None, found)
     }
 
     /// Checks that open findings appear in the alarms, in the node's status and in its metrics.

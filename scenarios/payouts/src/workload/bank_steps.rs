@@ -3,10 +3,9 @@
 use super::Workload;
 use crate::{
     api::{request, upload},
-    bank::{Message, corrupt},
-    calendar::DAY,
-    json::{expect_fields, items, text},
-    model::{CONFLICT, Prediction},
+    bank::Message,
+    json::text,
+    model::{AttemptId, CONFLICT, Fact, Prediction},
 };
 use bytes::Bytes;
 use holdfast_harness::expect::{Checked, expect_equal};
@@ -30,7 +29,26 @@ impl Workload {
     }
 
     pub(super) async fn surprise(&mut self) -> Checked {
+        let entries = self.bank.rejectable_entries(&self.model);
+        if let Some(id) = self.pick(&entries).filter(|_| self.rng.chance(0.7)) {
+            return self.reject_ach_entry(id).await;
+        }
         let message = self.bank.surprise(&self.model, &mut self.rng, self.number);
+        self.deliver(message).await
+    }
+
+    /// Has the bank send back an ACH entry or its file's offset, often after an operator has sent that file again.
+    pub(super) async fn reject_ach_entry(&mut self, id: AttemptId) -> Checked {
+        if self.rng.chance(0.5) {
+            let file = self.model[id].file().unwrap_or_default().to_owned();
+            self.lose_file(&file).await?;
+        }
+        let message = self.bank.reject_ach(&mut self.rng, id, self.number);
+        self.world.mark(match message.facts[0] {
+            Fact::RejectedCopy(_) => "ach-copy-rejected",
+            Fact::Unknown(_) => "ach-offset-rejected",
+            _ => "ach-entry-rejected",
+        });
         self.deliver(message).await
     }
 
@@ -49,31 +67,28 @@ impl Workload {
         self.strays.push(name);
     }
 
-    /// Uploads all corrupt responses. Each must be rejected, or imported with only a report of its defect.
-    pub(super) async fn send_corrupt(&mut self) -> Checked {
-        // The corrupt ACH files differ from this one only in their defects.
-        self.model
-            .findings
-            .insert(corrupt::UNKNOWN_TRACE.to_owned(), true);
-        let valid = upload("/inbox?name=intact", &corrupt::ach_return());
-        let reply = self.api.succeed(valid).await?;
-        let expected = json!({"facts": 1, "faults": []});
-        expect_fields("answers-read", "an intact return", &expected, &reply)?;
-
-        self.model.findings.insert("corrupt: ".to_owned(), true);
-        let account = *self.rng.pick(&self.model.accounts);
-        for (defect, content) in corrupt::responses(account, self.model.now / DAY) {
-            let response = self
-                .api
-                .send(0, upload("/inbox?name=corrupt", &content))
-                .await?;
-            let reply = response.json();
-            let is_skipped = reply["facts"] == 0 && !items(&reply["faults"]).is_empty();
-            let is_rejected = is_skipped || response.outcome == Err(ProblemKind::BadRequest);
-            let subject = format!("whether a response with {defect} is rejected");
-            expect_equal("answers-read", &subject, true, is_rejected)?;
-        }
+    /// Uploads the start of a response that the service has not read. It must be rejected, and have no effect.
+    pub(super) async fn send_truncated(&mut self) -> Checked {
+        let Some(message) = self.pick(&self.bank.outgoing.clone()) else {
+            return Ok(());
+        };
+        // The first of two concatenated ACH files is valid by itself.
+        let limit = message.text.find("\n9").unwrap_or(message.text.len());
+        let length = self.rng.range(1, limit as u64) as usize;
+        let call = upload("/inbox?name=truncated", &message.text.as_bytes()[..length]);
+        let rejection = Prediction::<()>::Err(ProblemKind::BadRequest);
+        self.api.expect(0, call, &rejection).await?;
+        self.compare_again(&message);
         Ok(())
+    }
+
+    /// Has the next `sync` compare the payouts of a response, even if it must not change them.
+    fn compare_again(&mut self, message: &Message) {
+        for fact in &message.facts {
+            for id in self.model.subjects(fact) {
+                self.verified[id.0] = None;
+            }
+        }
     }
 
     /// Writes a statement for each account that has new bookings. `share` of them are delivered at once.
@@ -109,7 +124,11 @@ impl Workload {
 
     /// Delivers a response again, and some that were delayed.
     pub(super) async fn deliver_late(&mut self) -> Checked {
-        if let Some(index) = self.pick(&Vec::from_iter(0..self.delivered.len())) {
+        // The manual does not say what the rejection of a copy means once its payout has ended.
+        let is_repeatable =
+            |index: &usize| !matches!(self.delivered[*index].facts[0], Fact::RejectedCopy(_));
+        let repeatable = Vec::from_iter((0..self.delivered.len()).filter(is_repeatable));
+        if let Some(index) = self.pick(&repeatable) {
             let copy = Message {
                 assignments: Vec::new(),
                 ..self.delivered[index].clone()
@@ -130,13 +149,8 @@ impl Workload {
                 .await?;
         }
 
-        for fact in &message.facts {
-            self.model.read(fact);
-            // The payouts are compared even if the response must not change them.
-            for id in self.model.subjects(fact) {
-                self.verified[id.0] = None;
-            }
-        }
+        message.facts.iter().for_each(|fact| self.model.read(fact));
+        self.compare_again(&message);
         if message.text.contains("<Ntry>") {
             self.assign_lines(&message).await?;
         }

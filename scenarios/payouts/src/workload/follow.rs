@@ -40,6 +40,8 @@ impl Workload {
             self.perform_all(&steps[..count]).await?;
             self.deliver(confirmation).await?;
             self.perform_all(&[Step::Resolve]).await?;
+        } else if self.bank.rejectable_entries(&self.model).contains(&id) && self.rng.chance(0.6) {
+            self.reject_ach_entry(id).await?;
         }
         let follow_ups = [(); 5].map(|()| *self.rng.pick(&FOLLOW_UPS));
         self.perform_all(&follow_ups).await?;

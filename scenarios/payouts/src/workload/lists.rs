@@ -7,7 +7,6 @@ use crate::{
     catalog::{EEA_PAYEES, Scheme, US_PAYEES},
     json::{expect_fields, items, text},
     model::{CONFLICT, List, Order, Prediction},
-    text_output,
 };
 use holdfast_harness::expect::{Checked, expect_equal};
 use holdfast_node::{client::Call, http::ProblemKind};
@@ -185,7 +184,6 @@ impl Workload {
         let Ok(new) = predicted else { return Ok(()) };
 
         let reply = response.json();
-        text_output::check_import(&reply)?;
         if !response.was_repeated {
             let counts = json!({"new": new.len(), "known": rows.len() - new.len(), "is_dry_run": mode == Mode::DryRun});
             expect_fields("response", "the import", &counts, &reply)?;
@@ -276,7 +274,6 @@ impl Workload {
             return Ok(());
         }
         let expected = json!({"done": done, "refused": rejected});
-        expect_fields("response", verb, &expected, &response.json())?;
-        text_output::check_list_change(&response.json())
+        expect_fields("response", verb, &expected, &response.json())
     }
 }

@@ -5,9 +5,7 @@ mod alarms;
 mod audits;
 mod bank_steps;
 mod candidates;
-mod cases;
 mod dates;
-mod dialects;
 mod follow;
 mod lists;
 mod orders;
@@ -15,6 +13,8 @@ mod payouts;
 mod settings;
 mod setup;
 mod sync;
+#[cfg(test)]
+mod tests;
 mod treasury;
 
 use super::{
@@ -24,7 +24,9 @@ use super::{
     server::BankServer,
 };
 use holdfast_harness::{cluster, expect::Checked};
+use holdfast_host::BoxFuture;
 use holdfast_sim::{
+    check::Violation,
     draw::{Domain, SeededRng},
     full::World,
 };
@@ -67,7 +69,7 @@ enum Step {
     Return,
     Surprise,
     Stray,
-    Corrupt,
+    Truncated,
     Statement,
     Deliver,
     Audit,
@@ -104,11 +106,21 @@ const STEPS: [(Step, usize, f64); 33] = [
     (Step::Return, 4, 0.8),
     (Step::Surprise, 3, 0.6),
     (Step::Stray, 6, 0.6),
-    (Step::Corrupt, 1, 0.4),
+    (Step::Truncated, 1, 0.4),
     (Step::Statement, 4, 0.85),
     (Step::Deliver, 5, 1.0),
     (Step::Audit, 5, 1.0),
 ];
+
+type Script = fn(&mut Workload) -> BoxFuture<'_, Checked>;
+
+/// Attributes a difference from the model to the guarantee that it breaks.
+fn violates(property: &'static str) -> impl Fn(Violation) -> Violation {
+    move |violation| Violation {
+        property,
+        ..violation
+    }
+}
 
 pub(super) struct Workload {
     world: World,
@@ -136,7 +148,21 @@ pub(super) struct Workload {
 }
 
 impl Workload {
-    pub fn new(world: World, api: Api, server: BankServer) -> Workload {
+    /// Starts the bank, and runs `script` on the users' machine. Returns the number of requests.
+    pub async fn drive(world: &World, script: Script) -> u64 {
+        let server = BankServer::start(world);
+        let inside = world.clone();
+        let users = world.client("users", move |host| async move {
+            let mut workload = Workload::new(inside.clone(), Api::new(&inside, &host), server);
+            if let Err(violation) = script(&mut workload).await {
+                inside.report(violation);
+            }
+            workload.api.requests
+        });
+        users.await.unwrap_or(0)
+    }
+
+    fn new(world: World, api: Api, server: BankServer) -> Workload {
         Workload {
             rng: SeededRng::new(world.plan().seed, Domain::Workload, SETUP),
             world,
@@ -154,10 +180,6 @@ impl Workload {
             verified: Vec::new(),
             verified_balances: Balances::new(),
         }
-    }
-
-    pub fn requests(&self) -> u64 {
-        self.api.requests
     }
 
     pub async fn run(&mut self) -> Checked {
@@ -223,7 +245,7 @@ impl Workload {
                 self.send_stray();
                 Ok(())
             }
-            Step::Corrupt => self.send_corrupt().await,
+            Step::Truncated => self.send_truncated().await,
             Step::Statement => self.send_statements(0.7).await,
             Step::Deliver => self.deliver_late().await,
             Step::Audit => self.audit_one().await,
@@ -251,9 +273,7 @@ impl Workload {
         self.sync().await?;
         self.audit_all().await?;
         cluster::check_audit_trail(&self.world, "payouts").await?;
-        self.send_all_invalid_requests().await?;
-        self.audit_monitoring().await?;
-        Box::pin(self.check_cases()).await
+        self.audit_monitoring().await
     }
 
     fn user(&mut self) -> usize {

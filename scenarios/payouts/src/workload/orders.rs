@@ -1,6 +1,6 @@
 //! Steps that create single payouts.
 
-use super::{Workload, setup::limited_source};
+use super::{Workload, setup::limited_source, violates};
 use crate::{
     api::request,
     calendar::{DAY, date},
@@ -280,14 +280,12 @@ impl Workload {
         };
 
         let user = self.user();
-        let response = self
-            .api
-            .expect(user, create_request(&order), &predicted)
-            .await?;
+        let response = self.api.send(user, create_request(&order)).await?;
+        response.check(&predicted).map_err(violates("idempotent"))?;
         self.verified[attempt.0] = None;
         match predicted {
             Ok(()) => expect_fields(
-                "response",
+                "idempotent",
                 "the repeated payout",
                 &json!({"id": id}),
                 &response.json(),

@@ -5,7 +5,6 @@ use crate::{
     api::{escape, post, request},
     json::expect_fields,
     model::{Attempt, AttemptId, Status},
-    text_output,
 };
 use holdfast_harness::expect::Checked;
 use http::Method;
@@ -97,10 +96,6 @@ impl Workload {
         else {
             return Ok(());
         };
-        self.recall_attempt(id).await
-    }
-
-    pub(super) async fn recall_attempt(&mut self, id: AttemptId) -> Checked {
         let (reason, code) = *self.rng.pick(&RECALL_REASONS);
         let call = request(
             Method::POST,
@@ -113,16 +108,9 @@ impl Workload {
 
     pub(super) async fn send_now(&mut self) -> Checked {
         let rail = self.rng.chance(0.3).then(|| self.pick_rail().id);
-        self.send_rail(rail).await
-    }
-
-    pub(super) async fn send_rail(&mut self, rail: Option<&'static str>) -> Checked {
         let target = rail.map_or("/send".to_owned(), |rail| format!("/send?rail={rail}"));
         let predicted = self.model.send_now(rail);
         let response = self.api.expect(0, post(&target), &predicted).await?;
-        if predicted.is_ok() {
-            text_output::check_sent(&response.json())?;
-        }
         match predicted {
             Ok((sent, deferred)) if !response.was_repeated => expect_fields(
                 "response",

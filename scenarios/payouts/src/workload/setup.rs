@@ -39,7 +39,7 @@ const FIRST_DAYS: [&str; 16] = [
 ];
 /// The files that the inbox must reject, and ignore.
 pub(super) const UNREADABLE_FILE: &str = "unreadable";
-pub(super) const IGNORED_FILES: [&str; 2] = ["/in/upload.part", "/in/.lock"];
+pub(super) const IGNORED_FILES: [&str; 3] = ["/in/upload.part", "/in/reply.TMP", "/in/.lock"];
 /// The statuses that the second webhook receives.
 pub(super) const FILTERED_EVENTS: [&str; 2] = ["failed", "returned"];
 
@@ -95,7 +95,7 @@ impl Workload {
     }
 
     /// Sends a valid request. A service rejects it until all members have been seen running a version that has it.
-    async fn configure(&mut self, call: Call) -> Checked<Value> {
+    pub(super) async fn configure(&mut self, call: Call) -> Checked<Value> {
         let began = self.world.now();
         loop {
             let response = self.api.send(0, call.clone()).await?;
@@ -131,7 +131,7 @@ impl Workload {
         Ok(())
     }
 
-    pub(super) async fn add_account(&mut self, account: Account) -> Checked {
+    async fn add_account(&mut self, account: Account) -> Checked {
         let mut fields = account.holder.fields();
         match account.id {
             "usd" => fields["company_id"] = COMPANY_ID.into(),
@@ -153,8 +153,8 @@ impl Workload {
         )?;
         self.model.accounts.push(account);
 
-        let own = RAILS.into_iter().filter(|(.., owner)| *owner == account.id);
-        for (index, (id, scheme, _)) in own.enumerate() {
+        let rails = RAILS.into_iter().filter(|(.., owner)| *owner == account.id);
+        for (index, (id, scheme, _)) in rails.enumerate() {
             if index == 0
                 || self
                     .rng
@@ -183,10 +183,7 @@ impl Workload {
             self.vary_terms(&mut rail, &mut fields);
         }
         self.vary_dialect(&mut rail, &mut fields);
-        self.store_rail(rail, fields).await
-    }
 
-    pub(super) async fn store_rail(&mut self, rail: Rail, fields: Value) -> Checked {
         let reply = self
             .configure(request(
                 Method::PATCH,

@@ -47,18 +47,6 @@ impl Workload {
         Ok(())
     }
 
-    /// Waits until a resource has these fields, and returns it.
-    pub(super) async fn await_fields(&mut self, target: &str, expected: Value) -> Checked<Value> {
-        let began = self.world.now();
-        loop {
-            let actual = self.api.get(target).await?;
-            match expect_fields("as-predicted", target, &expected, &actual) {
-                Ok(()) => return Ok(actual),
-                Err(difference) => self.poll_again(began, difference).await?,
-            }
-        }
-    }
-
     pub(super) async fn sync(&mut self) -> Checked {
         self.model.run_worker();
         self.verified.resize(self.model.payouts.len(), None);

@@ -1,6 +1,6 @@
 //! Steps that concern files, pauses and the clock, and the procedure after a restore.
 
-use super::{Workload, setup::UNREADABLE_FILE};
+use super::{Workload, setup::UNREADABLE_FILE, violates};
 use crate::{
     api::{post, request},
     bank::Message,
@@ -9,6 +9,7 @@ use crate::{
     json::text,
     model::{CONFLICT, Order, Prediction, Status, StatusUpdate},
 };
+use bytes::Bytes;
 use holdfast_harness::expect::{Checked, expect_equal};
 use holdfast_node::client::Call;
 use holdfast_sim::clock::WORLD_BEGINS;
@@ -214,10 +215,7 @@ impl Workload {
 
         let (verdict, predicted) = match self.rng.range(0, 7) {
             0 | 1 if is_untouched || is_paid => ("withdrawn", self.withdraw(&file)),
-            2 if is_withdrawn => (
-                *self.rng.pick(&["arrived", "settled", "lost"]),
-                Err(CONFLICT),
-            ),
+            2 if is_withdrawn => return self.reopen_withdrawn(&file).await,
             2 if is_at_bank && is_paid => ("lost", Err(CONFLICT)),
             2 | 3 if is_at_bank && is_untouched => return self.lose_file(&file).await,
             4 if is_at_bank && !has_ended_locally => {
@@ -229,8 +227,21 @@ impl Workload {
         };
         self.api
             .expect(0, resolve_file(&file, verdict), &predicted)
-            .await
-            .map(drop)
+            .await?;
+        if self.model.withdrawn.contains(&file) {
+            self.reopen_withdrawn(&file).await?;
+        }
+        Ok(())
+    }
+
+    /// Gives the other verdicts on a withdrawn file, which must be rejected.
+    async fn reopen_withdrawn(&mut self, file: &str) -> Checked {
+        for verdict in ["arrived", "settled", "lost"] {
+            let response = self.api.send(0, resolve_file(file, verdict)).await?;
+            let checked = response.check(&Prediction::<()>::Err(CONFLICT));
+            checked.map_err(violates("stays-withdrawn"))?;
+        }
+        Ok(())
     }
 
     fn withdraw(&mut self, file: &str) -> Prediction {
@@ -243,7 +254,7 @@ impl Workload {
     }
 
     /// Reports a file as lost, so that the same bytes must arrive again.
-    async fn lose_file(&mut self, file: &str) -> Checked {
+    pub(super) async fn lose_file(&mut self, file: &str) -> Checked {
         let attempts = self.model.in_file(file);
         let is_unanswered = attempts
             .iter()
@@ -266,23 +277,8 @@ impl Workload {
             .api
             .expect(0, post(&format!("/files/{file}/take")), &predicted)
             .await?;
-        let download = request(Method::GET, &format!("/files/{file}/content"), &Value::Null);
-        let content = self
-            .api
-            .expect(0, download, &Ok(()))
-            .await?
-            .outcome
-            .unwrap_or_default();
-
-        if let Some(received) = self.bank.files.get(file) {
-            return expect_equal(
-                "as-ordered",
-                format!("the content of {file}"),
-                received,
-                &content,
-            );
-        }
-        if predicted.is_ok() {
+        let content = self.download(file).await?;
+        if predicted.is_ok() && !self.bank.files.contains_key(file) {
             self.world.mark("file-taken");
             let name = text(&response.json()["name"]).to_owned();
             self.server.lock().dav.collected.push((name, content));
@@ -290,11 +286,29 @@ impl Workload {
         Ok(())
     }
 
+    /// Downloads a file. It must equal the bank's copy, if there is one.
+    pub(super) async fn download(&mut self, file: &str) -> Checked<Bytes> {
+        let call = request(Method::GET, &format!("/files/{file}/content"), &Value::Null);
+        let response = self.api.expect(0, call, &Ok(())).await?;
+        let content = response.outcome.unwrap_or_default();
+        if let Some(received) = self.bank.files.get(file) {
+            expect_equal(
+                "as-ordered",
+                format!("the content of {file}"),
+                received,
+                &content,
+            )?;
+        }
+        Ok(content)
+    }
+
     /// Follows the manual's procedure.
     pub(super) async fn recover_from_restore(&mut self) -> Checked {
         self.world.mark("restored");
         self.model.is_paused = true;
-        self.check_nothing_moves().await?;
+        self.check_nothing_moves()
+            .await
+            .map_err(violates("restore"))?;
         self.return_strays_to_inbox();
 
         // The unsent files must stay where they are until they are resolved, although the outbox is up.
@@ -302,7 +316,9 @@ impl Workload {
         self.model.is_outbox_down = true;
         self.model.resume_after_restore();
         self.api.succeed(post("/resume")).await?;
-        self.check_nothing_moves().await?;
+        self.check_nothing_moves()
+            .await
+            .map_err(violates("restore"))?;
 
         let mut staged = self.api.list("/files?", 500).await?;
         staged.retain(|file| file["state"] == "staged");

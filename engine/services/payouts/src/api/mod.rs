@@ -32,8 +32,8 @@ pub use records::{
 pub use transfer::{FILES_PATH, IMPORT_PATH, RESPONSE_PATH};
 
 use crate::{
-    Books, CheckMutant, Outside, Payouts, command::Applied, mutant::Unchecked, proposer::Proposer,
-    upgrade::Upgrade,
+    Books, CheckMutant, Outside, Payouts, command::Applied, guarantee_mutant::WithBug,
+    mutant::Unchecked, proposer::Proposer, upgrade::Upgrade,
 };
 use holdfast_api::{
     Backend, Consistency, Parts, Problem, ProblemKind as P, RequestContext, Scope, Typed,
@@ -62,6 +62,11 @@ const DEFINITION: Service = Service {
         let services = services.with(Upgrade);
         if planted!(planted.get(), CheckMutant::Disabled) {
             return services.with(Unchecked(payouts));
+        }
+        if holdfast_planted::ENABLED
+            && let Some(bug) = planted.get()
+        {
+            return services.with(WithBug(payouts, bug));
         }
         services.with(payouts)
     }),

@@ -3,6 +3,7 @@
 
 use super::{AbortOnDrop, POLL_INTERVAL, WorkerContext, WorkerError, rerun_if};
 use crate::{
+    GuaranteeMutant,
     command::Order,
     ids,
     proposer::read,
@@ -15,6 +16,7 @@ use futures_util::future::join_all;
 use holdfast_api::{Consistency, Problem};
 use holdfast_host::BoxFuture;
 use holdfast_http::{Client, webhook};
+use holdfast_planted::planted;
 use holdfast_replica::tasks::{Task, TaskError, TaskResult};
 use serde_json::json;
 use std::{
@@ -119,20 +121,24 @@ async fn deliver(
         return Ok(false);
     };
     events.retain(|event| !arrived.contains(&event.sequence));
+    let bug = context.guarantee_mutant;
+    let lane_of = |event: &Event| {
+        if planted!(bug, GuaranteeMutant::WebhookEventsRace) {
+            return event.sequence.unsigned_abs() % LANES;
+        }
+        xxh3_64(event.payout.as_bytes()) % LANES
+    };
     let lane = |lane| {
-        post_all(
-            client,
-            &hook,
-            events
-                .iter()
-                .filter(move |event| xxh3_64(event.payout.as_bytes()) % LANES == lane)
-                .collect(),
-        )
+        let events = events.iter().filter(|event| lane_of(event) == lane);
+        post_all(client, &hook, events.collect())
     };
     let mut outcome = Ok(true);
     for (posted, failure) in join_all((0..LANES).map(lane)).await {
         arrived.extend(posted);
         outcome = failure.map_or(outcome, Err);
+    }
+    if planted!(bug, GuaranteeMutant::WebhookFailureIgnored) {
+        arrived.extend(events.iter().map(|event| event.sequence));
     }
     let through = events
         .iter()

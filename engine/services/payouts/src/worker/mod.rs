@@ -16,7 +16,7 @@ pub(crate) use checks::{enable_checks, unreserved_in_file, upgrade};
 pub(crate) use dispatch::cut;
 
 use crate::{
-    Mutant, PayoutsSection,
+    GuaranteeMutant, Mutant, PayoutsSection,
     proposer::{Proposer, read},
     store,
     types::Account,
@@ -202,6 +202,7 @@ struct WorkerContext {
     books: Arc<dyn Books>,
     failures: WorkerFailures,
     mutant: Option<Mutant>,
+    guarantee_mutant: Option<GuaranteeMutant>,
 }
 
 impl Worker {
@@ -210,6 +211,14 @@ impl Worker {
     /// # Errors
     /// Returns a message if the root certificates cannot be used.
     pub fn start(backend: &Arc<Backend>, outside: &Outside) -> Result<Option<Worker>, String> {
+        Worker::start_with(backend, outside, None)
+    }
+
+    pub(crate) fn start_with(
+        backend: &Arc<Backend>,
+        outside: &Outside,
+        guarantee_mutant: Option<GuaranteeMutant>,
+    ) -> Result<Option<Worker>, String> {
         let Some(books) = outside.books.clone().filter(|_| outside.section.enabled) else {
             return Ok(None);
         };
@@ -230,6 +239,7 @@ impl Worker {
             books,
             failures: outside.troubles.clone(),
             mutant: outside.mutant,
+            guarantee_mutant,
         };
         let supervisor = Supervisor {
             context,

@@ -16,6 +16,7 @@ pub mod check;
 pub mod command;
 pub mod fact;
 pub mod formats;
+pub mod guarantee_mutant;
 pub mod ids;
 pub mod interlock;
 pub mod mutant;

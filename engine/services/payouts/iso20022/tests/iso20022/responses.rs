@@ -134,3 +134,31 @@ fn reason_codes_map_to_reason_kinds() {
         ]
     );
 }
+
+#[test]
+fn invalid_responses_name_their_element() {
+    #[rustfmt::skip]
+    let cases = [
+        ("FIToFIPmtStsRpt{GrpHdr{MsgId{S}} TxInfAndSts{} TxInfAndSts{TxSts{ACSC} OrgnlIntrBkSttlmAmt@EUR{-1}}}", "TxInfAndSts[2]/OrgnlIntrBkSttlmAmt: `-1`"),
+        ("FIToFIPmtStsRpt{GrpHdr{MsgId{S}} OrgnlGrpInfAndSts{} OrgnlGrpInfAndSts{GrpSts{ACCP} OrgnlIntrBkSttlmAmt{1}}}", "OrgnlGrpInfAndSts[2]/OrgnlIntrBkSttlmAmt: "),
+        ("FIToFIPmtStsRpt{GrpHdr{MsgId{ }}}", "MsgId is missing"),
+        ("Other{1}", "none of the messages"),
+        ("PmtRtr{GrpHdr{MsgId{R}} TxInf{RtrdIntrBkSttlmAmt@EUR{5}}}", "NbOfTxs is missing"),
+        ("PmtRtr{GrpHdr{MsgId{R} NbOfTxs{2}} TxInf{RtrdIntrBkSttlmAmt@EUR{5}}}", "GrpHdr/NbOfTxs: "),
+        ("PmtRtr{GrpHdr{MsgId{R} NbOfTxs{1} CtrlSum{1}} TxInf{RtrdIntrBkSttlmAmt@EUR{5}}}", "GrpHdr/CtrlSum: "),
+        ("PmtRtr{GrpHdr{MsgId{R} NbOfTxs{1} TtlRtrdIntrBkSttlmAmt@SEK{5}} TxInf{RtrdIntrBkSttlmAmt@EUR{5}}}", "GrpHdr/TtlRtrdIntrBkSttlmAmt: "),
+        ("FIToFIPmtCxlReq{Assgnmt{Id{R}} CtrlData{NbOfTxs{2}} Undrlyg{TxInf{OrgnlIntrBkSttlmAmt@EUR{5}}}}", "CtrlData/NbOfTxs: the count is 2, but there are 1"),
+        ("FIToFIPmtCxlReq{Assgnmt{Id{R}} CtrlData{NbOfTxs{1} CtrlSum{6}} Undrlyg{TxInf{OrgnlIntrBkSttlmAmt@EUR{5}}}}", "CtrlData/CtrlSum: "),
+    ];
+    for (message, expected) in cases {
+        let error = fault(&xml(&format!("Document{{{message}}}")));
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn a_report_may_have_an_old_root_and_any_number_of_transactions() {
+    let transactions = "TxInfAndSts{}".repeat(2_001);
+    let text = report("GrpSts{ACCP}", &transactions).replace("CstmrPmtStsRpt", "pain.002.001.02");
+    assert_eq!(items!(Statuses, text).len(), 1);
+}

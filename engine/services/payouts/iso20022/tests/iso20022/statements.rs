@@ -102,3 +102,50 @@ fn errors_identify_the_line_element_and_rule() {
     }
     assert!(fault(&statement().repeat(2)).ends_with("a second message"));
 }
+
+#[test]
+fn invalid_values_and_sums_name_their_element() {
+    #[rustfmt::skip]
+    let cases = [
+        ("<ValDt><Dt>2027-01-04", "<ValDt><Dt>2027-01-041", "Stmt/Ntry[2]/ValDt/Dt: "),
+        ("<ValDt><Dt>2027-01-04", "<ValDt><Dt>2027/01-04", "Stmt/Ntry[2]/ValDt/Dt: "),
+        ("<ValDt>", "<RvslInd>maybe</RvslInd><ValDt>", "Stmt/Ntry[2]/RvslInd: "),
+        ("DBIT</CdtDbtInd> <Sts>", "DEBT</CdtDbtInd> <Sts>", "Stmt/Ntry[1]/CdtDbtInd: "),
+        ("EUR\">5<", "QEUR\">5<", "Stmt/Ntry[2]/Amt: "),
+        ("EUR\">16.5<", "USD\">16.5<", "Stmt/Bal: "),
+        (">31.50<", ">31.51<", "TtlDbtNtries/Sum: "),
+        ("</TxsSummry>", "<TtlCdtNtries><Sum>6</Sum></TtlCdtNtries></TxsSummry>", "TtlCdtNtries/Sum: "),
+    ];
+    let pending = xml("Ntry{Amt@EUR{99} CdtDbtInd{DBIT} Sts{PDNG}}");
+    for (from, to, expected) in cases {
+        let error = fault(&statement().replace(&pending, "").replace(from, to));
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn a_summary_is_checked_only_if_the_statement_is_complete() {
+    let miscounted = statement().replace(">3<", ">5<");
+    for (number, is_last, is_valid) in [(1, true, false), (1, false, true), (2, true, true)] {
+        let page = xml(&format!(
+            "StmtPgntn{{PgNb{{{number}}} LastPgInd{{{is_last}}}}}"
+        ));
+        let text = miscounted.replace("<Acct>", &(page + "<Acct>"));
+        assert_eq!(read(text.as_bytes()).is_ok(), is_valid, "{text}");
+    }
+
+    let report = miscounted.replace("BkToCstmrStmt", "BkToCstmrAcctRpt");
+    assert_eq!(items!(Statements, report.replace("Stmt>", "Rpt>")).len(), 1);
+    // A summary may count the pending entries too.
+    let with_pending = statement().replace(">3<", ">4<").replace("31.50", "130.50");
+    assert_eq!(items!(Statements, with_pending).len(), 1);
+}
+
+#[test]
+fn an_intermediate_opening_balance_must_lead_to_the_closing_one() {
+    let balance = xml(
+        "Bal{Tp{CdOrPrtry{Cd{OPBD}} SubTp{Cd{INTM}}} Amt@EUR{2} CdtDbtInd{CRDT} Dt{Dt{2027-01-04}}}",
+    );
+    let page = statement().replace("<TxsSummry>", &(balance + "<TxsSummry>"));
+    assert!(fault(&page).contains("Stmt/Bal[2]: the opening balance of 2.00 EUR"));
+}

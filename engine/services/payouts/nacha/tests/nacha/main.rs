@@ -6,6 +6,7 @@
 )]
 
 mod reading;
+mod rules;
 mod samples;
 mod writing;
 

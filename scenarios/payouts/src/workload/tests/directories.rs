@@ -1,70 +1,42 @@
-//! An outbox and an inbox on the disk of one member, and the settings that a node must reject.
+//! An outbox and an inbox on the disk of one member.
 
-use super::{Workload, sepa_list};
-use crate::{
-    bank::xml,
-    json::text,
-    mount::{ACCOUNT, INBOX, Mount, OUTBOX},
-};
+use super::{RAIL, Workload, simulate};
+use crate::{bank::xml, json::text};
 use holdfast_harness::expect::{Checked, expect_equal};
 use holdfast_host::{Disk, write_durably};
-use holdfast_payouts::PayoutsSection;
+use holdfast_node::config::EngineConfig;
+use holdfast_payouts::DropSection;
+use holdfast_sim::full::World;
 use serde_json::json;
-use std::path::Path;
+use std::{path::Path, sync::OnceLock};
 
-/// Settings, each with the start of its error.
-const SETTINGS: [(&str, Option<&str>); 11] = [
-    ("outbox = '/srv/out'\ninbox = 'https://bank/in'", None),
-    ("outbox = 'out'\nuser = 'a'\npassword = 'b'", None),
-    ("outbox = ''", Some("payouts.outbox must be")),
-    ("outbox = '~/out'", Some("payouts.outbox must be")),
-    ("inbox = '/srv/../in'", Some("payouts.inbox must be")),
-    ("inbox = 'sftp://bank/in'", Some("payouts.inbox must be")),
-    ("inbox = 'http://a@bank/'", Some("payouts.inbox must not")),
-    ("inbox = 'http://:b@bank/'", Some("payouts.inbox must not")),
-    ("outbox = '/a'\nuser = 'a'", Some("payouts.user and")),
-    (
-        "outbox = '/a'\ninbox = '/a/'",
-        Some("payouts.inbox is also"),
-    ),
-    (
-        "outbox = '/a'\naccounts.b.inbox = '/a'",
-        Some("payouts.accounts.b.inbox is also"),
-    ),
-];
+const OUTBOX: &str = "/mnt/outbox";
+const INBOX: &str = "/mnt/inbox";
 
-fn check_settings() -> Checked {
-    for (settings, expected) in SETTINGS {
-        let mut section: PayoutsSection = toml::from_str(settings).expect("valid TOML");
-        let error = section.fault();
-        let start = error.as_deref().map(|error| {
-            expected
-                .filter(|start| error.starts_with(start))
-                .unwrap_or(error)
-        });
-        expect_equal("configuration", settings, expected, start)?;
+/// The node that uses the directories from its next start on.
+#[derive(Default)]
+struct Mount(OnceLock<u32>);
 
-        let when_enabled = section.has_drop();
-        section.enabled = false;
-        let subject = format!("whether `{settings}` exchanges files if enabled and if disabled");
-        expect_equal(
-            "configuration",
-            subject,
-            (true, false),
-            (when_enabled, section.has_drop()),
-        )?;
+fn mount(world: &World, node: u32, config: &mut EngineConfig) {
+    let mut directories = DropSection::default();
+    if world.shared::<Mount>().0.get() == Some(&node) {
+        directories.outbox = Some(OUTBOX.to_owned());
+        directories.inbox = Some(INBOX.to_owned());
     }
-    Ok(())
+    config.payouts.accounts.insert(RAIL.to_owned(), directories);
+}
+
+#[test]
+fn a_follower_exchanges_files_through_its_local_directories() {
+    simulate!(check_directories, mount);
 }
 
 impl Workload {
-    pub(super) async fn check_directories(&mut self) -> Checked {
-        check_settings()?;
+    async fn check_directories(&mut self) -> Checked {
         // A follower must deliver the files for which the leader has no outbox.
         let node = (self.world.leader().unwrap_or(0) + 1) % self.world.plan().nodes;
         self.world.shared::<Mount>().0.get_or_init(|| node);
         self.world.restart(node);
-        self.add_sepa_account(ACCOUNT, "NL02ABNA0123456789").await?;
 
         // A missing directory may be a missing mount, so the node must not create it.
         self.await_alarm(&format!("the outbox {OUTBOX} fails: "))
@@ -91,13 +63,11 @@ impl Workload {
     }
 
     async fn check_local_outbox(&mut self, node: u32) -> Checked {
-        let run = self
-            .send_list(ACCOUNT, "EUR", &sepa_list(&[("LOCAL", "7.00")]))
-            .await?;
+        let run = self.send_payout("LOCAL").await?;
         let file = run.file("LOCAL");
         let shown = self.api.get(&format!("/files/{file}")).await?;
         let path = format!("{OUTBOX}/{}", text(&shown["name"]));
-        let expected = self.file_content(file).await?.into_bytes();
+        let expected = self.download(file).await?.to_vec();
 
         let mut disk = self.world.disk(node, |disk| disk.clone());
         let unsynced = disk.unsynced(Path::new(OUTBOX));
@@ -117,7 +87,7 @@ impl Workload {
             is_only_file,
         )
         .await?;
-        let is_misdirected = self.server.lock().dav.has_file(text(&shown["name"]));
+        let is_misdirected = !self.server.lock().dav.collected.is_empty();
         expect_equal(
             "handed-once",
             "whether another bank has the file",

@@ -1,6 +1,6 @@
 //! A webhook that is added late, and that rejects the events of one payout.
 
-use super::{Workload, handover::RAIL, sepa_list};
+use super::{Workload, simulate};
 use crate::{
     api::{delete, post},
     calendar::QUARTER_HOUR,
@@ -12,16 +12,18 @@ const FAILURE_ALARM: &str = "the webhook `late` fails: ";
 const LAG_ALARM: &str = "webhook `late` has undelivered events";
 const PAYOUTS: [&str; 5] = ["HOOK-1", "HOOK-2", "HOOK-3", "HOOK-4", "HOOK-5"];
 
+#[test]
+fn a_failing_webhook_raises_alarms_and_then_gets_each_event_once() {
+    simulate!(check_webhooks);
+}
+
 impl Workload {
-    pub(super) async fn check_webhooks(&mut self) -> Checked {
-        // Nothing else must change in the meantime.
-        self.api.succeed(post("/pause")).await?;
+    async fn check_webhooks(&mut self) -> Checked {
         let term = self.term().await?;
         self.server.lock().rejected_payout = Some(PAYOUTS[1]);
+        self.import_list(&["EARLIER"]).await?;
         self.add_webhook("late", &[]).await?;
-        let rows = sepa_list(&PAYOUTS.map(|id| (id, "6.00")));
-        let list = self.import_list(RAIL, "EUR", &rows).await?;
-        self.await_status(&list, "approved").await?;
+        let list = self.import_list(&PAYOUTS).await?;
         self.await_alarm(FAILURE_ALARM).await?;
         self.set_time(self.model.now + QUARTER_HOUR);
         self.await_alarm(LAG_ALARM).await?;
@@ -48,7 +50,6 @@ impl Workload {
             .await?;
         self.await_alarm(FAILURE_ALARM).await?;
         self.api.succeed(delete("/webhooks/late")).await?;
-        self.await_alarm_end(FAILURE_ALARM).await?;
-        self.api.succeed(post("/resume")).await.map(drop)
+        self.await_alarm_end(FAILURE_ALARM).await
     }
 }

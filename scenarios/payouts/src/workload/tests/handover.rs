@@ -1,17 +1,19 @@
 //! Failures and withdrawals at each stage of a handover to a WebDAV outbox, and failures in the inbox.
 
-use super::{Run, Workload, iso_format::empty_report, sepa_list};
+use super::{SentList, Workload, simulate};
 use crate::{
     api::post,
-    calendar::{DAY, HOUR, QUARTER_HOUR},
+    bank::xml,
+    calendar::{DAY, HOUR, QUARTER_HOUR, parse_day},
     json::text,
+    model::{CONFLICT, Prediction},
+    webdav::SUBDIRECTORY,
     workload::treasury::resolve_file,
 };
 use holdfast_harness::expect::{Checked, expect_equal, require};
 use serde_json::json;
 use std::{collections::BTreeMap, time::Duration};
 
-pub(super) const RAIL: &str = "handover";
 const STAGING: &str = "/out/.staging/";
 const OUTBOX_ALARM: &str = "/out fails: ";
 /// The time for which the other nodes leave a file to the leader.
@@ -21,32 +23,52 @@ const IDLE_TIME: Duration = Duration::from_secs(11);
 
 /// A file with one payout.
 struct SentFile {
-    run: Run,
+    run: SentList,
     id: String,
     name: String,
 }
 
+#[test]
+fn only_a_withdrawn_file_is_taken_back_from_the_outbox() {
+    simulate!(check_uncollected_file);
+}
+
+#[test]
+fn a_file_on_hold_leaves_no_copy_and_causes_no_requests() {
+    simulate!(check_file_on_hold);
+}
+
+#[test]
+fn a_copy_that_cannot_be_renamed_is_removed_when_withdrawn() {
+    simulate!(check_failed_rename);
+}
+
+#[test]
+fn a_withdrawal_during_the_rename_creates_a_finding() {
+    simulate!(check_withdrawal_during_rename);
+}
+
+#[test]
+fn a_lost_copy_is_staged_again_only_when_reported() {
+    simulate!(check_lost_copy);
+}
+
+#[test]
+fn a_file_that_leaves_after_its_date_creates_a_finding() {
+    simulate!(check_late_files);
+}
+
+#[test]
+fn the_inbox_recovers_from_failures() {
+    simulate!(check_inbox_failures);
+}
+
+/// Builds a status report that says nothing.
+fn empty_report(file: &str) -> String {
+    xml::pacs_002(&xml::element("OrgnlGrpInfAndSts/OrgnlMsgId", file))
+}
+
 impl Workload {
-    pub(super) async fn check_handovers(&mut self) -> Checked {
-        // The changes of time must not send other files, since one that fails blocks the later ones.
-        for rail in Vec::from_iter(self.model.rails.keys().copied()) {
-            self.set_record(&format!("/rails/{rail}"), json!({"enabled": false}))
-                .await?;
-        }
-        self.add_sepa_account(RAIL, "AT483200000012345864").await?;
-        self.add_to_inbox("garbled", "<Document>");
-        self.server.lock().dav.is_collecting = false;
-
-        self.check_uncollected_file().await?;
-        self.check_file_on_hold().await?;
-        self.check_failed_rename().await?;
-        self.check_withdrawal_during_rename().await?;
-        self.check_lost_copy().await?;
-        self.check_late_files().await?;
-        self.check_inbox_failures().await?;
-        self.await_finding("garbled: nothing of it was used").await
-    }
-
     fn fail_requests(&self, start: Option<&str>) {
         self.server.lock().failing = start.map(str::to_owned);
     }
@@ -58,9 +80,8 @@ impl Workload {
 
     /// Sends a payout, and waits until its file is in this state.
     async fn send_file(&mut self, payout: &str, state: &str) -> Checked<SentFile> {
-        let run = self
-            .send_list(RAIL, "EUR", &sepa_list(&[(payout, "5.00")]))
-            .await?;
+        self.server.lock().dav.is_collecting = false;
+        let run = self.send_payout(payout).await?;
         let id = run.file(payout).to_owned();
         let shown = self
             .await_fields(&format!("/files/{id}"), json!({"state": state}))
@@ -169,7 +190,8 @@ impl Workload {
         self.await_alarm("it is unknown whether the bank received file")
             .await?;
         let take = post(&format!("/files/{}/take", file.id));
-        self.expect_outcome(take, Err("must not reach the bank twice"))
+        self.api
+            .expect(0, take, &Prediction::<()>::Err(CONFLICT))
             .await?;
 
         self.withdraw_file(&file).await?;
@@ -212,7 +234,8 @@ impl Workload {
         for (payout, hours) in [("DELAYED", 23), ("LATE", 25)] {
             self.set_outbox_down(true);
             let file = self.send_file(payout, "written").await?;
-            let day = self.file_day(&file.id).await?;
+            let shown = self.api.get(&format!("/files/{}", file.id)).await?;
+            let day = parse_day(text(&shown["date"])).expect("a date");
             self.set_time(day * DAY + hours * HOUR);
             self.set_outbox_down(false);
             self.await_status(&file.run.list, "sent").await?;
@@ -228,7 +251,17 @@ impl Workload {
 
     /// The inbox finishes an interrupted import, recreates its directories, and reads past a file that fails.
     async fn check_inbox_failures(&mut self) -> Checked {
-        self.await_file(super::ESCAPED_NAME, "/in/read/").await?;
+        // A listing escapes these names. The second is in a subdirectory, which the service must not read.
+        self.add_to_inbox("late%20reply.xml", &empty_report("escaped"));
+        let nested = format!("{SUBDIRECTORY}%2Fold");
+        self.server
+            .lock()
+            .dav
+            .files
+            .insert(nested, empty_report("nested").into());
+        self.add_to_inbox("garbled", "<Document>");
+        self.await_file("late%20reply.xml", "/in/read/").await?;
+
         self.fail_requests(Some("GET /in/first"));
         for name in [".taken/0-interrupted", "first-failing", "second-working"] {
             self.add_to_inbox(name, &empty_report(name));
@@ -241,6 +274,8 @@ impl Workload {
         self.await_alarm_end("/in fails: ").await?;
 
         self.await_file("garbled", "/in/refused/").await?;
+        self.await_finding("garbled: nothing of it was used")
+            .await?;
         self.server.lock().dav.remove_directory("/in/.taken/");
         self.add_to_inbox("afterwards", &empty_report("afterwards"));
         self.await_file("afterwards", "/in/read/").await
