@@ -12,6 +12,13 @@ use std::{sync::Arc, time::Duration};
 /// Maximum number of the cluster's API keys that a node caches.
 const CACHED_KEYS: usize = 10_000;
 
+/// A planted bug in the checking of API keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyMutant {
+    /// Keys are cached for the default time instead of the configured one.
+    CacheTtlIgnored,
+}
+
 /// The keys of a node's configuration. The node also accepts those that are stored in the cluster.
 #[derive(Clone)]
 #[non_exhaustive]

@@ -45,7 +45,7 @@ pub use config::NodeConfig;
 pub use error::LaunchFailure;
 pub use holdfast_cluster::{Catalog, config::Config as BaseConfig};
 pub use hooks::Hooks;
-pub use keys::ApiKeys;
+pub use keys::{ApiKeys, KeyMutant};
 pub use node::Node;
 pub use services::{Launchers, Members, ServiceList, Services};
 pub use supervision::supervised;

@@ -11,6 +11,7 @@ mod fast;
 pub mod full;
 
 use holdfast_causality::Mutant;
+use holdfast_clocks::QuorumMutant;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster::local::bug_number,
     planted_bugs,
@@ -32,6 +33,11 @@ pub struct Clocks;
 const NAME: &str = "clocks";
 /// The number of a planted bug in the service. Bugs of the fast lane have lower numbers.
 const NUMBERS_BEGIN_ANEW: u8 = 100;
+
+/// Returns the number of a planted bug in an operation that needs a majority.
+const fn of_quorum(bug: QuorumMutant) -> u8 {
+    NUMBERS_BEGIN_ANEW + 1 + bug as u8
+}
 
 const BUGS: &[Planted] = planted_bugs! {
     "clocks" Fast {
@@ -70,6 +76,12 @@ const BUGS: &[Planted] = planted_bugs! {
         "V11" "merged-twice" "holdfast-merge" OfScenario(bug_number(JournalBug::MergedTwice)),
             "at-least-once handoff without deduplication",
             "a write that several nodes hold is applied again after its value was deleted";
+        "V12" "stale-siblings" "holdfast-clocks" OfScenario(of_quorum(QuorumMutant::StaleRead)),
+            "common replication bug: a follower serves reads from its local state",
+            "a default read misses an acknowledged write";
+        "V13" "precondition-checked-early" "holdfast-clocks" OfScenario(of_quorum(QuorumMutant::PreconditionCheckedEarly)),
+            "Riak's conditional requests, which are not atomic",
+            "several concurrent writes with the same If-Match succeed";
     }
 };
 

@@ -92,6 +92,7 @@ pub enum Notification {
 pub struct Lease {
     /// The time until which its grant and renewals guarantee the lease.
     pub promised: Duration,
+    pub ttl: Duration,
     /// The time at which its owner released the lease or its key.
     pub released_at: Option<Duration>,
     /// The time at which a node reported the lease as gone.

@@ -7,6 +7,7 @@
 use super::{
     book::{Book, Completion, EMPTY, Notification, Watch},
     describe::{brief, difference, event_difference, list},
+    leadership::Leadership,
     leases::{ELECTION, LOCK},
     model::{Keys, States, covers, deletion, pair_of, strip, successor},
     writers::PREFIX,
@@ -213,6 +214,23 @@ impl History<'_> {
             format!(
                 "expected lease {id} to last until {:.3?}, got its end by {at:.3?}",
                 lease.promised
+            )
+        })?;
+
+        let leadership = self.world.shared::<Leadership>();
+        let deadline = leadership.deadline_after_outages(lease);
+        if deadline > lease.promised {
+            self.world.mark("lease-outlived-outage");
+        }
+        ensure(at >= deadline, "lease-after-outage", || {
+            format!(
+                "expected lease {id} to start again after the loss of quorum and last until {deadline:.3?}, got its end by {at:.3?}"
+            )
+        })?;
+        let earliest = leadership.earliest_expiry(deadline);
+        ensure(at >= earliest, "lease-after-election", || {
+            format!(
+                "expected the new leader to wait until {earliest:.3?} for a renewal of lease {id}, got its end by {at:.3?}"
             )
         })
     }

@@ -16,7 +16,8 @@ pub const ELECTION: &str = "election";
 fn promise(client: &Client, id: i64, sent: Duration, ttl: i64) -> Duration {
     let mut book = client.book.open();
     let lease = book.leases.get_mut(&id).expect("it was requested");
-    lease.promised = (lease.promised).max(sent + Duration::from_secs(ttl as u64));
+    lease.ttl = Duration::from_secs(ttl as u64);
+    lease.promised = (lease.promised).max(sent + lease.ttl);
     lease.promised
 }
 
@@ -35,14 +36,13 @@ fn release(client: &Client, id: i64) {
 }
 
 /// Acquires a new lease. Returns its id and deadline.
-async fn grant(client: &mut Client) -> Option<(i64, Duration)> {
+async fn grant(client: &mut Client, ttl: i64) -> Option<(i64, Duration)> {
     let id = {
         let mut book = client.book.open();
         let id = book.leases.len() as i64 + 1;
         book.leases.insert(id, Lease::default());
         id
     };
-    let ttl = client.between(1, 2);
     let sent = client.world.now();
     let request = LeaseGrantRequest { ttl, id };
     let granted = client
@@ -105,14 +105,24 @@ async fn attach(client: &mut Client, lease: i64) {
     }
 }
 
-/// Acquires leases one after another, and renews each a few times, either early or right at its deadline.
+/// Acquires leases one after another, and renews each a few times, either early or right at its deadline. Some are
+/// long enough to be alive when an outage begins, and are left to expire.
 pub async fn rent(mut client: Client) {
     let mut steps = client.world.steps(1..300);
     while client.next_step(&mut steps).await {
-        let Some((id, mut end)) = grant(&mut client).await else {
+        let is_long = client.rng.chance(0.2);
+        let ttl = if is_long {
+            client.between(4, 7)
+        } else {
+            client.between(1, 2)
+        };
+        let Some((id, mut end)) = grant(&mut client, ttl).await else {
             continue;
         };
         attach(&mut client, id).await;
+        if is_long {
+            continue;
+        }
         for _ in 0..client.between(0, 4) {
             let is_late = client.rng.chance(0.6);
             if is_late {
@@ -223,7 +233,8 @@ async fn campaign(client: &mut Client, lease: i64) -> Option<()> {
 pub async fn contend(mut client: Client) {
     let mut steps = client.world.steps(1..500);
     while client.next_step(&mut steps).await {
-        let Some((lease, _)) = grant(&mut client).await else {
+        let ttl = client.between(1, 2);
+        let Some((lease, _)) = grant(&mut client, ttl).await else {
             continue;
         };
         let ended = match client.world.now().as_secs() % 8 {

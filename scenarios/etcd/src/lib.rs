@@ -10,6 +10,7 @@ mod client;
 mod describe;
 mod files;
 mod history;
+mod leadership;
 mod leases;
 mod maintenance;
 mod model;
@@ -24,7 +25,8 @@ use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
     planted_bugs, record::own_bug,
 };
-use holdfast_kv::EtcdMutant as E;
+use holdfast_host::race::{First, first};
+use holdfast_kv::{EtcdMutant as E, etcd::LeaseMutant as L};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_replica::Event;
 use holdfast_runtime::{BaseConfig, Hooks, NodeConfig};
@@ -34,6 +36,7 @@ use holdfast_sim::{
     harness::{Onlooker, observer},
     plan::{FaultKind, FaultPlan, Target},
 };
+use leadership::Leadership;
 use std::time::Duration;
 
 /// The scenario.
@@ -56,6 +59,8 @@ const MARKS: &[&str] = &[
     "guest-refused",
     "hashes-compared",
     "lease-expired",
+    "lease-outlived-outage",
+    "lease-outlived-transfer",
     "lease-renewed-late",
     "lock-waited-for",
     "snapshot-received",
@@ -86,6 +91,13 @@ const MUTANTS: [E; 16] = [
     E::LockWaitsOnce,
     E::RevisionSplit,
 ];
+
+const LEASE_MUTANTS: [L; 3] = [L::ResetByNewLeader, L::NoGracePeriod, L::OutageCounted];
+
+/// Returns the switch number of a bug in the expiry of leases.
+const fn in_expiry(bug: L) -> u8 {
+    100 + bug as u8
+}
 
 const BUGS: &[Planted] = planted_bugs! {
     "etcd" Full {
@@ -137,6 +149,15 @@ const BUGS: &[Planted] = planted_bugs! {
         "E16" "revision-split" "holdfast-kv" OfScenario(E::RevisionSplit as u8),
             "etcd's watch guarantees: all events of a revision arrive in one response",
             "a revision is split across two responses during catch-up";
+        "E22" "new-leader-resets-leases" "holdfast-kv" OfScenario(in_expiry(L::ResetByNewLeader)),
+            "etcd without lease checkpoints",
+            "every change of leader gives all leases their full TTL again";
+        "E23" "new-leader-expires-at-once" "holdfast-kv" OfScenario(in_expiry(L::NoGracePeriod)),
+            "common failover bug: no grace period for clients to reconnect",
+            "a new leader expires the leases that could not be renewed during its election";
+        "E24" "outage-expires-leases" "holdfast-kv" OfScenario(in_expiry(L::OutageCounted)),
+            "common failover bug: timers run on while no renewal is possible",
+            "the time without a quorum counts against a lease";
     }
 };
 
@@ -151,6 +172,7 @@ static FULL: FullLane = FullLane {
     simulate: |world, run| {
         let setup = Setup {
             mutant: own_bug(&run, &MUTANTS, |bug| bug as u8),
+            lease_mutant: own_bug(&run, &LEASE_MUTANTS, in_expiry),
             configure: |_, _, _| {},
             equip: |_, _| {},
         };
@@ -184,8 +206,8 @@ impl Scenario for Etcd {
 }
 
 /// The clients of the workload, with one recorder for each of up to five nodes, the compactor, the inspector, the
-/// guest and the checker.
-const CLIENTS: u32 = WRITERS + TENANTS + CONTENDERS + WATCHERS + 5 + 4;
+/// guest, the checker and the drill.
+const CLIENTS: u32 = WRITERS + TENANTS + CONTENDERS + WATCHERS + 5 + 5;
 /// A restore would end the recorders' watches.
 const EVENTS: EventMenu = EventMenu::cluster(&["etcd"]).without_restore();
 
@@ -193,12 +215,13 @@ const EVENTS: EventMenu = EventMenu::cluster(&["etcd"]).without_restore();
 #[derive(Clone, Copy)]
 struct Setup {
     mutant: Option<E>,
+    lease_mutant: Option<L>,
     configure: fn(&FaultPlan, &mut NodeConfig, &mut SeededRng),
     equip: fn(&World, &mut Hooks),
 }
 
-/// Returns a plan with the usual faults, and often two more that affect leases: a partitioned leader and a step of its
-/// wall clock.
+/// Returns a plan with the usual faults, and often more that affect leases: a partitioned leader, a step of its wall
+/// clock, and a loss of the quorum.
 fn draw_plan(name: &str, seed: u64) -> FaultPlan {
     let mut plan = cluster::faults(seed, &cluster::menu(name, HORIZON_NS, 30_000 * MS));
     let mut rng = SeededRng::new(seed, Domain::Workload, FAULTS);
@@ -213,6 +236,12 @@ fn draw_plan(name: &str, seed: u64) -> FaultPlan {
         let at = rng.range(2_000 * MS, 10_000 * MS);
         let until = at + rng.range(1_000 * MS, 4_000 * MS);
         plan.add(at, Some(until), FaultKind::Partition { side });
+    }
+    if rng.chance(0.25) && plan.nodes > 1 {
+        let targets = vec![Target::All];
+        let at = rng.range(3_000 * MS, 9_000 * MS);
+        let until = at + rng.range(3_000 * MS, 6_000 * MS);
+        plan.add(at, Some(until), FaultKind::Isolate { targets });
     }
     plan
 }
@@ -254,7 +283,12 @@ fn start_nodes(world: &World, setup: Setup) {
         }
         (setup.configure)(&outside.plan(), config, &mut rng);
 
-        hooks.planted = cluster::plant(setup.mutant);
+        let leadership = outside.shared::<Leadership>();
+        leadership
+            .election_timeout
+            .get_or_init(|| config.raft.election_timeout);
+
+        hooks.planted = cluster::plant(setup.mutant).with(setup.lease_mutant);
         hooks.observer = Some(observer(&outside, node, Snapshots(outside.clone())));
         (setup.equip)(&outside, hooks);
     };
@@ -299,7 +333,11 @@ async fn simulate(world: World, setup: Setup) -> u64 {
     let has_users = rng.chance(0.9) && !has_operator;
     start_nodes(&world, setup);
     let guest = has_users.then_some(Guest);
-    work(world, guest).await
+    let leadership = world.shared::<Leadership>();
+    match first(work(world.clone(), guest), leadership.record(&world)).await {
+        First::One(operations) => operations,
+        First::Other(()) => unreachable!("the recording has no end"),
+    }
 }
 
 /// Enables a client with limited permissions, and therefore etcd authentication.
@@ -336,11 +374,14 @@ pub async fn work(world: World, guest: Option<Guest>) -> u64 {
     for client in watching {
         client.await;
     }
-    let book = book.open();
     if world.failures().is_empty()
-        && let Err((property, message)) = history::check(&world, &book)
+        && let Err((property, message)) = history::check(&world, &book.open())
     {
         world.fail(property, message, None);
     }
+    if world.failures().is_empty() && world.plan().nodes > 1 && !world.is_shared_by_workloads() {
+        spawner.add("drill", leadership::drill).await;
+    }
+    let book = book.open();
     (book.completed.len() + book.unanswered.len()) as u64
 }

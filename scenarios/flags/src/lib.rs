@@ -3,6 +3,8 @@
 //! An independent [model] predicts the responses to [editors](editor) and the results of [readers](reader). Every
 //! result must include all changes that were acknowledged long enough before. [Concurrent writers](race) must not overwrite each
 //! other's changes, and [browsers] must be notified of the last one. An [audit] follows the faults.
+//!
+//! If the nodes require API [keys], an administrator also creates and revokes some.
 
 mod audit;
 mod browsers;
@@ -11,6 +13,7 @@ mod exports;
 mod generate;
 mod grpc;
 mod inspect;
+mod keys;
 mod model;
 mod observation;
 mod race;
@@ -27,7 +30,7 @@ use holdfast_harness::{
 };
 use holdfast_host::Host;
 use holdfast_record::worker::ScenarioInfo;
-use holdfast_runtime::{Catalog, ServiceList, catalog};
+use holdfast_runtime::{Catalog, KeyMutant, ServiceList, catalog};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
@@ -67,7 +70,11 @@ const MARKS: &[&str] = &[
     "other-editor-was-first",
     "outdated-draft-rejected",
     "own-draft-rejected",
+    "revoked-key-rejected",
 ];
+
+/// The number of the planted bug in the checking of API keys.
+const CACHE_TTL_IGNORED: u8 = 100;
 
 const BUGS: &[Planted] = planted_bugs! {
     "flags" Full {
@@ -98,6 +105,9 @@ const BUGS: &[Planted] = planted_bugs! {
         "F9" "resumed-from-now" "holdfast-flags-service" OfScenario(Mutant::ResumedFromNow as u8),
             "common event stream bug: Last-Event-ID is ignored, so a change between two connections is missed",
             "a resumed change stream delivers only future changes";
+        "F10" "key-cache-ttl-ignored" "holdfast-runtime" OfScenario(CACHE_TTL_IGNORED),
+            "common configuration bug: a setting is parsed, but its default is used",
+            "a node accepts a revoked API key for longer than `auth.cache_ttl`";
     }
 };
 
@@ -105,8 +115,8 @@ static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 40,
     marks: MARKS,
-    // Two editors, and the auditor.
-    clients: WRITERS + READERS + BROWSERS + 3,
+    // Two editors, the administrator and the auditor.
+    clients: WRITERS + READERS + BROWSERS + 4,
     faults: plan,
     events: EventMenu::cluster(&["flag"]),
     max_clock_error_ns: None,
@@ -157,7 +167,11 @@ fn plan(seed: u64) -> FaultPlan {
 }
 
 async fn simulate(world: World, run: Run) -> u64 {
-    let planted = cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8));
+    let planted = cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)).with(own_bug(
+        &run,
+        &[KeyMutant::CacheTtlIgnored],
+        |_| CACHE_TTL_IGNORED,
+    ));
     let has_keys = users::has_keys(&world);
     cluster::start(&world, planted, move |_, config| {
         config.set_services(ServiceList::new(&CATALOG));
@@ -205,6 +219,11 @@ pub async fn work(world: World) -> u64 {
                 browsers::listen(world, host, sets, edits_ended, number.into())
             },
         ));
+    }
+    if users::has_keys(&world) {
+        others.push(spawn(&world, &sets, "administrator", |world, host, _| {
+            keys::run(world, host)
+        }));
     }
 
     let mut counts = join_all(editors).await;

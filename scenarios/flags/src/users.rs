@@ -7,9 +7,12 @@ use holdfast_sim::{
     full::World,
 };
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
+use std::time::Duration;
 
 /// The [`Domain::Workload`] entity that decides whether the nodes require keys.
 const AUTHENTICATION: u64 = super::ENTITY + 1;
+/// `auth.cache_ttl`
+pub(super) const CACHE_TTL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum User {
@@ -26,6 +29,7 @@ pub(super) fn has_keys(world: &World) -> bool {
 pub(super) fn require_keys(config: &mut NodeConfig) {
     config.has_auth = true;
     config.logs_audit = true;
+    config.keys.cache_ttl = CACHE_TTL;
     for user in User::ALL {
         let scopes: &[&str] = match user {
             User::Admin => &["*"],

@@ -21,7 +21,7 @@ pub(super) fn start(
         section.client_urls.push(client_url(config, address));
     }
     let backups = backups.clone();
-    Etcd::new(EtcdParts {
+    let parts = EtcdParts {
         backend: backend.clone(),
         replica: backups.node.replica.clone(),
         pulse,
@@ -38,7 +38,8 @@ pub(super) fn start(
             Box::pin(async move { backups.start(Actor::Anonymous, consistency, None).await })
         }),
         mutant: planted.get(),
-    })
+    };
+    Etcd::with_lease_mutant(parts, planted.get())
 }
 
 /// Returns the URL at which clients reach the node. If it listens on all interfaces, the host is taken from its peer

@@ -2,7 +2,7 @@
 
 use super::listeners::{Listeners, Servers};
 use crate::{
-    Api, BaseConfig, Hooks, LaunchFailure, Launchers, NodeConfig,
+    Api, ApiKeys, BaseConfig, Hooks, KeyMutant, LaunchFailure, Launchers, NodeConfig,
     setup::{open_tables, replica_config},
 };
 use holdfast_api::{
@@ -124,8 +124,11 @@ pub(super) async fn serve(
     if config.has_auth {
         config.keys.warn_without_admin_key(host);
     }
-    let authenticator = config
-        .keys
+    let mut keys = config.keys.clone();
+    if planted!(hooks.planted.get(), KeyMutant::CacheTtlIgnored) {
+        keys.cache_ttl = ApiKeys::default().cache_ttl;
+    }
+    let authenticator = keys
         .authenticator(host, &tables)
         .with_tokens(setup.resources.remove::<Arc<TokenVerifier>>())
         .with_signer(setup.resources.remove::<Arc<TokenSigner>>())

@@ -15,8 +15,19 @@ use holdfast_api::{
 };
 use holdfast_causality::{Clock, token};
 use holdfast_journal::{Journal, Quorum};
+use holdfast_planted::planted;
 use holdfast_tables::{CallError, Reader};
 use std::sync::{Arc, Mutex, MutexGuard};
+
+/// A planted bug in an operation that needs a majority.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum QuorumMutant {
+    /// A default read does not confirm that the node is up to date.
+    StaleRead,
+    /// Preconditions are evaluated before the write enters the log.
+    PreconditionCheckedEarly,
+}
 
 /// This node's access to the keys.
 #[derive(Clone)]
@@ -24,6 +35,7 @@ pub(crate) struct Keys {
     backend: Arc<Backend>,
     pub journal: Journal,
     cache: Arc<Mutex<FoldCache>>,
+    pub mutant: Option<QuorumMutant>,
 }
 
 /// Starts the journal of the service.
@@ -53,6 +65,7 @@ impl Keys {
             backend: node.backend.clone(),
             journal,
             cache: Arc::default(),
+            mutant: node.planted.get(),
         });
     }
 
@@ -75,7 +88,10 @@ impl Keys {
     pub async fn read(&self, key: &str, quorum: Quorum) -> Result<KeyState, Problem> {
         let nodes = self.journal.count(quorum);
         let majority = self.journal.count(Quorum::Majority);
-        let consistency = if nodes >= majority && quorum != Quorum::Nodes(1) {
+        let consistency = if nodes >= majority
+            && quorum != Quorum::Nodes(1)
+            && !planted!(self.mutant, QuorumMutant::StaleRead)
+        {
             Consistency::Linearizable
         } else {
             Consistency::Stale

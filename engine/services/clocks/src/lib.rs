@@ -16,7 +16,7 @@ mod scopes;
 
 pub use command::{ClocksError, Command, Event, Outcome, Stored, Values};
 pub use compat::*;
-pub use keys::ClocksLauncher;
+pub use keys::{ClocksLauncher, QuorumMutant};
 pub use mutant::Mutant;
 pub use service::Clocks;
 

@@ -4,13 +4,14 @@
 //! small quorums and read single nodes, on both sides of partitions.
 
 mod counters;
+mod preconditions;
 
-use super::{NAME, NUMBERS_BEGIN_ANEW};
+use super::{NAME, NUMBERS_BEGIN_ANEW, of_quorum};
 use counters::Counters;
 use holdfast_client::{Client, ClientConfig, ClientError};
 use holdfast_clocks::ClocksLauncher;
 use holdfast_clocks::{
-    Mutant,
+    Mutant, QuorumMutant,
     api::{Delete, DeleteRequest, Get, GetRequest, KeyReply, Put, PutRequest, WrittenReply},
 };
 use holdfast_harness::{
@@ -38,6 +39,7 @@ pub(super) const MARKS: &[&str] = &[
     "counter-deleted",
     "counter-recreated",
     "old-context-used",
+    "precondition-failed",
     "siblings-told",
     "write-unknown",
 ];
@@ -56,8 +58,8 @@ pub(super) static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 40,
     marks: MARKS,
-    // One more for the checker.
-    clients: CLIENTS + LOCAL_CLIENTS + counters::CLIENTS + 1,
+    // Two more: for preconditions, and the checker.
+    clients: CLIENTS + LOCAL_CLIENTS + counters::CLIENTS + 2,
     faults: |seed| {
         local::add_long_partition(cluster::faults(
             seed,
@@ -72,6 +74,11 @@ pub(super) static FULL: FullLane = FullLane {
 async fn simulate(world: World, run: Run) -> u64 {
     let mutant = own_bug(&run, &[Mutant::NumbersBeginAnew], |_| NUMBERS_BEGIN_ANEW);
     let planted = cluster::plant(mutant).with(own_bug(&run, &local::BUGS, local::bug_number));
+    let quorum_bugs = [
+        QuorumMutant::StaleRead,
+        QuorumMutant::PreconditionCheckedEarly,
+    ];
+    let planted = planted.with(own_bug(&run, &quorum_bugs, of_quorum));
     cluster::start(&world, planted, |_, config| {
         config.set_services(ServiceList::new(&crate::CATALOG).with(ClocksLauncher));
     });
@@ -95,7 +102,10 @@ async fn work_with(world: World, clients: u32) -> u64 {
     let writers = Vec::from_iter((0..clients).map(start));
     let counters = (clients > CLIENTS).then(Counters::default);
     if let Some(counters) = &counters {
+        let outside = world.clone();
+        let contender = world.client("contender", move |host| preconditions::run(outside, host));
         counters.work(&world).await;
+        contender.await;
     }
     for client in writers {
         client.await;

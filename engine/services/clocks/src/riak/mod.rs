@@ -10,7 +10,7 @@ use crate::{
     Clocks, Command, Stored, Values,
     conditional::{Conditional, ConditionalCommand, ConditionalError, Precondition, tag},
     fold::KeyState,
-    keys::Keys,
+    keys::{Keys, QuorumMutant},
     problem::to_problem,
     scopes::{READS, WRITES},
     service::{MAX_KEYS, keys_and_counters},
@@ -29,6 +29,7 @@ use holdfast_api::{
 use holdfast_causality::{Clock, token};
 use holdfast_host::UnixTime;
 use holdfast_journal::Quorum;
+use holdfast_planted::planted;
 use holdfast_tables::Reader;
 use http::{Method, Response, StatusCode, header, response::Builder};
 use options::{InertParameters, Options, VCLOCK};
@@ -454,6 +455,10 @@ async fn write(
     }
 
     keys.check_context(&context).await?;
+    if planted!(keys.mutant, QuorumMutant::PreconditionCheckedEarly) {
+        let current = keys.values(key, keys.read_before(options.write)).await?;
+        preconditions.retain(|precondition| !precondition.holds(&current));
+    }
     let command = match value {
         None => Command::Delete {
             key: key.to_owned(),

@@ -31,6 +31,18 @@ const SWEEP_CHANGES_IN_FILES: u64 = 1024;
 const MAX_SWEEP_CHANGES: u64 = 256 * SWEEP_CHANGES;
 const SWEEP_PAUSE: Duration = Duration::from_millis(2);
 
+/// A planted bug in the expiry of leases.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LeaseMutant {
+    /// A new leader starts all leases again.
+    ResetByNewLeader,
+    /// A new leader expires leases before their holders can have found it.
+    NoGracePeriod,
+    /// The time without a quorum counts against a lease.
+    OutageCounted,
+}
+
 /// Returns the number of changes per sweep step when there are no writes.
 pub(super) fn idle_step(store: &Kv) -> u64 {
     if store.has_files() {
@@ -145,7 +157,7 @@ impl LeaseExpiry<'_> {
     fn restart_after_outage(&mut self, max_gap: Duration) {
         let etcd = self.etcd;
         let now = self.etcd.host.now();
-        if !etcd.has_leader() {
+        if !etcd.has_leader() || planted!(etcd.lease_mutant, LeaseMutant::OutageCounted) {
             return;
         }
         let last = self.leader_seen_at.replace(now);
@@ -181,18 +193,29 @@ impl Task for LeaseExpiry<'_> {
 
             self.leading_since = match (etcd.leads(), self.leading_since) {
                 (Some(term), Some((known, since))) if term == known => Some((term, since)),
-                (Some(term), _) => Some((term, host.now())),
+                (Some(term), _) => {
+                    if planted!(etcd.lease_mutant, LeaseMutant::ResetByNewLeader) {
+                        locked(&etcd.lessor).restart();
+                    }
+                    Some((term, host.now()))
+                }
                 (None, known) => {
                     known.filter(|_| planted!(etcd.parts.mutant, EtcdMutant::ExpiryIgnoresRenewal))
                 }
             };
-            let may_expire = self
-                .leading_since
-                .is_some_and(|(_, since)| host.now().since(since) >= grace);
+            let may_expire = self.leading_since.is_some_and(|(_, since)| {
+                host.now().since(since) >= grace
+                    || planted!(etcd.lease_mutant, LeaseMutant::NoGracePeriod)
+            });
 
             let due = locked(&etcd.lessor).due(&leases, now, EXPIRIES);
             if may_expire && !due.is_empty() {
-                if self.has_quorum().await {
+                // A former leader's read and proposal would be forwarded to its successor, during that one's grace period.
+                let term = self.leading_since.map(|(term, _)| term);
+                if self.has_quorum().await
+                    && (etcd.leads() == term
+                        || planted!(etcd.parts.mutant, EtcdMutant::ExpiryIgnoresRenewal))
+                {
                     etcd.replicate(&Principal::Node, Action::Expire(due), &[])
                         .await?;
                 }

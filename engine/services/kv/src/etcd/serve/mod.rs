@@ -14,6 +14,7 @@ mod maintenance;
 mod metrics;
 mod watch;
 
+pub use background::LeaseMutant;
 pub use cached_status::Pulse;
 pub(crate) use caller::Caller;
 pub(crate) use lease::MAX_TTL;
@@ -95,6 +96,7 @@ pub struct Shared {
     /// Wakes the task that feeds the watchers. Both are created with the first watcher.
     feeder: OnceLock<Arc<Notify>>,
     lessor: Mutex<Lessor>,
+    lease_mutant: Option<LeaseMutant>,
     tokens: Mutex<caller::Tokens>,
     /// Limits concurrent password hashing, which is CPU-intensive.
     hashing: tokio::sync::Semaphore,
@@ -148,6 +150,12 @@ fn to_etcd_error(error: RequestError) -> Error {
 impl Etcd {
     /// Creates the API without starting any task. The caller must run [`tend`](Etcd::tend).
     pub fn new(parts: EtcdParts) -> Etcd {
+        Etcd::with_lease_mutant(parts, None)
+    }
+
+    /// Like [`new`](Etcd::new), with a planted bug in the expiry of leases.
+    #[doc(hidden)]
+    pub fn with_lease_mutant(parts: EtcdParts, lease_mutant: Option<LeaseMutant>) -> Etcd {
         let bounds = Bounds {
             watchers: parts.config.watchers,
             stream_bytes: parts.config.stream_bytes as usize,
@@ -159,6 +167,7 @@ impl Etcd {
             watchers: Mutex::new(Watchers::new(bounds, parts.mutant)),
             feeder: OnceLock::new(),
             lessor: Mutex::default(),
+            lease_mutant,
             tokens: Mutex::default(),
             hashing: tokio::sync::Semaphore::new(1),
             large_reads: tokio::sync::Semaphore::new(1),

@@ -1,0 +1,130 @@
+//! An administrator creates and revokes API keys, and tries them at one node as soon as the manual's time bounds have passed.
+
+use super::users::{CACHE_TTL, User};
+use holdfast_api::ProblemKind;
+use holdfast_client::Client;
+use holdfast_harness::{
+    cluster::{endpoints, name},
+    expect::{Checked, require},
+    rest::{self, RestClient, command},
+};
+use holdfast_host::Host;
+use holdfast_sim::full::World;
+use http::Method;
+use serde_json::{Value, json};
+use std::time::Duration;
+
+/// The time for which a node may remember that it lacks a key.
+const ABSENCE_TTL: Duration = Duration::from_millis(500);
+/// The tolerance for clock drift.
+const SLACK: Duration = Duration::from_millis(50);
+/// How long and how often a node is polled for a change.
+const PATIENCE: Duration = Duration::from_secs(2);
+const POLL: Duration = Duration::from_millis(100);
+
+/// One key at one node.
+struct Probe<'a> {
+    world: &'a World,
+    node: u32,
+    /// The target that reads the key's metadata from the node's tables, without a leader.
+    target: String,
+    administrator: Client,
+    holder: Client,
+}
+
+impl Probe<'_> {
+    /// Returns whether the node accepts the key, if it says so.
+    async fn is_accepted(&self) -> Option<bool> {
+        match self.holder.send(&rest::get(&self.target)).await {
+            Ok(_) => Some(true),
+            Err(error) => (error.problem_kind()? == ProblemKind::Unauthenticated).then_some(false),
+        }
+    }
+
+    /// Returns whether the node accepts the key at `bound` after its metadata has `field` there.
+    async fn is_accepted_after(&self, field: &str, bound: Duration) -> Option<bool> {
+        let incarnation = self.world.incarnation(self.node);
+        let deadline = self.world.now() + PATIENCE;
+        while !self.has_applied(field).await {
+            if self.world.now() > deadline {
+                return None;
+            }
+            self.world.sleep(POLL).await;
+        }
+        self.world.sleep(bound + SLACK).await;
+        // A restarted node may have to apply the change again.
+        let is_accepted = self.is_accepted().await;
+        is_accepted.filter(|_| self.world.incarnation(self.node) == incarnation)
+    }
+
+    async fn has_applied(&self, field: &str) -> bool {
+        let response = self.administrator.send(&rest::get(&self.target)).await;
+        response.is_ok_and(|response| {
+            let metadata: Value = serde_json::from_slice(&response.body).expect("it is JSON");
+            !metadata[field].is_null()
+        })
+    }
+}
+
+/// Takes one key through its life in each step, until the faults end. Returns the number of steps.
+pub(super) async fn run(world: World, host: Host) -> Checked<u64> {
+    let cluster = RestClient::new(&world, &host, User::Admin.key(&world));
+    let mut steps = world.steps(100..1_500);
+    let mut count = 0;
+    while let Some(mut rng) = steps.next().await {
+        count += 1;
+        let step = steps.number();
+        let create = command(Method::POST, "/v1/keys", &format!("create-key-{step}"));
+        let create = create.json(&json!({"scopes": ["keys:read"]}));
+        let created = cluster.send(&create).await?.body()?;
+        let id = created["id"].as_str().expect("a key has an id");
+        // The response with the key may have been lost.
+        let Some(key) = created["key"].as_str() else {
+            continue;
+        };
+
+        let node = rng.range(0, world.plan().nodes.into()) as u32;
+        let client = |key| rest::client(&host, endpoints(node + 1).split_off(node as usize), key);
+        let probe = Probe {
+            world: &world,
+            node,
+            target: format!("/v1/keys/{id}?consistency=stale"),
+            administrator: client(User::Admin.key(&world)),
+            holder: client(Some(key.parse().expect("it is a key"))),
+        };
+        // A node that lags caches the key's absence.
+        probe.is_accepted().await;
+        let is_accepted = probe.is_accepted_after("created_at", ABSENCE_TTL).await;
+        require(is_accepted != Some(false), "new-key", || {
+            format!(
+                "expected {} to accept key {id} {ABSENCE_TTL:?} after applying its creation, got a rejection",
+                name(node)
+            )
+        })?;
+
+        let repeated = cluster.send(&create).await?.body()?;
+        require(
+            repeated["id"] == id && repeated["key"].is_null(),
+            "key-shown-once",
+            || format!("expected only the metadata of key {id} from a retry, got {repeated}"),
+        )?;
+
+        let revoke = command(
+            Method::DELETE,
+            format!("/v1/keys/{id}"),
+            &format!("revoke-key-{step}"),
+        );
+        cluster.send(&revoke).await?.body()?;
+        let is_accepted = probe.is_accepted_after("revoked_at", CACHE_TTL).await;
+        require(is_accepted != Some(true), "revocation", || {
+            format!(
+                "expected {} to reject key {id} {CACHE_TTL:?} after applying its revocation, got success",
+                name(node)
+            )
+        })?;
+        if is_accepted.is_some() {
+            world.mark("revoked-key-rejected");
+        }
+    }
+    Ok(count)
+}
