@@ -10,6 +10,7 @@ mod replay;
 
 use futures_util::future::{BoxFuture, join};
 use holdfast_experiment::{Mutant, Report, calibration::CASES};
+use holdfast_experiments::RampMutant;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
@@ -56,6 +57,9 @@ const MUTANTS: [Mutant; 12] = [
     Mutant::FlagLeftOn,
 ];
 
+/// The number of the planted bug in the raising of traffic.
+const VARIANTS_REDRAWN: u8 = 100;
+
 const BUGS: &[Planted] = planted_bugs! {
     "experiments" Fast {
         "X1" "peeking" "holdfast-experiment" OfScenario(Mutant::Peeking as u8),
@@ -96,6 +100,9 @@ const BUGS: &[Planted] = planted_bugs! {
         "X12" "flag-left-on" "holdfast-experiments" OfScenario(Mutant::FlagLeftOn as u8),
             "common dual-write bug: two systems are updated one after the other",
             "a guardrail stops the experiment, but the bad variant is still served";
+        "X13" "ramp-redraws-variants" "holdfast-experiments" OfScenario(VARIANTS_REDRAWN),
+            "common bucketing bug: a change of the allocation rehashes all units",
+            "enrolled units change their variant when the traffic is raised";
     }
 };
 
@@ -169,6 +176,9 @@ fn count_alarms(seed: u64, mutant: Option<Mutant>) -> Outcome {
 
 async fn simulate(world: World, run: Run) -> u64 {
     let planted = cluster::plant(own_bug(&run, &MUTANTS, |bug| bug as u8));
+    let planted = planted.with(own_bug(&run, &[RampMutant::VariantsRedrawn], |_| {
+        VARIANTS_REDRAWN
+    }));
     holdfast_node_harness::start(&world, planted, |node, config| {
         config.experiments.enabled = true;
         config.columns.enabled = true;

@@ -19,7 +19,7 @@ const ABSENCE_TTL: Duration = Duration::from_millis(500);
 /// The tolerance for clock drift.
 const SLACK: Duration = Duration::from_millis(50);
 /// How long and how often a node is polled for a change.
-const PATIENCE: Duration = Duration::from_secs(2);
+const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL: Duration = Duration::from_millis(100);
 
 /// One key at one node.
@@ -44,7 +44,7 @@ impl Probe<'_> {
     /// Returns whether the node accepts the key at `bound` after its metadata has `field` there.
     async fn is_accepted_after(&self, field: &str, bound: Duration) -> Option<bool> {
         let incarnation = self.world.incarnation(self.node);
-        let deadline = self.world.now() + PATIENCE;
+        let deadline = self.world.now() + POLL_TIMEOUT;
         while !self.has_applied(field).await {
             if self.world.now() > deadline {
                 return None;

@@ -50,8 +50,17 @@ pub(super) struct Exchange {
     outputs: Vec<Tensor>,
 }
 
+/// What a node's replies have shown so far.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Served {
+    pub revision: u64,
+    /// The last of its processes that has served the model.
+    pub incarnation: Option<u32>,
+}
+
 #[derive(Default)]
 pub(super) struct History {
+    pub nodes: BTreeMap<usize, Served>,
     /// The mark of each version's file.
     pub marks: BTreeMap<u64, u32>,
     /// The expected routes, by revision.

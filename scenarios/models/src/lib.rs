@@ -11,7 +11,7 @@ use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, client::TestClient, cluster,
     events::EventMenu, planted_bugs, record::own_bug,
 };
-use holdfast_models::Mutant;
+use holdfast_models::{Mutant, SwitchMutant};
 use holdfast_node::config::EngineConfig;
 use holdfast_onnx::Mutant as Evaluator;
 use holdfast_record::worker::ScenarioInfo;
@@ -20,7 +20,7 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
-use workload::{Operator, use_model};
+use workload::{Operator, probe_restarted, use_model};
 
 /// The scenario.
 pub struct Models;
@@ -36,6 +36,7 @@ const MARKS: &[&str] = &[
     "one-request-failed",
     "queue-full",
     "repeated",
+    "restarted-node-probed",
     "sent-again",
 ];
 
@@ -61,6 +62,17 @@ const OF_EVALUATOR: [Evaluator; 3] = [
 /// Returns the switch number of an evaluator bug. These are numbered after the service's bugs.
 const fn in_evaluator(bug: Evaluator) -> u8 {
     MUTANTS.len() as u8 + bug as u8
+}
+
+const OF_SWITCH: [SwitchMutant; 3] = [
+    SwitchMutant::NotAwaited,
+    SwitchMutant::OnlyOnDemand,
+    SwitchMutant::ReadEachTime,
+];
+
+/// Returns the switch number of a bug in the change of revisions.
+const fn in_switch(bug: SwitchMutant) -> u8 {
+    100 + bug as u8
 }
 
 const BUGS: &[Planted] = planted_bugs! {
@@ -107,6 +119,15 @@ const BUGS: &[Planted] = planted_bugs! {
         "N14" "sum-depends-on-batch" "holdfast-onnx" OfScenario(in_evaluator(Evaluator::SumDependsOnBatch)),
             "common BLAS pitfall: different kernels for vectors and matrices",
             "a row's result is not bit-identical when other requests share its batch";
+        "N15" "switch-not-awaited" "holdfast-models" OfScenario(in_switch(SwitchMutant::NotAwaited)),
+            "common hot reload bug: the request returns while the reload runs",
+            "a node serves the previous version after it has acknowledged a change";
+        "N16" "switched-on-demand" "holdfast-models" OfScenario(in_switch(SwitchMutant::OnlyOnDemand)),
+            "common cache bug: only the node that made a change is invalidated",
+            "other nodes keep serving the previous version";
+        "N17" "routes-read-each-time" "holdfast-models" OfScenario(in_switch(SwitchMutant::ReadEachTime)),
+            "common design error: the data plane depends on the control plane",
+            "a partitioned node stops serving the versions that it has";
     }
 };
 
@@ -114,8 +135,8 @@ static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 30,
     marks: MARKS,
-    // The operator, the programs and the checker.
-    clients: PROGRAMS as u32 + 2,
+    // The operator, the programs, the prober and the checker.
+    clients: PROGRAMS as u32 + 3,
     faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 150 * SECOND)),
     events: EventMenu::cluster(&["model"]),
     max_clock_error_ns: None,
@@ -151,6 +172,7 @@ async fn simulate(world: World, run: Run) -> u64 {
         &OF_EVALUATOR,
         in_evaluator,
     ));
+    let planted = planted.with(own_bug(&run, &OF_SWITCH, in_switch));
     holdfast_node_harness::start(&world, planted, adapt);
     work(world).await
 }
@@ -193,6 +215,15 @@ pub async fn work(world: World) -> u64 {
         operator.run().await;
         operator.client.requests
     }));
+    if !world.is_shared_by_workloads() {
+        let outside = world.clone();
+        let shared = history.clone();
+        clients.push(world.client("prober", move |host| async move {
+            let mut client = TestClient::new(outside, host, PROGRAMS + 2);
+            probe_restarted(&mut client, &shared).await;
+            client.requests
+        }));
+    }
     let mut requests = 0;
     for client in clients {
         requests += client.await.unwrap_or(0);

@@ -2,11 +2,14 @@
 
 use super::{
     files::{FEATURES, PICKS, SPLIT, file},
-    history::{Exchange, History, Inference, MODEL, Routes, lock},
+    history::{Exchange, History, Inference, MODEL, Routes, Served, lock},
 };
 use bytes::Bytes;
 use futures_util::future::join_all;
-use holdfast_harness::client::TestClient;
+use holdfast_harness::{
+    client::TestClient,
+    cluster::{healthy_nodes, name},
+};
 use holdfast_inference::{
     Parameter, Request,
     rest::{read_reply, write_request},
@@ -24,6 +27,8 @@ use std::{sync::Mutex, time::Duration};
 
 /// The maximum time that a request may wait at a node.
 const TIMEOUT: Duration = Duration::from_secs(2);
+/// A request to a node without the model waits for a leader. The next one must find what the node has loaded meanwhile.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Makes changes sequentially, retrying each until its outcome is known, and tracks the expected routes.
 pub(super) struct Operator<'a> {
@@ -48,8 +53,35 @@ impl Operator<'_> {
             body: Bytes::from(body).into(),
             ..Call::new(method, format!("/v1/models/{MODEL}{path}"), Effect::Command)
         };
-        let response = self.client.send_until_ok(None, &call).await?;
-        Some(serde_json::from_slice(&response).expect("it is a change"))
+        let decode = |body: &[u8]| serde_json::from_slice::<Changed>(body).expect("it is a change");
+        let node = self.client.rng.range(0, self.client.clients.len() as u64) as usize;
+        let process = incarnation(&self.client, node);
+        self.client.requests += 1;
+        let Ok(response) = self.client.clients[node].send(&call).await else {
+            return Some(decode(&self.client.send_until_ok(None, &call).await?));
+        };
+        let changed = decode(&response.body);
+        // A node that could not load the versions says so.
+        let has_switched = !changed
+            .notes
+            .iter()
+            .any(|note| note.contains("not applied"));
+        if has_switched && self.client.rng.chance(0.3) {
+            self.check_switch(node, process, changed.model.revision)
+                .await?;
+        }
+        Some(changed)
+    }
+
+    /// Checks that the process that has acknowledged a change serves it.
+    async fn check_switch(&mut self, node: usize, process: u32, revision: u64) -> Option<()> {
+        let id = format!("after-{revision}");
+        let served = probe(&mut self.client, self.history, node, id.clone()).await;
+        let served = served.filter(|_| incarnation(&self.client, node) == process);
+        let served = served.unwrap_or(revision);
+        self.client.check(served >= revision, "switched", || {
+            format!("request {id}: expected revision {revision} from the node that acknowledged it, got {served}")
+        })
     }
 
     async fn order(&mut self, verb: &str, body: Value) -> Option<Changed> {
@@ -276,7 +308,7 @@ impl Inference {
 async fn infer(
     client: &TestClient,
     history: &Mutex<History>,
-    node: usize,
+    (node, before): (usize, Served),
     request: Inference,
 ) -> Option<Exchange> {
     let began = client.world.now();
@@ -309,6 +341,15 @@ async fn infer(
                 )
             })?;
         }
+        ProblemKind::NoLeader | ProblemKind::ReadTimeout => {
+            let has_version = before.incarnation == Some(incarnation(client, node))
+                && request.version.is_empty()
+                && request.min_revision == 0;
+            let is_removed = message.contains("no longer a member");
+            client.check(!has_version || is_removed, "keeps-serving", || {
+                format!("request {}: expected a prediction from a node that has the model, got: {message}", request.id)
+            })?;
+        }
         ProblemKind::Overloaded => client.world.mark("queue-full"),
         ProblemKind::Unavailable if message.contains("SHA-256") => {
             lock(history).without_file.push(message)
@@ -318,49 +359,95 @@ async fn infer(
     None
 }
 
-/// Sends bursts of concurrent requests, each to one node, until the faults end.
-pub(super) async fn use_model(
+/// Returns the number of the current process of a client's node.
+fn incarnation(client: &TestClient, node: usize) -> u32 {
+    client.world.incarnation(healthy_nodes(&client.world)[node])
+}
+
+/// Sends requests to one node at once, and checks the replies. Returns the lowest revision among them, if there are any.
+async fn send_burst(
     client: &mut TestClient,
     history: &Mutex<History>,
-    name: u64,
-) -> Option<()> {
-    let mut newest = vec![0; client.clients.len()];
+    node: usize,
+    burst: Vec<Inference>,
+) -> Option<u64> {
+    client.requests += burst.len() as u64;
+    let before = *lock(history).nodes.entry(node).or_default();
+    let incarnation = incarnation(client, node);
+    let replies = burst
+        .into_iter()
+        .map(|request| infer(client, history, (node, before), request));
+    let replies = Vec::from_iter(join_all(replies).await.into_iter().flatten());
+    let lowest = replies.iter().map(|exchange| exchange.revision).min();
+    for exchange in replies {
+        let revision = exchange.revision;
+        let observed = before.revision.max(exchange.request.min_revision);
+        client.check(revision >= observed, "no-way-back", || {
+            let id = &exchange.request.id;
+            let node = name(healthy_nodes(&client.world)[node]);
+            format!("request {id} to {node}: expected at least revision {observed}, got {revision}")
+        })?;
+
+        let mut history = lock(history);
+        let served = history.nodes.entry(node).or_default();
+        served.revision = served.revision.max(revision);
+        served.incarnation = served.incarnation.max(Some(incarnation));
+        if history.routes.contains_key(&revision) {
+            history.check(client, &exchange)?;
+        }
+        history.exchanges.push(exchange);
+    }
+    lowest
+}
+
+/// Returns the revision that a node serves to a request that any revision satisfies.
+async fn probe(
+    client: &mut TestClient,
+    history: &Mutex<History>,
+    node: usize,
+    id: String,
+) -> Option<u64> {
+    let mut requests = std::iter::repeat_with(|| draw(client, history, id.clone()));
+    let request = Inference {
+        version: String::new(),
+        min_revision: 0,
+        ..requests.find(Inference::is_valid)?
+    };
+    send_burst(client, history, node, vec![request]).await
+}
+
+/// Probes each node as soon as it has restarted, when its tables may be behind, until the faults end.
+pub(super) async fn probe_restarted(client: &mut TestClient, history: &Mutex<History>) {
+    let mut steps = client.world.steps(10..60);
+    while let Some(rng) = steps.next().await {
+        client.rng = rng;
+        let nodes = lock(history).nodes.clone();
+        let has_restarted = |(node, served): &(usize, Served)| {
+            served
+                .incarnation
+                .is_some_and(|last| last != incarnation(client, *node))
+        };
+        let restarted = Vec::from_iter(nodes.into_iter().filter(has_restarted));
+        if !restarted.is_empty() {
+            let node = client.rng.pick(&restarted).0;
+            let host = client.host.clone();
+            let revision = probe(client, history, node, format!("probe-{}", steps.number()));
+            if let Ok(Some(_)) = host.timeout(PROBE_TIMEOUT, Box::pin(revision)).await {
+                client.world.mark("restarted-node-probed");
+            }
+        }
+    }
+}
+
+/// Sends bursts of concurrent requests, each to one node, until the faults end.
+pub(super) async fn use_model(client: &mut TestClient, history: &Mutex<History>, program: u64) {
     let mut steps = client.world.steps(1..900);
     while let Some(rng) = steps.next().await {
         client.rng = rng;
-        let node = client.rng.range(0, newest.len() as u64) as usize;
-        let mut burst = Vec::new();
-        for index in 0..client.rng.range(1, 6) {
-            client.requests += 1;
-            burst.push(draw(
-                client,
-                history,
-                format!("{name}-{}-{index}", steps.number()),
-            ));
-        }
-
-        let before = newest[node];
-        let replies = join_all(
-            burst
-                .into_iter()
-                .map(|request| infer(client, history, node, request)),
-        );
-        for exchange in replies.await.into_iter().flatten() {
-            let revision = exchange.revision;
-            let observed = before.max(exchange.request.min_revision);
-            client.check(revision >= observed, "no-way-back", || {
-                let id = &exchange.request.id;
-let node = node + 1;
-                format!("request {id} to node-{node}: expected at least revision {observed}, got {revision}")
-            })?;
-            newest[node] = newest[node].max(revision);
-
-            let mut history = lock(history);
-            if history.routes.contains_key(&revision) {
-                history.check(client, &exchange)?;
-            }
-            history.exchanges.push(exchange);
-        }
+        let node = client.rng.range(0, client.clients.len() as u64) as usize;
+        let ids = (0..client.rng.range(1, 6))
+            .map(|index| format!("{program}-{}-{index}", steps.number()));
+        let burst = Vec::from_iter(ids.map(|id| draw(client, history, id)));
+        send_burst(client, history, node, burst).await;
     }
-    Some(())
 }

@@ -130,6 +130,7 @@ pub struct Shared {
     pub(crate) section: ExperimentsSection,
     pub(crate) flags: &'static dyn FlagTables,
     pub(crate) mutant: Option<Mutant>,
+    pub(crate) ramp_mutant: Option<crate::RampMutant>,
     pub(crate) pending: Mutex<Pending>,
     /// Held while exposures from flags are stored.
     pub(crate) flushing: tokio::sync::Mutex<()>,
@@ -154,13 +155,24 @@ impl ExperimentsHandle {
         backend: Arc<Backend>,
         section: ExperimentsSection,
         store: Option<Box<dyn Store>>,
+        tables: Experiments,
+    ) -> ExperimentsHandle {
+        ExperimentsHandle::with_ramp_mutant(backend, section, store, tables, None)
+    }
+
+    pub(crate) fn with_ramp_mutant(
+        backend: Arc<Backend>,
+        section: ExperimentsSection,
+        store: Option<Box<dyn Store>>,
         Experiments { flags, mutant }: Experiments,
+        ramp_mutant: Option<crate::RampMutant>,
     ) -> ExperimentsHandle {
         ExperimentsHandle(Arc::new(Shared {
             backend,
             section,
             flags,
             mutant,
+            ramp_mutant,
             store,
             uploads: Combiner::default(),
             pending: Mutex::default(),

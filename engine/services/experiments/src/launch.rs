@@ -15,7 +15,13 @@ impl Launcher for ExperimentsSection {
             let resources = &mut context.setup.resources;
             let store = resources.remove();
             let tables = resources.remove().expect("the node connects the flags");
-            let handle = ExperimentsHandle::new(context.backend(), self.clone(), store, tables);
+            let handle = ExperimentsHandle::with_ramp_mutant(
+                context.backend(),
+                self.clone(),
+                store,
+                tables,
+                context.setup.planted.get(),
+            );
             context.add_part(Guard::start(&handle));
             context.add_service(handle);
             Ok(())

@@ -23,6 +23,7 @@ pub use compat::*;
 pub use guard::Guard;
 pub use handle::{ExperimentsHandle, ExperimentsSection, Reading, Refresh, Store};
 pub use launch::MANIFEST;
+pub use progress::RampMutant;
 pub use ramps::Ramps;
 pub use record::{Experiment, State};
 pub use table::Table;

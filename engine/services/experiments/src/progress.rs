@@ -7,6 +7,15 @@ use crate::{
 };
 use holdfast_api::{Consistency, Problem, ProblemKind as P};
 use holdfast_experiment::{Design, SLOTS, Share, Timeline};
+use holdfast_planted::planted;
+
+/// A planted bug in the raising of traffic.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RampMutant {
+    /// The variants are drawn again for each share of traffic.
+    VariantsRedrawn,
+}
 
 /// An experiment's ramps and pauses since its start.
 pub(crate) struct Progress {
@@ -114,6 +123,9 @@ impl ExperimentsHandle {
             return conflict(lowering(&record.id));
         }
         design.set_traffic(Share(traffic));
+        if planted!(self.ramp_mutant, RampMutant::VariantsRedrawn) {
+            design.plan.salt = Some(traffic.to_string());
+        }
         if record.place.first_slot + design.slots() > SLOTS {
             let max_percent = f64::from((SLOTS - record.place.first_slot) * 100) / f64::from(SLOTS);
             return conflict(format!(

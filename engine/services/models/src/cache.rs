@@ -20,6 +20,18 @@ const SPARE_VERSIONS: usize = 4;
 /// The initial and maximum exponential backoff after a failure to read the tables or to load a version.
 const RETRY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(60));
 
+/// A planted bug in the way that a node switches between revisions.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SwitchMutant {
+    /// A change returns before the node that received it has switched.
+    NotAwaited,
+    /// A node switches only when a request needs a newer revision.
+    OnlyOnDemand,
+    /// Every request reads the current revision from the cluster.
+    ReadEachTime,
+}
+
 /// One revision of a model, with its routed versions loaded. A request uses the same revision throughout.
 pub(crate) struct Served {
     pub model: Model,
@@ -75,6 +87,7 @@ pub(crate) struct ModelCache {
     pub store: Store,
     pub runtimes: Runtimes,
     pub mutant: Option<Mutant>,
+    pub switch_mutant: Option<SwitchMutant>,
     load_time: Duration,
     max_bytes: u64,
     state: Mutex<State>,
@@ -86,11 +99,13 @@ impl ModelCache {
         runtimes: Runtimes,
         section: &ModelsConfig,
         mutant: Option<Mutant>,
+        switch_mutant: Option<SwitchMutant>,
     ) -> ModelCache {
         ModelCache {
             store,
             runtimes,
             mutant,
+            switch_mutant,
             load_time: section.load_time,
             max_bytes: section.loaded_bytes,
             state: Mutex::default(),
@@ -121,7 +136,9 @@ impl ModelCache {
         let known = self
             .served(name)
             .filter(|served| !served.model.is_deleted() && is_sufficient(&served.model));
-        if let Some(served) = known {
+        if let Some(served) = known
+            && !planted!(self.switch_mutant, SwitchMutant::ReadEachTime)
+        {
             return Ok(served);
         }
         let served = Box::pin(async { self.adopt(self.store.model(name).await?).await }).await?;
@@ -375,6 +392,11 @@ let mut version = self.store.version(name, number).await?;
             }
             for model in models {
                 seen = model.revision;
+                if planted!(self.switch_mutant, SwitchMutant::OnlyOnDemand)
+                    && self.served(&model.name).is_some()
+                {
+                    continue;
+                }
                 lock(&self.state)
                     .pending
                     .insert(model.name.clone(), (seen, None));

@@ -44,6 +44,7 @@ impl Server {
             runtimes: settings.runtimes,
             exact: settings.exact,
             mutant: settings.mutant,
+            switch_mutant: None,
         };
         Server::with_options(group, backend, options)
     }

@@ -67,6 +67,7 @@ fn start(section: &ModelsConfig, context: &mut StartContext) {
             mutant: context.setup.planted.get(),
         },
         mutant,
+        switch_mutant: context.setup.planted.get(),
     };
     let server = Server::with_options(group, context.backend(), options);
     context.services.push(server.clone());

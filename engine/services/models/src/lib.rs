@@ -33,6 +33,7 @@ mod upload;
 mod watch;
 
 pub use apply::Models;
+pub use cache::SwitchMutant;
 pub use compat::*;
 pub use config::ModelsConfig;
 pub use launch::MANIFEST;

@@ -1,7 +1,7 @@
 //! A node's model server: predictions, changes and background tasks.
 
 use crate::{
-    Changed, Model, ModelsConfig, Mutant, Share, Version,
+    Changed, Model, ModelsConfig, Mutant, Share, SwitchMutant, Version,
     admit::Admitted,
     apply::{Order, Placing},
     cache::{ModelCache, Served},
@@ -69,6 +69,7 @@ pub(crate) struct ServerOptions {
     pub exact: Exact,
     /// The planted bug to enable, if any.
     pub mutant: Option<Mutant>,
+    pub switch_mutant: Option<SwitchMutant>,
 }
 
 /// The model server of one node.
@@ -200,6 +201,7 @@ impl Server {
             mut runtimes,
             exact,
             mutant,
+            switch_mutant,
         } = options;
         runtimes.insert(0, Arc::new(exact));
         let host = backend.host.clone();
@@ -211,7 +213,13 @@ impl Server {
         };
         let mut chance = host.rng("models");
         Arc::new(Server {
-            cache: Arc::new(ModelCache::new(store, Runtimes(runtimes), &section, mutant)),
+            cache: Arc::new(ModelCache::new(
+                store,
+                Runtimes(runtimes),
+                &section,
+                mutant,
+                switch_mutant,
+            )),
             journal: Journal::new(chance.next_u64()),
             chance: Mutex::new(chance),
             section,
@@ -269,6 +277,9 @@ impl Server {
     }
 
     async fn serve(&self, changed: &mut Changed) {
+        if planted!(self.cache.switch_mutant, SwitchMutant::NotAwaited) {
+            return;
+        }
         changed
             .notes
             .extend(match self.cache.adopt(changed.model.clone()).await {
