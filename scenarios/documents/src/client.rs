@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use holdfast_api::ProblemKind;
 use holdfast_client::{Client, ClientConfig};
-use holdfast_crdt::put_buffer;
+use holdfast_crdt::{put_buffer, put_number};
 use holdfast_documents::api::{Get, GetRequest};
 use holdfast_harness::cluster::{CLIENT_PORT, name};
 use holdfast_host::Host;
@@ -18,6 +18,15 @@ pub(super) fn message(kind: &[u8], body: &[u8]) -> Bytes {
     let mut out = kind.to_vec();
     put_buffer(&mut out, body);
     out.into()
+}
+
+/// Returns an awareness message with one client's state, which is JSON.
+pub(super) fn awareness(client: u64, clock: u64, state: &str) -> Bytes {
+    let mut entries = vec![1];
+    put_number(&mut entries, client);
+    put_number(&mut entries, clock);
+    put_buffer(&mut entries, state.as_bytes());
+    message(&[1], &entries)
 }
 
 /// Reads a document after the last fault.

@@ -6,7 +6,7 @@
 
 use super::{
     NAME,
-    client::{ATTEMPT, NOTES, message, read},
+    client::{ATTEMPT, NOTES, awareness, message, read},
     visitors,
 };
 use bytes::Bytes;
@@ -16,9 +16,9 @@ use futures_util::{
 };
 use holdfast_api::ProblemKind;
 use holdfast_client::{Call, Client, ClientConfig, Effect};
-use holdfast_crdt::{Document, Malformed, Reader, StateVector, TypeRef, put_buffer, put_number};
+use holdfast_crdt::{Document, Malformed, Reader, StateVector, TypeRef};
 use holdfast_documents::DocumentsSection;
-use holdfast_documents::{Mutant, content};
+use holdfast_documents::{LifecycleMutant, Mutant, content};
 use holdfast_harness::{
     FullLane, Run,
     cluster::{self, CLIENT_PORT, endpoints, local, name},
@@ -72,8 +72,9 @@ const MAX_BURST: u64 = 6;
 const SETTLING: Duration = Duration::from_secs(45);
 /// The idle timeout after which an editor disconnects from a node, as Yjs clients do.
 const SILENCE: Duration = Duration::from_secs(30);
-/// The number of a planted bug in the service. Bugs in the CRDT itself have lower numbers.
+/// The numbers of the planted bugs in the service. Bugs in the CRDT itself have lower numbers.
 pub(super) const MERGED_NOT_BROADCAST: u8 = 100;
+pub(super) const SAVED_BEFORE_COMMIT: u8 = 101;
 /// The first [`Domain::Workload`] entity of the RNG streams for the editors' connections.
 const CONNECTIONS: u64 = 1 << 36;
 /// The entity of the RNG stream that enables pastes.
@@ -105,7 +106,13 @@ pub(super) static FULL: FullLane = FullLane {
 
 async fn simulate(world: World, run: Run) -> u64 {
     let mutant = own_bug(&run, &[Mutant::MergedNotTold], |_| MERGED_NOT_BROADCAST);
-    let planted = cluster::plant(mutant).with(own_bug(&run, &local::BUGS, local::bug_number));
+    let early = own_bug(&run, &[LifecycleMutant::SavedBeforeCommit], |_| {
+        SAVED_BEFORE_COMMIT
+    });
+    let planted =
+        cluster::plant(mutant)
+            .with(early)
+            .with(own_bug(&run, &local::BUGS, local::bug_number));
     cluster::start(&world, planted, |_, config| {
         config.set_services(ServiceList::new(&crate::CATALOG).with(DocumentsSection::default()));
     });
@@ -315,18 +322,15 @@ impl Editor {
 
     /// Returns an awareness message with one entry: this editor's id, its clock, and its node as JSON.
     fn presence(&self, node: u32, clock: u64) -> Bytes {
-        let mut entry = vec![1, self.number as u8 + 1];
-        put_number(&mut entry, clock);
-        put_buffer(&mut entry, node.to_string().as_bytes());
-        message(&[1], &entry)
+        awareness(u64::from(self.number) + 1, clock, &node.to_string())
     }
 
     /// Records a mark if an awareness message includes an editor on another node.
     fn handle_presence(&self, mut entries: Reader<'_>) -> Result<(), Malformed> {
-        let own = self.replica().node.map(|node| node.to_string());
+        let current = self.replica().node.map(|node| node.to_string());
         for _ in 0..entries.number()? {
             let (_, _, node) = (entries.number()?, entries.number()?, entries.text()?);
-            if node != "null" && Some(node) != own.as_deref() {
+            if node != "null" && Some(node) != current.as_deref() {
                 self.world.mark("seen-from-afar");
             }
         }

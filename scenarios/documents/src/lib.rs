@@ -73,6 +73,9 @@ const BUGS: &[Planted] = planted_bugs! {
         "Y12" "saved-in-memory" "holdfast-journal" OfScenario(bug_number(holdfast_journal::Mutant::NotWritten)),
             "acknowledging an edit that is only in memory",
             "an edit that was reported as saved is lost when its node restarts during a partition";
+        "Y18" "saved-before-commit" "holdfast-documents" OfScenario(full::SAVED_BEFORE_COMMIT),
+            "asynchronous replication behind a synchronous acknowledgement",
+            "an edit that needs a majority is reported as saved while only one node has it";
     }
 };
 

@@ -111,10 +111,28 @@ async fn visit(world: World, host: Host, number: u32) -> Vec<(u64, Option<Copies
             copies
                 .iter()
                 .for_each(|copies| copies.note_acknowledged(&world));
+            if document == NOTES && copies.is_none() {
+                let reader = rng.range(0, world.plan().nodes.into()) as u32;
+                check_committed(&world, &host, reader, value).await;
+            }
             saved.extend((document == NOTES).then_some((value, copies)));
         }
     }
     saved
+}
+
+/// Checks that a linearizable read, if it succeeds, has a value that a majority was reported to have. The final read
+/// would miss it only if its one disk were also lost.
+async fn check_committed(world: &World, host: &Host, node: u32, value: u64) {
+    let target = format!("/v1/documents/{NOTES}");
+    let Ok(reply) = local::request(host, node, (Method::GET, &target), None).await else {
+        return;
+    };
+    let found = values(reply["content"].get(VISITS));
+    if !found.contains(&value) {
+        let message = format!("expected visit {value}, which a majority had saved, got {found:?}");
+        world.fail("read-after-save", message, Some(node));
+    }
 }
 
 /// Synchronizes as y-sweet's client does, and inserts a value. Returns once that is reported as saved.

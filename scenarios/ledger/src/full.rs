@@ -6,7 +6,6 @@
 use super::{
     NAME,
     client::{Checked, settings},
-    mock_server,
     rest::RestClient,
     session::{CLUSTER, PORT},
     tigerbeetle_client::LedgerClient,
@@ -82,15 +81,18 @@ pub fn adapt(node: u32, config: &mut LedgerConfig) {
 pub async fn work(world: World) -> u64 {
     let mut rng = settings(world.plan().seed, u8::MAX);
     let ledger_clients = *rng.pick(&[0, 1, 1, 1, 1, MAX_CLIENTS]);
-    let own = world.clone();
+    let outside = world.clone();
     let rest = world.client("rest", move |host| async move {
-        let is_sole_client = ledger_clients == 0 && !own.is_shared_by_workloads();
-        report(&own, RestClient::work(&own, &host, is_sole_client).await)
+        let is_sole_client = ledger_clients == 0 && !outside.is_shared_by_workloads();
+        report(
+            &outside,
+            RestClient::work(&outside, &host, is_sole_client).await,
+        )
     });
     let ledger_clients = (1..=ledger_clients).map(|number| {
-        let own = world.clone();
+        let outside = world.clone();
         world.client(&format!("banker-{number}"), move |host| async move {
-            report(&own, LedgerClient::work(&own, &host, number).await)
+            report(&outside, LedgerClient::work(&outside, &host, number).await)
         })
     });
 
@@ -102,14 +104,13 @@ pub async fn work(world: World) -> u64 {
     };
     cluster::settle(&world).await;
 
-    let own = world.clone();
+    let outside = world.clone();
     let auditor = world.client("auditor", move |host| async move {
         let mut operations = 0;
         for client in ledger_clients {
-            operations += report(&own, client.audit(&host).await)?;
+            operations += report(&outside, client.audit(&host).await)?;
         }
-        operations += report(&own, rest.audit(&host).await)?;
-        report(&own, mock_server::check_client(&host, &mut rng).await)?;
+        operations += report(&outside, rest.audit(&host).await)?;
         Some(operations)
     });
     auditor.await.flatten().unwrap_or(0)

@@ -6,7 +6,6 @@
 mod client;
 #[doc(hidden)]
 pub mod full;
-mod mock_server;
 mod rest;
 mod session;
 mod tigerbeetle_client;
@@ -16,6 +15,7 @@ pub use holdfast_ledger_fast_lane::*;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, planted_bugs, record::own_bug,
 };
+use holdfast_ledger::InvariantMutant;
 use holdfast_ledger_fast_lane as fast;
 use holdfast_ledger_service::Mutant;
 use holdfast_record::{Lane, worker::ScenarioInfo};
@@ -27,6 +27,18 @@ pub static CATALOG: Catalog = catalog![holdfast_ledger_service::MANIFEST];
 
 /// The scenario.
 pub struct Ledger;
+
+const INVARIANT_MUTANTS: [InvariantMutant; 4] = [
+    InvariantMutant::RollbackIncomplete,
+    InvariantMutant::ReservedDebitsIgnored,
+    InvariantMutant::ClockStepFollowed,
+    InvariantMutant::RequestGapAccepted,
+];
+
+/// Returns a bug's number in the scenario, which is above those of [`Mutant`].
+const fn bug_number(bug: InvariantMutant) -> u8 {
+    100 + bug as u8
+}
 
 const BUGS: &[Planted] = planted_bugs! {
     "ledger" Full {
@@ -74,6 +86,18 @@ const BUGS: &[Planted] = planted_bugs! {
         "A11" "limits-forgotten" "holdfast-ledger-books" OfScenario(Mutant::LimitsForgotten as u8),
             "a credit line that is lost on restart",
             "a replica loses per-account limits on restart";
+        "A15" "rollback-incomplete" "holdfast-ledger" OfScenario(bug_number(InvariantMutant::RollbackIncomplete)),
+            "off-by-one error in an undo log",
+            "a failed chain keeps its first debit, so debits and credits differ";
+        "A16" "reserved-debits-ignored" "holdfast-ledger" OfScenario(bug_number(InvariantMutant::ReservedDebitsIgnored)),
+            "common card payment bug: the available balance ignores authorisations",
+            "reserved money can be spent again, which overdraws the account";
+        "A17" "clock-step-followed" "holdfast-ledger" OfScenario(bug_number(InvariantMutant::ClockStepFollowed)),
+            "timestamps from a wall clock that is assumed to be monotonic",
+            "timestamps go back with the leader's clock";
+        "A18" "request-gap-accepted" "holdfast-ledger-books" OfScenario(bug_number(InvariantMutant::RequestGapAccepted)),
+            "deduplication that accepts every higher request number",
+            "a client's request is executed although its number skips one";
     }
 };
 
@@ -94,7 +118,11 @@ impl Scenario for Ledger {
 
     fn run(&self, run: &Run) -> Outcome {
         match run.lane {
-            Lane::Fast => fast::run(&run.options(), own_bug(run, &Mutant::ALL, |bug| bug as u8)),
+            Lane::Fast => fast::run(
+                &run.options(),
+                own_bug(run, &Mutant::ALL, |bug| bug as u8),
+                own_bug(run, &INVARIANT_MUTANTS, bug_number),
+            ),
             Lane::Full => full::FULL.run(run, &[]),
         }
     }

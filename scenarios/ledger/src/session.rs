@@ -22,25 +22,25 @@ const BACKOFF: Duration = Duration::from_millis(100);
 
 const PING: u128 = 3;
 const PONG: u128 = 4;
-pub(super) const REQUEST: u128 = 5;
-pub(super) const REPLY: u128 = 8;
-pub(super) const EVICTION: u128 = 18;
+const REQUEST: u128 = 5;
+const REPLY: u128 = 8;
+const EVICTION: u128 = 18;
 
-pub(super) const REQUEST_PARENT: Field = 128..144;
-pub(super) const REQUEST_CLIENT: Field = 160..176;
-pub(super) const REQUEST_SESSION: Field = 176..184;
-pub(super) const REQUEST_NUMBER: Field = 192..196;
-pub(super) const REQUEST_OPERATION: Field = 196..197;
-pub(super) const REPLY_REQUEST_CHECKSUM: Field = 128..144;
-pub(super) const REPLY_CONTEXT: Field = 160..176;
+const REQUEST_PARENT: Field = 128..144;
+const REQUEST_CLIENT: Field = 160..176;
+const REQUEST_SESSION: Field = 176..184;
+const REQUEST_NUMBER: Field = 192..196;
+const REQUEST_OPERATION: Field = 196..197;
+const REPLY_REQUEST_CHECKSUM: Field = 128..144;
+const REPLY_CONTEXT: Field = 160..176;
 const REPLY_CLIENT: Field = 192..208;
 const REPLY_OP: Field = 208..216;
-pub(super) const REPLY_COMMIT: Field = 216..224;
+const REPLY_COMMIT: Field = 216..224;
 const REPLY_TIMESTAMP: Field = 224..232;
 const REPLY_NUMBER: Field = 232..236;
 const REPLY_OPERATION: Field = 236..237;
 const EVICTION_CLIENT: Field = 128..144;
-pub(super) const EVICTION_REASON: Field = 255..256;
+const EVICTION_REASON: Field = 255..256;
 const VIEW: Field = 104..108;
 const PING_TIME: Field = 144..152;
 const PONG_TIME: Field = 128..136;
@@ -349,11 +349,11 @@ impl Session {
     }
 }
 
-pub(super) fn to_bytes(frame: &Frame) -> Vec<u8> {
+fn to_bytes(frame: &Frame) -> Vec<u8> {
     [&frame.header[..], &frame.body].concat()
 }
 
-pub(super) async fn read_frame(stream: &mut Stream) -> io::Result<Frame> {
+async fn read_frame(stream: &mut Stream) -> io::Result<Frame> {
     let mut frame = Frame {
         header: [0; HEADER_BYTES],
         body: Vec::new(),

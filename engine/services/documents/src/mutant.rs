@@ -5,7 +5,7 @@ pub enum Mutant {
     MergedNotTold,
 }
 
-/// A planted bug in the handling of deletes, restores and revocations.
+/// A planted bug in the handling of deletes, restores, revocations, acknowledgements and awareness.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LifecycleMutant {
     /// Each edit of a deleted generation is checked alone, so some are merged and others dropped.
@@ -16,4 +16,10 @@ pub enum LifecycleMutant {
     FeedIgnoresRestore,
     /// A token outlives the API key that issued it.
     IssuerNotChecked,
+    /// An edit that needs a majority is reported as saved once one node has stored it.
+    SavedBeforeCommit,
+    /// A room broadcasts edits without waiting for the disk.
+    ShownBeforeStored,
+    /// Silent clients never expire.
+    SilentClientsRemain,
 }

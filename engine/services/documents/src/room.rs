@@ -170,7 +170,10 @@ impl Room {
             if let Some(close) = self.closing {
                 return self.members.values().for_each(|member| member.close(close));
             }
-            let reached = *progress.borrow_and_update();
+            let mut reached = *progress.borrow_and_update();
+            if planted!(self.rooms.planted(), LifecycleMutant::SavedBeforeCommit) {
+                reached.committed = reached.stored;
+            }
             self.members
                 .values_mut()
                 .for_each(|member| member.acknowledge(reached));
@@ -237,7 +240,9 @@ impl Room {
             return;
         }
         let stored = self.rooms.journal().stored(self.position());
-        if self.host.timeout(SYNC_TIMEOUT, stored).await.is_err() {
+        if !planted!(self.rooms.planted(), LifecycleMutant::ShownBeforeStored)
+            && self.host.timeout(SYNC_TIMEOUT, stored).await.is_err()
+        {
             self.closing = Some(Close::OVERLOADED);
             return;
         }
@@ -506,7 +511,11 @@ impl Room {
     /// Expires silent clients, and keeps the connections alive. Returns the time.
     fn beat(&mut self) -> Moment {
         let now = self.host.now();
-        let gone = self.awareness.leave(now, None);
+        let gone = if planted!(self.rooms.planted(), LifecycleMutant::SilentClientsRemain) {
+            None
+        } else {
+            self.awareness.leave(now, None)
+        };
         let message = gone.map_or(HEARTBEAT, |gone| message(&[AWARENESS], &gone));
         self.send(Recipients::All, message);
         now

@@ -105,7 +105,7 @@ pub(crate) fn pick_stably<T>(
     best.map(|(_, candidate)| candidate)
 }
 
-/// Returns the name of a place in descriptions.
+/// Returns the name of a type in descriptions.
 pub(crate) fn name(type_ref: &TypeRef) -> String {
     match type_ref {
         TypeRef::Root(name) => name.clone(),

@@ -1,24 +1,18 @@
-//! The fast lane of the `documents` scenario: replicas are edited independently, receive updates late, duplicated and
-//! reordered, and crash.
+//! The fast lane of the `documents` scenario: replicas are edited independently, receive updates late, duplicated,
+//! reordered and truncated, and crash.
 //!
 //! Each edit must have the same effect on its own replica as on a plain model. Once all replicas have every update,
 //! they must be equal, and concurrent edits must have been merged as specified.
 
-mod compactness;
 mod containers;
 mod editor;
-mod foreign;
-mod invalid;
-mod malformed;
 mod models;
 mod nodes;
 mod numbers;
 mod ordering;
-mod reading;
 mod shared;
 mod text;
 mod tree;
-mod undoing;
 mod views;
 mod world;
 
@@ -42,6 +36,7 @@ const MARKS: &[&str] = &[
     "copies-many",
     "diff-taken",
     "update-late",
+    "update-truncated",
     "update-twice",
 ];
 

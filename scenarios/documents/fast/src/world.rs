@@ -1,18 +1,17 @@
 //! The replicas of a document, and the steps that edit, synchronize and crash them.
 
 use crate::{
-    MARKS, compactness,
+    MARKS,
     containers::{Container, Nested},
     editor::{Checked, Editor, LOCAL_EFFECT, contents, expect, expect_json, name, pick_stably},
-    foreign, invalid, malformed,
     models::{CONTENTS, Content, Models},
     numbers::Numbers,
-    ordering, reading,
+    ordering,
     shared::Shared,
     tree::Trees,
-    undoing, views,
+    views,
 };
-use holdfast_crdt::{Document, Mutant, Order, StateVector, Undo, authors};
+use holdfast_crdt::{ApplyError, Document, Mutant, Order, StateVector, Undo, authors};
 use holdfast_sim::{
     check::Violation,
     draw::{Domain, SeededRng},
@@ -28,8 +27,8 @@ const STEP_NS: u64 = 1_000_000;
 const MAX_REPLICAS: u64 = 50;
 /// The number of missing updates from which the next one to be delivered is chosen.
 const WINDOW: usize = 8;
-/// The [`Domain::Scenario`] entity of the checks that follow convergence.
-const INPUTS: u64 = 1 << 42;
+/// The [`Domain::Scenario`] entity of the replicas whose order of concurrent inserts is checked.
+const ORDERING: u64 = 1 << 42;
 
 /// The state of a replica that a crash rolls back.
 #[derive(Clone, Default)]
@@ -137,26 +136,9 @@ impl World {
         }
         self.now += STEP_NS;
         self.check_convergence()?;
-        self.check_inputs()
-    }
 
-    /// Checks input that the replicas do not produce, and the order of concurrent inserts.
-    fn check_inputs(&mut self) -> Checked {
-        let rng = &mut SeededRng::new(self.seed, Domain::Scenario, INPUTS);
-        let order = *rng.pick(&[Order::Yjs, Order::FugueMax]);
-        ordering::check(order, rng)?;
-        reading::check(rng)?;
-        let foreign = foreign::check(rng)?;
-        let own = self.updates.iter().map(|(_, update)| update);
-        let short = own
-            .filter(|update| update.len() < 200)
-            .take(2 * foreign.len());
-        let updates = Vec::from_iter(short.chain(&foreign).map(Vec::as_slice));
-        let document = &mut self.replicas[0].live.document;
-        malformed::check(document, &updates, rng)?;
-        invalid::check(document, rng)?;
-        compactness::check(rng)?;
-        undoing::check(rng)
+        let rng = &mut SeededRng::new(self.seed, Domain::Scenario, ORDERING);
+        ordering::check(*rng.pick(&[Order::Yjs, Order::FugueMax]), rng)
     }
 
     pub fn finish(mut self, broken: Option<Violation>) -> Stepped {
@@ -342,6 +324,16 @@ impl World {
             return Ok(());
         };
 
+        // The update is first cut off in transit, and then sent again.
+        if self.rng.chance(0.02) {
+            let update = &self.updates[index].1;
+            let length = self.rng.range(0, update.len() as u64) as usize;
+            self.log
+                .call(|| format!("receive {length} bytes of update {}", index + 1));
+            self.marks.hit("update-truncated");
+            check_malformed(&mut live.document, &update[..length])?;
+        }
+
         self.log.call(|| format!("apply update {}", index + 1));
         let edits = live.document.edits();
         apply(&mut live.document, &self.updates[index].1)?;
@@ -500,6 +492,19 @@ fn apply(document: &mut Document, update: &[u8]) -> Checked {
         "the result of applying an update",
         &Ok(()),
         &document.apply(update),
+    )
+}
+
+/// Checks that an update is rejected, and changes nothing.
+fn check_malformed(document: &mut Document, update: &[u8]) -> Checked {
+    let state = |document: &Document| (document.edits(), document.waiting().count());
+    let before = state(document);
+    let is_rejected = matches!(document.apply(update), Err(ApplyError::Malformed(_)));
+    expect(
+        "malformed-update",
+        "whether a truncated update is rejected, and the units and pending updates after it",
+        &(true, before),
+        &(is_rejected, state(document)),
     )
 }
 

@@ -1,4 +1,4 @@
-//! The requests and sockets of the stories.
+//! The requests and sockets of the scripts.
 
 use crate::client::{ATTEMPT, message};
 use bytes::Bytes;
@@ -26,7 +26,7 @@ use tokio_tungstenite::{client_async, tungstenite::Message};
 /// The time within which a request must get a definite response, and nodes must agree. It allows for several elections.
 const TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
-/// The id of the stories' partitions among the faults.
+/// The id of the scripts' partitions among the faults.
 const PARTITION: u32 = 1 << 20;
 /// y-sweet's request for an acknowledgement.
 const SAVE_STATUS: u8 = 102;

@@ -1,11 +1,12 @@
 //! `document-lifecycle`: documents are deleted, created again and restored, and tokens are revoked, while a part of the
 //! cluster is cut off.
 //!
-//! Each seed takes one story in turn, and draws its circumstances. There are no other faults, so every result is known.
+//! Each seed takes one script in turn, and draws its circumstances. There are no other faults, so every result is known.
 
 mod client;
 mod deletes;
 mod leaderless;
+mod observers;
 mod restores;
 mod tokens;
 
@@ -35,16 +36,18 @@ pub struct DocumentLifecycle;
 
 const NAME: &str = "document-lifecycle";
 const SECOND: u64 = 1_000_000_000;
-/// The stories. Consecutive seeds take them in turn.
-const MARKS: &[&str] = &["deleted", "leaderless", "restored", "revoked"];
+/// The scripts. Consecutive seeds take them in turn.
+const MARKS: &[&str] = &["deleted", "leaderless", "restored", "revoked", "observed"];
 /// The number of the planted bug in the replicas. Those of the service have lower ones.
 const ENTRIES_NOT_SHARED: u8 = 100;
 
-const MUTANTS: [LifecycleMutant; 4] = [
+const MUTANTS: [LifecycleMutant; 6] = [
     LifecycleMutant::EditsMergedSingly,
     LifecycleMutant::CopyNotChecked,
     LifecycleMutant::FeedIgnoresRestore,
     LifecycleMutant::IssuerNotChecked,
+    LifecycleMutant::ShownBeforeStored,
+    LifecycleMutant::SilentClientsRemain,
 ];
 
 const BUGS: &[Planted] = planted_bugs! {
@@ -64,6 +67,12 @@ const BUGS: &[Planted] = planted_bugs! {
         "Y17" "issuer-not-checked" "holdfast-documents" OfScenario(LifecycleMutant::IssuerNotChecked as u8),
             "this project: a revoked key issued tokens on a partitioned node",
             "a token outlives the API key that issued it";
+        "Y19" "shown-before-stored" "holdfast-documents" OfScenario(LifecycleMutant::ShownBeforeStored as u8),
+            "y-websocket's server broadcasts an update before it has persisted it",
+            "a client sees an edit that a power cut then loses";
+        "Y20" "silent-clients-remain" "holdfast-documents" OfScenario(LifecycleMutant::SilentClientsRemain as u8),
+            "presence that ends only with a close frame",
+            "the cursor of a client whose node is gone stays forever";
     }
 };
 
@@ -109,7 +118,7 @@ impl Scenario for DocumentLifecycle {
 }
 
 fn plan(seed: u64) -> FaultPlan {
-    // All partitions end at the horizon, so it must come after a story's timeouts.
+    // All partitions end at the horizon, so it must come after a script's timeouts.
     let mut menu = cluster::menu(NAME, 60 * SECOND, 60 * SECOND);
     menu.node_counts = vec![3, 5];
     let mut plan = FaultPlan::draw(seed, &menu);
@@ -142,12 +151,12 @@ async fn simulate(world: World, run: Run) -> u64 {
     if world.plan().nodes < 3 {
         return 0;
     }
-    let story = MARKS[(seed % MARKS.len() as u64) as usize];
-    world.mark(story);
+    let script = MARKS[(seed % MARKS.len() as u64) as usize];
+    world.mark(script);
     let outside = world.clone();
     let client = world.client("client", move |host| async move {
         let users = Users::new(&outside, &host);
-        if let Err(violation) = perform(story, &users, &mut rng).await {
+        if let Err(violation) = perform(script, &users, &mut rng).await {
             outside.report(violation);
         }
         users.heal();
@@ -156,11 +165,12 @@ async fn simulate(world: World, run: Run) -> u64 {
     client.await.unwrap_or(0)
 }
 
-async fn perform(story: &str, users: &Users, rng: &mut SeededRng) -> Checked {
+async fn perform(script: &str, users: &Users, rng: &mut SeededRng) -> Checked {
     users.await_cluster().await?;
-    match story {
+    match script {
         "deleted" => deletes::run(users, rng).await,
         "leaderless" => leaderless::run(users, rng).await,
+        "observed" => observers::run(users, rng).await,
         "restored" => restores::run(users, rng).await,
         _ => tokens::run(users, rng).await,
     }

@@ -20,6 +20,7 @@ impl World {
         let Some(books) = &mut self.books else {
             return Ok(());
         };
+        books.invariant_mutant = self.invariant_mutant;
         let entries = &self.log[entries];
         let commands: Vec<_> = entries.iter().map(|entry| entry.command.clone()).collect();
         // A node's clock may have any value.

@@ -1,23 +1,22 @@
 //! Checks the on-disk ledger against an independent model, on a machine that can lose power at any disk operation.
-//! Shorter checks follow on ledgers of their own: of the state's encoding, of a large history, and of resource use.
 //!
 //! The full lane shares the [`model`], the [`request`]s and their [`generate`]or.
 
 mod checks;
-mod encoding;
 mod expected;
 pub mod frame;
 pub mod generate;
 mod marks;
 pub mod model;
 pub mod request;
+#[cfg(test)]
 mod resources;
-mod scale;
 pub mod sessions;
 mod storage;
 mod workload;
 mod world;
 
+use holdfast_ledger::InvariantMutant;
 use holdfast_ledger_books::Mutant;
 use holdfast_record::{
     Lane,
@@ -62,10 +61,14 @@ pub fn info() -> ScenarioInfo {
 }
 
 /// Runs one seed in the fast lane.
-pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
+pub fn run(
+    run: &RunOptions,
+    mutant: Option<Mutant>,
+    invariant_mutant: Option<InvariantMutant>,
+) -> Outcome {
     let began = cpu_ns();
     let plan = run.source.steps_plan(NAME);
-    let mut world = World::new(plan.seed, mutant, run.timeline);
+    let mut world = World::new(plan.seed, mutant, invariant_mutant, run.timeline);
     let broken = without_panic(|| world.run(&plan)).err();
     let ended = Stepped {
         now: world.machine.now,

@@ -34,7 +34,6 @@ macro_rules! encode {
             .collect()
     };
 }
-pub(crate) use encode;
 
 impl Batch {
     /// Returns the operation's code, and the sizes of an event and of a result.

@@ -1,14 +1,14 @@
 //! The state of a run, and its steps.
 
 use crate::{
-    BOOKS, encoding,
+    BOOKS,
     expected::{Checked, Entry, violation},
     generate::Generator,
     marks,
     model::{MAX_TIMESTAMP, Model, SECOND},
-    resources, scale,
     sessions::Sessions,
 };
+use holdfast_ledger::InvariantMutant;
 use holdfast_ledger_books::{Books, BooksOptions, Mutant};
 use holdfast_sim::{
     disk::DiskFault,
@@ -23,8 +23,6 @@ const IDENTITY: u64 = 7;
 const STEP_NS: u64 = SECOND / 10;
 /// The [`Domain::Workload`] entity of the choices after the last step.
 const FINAL_CHECKS: u64 = 1;
-/// The entity of the checks that use a ledger of their own.
-const SEPARATE_CHECKS: u64 = 2;
 /// The maximum number of steps in a run with large batches, each of which makes all later steps slow.
 const BULK_STEPS: u64 = 40;
 
@@ -44,6 +42,7 @@ pub(crate) struct World {
     pub machine: Machine,
     pub profile: DiskProfile,
     pub options: BooksOptions,
+    pub invariant_mutant: Option<InvariantMutant>,
     pub rates: Rates,
     /// The leader's clock at the start of the run.
     pub epoch: u64,
@@ -62,7 +61,12 @@ pub(crate) struct World {
 }
 
 impl World {
-    pub(crate) fn new(seed: u64, mutant: Option<Mutant>, is_drawn: bool) -> World {
+    pub(crate) fn new(
+        seed: u64,
+        mutant: Option<Mutant>,
+        invariant_mutant: Option<InvariantMutant>,
+        is_drawn: bool,
+    ) -> World {
         let mut rng = SeededRng::new(seed, Domain::Workload, 0);
         let profile = DiskProfile {
             short_io: *rng.pick(&[0.0, 0.05]),
@@ -102,6 +106,7 @@ impl World {
             machine: Machine::new(seed, rng, &profile, marks::all(), lane),
             profile,
             options,
+            invariant_mutant,
             rates,
             epoch,
             books: None,
@@ -116,18 +121,6 @@ impl World {
     }
 
     pub(crate) fn run(&mut self, plan: &FaultPlan) -> Checked {
-        self.run_steps(plan)?;
-
-        let rng = &mut SeededRng::new(plan.seed, Domain::Workload, SEPARATE_CHECKS);
-        encoding::check(&self.log, rng)?;
-        match rng.range(0, 30) {
-            0 => scale::check(rng),
-            1..4 => resources::check(&self.options, rng),
-            _ => Ok(()),
-        }
-    }
-
-    fn run_steps(&mut self, plan: &FaultPlan) -> Checked {
         let mut count = self.machine.draws.magnitude(30, 400);
         if self.rates.bulk > 0.0 {
             count = count.min(BULK_STEPS);
@@ -221,7 +214,7 @@ impl World {
         Ok(())
     }
 
-    /// Adds a line to the story of the run.
+    /// Adds a line to the timeline.
     pub(crate) fn describe(&mut self, describe: impl FnOnce() -> String) {
         self.machine.trace.operation(self.machine.now, 0, describe);
     }

@@ -44,14 +44,6 @@ impl Request {
         }
     }
 
-    /// Reads the newest entries of the audit table.
-    pub(super) fn audit() -> Request {
-        Request {
-            path: "/v1/audit".to_owned(),
-            ..Request::get(&[], Value::Null)
-        }
-    }
-
     fn to_call(&self) -> Call {
         if self.method != Method::GET {
             let call = Call::new(self.method.clone(), self.path.clone(), Effect::Command);

@@ -6,14 +6,11 @@
 
 mod accounts;
 mod books;
-mod cases;
 mod export;
 mod feed;
 mod http;
-mod invalid;
 mod reads;
 mod reports;
-mod text_output;
 mod time;
 mod transactions;
 mod transfers;
@@ -44,11 +41,10 @@ enum Action {
     Close,
     Read,
     Report,
-    Invalid,
 }
 
 /// The actions with their weights, and the share of seeds that enable them.
-const ACTIONS: [(Action, usize, f64); 10] = [
+const ACTIONS: [(Action, usize, f64); 9] = [
     (Action::Open, 2, 0.6),
     (Action::Limit, 2, 0.7),
     (Action::Transfer, 4, 0.7),
@@ -58,7 +54,6 @@ const ACTIONS: [(Action, usize, f64); 10] = [
     (Action::Close, 2, 0.6),
     (Action::Read, 6, 0.9),
     (Action::Report, 4, 0.8),
-    (Action::Invalid, 2, 0.5),
 ];
 
 pub(super) struct RestClient {
@@ -125,7 +120,6 @@ impl RestClient {
         match action {
             Action::Read => self.read(rng).await,
             Action::Report => self.report(rng).await,
-            Action::Invalid => self.send_invalid(rng).await,
             _ if self.is_read_only => self.read(rng).await,
             Action::Open => self.open_account(rng).await,
             Action::Limit => self.limit(rng).await,
@@ -148,8 +142,6 @@ impl RestClient {
             checked.map_err(|violation| violation.at(node))?;
         }
         self.check_all().await?;
-        self.check_rejections().await?;
-        self.check_cases(host).await?;
         Ok(requests + self.http.requests)
     }
 

@@ -1,11 +1,9 @@
-//! Reads, lists, reports and exports.
+//! Reads, lists and reports.
 
 use super::{
     CURRENCY, POINTS, RestClient,
     books::Books,
-    export::Format,
     http::Request,
-    text_output,
     time::{DAY, DISTANT_DAY, date, time},
 };
 use crate::client::Checked;
@@ -207,10 +205,7 @@ impl RestClient {
                 expected.truncate(response.body().as_array().map_or(0, Vec::len));
             }
             let checked = response.expect(&Ok(expected.into()));
-            if checked.is_ok() {
-                return text_output::check_list(field, &response);
-            }
-            if !self.catch_up().await? {
+            if checked.is_ok() || !self.catch_up().await? {
                 return checked;
             }
         }
@@ -240,11 +235,7 @@ impl RestClient {
         let as_of = json!({"ledger": stated, "date": until.map(date)});
         let period = json!({"ledger": stated, "from": from.map(date), "until": until.map(date)});
         let (path, query, expected) = match rng.range(0, 10) {
-            0 => {
-                return self
-                    .check_export(*rng.pick(&[Format::Hledger, Format::Beancount]))
-                    .await;
-            }
+            0 => return self.check_export().await,
             1..4 => (
                 "trial-balance",
                 as_of,
@@ -268,8 +259,7 @@ impl RestClient {
         };
         self.world.mark("report-checked");
         let response = self.http.send(&Request::get(&[path], query)).await?;
-        response.expect(&expected)?;
-        text_output::check_report(path, &response)
+        response.expect(&expected)
     }
 
     /// Checks each report over all transactions.
@@ -289,27 +279,8 @@ impl RestClient {
             let request = Request::get(&[path], query);
             let response = self.http.send(&request).await?;
             response.expect(&Ok(with_currency(expected, CURRENCY)))?;
-            text_output::check_report(path, &response)?;
         }
         Ok(())
-    }
-
-    async fn check_export(&mut self, format: Format) -> Checked {
-        let name = (format == Format::Beancount).then_some("beancount");
-        let mut request = Request::get(&["export"], json!({"format": name}));
-        let mut text = String::new();
-        let response = loop {
-            let response = self.http.send(&request).await?;
-            response.expect_status(Ok(()))?;
-            text += response.body()["text"].as_str().unwrap_or_default();
-            match &response.body()["next"] {
-                Value::Null => break response,
-                next => request.fields["cursor"] = next.clone(),
-            }
-        };
-        self.world.mark("journal-exported");
-        let error = self.books.export_error(format, &text);
-        error.map_or(Ok(()), |error| response.violation(&error))
     }
 
     /// Checks the current node's accounts, and a report that needs its history and its tables.
@@ -340,9 +311,7 @@ impl RestClient {
         }
         self.check_reservations(0, ALL_PAGES).await?;
         self.check_final_reports().await?;
-        let formats = [Format::Hledger, Format::Beancount];
-        self.check_export(formats[self.world.plan().seed as usize % 2])
-            .await
+        self.check_export().await
     }
 }
 

@@ -102,7 +102,7 @@ fn net_income(balances: &Balances) -> String {
 fn section(balances: &Balances, class: Option<Class>) -> Value {
     let mut accounts = Vec::new();
     let mut total = 0;
-    for ((_, name), debit) in balances.iter().filter(|((own, _), _)| *own == class) {
+    for ((_, name), debit) in balances.iter().filter(|((other, _), _)| *other == class) {
         let amount = -debit * sign(class);
         accounts.push(json!({"account": name, "amount": amount.to_string()}));
         total += amount;

@@ -4,7 +4,7 @@ use holdfast_crdt::{Document, Id, Shape, StateVector, TypeRef};
 use proptest::{collection::vec, prelude::*};
 
 /// An update with something of every kind.
-fn sample() -> Vec<u8> {
+pub fn sample() -> Vec<u8> {
     let mut document = Document::default();
     let text = TypeRef::from("text");
     let array = TypeRef::from("array");

@@ -65,7 +65,7 @@ impl Sessions {
         request: &Request<'_>,
         mutant: Option<Mutant>,
     ) -> Response {
-        let last = match self.classify(request) {
+        let last = match self.classify(request, ledger.mutant) {
             Verdict::Ignore => return Response::Nothing,
             Verdict::Evict(reason) => return Response::Evicted(reason),
             Verdict::Again(last) => Some(last.clone()),

@@ -2,6 +2,8 @@
 
 use crate::{operation::REGISTER, request::Request};
 use bytes::Bytes;
+use holdfast_ledger::InvariantMutant;
+use holdfast_planted::planted;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -76,7 +78,7 @@ pub(crate) enum Verdict<'a> {
 }
 
 impl Sessions {
-    pub fn classify(&self, request: &Request<'_>) -> Verdict<'_> {
+    pub fn classify(&self, request: &Request<'_>, mutant: Option<InvariantMutant>) -> Verdict<'_> {
         let Some(session) = self.0.get(&request.client) else {
             return match request.operation {
                 REGISTER => Verdict::Run,
@@ -95,10 +97,11 @@ impl Sessions {
             if request.release != session.release {
                 return Verdict::Evict(Eviction::ReleaseMismatch);
             }
+            let is_next = last.request.checked_add(1) == Some(request.number)
+                || planted!(mutant, InvariantMutant::RequestGapAccepted)
+                    && request.number > last.request;
             // A reply's context is the checksum of its request.
-            if last.request.checked_add(1) == Some(request.number)
-                && request.parent == last.checksum
-            {
+            if is_next && request.parent == last.checksum {
                 return Verdict::Run;
             }
         }

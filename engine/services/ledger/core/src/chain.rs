@@ -1,9 +1,10 @@
 //! Linked events: the undo log, and the events withheld from the history until the chain succeeds.
 
 use crate::{
-    Account, Balances, Event, Found, History, Ledger, Outcome, Transfer,
+    Account, Balances, Event, Found, History, InvariantMutant, Ledger, Outcome, Transfer,
     invariants::assert_transfer,
 };
+use holdfast_planted::planted;
 use std::collections::BTreeMap;
 
 /// The chain being executed. Empty between batches.
@@ -73,8 +74,9 @@ impl<H: History> Ledger<H> {
         self.chain.is_open = false;
         self.chain.events.clear();
         self.chain.ids.clear();
+        let skipped = usize::from(planted!(self.mutant, InvariantMutant::RollbackIncomplete));
         // In reverse, so that an account that changed several times ends at its oldest saved state.
-        for (position, account) in self.chain.changed.drain(..).rev() {
+        for (position, account) in self.chain.changed.drain(..).skip(skipped).rev() {
             self.accounts.update(position, |changed| *changed = account);
         }
         // In reverse too: a chain can open and close the same reservation.

@@ -1,7 +1,8 @@
 use crate::{
-    Account, AccountStatus, CreateResult, History, Transfer, TransferStatus, accounts::Accounts,
-    chain::Chain, limits::Limits, reservations::Reservations,
+    Account, AccountStatus, CreateResult, History, InvariantMutant, Transfer, TransferStatus,
+    accounts::Accounts, chain::Chain, limits::Limits, reservations::Reservations,
 };
+use holdfast_planted::planted;
 
 /// The largest valid timestamp.
 pub const MAX_TIMESTAMP: u64 = (1 << 63) - 1;
@@ -34,6 +35,9 @@ pub struct Ledger<H> {
     /// The timestamp of the newest transfer. An imported transfer must have a greater one.
     pub(crate) newest_transfer: u64,
     pub(crate) chain: Chain,
+    /// A planted bug.
+    #[doc(hidden)]
+    pub mutant: Option<InvariantMutant>,
 }
 
 impl<H: History> Ledger<H> {
@@ -47,6 +51,7 @@ impl<H: History> Ledger<H> {
             last_timestamp: 0,
             newest_transfer: 0,
             chain: Chain::default(),
+            mutant: None,
         }
     }
 
@@ -61,6 +66,7 @@ impl<H: History> Ledger<H> {
             last_timestamp: self.last_timestamp,
             newest_transfer: self.newest_transfer,
             chain: self.chain,
+            mutant: self.mutant,
         }
     }
 
@@ -77,6 +83,9 @@ impl<H: History> Ledger<H> {
     /// Returns the timestamp for a request with `events` events at clock reading `clock`. The clock need not be
     /// monotonic.
     pub fn request_time(&self, clock: u64, events: usize) -> u64 {
+        if planted!(self.mutant, InvariantMutant::ClockStepFollowed) {
+            return clock + events as u64;
+        }
         clock.max(self.last_timestamp + 1) + events as u64
     }
 

@@ -1,9 +1,10 @@
 //! Validation of new transfers, in order of precedence, and their effect on accounts.
 
 use crate::{
-    Account, CreateResult, Found, History, Ledger, MAX_TIMESTAMP, Transfer, TransferStatus,
-    account::reject, batch::Creation,
+    Account, CreateResult, Found, History, InvariantMutant, Ledger, MAX_TIMESTAMP, Transfer,
+    TransferStatus, account::reject, batch::Creation,
 };
+use holdfast_planted::planted;
 
 impl TransferStatus {
     /// Returns whether the error is transient. Such a failure burns the id; otherwise a duplicated request could fail
@@ -115,7 +116,15 @@ impl<H: History> Ledger<H> {
             credit.has(Account::CLOSED) => CreditAccountAlreadyClosed,
         }
         let amount = balanced(new, debit, credit);
-        check_amount(new, amount, now, debit, credit)?;
+        if planted!(self.mutant, InvariantMutant::ReservedDebitsIgnored) {
+            let mut unreserved = *debit;
+            if debit.has(Account::DEBITS_MUST_NOT_EXCEED_CREDITS) {
+                unreserved.debits_pending = 0;
+            }
+            check_amount(new, amount, now, &unreserved, credit)?;
+        } else {
+            check_amount(new, amount, now, debit, credit)?;
+        }
         if !self.limits.is_empty() {
             self.limits.check(amount, debit, credit)?;
         }

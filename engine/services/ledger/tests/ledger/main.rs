@@ -6,10 +6,13 @@
 )]
 
 mod bookkeeping;
+mod client_retries;
 mod files;
 mod future_backup;
 mod periods;
 mod reset_time;
+mod rest;
+mod text;
 
 use holdfast_fixtures::{Engine, free_ports, public, skip};
 use holdfast_host::{Host, tokio_host};

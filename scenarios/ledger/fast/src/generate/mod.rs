@@ -8,7 +8,7 @@ use crate::{
     model::{MAX_TIMESTAMP, Model},
     request::{Batch, Request},
 };
-use holdfast_ledger::{Account, Transfer};
+use holdfast_ledger::Transfer;
 use holdfast_sim::draw::{Domain, SeededRng, draw};
 
 /// The number of accounts that exist from the start, and take part in most transfers.
@@ -145,33 +145,6 @@ impl Generator {
             8..12 => newest + 1,
             _ => newest.max(model.newest_account()) + rng.range(1, 3),
         }
-    }
-}
-
-/// Returns an account of the first ledger without any option.
-pub(crate) fn plain_account(id: u128) -> Account {
-    Account {
-        id,
-        ledger: 1,
-        code: 1,
-        ..Account::default()
-    }
-}
-
-/// Returns a single-phase transfer of 1 between [plain accounts](plain_account).
-pub(crate) fn plain_transfer(
-    id: u128,
-    debit_account_id: u128,
-    credit_account_id: u128,
-) -> Transfer {
-    Transfer {
-        id,
-        debit_account_id,
-        credit_account_id,
-        amount: 1,
-        ledger: 1,
-        code: 1,
-        ..Transfer::default()
     }
 }
 

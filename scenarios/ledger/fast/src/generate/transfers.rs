@@ -66,15 +66,6 @@ impl Generator {
         } else {
             rng.magnitude(100, 3_000)
         };
-        self.bulk_of(rng, model, count)
-    }
-
-    pub(crate) fn bulk_of(
-        &mut self,
-        rng: &mut SeededRng,
-        model: &Model,
-        count: u64,
-    ) -> Vec<Transfer> {
         let expires = rng.chance(0.4);
         let transfer = |_| {
             let mut transfer = self.payment(rng, model);

@@ -11,8 +11,8 @@ use crate::{
 use bytes::Bytes;
 use holdfast_host::{Disk, UnixTime};
 use holdfast_ledger::{
-    Account, AccountStatus, BalanceLimits, CreateResult, Ledger, Memory, ReadError, Transfer,
-    TransferStatus,
+    Account, AccountStatus, BalanceLimits, CreateResult, InvariantMutant, Ledger, Memory,
+    ReadError, Transfer, TransferStatus,
 };
 use holdfast_planted::planted;
 use holdfast_raft::Index;
@@ -78,6 +78,9 @@ pub struct Books {
     /// The version of the files that is being sent to another replica.
     pinned: Option<Version>,
     files: SegmentFiles,
+    /// A planted bug.
+    #[doc(hidden)]
+    pub invariant_mutant: Option<InvariantMutant>,
 }
 
 /// The state as read from disk.
@@ -123,6 +126,7 @@ impl Books {
             options,
             pinned: None,
             files,
+            invariant_mutant: None,
         };
         books.set_state(state);
         Ok(books)
@@ -173,6 +177,7 @@ impl Books {
     ) -> Result<T, SegmentsError> {
         let ledger = self.ledger.take().expect("nobody works with it");
         let mut ledger = ledger.map_history(|recent| Whole::new(recent, &self.archive, disk));
+        ledger.mutant = self.invariant_mutant;
         // A read that panics must leave the ledger in place for the next command.
         let done = catch_unwind(AssertUnwindSafe(|| work(&mut ledger, &mut self.sessions)));
         let mut failed = None;

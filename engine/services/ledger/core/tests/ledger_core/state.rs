@@ -1,9 +1,11 @@
 //! The whole state: its digest, and its bytes, also when they are corrupt.
 
 use holdfast_ledger::{
-    Account, AccountStatus, Ledger, Memory, ReadError, Transfer, TransferStatus,
+    Account, AccountStatus, BalanceLimits, History, Ledger, Memory, ReadError, Transfer,
+    TransferStatus,
 };
 use proptest::{collection::vec, prelude::*, sample::Index, test_runner::RngSeed};
+use std::io::{self, ErrorKind, Read, Write};
 
 fn accounts() -> Vec<Account> {
     let account = |id| Account {
@@ -156,6 +158,128 @@ fn huge_length_prefix_is_rejected_without_allocating() {
         // 2^56 values of 16 bytes would be more than any machine has.
         bytes[offset + 7] = 1;
         assert!(read(&bytes).is_err(), "byte {offset} counts");
+    }
+}
+
+/// Returns accounts with scattered ids, which collide in a hash table.
+fn many_accounts(numbers: std::ops::Range<u128>, flags: u16) -> Vec<Account> {
+    let account = |number: u128| Account {
+        id: number.pow(5) << 8,
+        flags,
+        ..accounts()[0]
+    };
+    numbers.map(account).collect()
+}
+
+#[test]
+fn rolling_back_a_long_chain_keeps_the_other_accounts() {
+    let mut ledger = Ledger::new(Memory::default());
+    let all = [
+        many_accounts(1..200, 0),
+        many_accounts(200..3_200, Account::LINKED),
+    ]
+    .concat();
+    ledger.create_accounts(ledger.request_time(0, all.len()), &all);
+
+    let ids = Vec::from_iter(all.iter().map(|account| account.id));
+    let found = ledger.lookup_accounts(&ids);
+    assert!(found.iter().map(|account| &account.id).eq(&ids[..199]));
+}
+
+#[test]
+fn a_repeated_record_is_rejected() {
+    let original = write(&sample());
+    for offset in 0..original.len() - 256 {
+        let mut bytes = original.clone();
+        bytes.copy_within(offset..offset + 128, offset + 128);
+        assert!(bytes == original || read(&bytes).is_err(), "byte {offset}");
+    }
+}
+
+#[test]
+fn a_state_is_rejected_with_another_history() {
+    let ledger = sample();
+    let mut bytes = Vec::new();
+    ledger.write(&mut bytes).unwrap();
+    let mut history = ledger.history().clone();
+    history.burn(1_000);
+    assert!(Ledger::read(&mut &bytes[..], history).is_err());
+}
+
+/// An empty source, or a sink that discards everything, of which one call fails. Holds the number of calls before that.
+struct FailOnce(Option<u32>);
+
+impl FailOnce {
+    fn call(&mut self) -> io::Result<()> {
+        let fails = self.0 == Some(0);
+        self.0 = self.0.and_then(|calls| calls.checked_sub(1));
+        if fails {
+            Err(ErrorKind::TimedOut.into())
+        } else {
+            Ok(())
+        }
+    }
+}
+
+impl Read for FailOnce {
+    fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+        self.call().map(|()| 0)
+    }
+}
+
+impl Write for FailOnce {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.call().map(|()| bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.call()
+    }
+}
+
+#[test]
+fn a_read_error_is_not_mistaken_for_corruption() {
+    let bytes = write(&sample());
+    for offset in 0..bytes.len() {
+        let (before, after) = bytes.split_at(offset);
+        let mut source = before.chain(FailOnce(Some(0))).chain(after);
+        let read = Memory::read(&mut source).and_then(|history| Ledger::read(&mut source, history));
+        let is_reported =
+            matches!(read, Err(ReadError::Io(error)) if error.kind() == ErrorKind::TimedOut);
+        assert!(is_reported, "byte {offset}");
+    }
+}
+
+#[test]
+fn every_write_error_is_returned() {
+    // The records of each kind exceed a write buffer.
+    let mut ledger = sample();
+    let accounts = many_accounts(1..700, 0);
+    ledger.create_accounts(ledger.request_time(0, accounts.len()), &accounts);
+    for account in &accounts {
+        ledger.limit(BalanceLimits {
+            floor: -1,
+            ..BalanceLimits::none(account.id)
+        });
+    }
+    let reservations = (100..300).map(|id| transfer(id, Transfer::PENDING));
+    let rejected = (300..1_000).map(|id| Transfer {
+        debit_account_id: 77,
+        ..transfer(id, 0)
+    });
+    let transfers = Vec::from_iter(reservations.chain(rejected));
+    ledger.create_transfers(ledger.request_time(0, transfers.len()), &transfers);
+
+    for calls in 0.. {
+        let mut sink = FailOnce(Some(calls));
+        let written = ledger
+            .history()
+            .write(&mut sink)
+            .and_then(|()| ledger.write(&mut sink));
+        if sink.0.is_some() {
+            break;
+        }
+        assert!(written.is_err(), "call {calls}");
     }
 }
 

@@ -1,16 +1,14 @@
-//! Corrupt updates, checked by a recognizer of the Yjs format (v1). A malformed one must be rejected and change nothing.
+//! Corrupt updates, compared with a recognizer of the Yjs format (v1).
 
 use crate::{
-    editor::{Checked, expect},
-    foreign::varint,
+    foreign::{self, varint},
+    malformed::sample,
+    random::Random,
 };
 use holdfast_crdt::{ApplyError, Document, MAX_DEPTH, StateVector, authors};
-use holdfast_sim::draw::SeededRng;
 use serde_json::value::RawValue;
 use std::collections::BTreeSet;
 
-const PROPERTY: &str = "malformed-update";
-const CORRUPTIONS: usize = 120;
 const MAX_CLOCK: u64 = u32::MAX as u64;
 
 /// The unread part of an update. Every method returns `None` if the input is malformed.
@@ -143,13 +141,13 @@ impl<'a> Input<'a> {
     }
 }
 
-fn corrupt(original: &[u8], rng: &mut SeededRng) -> Vec<u8> {
+fn corrupt(original: &[u8], rng: &mut Random) -> Vec<u8> {
     let mut bytes = original.to_vec();
-    let mut at = rng.range(0, bytes.len() as u64) as usize;
+    let mut at = rng.range(0, bytes.len());
     let replacement = match rng.range(0, 9) {
         0 => return bytes[..at].to_vec(),
         1 => Vec::new(),
-        2 => vec![bytes[at], rng.bits() as u8],
+        2 => vec![bytes[at], rng.range(0, 256) as u8],
         3 => vec![bytes[at] ^ (1 << rng.range(0, 8))],
         4 => vec![*rng.pick(&[0, 7, 11, 115, 128, 255])],
         5 | 6 => varint(*rng.pick(&[
@@ -160,19 +158,15 @@ fn corrupt(original: &[u8], rng: &mut SeededRng) -> Vec<u8> {
             1 << 56,
         ])),
         kind => {
-            // Nest a value about as deeply as is allowed, or put a long integer in its place.
+            // Nest a value about as deeply as is allowed, or replace it with a long integer.
             at += bytes[at..]
                 .iter()
                 .position(|byte| [120, 121, 126, 127].contains(byte))
                 .unwrap_or(0);
             let level = *rng.pick::<&[u8]>(&[&[117, 1], &[118, 1, 0]]);
             match kind {
-                7 => [
-                    level.repeat(MAX_DEPTH - 1 + rng.range(0, 3) as usize),
-                    vec![126],
-                ]
-                .concat(),
-                _ => [vec![125], vec![129; rng.range(7, 10) as usize], vec![1]].concat(),
+                7 => [level.repeat(MAX_DEPTH - 1 + rng.range(0, 3)), vec![126]].concat(),
+                _ => [vec![125], vec![129; rng.range(7, 10)], vec![1]].concat(),
             }
         }
     };
@@ -180,47 +174,44 @@ fn corrupt(original: &[u8], rng: &mut SeededRng) -> Vec<u8> {
     bytes
 }
 
-/// Offers corrupt copies of `updates` to a document.
-pub(crate) fn check(document: &mut Document, updates: &[&[u8]], rng: &mut SeededRng) -> Checked {
-    let state = |document: &Document| {
-        (
-            document.encode(&StateVector::default()),
-            document.waiting().count(),
-        )
-    };
-    let before = state(document);
-    for _ in 0..CORRUPTIONS {
-        let original = *rng.pick(updates);
-        let update = corrupt(original, rng);
-        let expected = Input(&update).update();
-        let is_valid = expected.is_some();
-        let is_rejected =
-            !is_valid && matches!(document.apply(&update), Err(ApplyError::Malformed(_)));
-        let verdicts = [document.contains(&update).is_ok(), !is_rejected];
-        let subject = "the authors of a corrupt update, and whether it is read and applied";
-        expect(
-            PROPERTY,
-            subject,
-            &(expected, [is_valid; 2], &update),
-            &(authors(&update).ok(), verdicts, &update),
-        )?;
-    }
-    let vector = document.state_vector().encode();
-    for _ in 0..CORRUPTIONS / 20 {
+#[test]
+fn exactly_the_malformed_updates_are_rejected_and_change_nothing() {
+    let sample = sample();
+    let mut document = Document::default();
+    document.apply(&sample).unwrap();
+    let before = document.encode(&StateVector::default());
+
+    Random::for_seeds(200, |rng| {
+        for original in [&sample, &foreign::draw_update(rng)] {
+            for _ in 0..60 {
+                let update = corrupt(original, rng);
+                let expected = Input(&update).update();
+                assert_eq!(authors(&update).ok(), expected, "{update:?}");
+                assert_eq!(
+                    document.contains(&update).is_ok(),
+                    expected.is_some(),
+                    "{update:?}"
+                );
+                if expected.is_none() {
+                    let result = document.apply(&update);
+                    assert!(
+                        matches!(result, Err(ApplyError::Malformed(_))),
+                        "{update:?}"
+                    );
+                }
+            }
+        }
+        assert_eq!(document.encode(&StateVector::default()), before);
+        assert_eq!(document.waiting().count(), 0);
+    });
+}
+
+#[test]
+fn exactly_the_malformed_state_vectors_are_rejected() {
+    let vector = StateVector([(1, 3), (300, 70_000), (1 << 40, 1)].into()).encode();
+    Random::for_seeds(500, |rng| {
         let bytes = corrupt(&vector, rng);
-        let expected = Input(&bytes).reads_as_state_vector();
-        let got = StateVector::decode(&bytes).is_ok();
-        expect(
-            PROPERTY,
-            "whether a corrupt state vector is read",
-            &(expected, &bytes),
-            &(got, &bytes),
-        )?;
-    }
-    expect(
-        PROPERTY,
-        "a document after malformed updates",
-        &before,
-        &state(document),
-    )
+        let is_valid = Input(&bytes).reads_as_state_vector();
+        assert_eq!(StateVector::decode(&bytes).is_ok(), is_valid, "{bytes:?}");
+    });
 }

@@ -1,13 +1,11 @@
 //! A Yjs client that writes its own updates: kinds of content that the engine never creates, in overlapping parts with
 //! gaps, as merged updates have them.
 
-use crate::editor::{Checked, expect};
-use holdfast_crdt::{Any, Content, Document, Shape, StateVector, TypeRef};
-use holdfast_sim::{check::Violation, draw::SeededRng};
+use crate::random::Random;
+use holdfast_crdt::{Any, Content, Document, Shape, StateVector};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
-const PROPERTY: &str = "foreign-content";
 const CLIENT: u64 = 300;
 const ROOT: &str = "array";
 const PARTS: usize = 6;
@@ -29,21 +27,22 @@ struct Element {
     content: Option<Content>,
 }
 
-pub(crate) fn varint(number: u64) -> Vec<u8> {
+pub fn varint(number: u64) -> Vec<u8> {
     match number {
         0..128 => vec![number as u8],
         _ => [vec![number as u8 | 128], varint(number >> 7)].concat(),
     }
 }
 
-pub(crate) fn string(text: &str) -> Vec<u8> {
+pub fn string(text: &str) -> Vec<u8> {
     [&varint(text.len() as u64), text.as_bytes()].concat()
 }
 
 /// Draws a value with its lib0 encoding.
-fn draw_any(rng: &mut SeededRng) -> (Vec<u8>, Any) {
+fn draw_any(rng: &mut Random) -> (Vec<u8>, Any) {
     let tagged = |tag: u8, bytes: &[u8]| [&[tag], bytes].concat();
-    let integer = rng.magnitude(64, 1 << 53);
+    let bits = rng.range(7, 54);
+    let integer = rng.range(64, 1 << bits) as u64;
     match rng.range(0, 11) {
         0 => (vec![127], Any::Undefined),
         1 => (vec![126], Any::Null),
@@ -87,7 +86,7 @@ fn draw_any(rng: &mut SeededRng) -> (Vec<u8>, Any) {
     }
 }
 
-fn draw_element(kind: u8, rng: &mut SeededRng) -> Element {
+fn draw_element(kind: u8, rng: &mut Random) -> Element {
     let number = rng.range(0, 200);
     let (bytes, content) = match kind {
         JSON => {
@@ -107,10 +106,7 @@ fn draw_element(kind: u8, rng: &mut SeededRng) -> Element {
                 Content::Map(BTreeMap::new()),
                 Content::Text(Vec::new()),
             ];
-            (
-                vec![(number % 3) as u8],
-                Some(empty[number as usize % 3].clone()),
-            )
+            (vec![(number % 3) as u8], Some(empty[number % 3].clone()))
         }
         ANY => {
             let (bytes, any) = draw_any(rng);
@@ -179,47 +175,7 @@ fn encode(elements: &[Element], sent: &[usize], deletions: &[(usize, usize)]) ->
     update
 }
 
-/// Compares a document with the elements that precede the first missing one.
-fn compare(document: &Document, known: &[Element], deleted: &BTreeSet<usize>) -> Checked {
-    let live = known
-        .iter()
-        .enumerate()
-        .filter(|(clock, _)| !deleted.contains(clock));
-    let live = Vec::from_iter(live.filter_map(|(_, element)| element.content.clone()));
-    expect(
-        PROPERTY,
-        "the inserted units of a Yjs client",
-        &(known.len() as u64),
-        &document.edits().0,
-    )?;
-    expect(
-        PROPERTY,
-        "the deleted units of a Yjs client",
-        &((known.len() - live.len()) as u64),
-        &document.edits().1,
-    )?;
-    let got = document.read(&TypeRef::from(ROOT), Some(Shape::Array));
-    expect(
-        PROPERTY,
-        "the array of a Yjs client",
-        &Some(Content::Array(live)),
-        &got,
-    )
-}
-
-fn check_reload(document: &Document, elements: &[Element], deleted: &BTreeSet<usize>) -> Checked {
-    let mut loaded = Document::default();
-    let applied = loaded.apply(&document.encode(&StateVector::default()));
-    expect(
-        "refusal",
-        "the result of loading the content of a Yjs client",
-        &Ok(()),
-        &applied,
-    )?;
-    compare(&loaded, elements, deleted)
-}
-
-fn draw_elements(rng: &mut SeededRng) -> Vec<Element> {
+fn draw_elements(rng: &mut Random) -> Vec<Element> {
     let mut elements = Vec::new();
     for _ in 0..rng.range(2, 9) {
         let kind = *rng.pick(&[
@@ -237,70 +193,71 @@ fn draw_elements(rng: &mut SeededRng) -> Vec<Element> {
     elements
 }
 
-/// Returns the updates that the client sent.
-pub(crate) fn check(rng: &mut SeededRng) -> Result<Vec<Vec<u8>>, Violation> {
+/// Returns an update with elements of any kind, a gap and a deletion.
+pub fn draw_update(rng: &mut Random) -> Vec<u8> {
     let elements = draw_elements(rng);
-    let count = elements.len();
-    let draw_range = |rng: &mut SeededRng, longest: usize| {
-        let start = rng.range(0, count as u64) as usize;
-        (
-            start,
-            1 + rng.range(0, longest.min(count - start) as u64) as usize,
-        )
-    };
+    let gap = rng.range(0, elements.len());
+    let sent = Vec::from_iter((0..elements.len()).filter(|clock| *clock != gap));
+    encode(&elements, &sent, &[(0, 1)])
+}
 
-    let mut document = Document::default();
-    let mut received = BTreeSet::new();
-    let mut deleted = BTreeSet::new();
-    let mut updates = Vec::new();
-    for part in 1..=PARTS {
-        let ranges = [(); 2].map(|()| draw_range(rng, count));
-        let is_sent = |clock: &usize| {
-            ranges
-                .iter()
-                .any(|(start, length)| (*start..start + length).contains(clock))
+/// Compares a document with the elements that precede the first missing one.
+fn assert_content(document: &Document, known: &[Element], deleted: &BTreeSet<usize>) {
+    let live = known
+        .iter()
+        .enumerate()
+        .filter(|(clock, _)| !deleted.contains(clock));
+    let live = Vec::from_iter(live.filter_map(|(_, element)| element.content.clone()));
+    document.check();
+    assert_eq!(
+        document.edits(),
+        (known.len() as u64, (known.len() - live.len()) as u64)
+    );
+    let content = document.read(&ROOT.into(), Some(Shape::Array));
+    assert_eq!(content, Some(Content::Array(live)));
+}
+
+#[test]
+fn overlapping_updates_with_gaps_apply_up_to_the_first_missing_element() {
+    Random::for_seeds(500, |rng| {
+        let elements = draw_elements(rng);
+        let count = elements.len();
+        let draw_range = |rng: &mut Random, longest: usize| {
+            let start = rng.range(0, count);
+            (start, 1 + rng.range(0, longest.min(count - start)))
         };
-        let sent = Vec::from_iter(
-            (0..count)
-                .filter(|clock| is_sent(clock) || (part == PARTS && !received.contains(clock))),
-        );
-        let deletions = Vec::from_iter(
-            (0..rng.range(0, 3))
-                .map(|_| draw_range(rng, 3))
-                .filter(|_| part.is_multiple_of(2)),
-        );
-        let update = encode(&elements, &sent, &deletions);
-        expect(
-            "refusal",
-            "the result of applying an update of a Yjs client",
-            &Ok(()),
-            &document.apply(&update),
-        )?;
-        received.extend(sent);
-        deleted.extend(
-            deletions
-                .iter()
-                .flat_map(|(start, length)| *start..start + length),
-        );
-        updates.push(update);
+        let clocks = |(start, length): &(usize, usize)| *start..start + length;
 
-        let known = (0..count)
-            .take_while(|clock| received.contains(clock))
-            .count();
-        document.check();
-        compare(&document, &elements[..known], &deleted)?;
-    }
+        let mut document = Document::default();
+        let mut received = BTreeSet::new();
+        let mut deleted = BTreeSet::new();
+        let mut updates = Vec::new();
+        for part in 1..=PARTS {
+            let ranges = [(); 2].map(|()| draw_range(rng, count));
+            let mut sent = BTreeSet::from_iter(ranges.iter().flat_map(clocks));
+            if part == PARTS {
+                sent.extend((0..count).filter(|clock| !received.contains(clock)));
+            }
+            let sent = Vec::from_iter(sent);
+            let deletions = Vec::from_iter((0..rng.range(0, 2)).map(|_| draw_range(rng, 3)));
+            let update = encode(&elements, &sent, &deletions);
+            document.apply(&update).unwrap();
+            received.extend(sent);
+            deleted.extend(deletions.iter().flat_map(clocks));
+            updates.push(update);
 
-    check_reload(&document, &elements, &deleted)?;
-    let is_settled = document.waiting().count() == 0
-        && updates
-            .iter()
-            .all(|update| document.contains(update) == Ok(true));
-    expect(
-        PROPERTY,
-        "whether every update of a Yjs client has been applied",
-        &true,
-        &is_settled,
-    )?;
-    Ok(updates)
+            let known = (0..count).take_while(|clock| received.contains(clock));
+            assert_content(&document, &elements[..known.count()], &deleted);
+        }
+
+        assert_eq!(document.waiting().count(), 0);
+        for update in &updates {
+            assert_eq!(document.contains(update), Ok(true));
+        }
+        let mut loaded = Document::default();
+        loaded
+            .apply(&document.encode(&StateVector::default()))
+            .unwrap();
+        assert_content(&loaded, &elements, &deleted);
+    });
 }

@@ -1,0 +1,142 @@
+//! What a connected client sees while nodes fail: only edits that survive a power cut, and only clients that are present.
+
+use super::client::{Users, write};
+use crate::client::{awareness, message};
+use bytes::Bytes;
+use futures_util::{SinkExt, StreamExt};
+use holdfast_crdt::{Document, StateVector};
+use holdfast_harness::{
+    cluster::{CLIENT_PORT, name},
+    expect::Checked,
+};
+use holdfast_host::Stream;
+use holdfast_sim::{check::Violation, draw::SeededRng, full::World};
+use serde_json::json;
+use std::{net::SocketAddr, time::Duration};
+use tokio_tungstenite::{WebSocketStream, client_async, tungstenite::Message};
+
+const DOCUMENT: &str = "board";
+/// The time for a message to reach a client on a healthy network.
+const LATENCY: Duration = Duration::from_secs(1);
+/// The silence after which a client counts as gone.
+const GONE_AFTER: Duration = Duration::from_secs(30);
+/// The interval at which a node looks for such clients.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(10);
+
+pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
+    let nodes = users.shuffled_nodes(rng);
+    users.commit(nodes[0], write(DOCUMENT, "a")).await?;
+    let mut editor = Socket::open(users, nodes[0]).await?;
+    let mut observer = Socket::open(users, nodes[1]).await?;
+
+    let present = awareness(1, 1, "{}");
+    editor.send(&present).await;
+    let subject = ("awareness", "the state of a client of another node");
+    observer.expect(subject, &present, LATENCY).await?;
+    let announced_at = users.world.now();
+
+    // The observer's node does not learn that the editor disconnects.
+    users.partition(&[&nodes[..1], &nodes[1..]]);
+    lose_power_after_broadcast(users, rng, editor).await?;
+
+    let gone = awareness(1, 1, "null");
+    let deadline = announced_at + GONE_AFTER + EXPIRY_INTERVAL + LATENCY;
+    let subject = ("awareness", "the departure of a silent client");
+    let timeout = deadline.saturating_sub(users.world.now());
+    observer.expect(subject, &gone, timeout).await?;
+    let silence = users.world.now() - announced_at;
+    if silence + LATENCY < GONE_AFTER {
+        let message = format!("expected a client to stay for {GONE_AFTER:?}, got {silence:?}");
+        return Err(Violation::new("awareness", message).at(nodes[1]));
+    }
+    Ok(())
+}
+
+/// Cuts the power of an isolated node with a slow disk as soon as it has broadcast an edit.
+async fn lose_power_after_broadcast(
+    users: &Users,
+    rng: &mut SeededRng,
+    mut editor: Socket<'_>,
+) -> Checked {
+    let mut copy = Document::default();
+    let mut edit = copy.edit(1);
+    (edit.set(&"map".into(), "seen", &true.into())).expect("the root is unused");
+    let update = message(&[0, 2], &edit.finish().expect("it has changed"));
+
+    let node = editor.node;
+    let stall = Duration::from_millis(rng.magnitude(1, 3_000));
+    users.world.stall_disk(node, stall);
+    editor.send(&update).await;
+    let subject = ("liveness", "the broadcast of an edit");
+    editor.expect(subject, &update, stall + LATENCY).await?;
+    users.world.power_cut(node);
+    users.world.restart(node);
+
+    let target = format!("{DOCUMENT}?consistency=stale");
+    let read = || async { Ok(users.content(node, &target).await?["map"].clone()) };
+    let subject = ("durability", "an edit that a client had seen");
+    users
+        .eventually(subject, &json!({"seen": true}), read)
+        .await
+}
+
+struct Socket<'a> {
+    users: &'a Users,
+    node: u32,
+    stream: WebSocketStream<Stream>,
+}
+
+impl<'a> Socket<'a> {
+    /// Connects, and waits until the node has opened the document.
+    async fn open(users: &'a Users, node: u32) -> Checked<Socket<'a>> {
+        // A linearizable read waits until the node has the document.
+        users.content(node, DOCUMENT).await?;
+        let address = SocketAddr::new(World::ip(node), CLIENT_PORT);
+        let credential = users.as_operator();
+        let url = format!("ws://{address}/v1/documents/{DOCUMENT}?{credential}");
+        let connect = async {
+            let stream = users.host.network.connect(address).await.ok()?;
+            let (mut stream, _) = client_async(url, stream).await.ok()?;
+            let request = message(&[0, 0], &StateVector::default().encode());
+            stream.send(Message::binary(request)).await.ok()?;
+            stream.next().await?.ok()?;
+            Some(stream)
+        };
+        let Ok(Some(stream)) = users.host.timeout(LATENCY, connect).await else {
+            let message = format!("expected a WebSocket for `{DOCUMENT}`, got none");
+            return Err(Violation::new("liveness", message).at(node));
+        };
+        Ok(Socket {
+            users,
+            node,
+            stream,
+        })
+    }
+
+    async fn send(&mut self, message: &Bytes) {
+        // After an error, the expected response does not arrive.
+        let _ = self.stream.send(Message::binary(message.clone())).await;
+    }
+
+    /// Skips messages until the expected one arrives.
+    async fn expect(
+        &mut self,
+        (property, subject): (&'static str, &str),
+        expected: &Bytes,
+        timeout: Duration,
+    ) -> Checked {
+        let Users { world, host, .. } = self.users;
+        let began = world.now();
+        let receive = async {
+            while self.stream.next().await?.ok()?.into_data() != expected {}
+            Some(())
+        };
+        let has_arrived = host.timeout(timeout, receive).await == Ok(Some(()));
+        world.log_call(began, || format!("await {subject} at {}", name(self.node)));
+        if has_arrived {
+            return Ok(());
+        }
+        let message = format!("expected {subject} within {timeout:?}, got no such message");
+        Err(Violation::new(property, message).at(self.node))
+    }
+}
