@@ -31,8 +31,10 @@ pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
 
     let present = awareness(1, 1, "{}");
     editor.send(&present).await;
-    let subject = ("awareness", "the state of a client of another node");
-    observer.expect(subject, &present, LATENCY).await?;
+    let subject = "the state of a client of another node";
+    observer
+        .expect_awareness(subject, &present, LATENCY)
+        .await?;
     let announced_at = users.world.now();
 
     // The observer's node does not learn that the editor disconnects.
@@ -41,9 +43,9 @@ pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
 
     let gone = awareness(1, 1, "null");
     let deadline = announced_at + GONE_AFTER + EXPIRY_INTERVAL + LATENCY;
-    let subject = ("awareness", "the departure of a silent client");
+    let subject = "the departure of a silent client";
     let timeout = deadline.saturating_sub(users.world.now());
-    observer.expect(subject, &gone, timeout).await?;
+    observer.expect_awareness(subject, &gone, timeout).await?;
     let silence = users.world.now() - announced_at;
     if silence + LATENCY < GONE_AFTER {
         let message = format!("expected a client to stay for {GONE_AFTER:?}, got {silence:?}");
@@ -52,7 +54,7 @@ pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
     Ok(())
 }
 
-/// Cuts the power of an isolated node with a slow disk as soon as it has broadcast an edit.
+/// An isolated node with a slow disk loses power while it stores an edit, or else as soon as it has broadcast it.
 async fn lose_power_after_broadcast(
     users: &Users,
     rng: &mut SeededRng,
@@ -66,11 +68,16 @@ async fn lose_power_after_broadcast(
     let node = editor.node;
     let stall = Duration::from_millis(rng.magnitude(1, 3_000));
     users.world.stall_disk(node, stall);
+    users
+        .world
+        .crash_at_disk_op(node, rng.magnitude(1, 100) - 1);
     editor.send(&update).await;
-    let subject = ("liveness", "the broadcast of an edit");
-    editor.expect(subject, &update, stall + LATENCY).await?;
+    let is_seen = editor.receives("an edit", &update, stall + LATENCY).await;
     users.world.power_cut(node);
     users.world.restart(node);
+    if !is_seen {
+        return Ok(());
+    }
 
     let target = format!("{DOCUMENT}?consistency=stale");
     let read = || async { Ok(users.content(node, &target).await?["map"].clone()) };
@@ -118,13 +125,8 @@ impl<'a> Socket<'a> {
         let _ = self.stream.send(Message::binary(message.clone())).await;
     }
 
-    /// Skips messages until the expected one arrives.
-    async fn expect(
-        &mut self,
-        (property, subject): (&'static str, &str),
-        expected: &Bytes,
-        timeout: Duration,
-    ) -> Checked {
+    /// Skips other messages, and returns whether the expected one arrives in time.
+    async fn receives(&mut self, subject: &str, expected: &Bytes, timeout: Duration) -> bool {
         let Users { world, host, .. } = self.users;
         let began = world.now();
         let receive = async {
@@ -132,11 +134,22 @@ impl<'a> Socket<'a> {
             Some(())
         };
         let has_arrived = host.timeout(timeout, receive).await == Ok(Some(()));
-        world.log_call(began, || format!("await {subject} at {}", name(self.node)));
-        if has_arrived {
+        world.log_call(began, || {
+            format!("await {subject} at {} -> {has_arrived}", name(self.node))
+        });
+        has_arrived
+    }
+
+    async fn expect_awareness(
+        &mut self,
+        subject: &str,
+        expected: &Bytes,
+        timeout: Duration,
+    ) -> Checked {
+        if self.receives(subject, expected, timeout).await {
             return Ok(());
         }
         let message = format!("expected {subject} within {timeout:?}, got no such message");
-        Err(Violation::new(property, message).at(self.node))
+        Err(Violation::new("awareness", message).at(self.node))
     }
 }
