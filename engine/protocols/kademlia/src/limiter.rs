@@ -15,8 +15,8 @@ pub struct RateLimits {
     pub queries_per_second: u32,
     /// The query burst size per source.
     pub query_burst: u32,
-    /// The time for which a source over its limit is blocked, in nanoseconds. If 0, only the excess queries are
-    /// dropped. Further queries do not extend the block.
+    /// The time for which a source over its limit is blocked, in nanoseconds, or until its burst has refilled if that
+    /// takes longer. If 0, only the excess queries are dropped. Further queries do not extend the block.
     pub block: Nanos,
     /// The maximum number of tracked sources. Recently active and blocked sources are never evicted; new sources that
     /// do not fit share `others_per_second`.
@@ -166,7 +166,8 @@ impl Limiter {
             };
             let is_admitted = bucket.take(now, 1, rate, burst);
             *seen = if !is_admitted && limits.block > 0 {
-                SourceState::blocked(now.saturating_add(limits.block))
+                // A block ends with a full bucket, so a shorter one would raise the source's rate.
+                SourceState::blocked(now.saturating_add(limits.block).max(bucket.0))
             } else {
                 SourceState::admitted(bucket)
             };

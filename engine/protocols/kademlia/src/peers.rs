@@ -207,8 +207,8 @@ impl<A: Endpoint> PeerStore<A> {
     }
 
     /// Returns at most `limit` stored infohashes (BEP 51); [`SAMPLE_LIMIT`] fit in a response. If there are more, a
-    /// random sample is cached for a while, so that repeated queries reveal nothing new. The returned interval is the
-    /// sample's remaining lifetime.
+    /// random sample is cached for a while, so that repeated queries reveal nothing new, unless all of its torrents
+    /// are gone. The returned interval is the sample's remaining lifetime.
     pub fn sample(
         &mut self,
         now: Nanos,
@@ -228,7 +228,8 @@ impl<A: Endpoint> PeerStore<A> {
         }
         let fits = total <= limit;
         let sample = self.sample.get_or_insert_default();
-        if fits || now >= sample.until {
+        sample.ids.retain(|id| self.torrents.contains_key(id));
+        if fits || now >= sample.until || sample.ids.is_empty() {
             let ids = self.torrents.keys().copied();
             sample.ids = ids.choose_multiple(rng, limit);
             sample.ids.shuffle(rng);
@@ -240,8 +241,6 @@ impl<A: Endpoint> PeerStore<A> {
             } else {
                 now
             };
-        } else {
-            sample.ids.retain(|id| self.torrents.contains_key(id));
         }
         Samples {
             ids: sample.ids[..limit.min(sample.ids.len())].into(),

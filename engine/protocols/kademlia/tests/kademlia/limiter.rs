@@ -62,6 +62,18 @@ fn a_burst_is_admitted_and_then_the_source_is_blocked() {
 }
 
 #[test]
+fn a_short_block_does_not_refill_the_burst_early() {
+    let mut limiter = Limiter::default();
+    let limits = RateLimits {
+        block: SECOND,
+        ..RateLimits::default()
+    };
+    let times = (0..1_000).map(|n| n * SECOND / 100);
+    let admitted = times.filter(|now| limiter.admit(*now, ip(1), &limits));
+    assert!(admitted.count() as u32 <= limits.query_burst + 10 * limits.queries_per_second);
+}
+
+#[test]
 fn traffic_at_the_rate_limit_is_always_admitted() {
     let mut limiter = Limiter::default();
     let limits = limits();

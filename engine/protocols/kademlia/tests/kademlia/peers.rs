@@ -399,6 +399,19 @@ fn a_sample_of_many_torrents_stays_the_same_for_its_interval() {
 }
 
 #[test]
+fn a_sample_whose_torrents_have_all_expired_is_replaced() {
+    let mut node = Node::new();
+    node.limits.lifetime = 60 * SECOND;
+    for (now, torrents) in [(0, 0..30), (180 * SECOND, 30..60)] {
+        for n in torrents {
+            node.announce(now, id(n, 0), v4(1)).expect("it is stored");
+        }
+        let sample = node.store.sample(now, 20, &mut node.rng, &node.limits);
+        assert_eq!((sample.ids.count(), sample.total), (20, 30));
+    }
+}
+
+#[test]
 fn sample_refreshes_after_the_interval_and_excludes_expired_torrents() {
     let mut node = Node::new();
     node.limits.lifetime = 7_200 * SECOND;
