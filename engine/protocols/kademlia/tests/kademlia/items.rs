@@ -419,6 +419,21 @@ fn secure_ids_match_bep_42_test_vectors() {
     assert!(families.iter().all(|rows| *rows >= 3), "{families:?}");
 }
 
+/// BEP 42 has no test vector for IPv6.
+#[test]
+fn secure_ids_of_ipv6_addresses_use_the_mask_of_bep_42() {
+    let ip = IpAddr::from([
+        0x3f_u8, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0, 0, 0, 0, 1,
+    ]);
+    let id = secure_id::generate(ip, &mut ChaCha8Rng::seed_from_u64(42));
+    let [a, b, c, .., last] = *id.as_bytes();
+    let masked = [0x01 | (last << 5), 0x03, 0x07, 0x0f, 0x1f, 0x3f, 0x7f, 0xff];
+    assert_eq!(
+        u32::from_be_bytes([a, b, c, 0]) >> 11,
+        crc32c::crc32c(&masked) >> 11
+    );
+}
+
 #[test]
 fn generated_secure_id_is_valid_only_for_its_address() {
     let mut rng = ChaCha8Rng::seed_from_u64(42);

@@ -8,11 +8,14 @@ mod items;
 mod krpc;
 mod libtorrent;
 mod limiter;
+mod lookups;
 mod neighbours;
 mod network;
 mod peers;
 mod random;
+mod server;
 mod stored_items;
+mod table;
 mod token;
 #[path = "../../fuzz/src/tree.rs"]
 #[allow(dead_code, reason = "whoever changes trees reads and writes them, too")]

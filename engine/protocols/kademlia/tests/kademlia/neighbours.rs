@@ -17,18 +17,18 @@ use std::{
     sync::Arc,
 };
 
-const SECOND: Nanos = 1_000_000_000;
-const OUTSIDER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(203, 0, 113, 9), 6_881);
+pub const SECOND: Nanos = 1_000_000_000;
+pub const OUTSIDER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(203, 0, 113, 9), 6_881);
 
 /// A node with some contacts, driven by hand.
-struct World {
-    node: Node<SocketAddrV4>,
-    now: Nanos,
-    rng: ChaCha8Rng,
-    out: Outbox<SocketAddrV4>,
+pub struct World {
+    pub node: Node<SocketAddrV4>,
+    pub now: Nanos,
+    pub rng: ChaCha8Rng,
+    pub out: Outbox<SocketAddrV4>,
 }
 
-fn neighbour(n: u8) -> Contact<SocketAddrV4> {
+pub fn neighbour(n: u8) -> Contact<SocketAddrV4> {
     let mut id = [n; 20];
     id[0] = n << 3;
     Contact {
@@ -38,7 +38,7 @@ fn neighbour(n: u8) -> Contact<SocketAddrV4> {
 }
 
 impl World {
-    fn new(config: Config, neighbours: u8) -> World {
+    pub fn new(config: Config, neighbours: u8) -> World {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let mut node = Node::new(Id::ZERO, Arc::new(config), 0, &mut rng);
         (1..=neighbours).for_each(|n| node.adopt(0, neighbour(n)));
@@ -52,7 +52,7 @@ impl World {
     }
 
     /// Delivers a datagram and returns what the node sends.
-    fn receive(&mut self, from: SocketAddrV4, datagram: &[u8]) -> Vec<(SocketAddrV4, Vec<u8>)> {
+    pub fn receive(&mut self, from: SocketAddrV4, datagram: &[u8]) -> Vec<(SocketAddrV4, Vec<u8>)> {
         let rng = &mut self.rng;
         let out = &mut self.out;
         self.node
@@ -60,14 +60,14 @@ impl World {
         self.sent()
     }
 
-    fn sent(&mut self) -> Vec<(SocketAddrV4, Vec<u8>)> {
+    pub fn sent(&mut self) -> Vec<(SocketAddrV4, Vec<u8>)> {
         let sent = self.out.datagrams();
         let sent = sent.map(|(to, bytes)| (to, bytes.to_vec())).collect();
         self.out.clear();
         sent
     }
 
-    fn start(&mut self, request: Request) -> Vec<(SocketAddrV4, Vec<u8>)> {
+    pub fn start(&mut self, request: Request) -> Vec<(SocketAddrV4, Vec<u8>)> {
         let rng = &mut self.rng;
         let out = &mut self.out;
         let started = self.node.start(self.now, request, rng, out);
@@ -77,7 +77,7 @@ impl World {
 }
 
 /// Decodes a query.
-fn query(datagram: &[u8]) -> (&[u8], Query<'_>) {
+pub fn query(datagram: &[u8]) -> (&[u8], Query<'_>) {
     let message = Message::decode(datagram).expect("it is well-formed");
     match message.body {
         Body::Query(query) => (message.transaction, query),
@@ -105,7 +105,7 @@ fn bep_5_example_find_node_query_returns_eight_nodes() {
 }
 
 /// Announces `from` as a peer of a torrent at the node.
-fn announce(world: &mut World, from: SocketAddrV4, info_hash: Id) {
+pub fn announce(world: &mut World, from: SocketAddrV4, info_hash: Id) {
     let send = |world: &mut World, call| {
         let mut datagram = Vec::new();
         Message::query(b"aa", Query::new(Id::MAX, call)).encode(&mut datagram);
