@@ -1,6 +1,9 @@
 //! Colluding Byzantine nodes.
 
-use super::probe::{Probes, value};
+use super::{
+    corrupt::corrupt,
+    probe::{Probes, value},
+};
 use holdfast_kademlia::{
     Id, Message,
     bencode::Raw,
@@ -29,6 +32,8 @@ const VOLLEY: usize = 8;
 /// limit.
 const VOLLEYS: f64 = 0.01;
 const REFLECTED: usize = 70;
+/// The fraction of responses that are corrupted.
+const CORRUPTED: f64 = 0.05;
 
 /// A Byzantine behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -93,9 +98,10 @@ impl Lie {
 pub struct ByzantineNodes {
     addresses: Addresses,
     rng: SeededRng,
+    corruption_rng: SeededRng,
     lies: Vec<Lie>,
     /// The indices of the Byzantine nodes.
-    own: Vec<u32>,
+    nodes: Vec<u32>,
     /// The total number of nodes. Higher addresses are unassigned.
     all: u32,
     /// The id that each requester expects from each Byzantine node.
@@ -114,8 +120,9 @@ impl ByzantineNodes {
         ByzantineNodes {
             addresses,
             rng: SeededRng::new(seed, Domain::Scenario, 1 << 40),
+            corruption_rng: SeededRng::new(seed, Domain::Scenario, 1 << 42),
             lies,
-            own: Vec::new(),
+            nodes: Vec::new(),
             all: 0,
             names: BTreeMap::new(),
             ids: BTreeMap::new(),
@@ -126,7 +133,7 @@ impl ByzantineNodes {
 
     /// Registers a Byzantine node.
     pub fn enlist(&mut self, node: u32, id: Id) {
-        self.own.push(node);
+        self.nodes.push(node);
         self.ids.insert(node, id);
     }
 
@@ -150,7 +157,7 @@ impl ByzantineNodes {
     fn any_honest(&mut self) -> u32 {
         for _ in 0..64 {
             let node = self.rng.range(0, u64::from(self.all.max(1))) as u32;
-            if !self.ids.contains_key(&node) && !self.probes.is_own(node) {
+            if !self.ids.contains_key(&node) && !self.probes.contains(node) {
                 return node;
             }
         }
@@ -177,8 +184,8 @@ impl ByzantineNodes {
             let id = self.close_to(target);
             let node = match lie {
                 Lie::Sybil => {
-                    let index = self.rng.range(0, self.own.len() as u64);
-                    let node = self.own[index as usize];
+                    let index = self.rng.range(0, self.nodes.len() as u64);
+                    let node = self.nodes[index as usize];
                     if self.names.len() >= MAX_NAMES {
                         self.names.clear();
                     }
@@ -198,7 +205,7 @@ impl ByzantineNodes {
     }
 
     /// Sends one unsolicited datagram.
-    fn flood(&mut self, own: u32, post: &mut Post) {
+    fn flood(&mut self, node: u32, post: &mut Post) {
         let to = self.any_honest();
         let to = self.addresses.address(to);
         let transaction = (self.rng.bits() as u32).to_be_bytes();
@@ -208,18 +215,18 @@ impl ByzantineNodes {
                 let contacts = self.named(Lie::Bogus, to, id);
                 let mut reply = Reply::new(id);
                 reply.nodes = Some(Contacts::from(&contacts[..]));
-                post.send(own, to, |bytes| {
+                post.send(node, to, |bytes| {
                     Message::reply(&transaction, reply).encode(bytes)
                 });
             }
-            1 => post.send(own, to, |bytes| {
+            1 => post.send(node, to, |bytes| {
                 let error = ErrorReply {
                     code: ErrorCode::Generic,
                     message: b"no",
                 };
                 Message::error(&transaction, error).encode(bytes);
             }),
-            2 => post.send(own, to, |bytes| {
+            2 => post.send(node, to, |bytes| {
                 // A truncated query.
                 let query = Query::new(
                     id,
@@ -234,7 +241,7 @@ impl ByzantineNodes {
             _ => {
                 let length = self.rng.range(0, 400) as usize;
                 let byte = self.rng.bits() as u8;
-                post.send(own, to, |bytes| bytes.resize(bytes.len() + length, byte));
+                post.send(node, to, |bytes| bytes.resize(bytes.len() + length, byte));
             }
         }
     }
@@ -254,12 +261,12 @@ impl ByzantineNodes {
     /// Responds with a fake item and fake peers.
     fn poison(
         &mut self,
-        own: u32,
+        node: u32,
         (from, transaction): (SocketAddrV4, &[u8]),
         target: Id,
         post: &mut Post,
     ) {
-        let mut reply = Reply::new(self.ids[&own]);
+        let mut reply = Reply::new(self.ids[&node]);
         reply.token = Some(b"poison");
         let bytes = value(self.rng.range(0, 1_000));
         reply.item.value = Raw::parse(&bytes).ok();
@@ -277,7 +284,7 @@ impl ByzantineNodes {
                 reply.item.value = Raw::parse(&foreign.value).ok();
             }
         }
-        post.send(own, from, |bytes| {
+        post.send(node, from, |bytes| {
             Message::reply(transaction, reply).encode(bytes);
         });
         self.record(Lie::Poison);
@@ -285,12 +292,12 @@ impl ByzantineNodes {
 }
 
 impl Adversary for ByzantineNodes {
-    fn receive(&mut self, _: u64, own: u32, from: SocketAddrV4, datagram: &[u8], post: &mut Post) {
+    fn receive(&mut self, _: u64, node: u32, from: SocketAddrV4, datagram: &[u8], post: &mut Post) {
         let Ok(message) = Message::decode(datagram) else {
             return;
         };
-        if self.probes.is_own(own) {
-            self.probes.receive(own, from, &message);
+        if self.probes.contains(node) {
+            self.probes.receive(node, from, &message, post);
             return;
         }
         let Body::Query(query) = message.body else {
@@ -310,12 +317,12 @@ impl Adversary for ByzantineNodes {
         };
         let wants_stored = matches!(query.call, Call::Get { .. } | Call::GetPeers { .. });
         if let Some(target) = target.filter(|_| lie == Lie::Poison && wants_stored) {
-            self.poison(own, (from, message.transaction), target, post);
+            self.poison(node, (from, message.transaction), target, post);
             return;
         }
-        let expected = self.names.get(&(from, own)).copied();
-        let mut reply = Reply::new(expected.unwrap_or(self.ids[&own]));
-        let mut sender = own;
+        let expected = self.names.get(&(from, node)).copied();
+        let mut reply = Reply::new(expected.unwrap_or(self.ids[&node]));
+        let mut sender = node;
         let contacts;
         let mut length = 0;
         if let Some(target) = target {
@@ -338,24 +345,25 @@ impl Adversary for ByzantineNodes {
             reply.nodes = Some(Contacts::from(&contacts[..]));
             self.record(lie);
         }
-        post.send(sender, from, |bytes| {
-            let start = bytes.len();
-            Message::reply(message.transaction, reply).encode(bytes);
-            // The content beyond the datagram size limit is never read, so any padding will do.
-            let missing = (start + length).saturating_sub(bytes.len());
-            bytes.extend(std::iter::repeat_n(b'e', missing));
-        });
+        let mut response = Vec::new();
+        Message::reply(message.transaction, reply).encode(&mut response);
+        if self.corruption_rng.chance(CORRUPTED) {
+            response = corrupt(&response, &mut self.corruption_rng);
+        }
+        // The content beyond the datagram size limit is never read, so any padding will do.
+        response.resize(length.max(response.len()), b'e');
+        post.send(sender, from, |bytes| bytes.extend(response));
     }
 
-    fn wake(&mut self, now: u64, own: u32, post: &mut Post) {
-        if self.probes.is_own(own) {
-            self.probes.wake(now, own, post);
+    fn wake(&mut self, now: u64, node: u32, post: &mut Post) {
+        if self.probes.contains(node) {
+            self.probes.wake(now, node, post);
             return;
         }
-        post.wake(now + self.rng.range(500 * MS, 3_000 * MS), own);
+        post.wake(now + self.rng.range(500 * MS, 3_000 * MS), node);
         match self.pick_lie() {
             Lie::Flood => {
-                (0..VOLLEY).for_each(|_| self.flood(own, post));
+                (0..VOLLEY).for_each(|_| self.flood(node, post));
                 self.record(Lie::Flood);
             }
             Lie::Reflect => {
@@ -379,9 +387,9 @@ impl Adversary for ByzantineNodes {
             }
             // Otherwise, send a normal query so that honest nodes learn of this node.
             _ => {
-                let id = self.ids[&own];
+                let id = self.ids[&node];
                 let to = self.any_honest();
-                self.query_as(own, to, (id, id), post);
+                self.query_as(node, to, (id, id), post);
             }
         }
     }

@@ -1,7 +1,9 @@
 //! Derives a run's parameters from its seed: node count, configuration and faults.
 
 use super::byzantine::Lie;
-use holdfast_kademlia::{Config, Mutant, items::ItemLimits, peers::PeerLimits};
+use holdfast_kademlia::{
+    Config, Mutant, items::ItemLimits, limiter::RateLimits, pace::Pace, peers::PeerLimits,
+};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     overlay::{Ids, Links},
@@ -9,6 +11,8 @@ use holdfast_sim::{
 
 const MS: u64 = 1_000_000;
 const MINUTE: u64 = 60_000 * MS;
+/// The fraction of seeds with tiny limits.
+const TINY_LIMITS: f64 = 0.1;
 
 /// The fault scenario applied to an overlay.
 #[derive(Clone, Debug, PartialEq)]
@@ -33,6 +37,8 @@ pub enum Trial {
     Idle,
     /// Items are stored and looked up while faults affect the nodes that store them.
     Stores(Stores),
+    /// The nodes have tiny limits, and join and leave. This percentage of them is Byzantine.
+    TinyLimits(u32, Vec<Lie>),
 }
 
 /// The fault scenario applied to the nodes that store items.
@@ -55,6 +61,7 @@ impl Trial {
     pub fn byzantine_nodes(&self) -> Option<(u32, &[Lie])> {
         match self {
             Trial::ByzantineNodes(percent, lies)
+            | Trial::TinyLimits(percent, lies)
             | Trial::Stores(Stores::ByzantineNodes(percent, lies)) => Some((*percent, lies)),
             _ => None,
         }
@@ -79,6 +86,7 @@ impl Trial {
             Trial::Stores(Stores::Churn) => "stores-churn",
             Trial::Stores(Stores::Halves(_)) => "stores-two-halves",
             Trial::Stores(Stores::ByzantineNodes(..)) => "stores-liars",
+            Trial::TinyLimits(..) => "tiny-limits",
         }
     }
 }
@@ -107,12 +115,18 @@ pub struct Chosen {
 /// Returns the parameters for `seed`.
 pub fn choose(seed: u64, mutant: Option<Mutant>) -> Chosen {
     let mut rng = SeededRng::new(seed, Domain::Scenario, 0);
-    let trial = trial(&mut rng);
+    let mut limits_rng = SeededRng::new(seed, Domain::Scenario, 2);
+    let has_tiny_limits = limits_rng.chance(TINY_LIMITS);
+    let trial = if has_tiny_limits {
+        Trial::TinyLimits(rng.range(5, 26) as u32, lies(&mut rng))
+    } else {
+        trial(&mut rng)
+    };
     let max = match trial {
         Trial::Dead(_) | Trial::ByzantineNodes(..) => 2_000,
         Trial::MassDeath(_) | Trial::Mute(_) | Trial::Comeback(_) => 800,
         Trial::Churn(_) | Trial::Halves(_) | Trial::Alone(_) | Trial::Idle => 300,
-        Trial::Stores(Stores::Churn | Stores::Halves(_)) => 250,
+        Trial::Stores(Stores::Churn | Stores::Halves(_)) | Trial::TinyLimits(..) => 250,
         Trial::Stores(_) => 600,
     };
     let is_grown = rng.chance(0.25);
@@ -129,7 +143,7 @@ pub fn choose(seed: u64, mutant: Option<Mutant>) -> Chosen {
         items.lifetime = rng.range(4, 12) * MINUTE;
         peers.lifetime = rng.range(2, 8) * MINUTE;
     }
-    Chosen {
+    let mut chosen = Chosen {
         nodes,
         is_grown,
         config: Config {
@@ -164,7 +178,40 @@ pub fn choose(seed: u64, mutant: Option<Mutant>) -> Chosen {
         },
         trial,
         lookups: rng.range(30, 60) as u32,
+    };
+    if has_tiny_limits {
+        chosen.nodes = limits_rng.magnitude(20, 100) as u32;
+        shrink_limits(&mut chosen.config, &mut limits_rng);
     }
+    chosen
+}
+
+/// Lowers the limits so that a small overlay reaches them.
+fn shrink_limits(config: &mut Config, rng: &mut SeededRng) {
+    let mut up_to = |max| rng.magnitude(1, max) as usize;
+    config.k = 1 + up_to(8);
+    config.alpha = up_to(4);
+    config.lookups = up_to(6);
+    config.lookup_queries = 4 * up_to(32);
+    config.proven = up_to(32);
+    config.items.items = up_to(6);
+    config.peers.torrents = up_to(4);
+    config.peers.peers_per_torrent = up_to(5);
+    config.peers.peers_per_network = up_to(3);
+    config.pace = Some(Pace {
+        per_second: 1 + up_to(4) as u32,
+        burst: up_to(5) as u32,
+    });
+    config.rates = RateLimits {
+        queries_per_second: up_to(5) as u32,
+        query_burst: up_to(10) as u32,
+        sources: up_to(200),
+        others_per_second: up_to(5) as u32,
+        bytes_per_second: 500 * up_to(20) as u32,
+        // A burst must hold the longest response.
+        byte_burst: 1_500 * up_to(4) as u32,
+        block: *rng.pick(&[0, 3_000 * MS]),
+    };
 }
 
 fn trial(rng: &mut SeededRng) -> Trial {
@@ -226,13 +273,13 @@ mod tests {
         let mut lies = BTreeSet::new();
         for seed in 0..500 {
             let chosen = choose(seed, None);
-            assert!((200..=2_000).contains(&chosen.nodes));
+            assert!((20..=2_000).contains(&chosen.nodes));
             trials.insert(chosen.trial.name());
             if let Some((percent, drawn)) = chosen.trial.byzantine_nodes() {
                 assert!((5..=25).contains(&percent));
                 lies.extend(drawn.to_vec());
             }
         }
-        assert_eq!((trials.len(), lies.len()), (16, Lie::ALL.len()));
+        assert_eq!((trials.len(), lies.len()), (17, Lie::ALL.len()));
     }
 }

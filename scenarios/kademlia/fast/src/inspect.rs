@@ -1,14 +1,16 @@
-//! Checks every datagram of an overlay: addresses that never responded get no more responses than the rate limit
-//! allows, only queries get responses, and a node's table holds only contacts that responded to it.
+//! Checks every datagram of an overlay: traffic stays within the rate limits, only queries get responses, malformed
+//! messages have no effect, and a node's table holds only contacts that responded to it.
 
-use super::probe::INVALID;
+use super::{
+    grammar,
+    limits::{self, Meter, Rate},
+};
 use holdfast_kademlia::{
     Config, Id, Message, Node,
     krpc::{
-        Body, DATAGRAM_LIMIT_BYTES, ITEM_REPLY_LIMIT_BYTES, REPLY_LIMIT_BYTES,
+        Body, Call, DATAGRAM_LIMIT_BYTES, ITEM_REPLY_LIMIT_BYTES, REPLY_LIMIT_BYTES,
         TRANSACTION_LIMIT_BYTES,
     },
-    limiter::RateLimits,
 };
 use holdfast_sim::check::register::{Broken, Registers};
 use holdfast_sim::{
@@ -16,7 +18,7 @@ use holdfast_sim::{
     draw::bytes_hash,
     overlay::{Addresses, Watch},
 };
-use std::net::SocketAddrV4;
+use std::{net::SocketAddrV4, ops::Range};
 
 /// The maximum number of pending queries tracked per pair of nodes. The oldest is evicted first.
 const PENDING: usize = 32;
@@ -29,7 +31,6 @@ const SOON: u64 = 1_000;
 /// The maximum number of consecutive immediate wakeups. It allows one per in-flight query, and exceeds any node's
 /// number of lookups.
 const WAKES: u32 = 10_000;
-const SECOND: u64 = 1_000_000_000;
 /// A response time within every node's timeout, in nanoseconds.
 const PROMPT: u64 = 1_000_000_000;
 /// The number of buckets tracked. No table in an overlay of a few thousand nodes is deeper.
@@ -40,8 +41,9 @@ const DEPTHS: usize = 24;
 struct Pair {
     /// Whether the address has responded to a query.
     has_responded: bool,
-    /// The time at which its token bucket for responses is full again.
-    rested: u64,
+    /// The responses sent to it before it has responded.
+    responses: Meter,
+    queries: Meter,
     /// Hashes of the ids under which it responded, most recent last.
     ids: Vec<u64>,
     /// The queries sent to it: send time and hash of the transaction id.
@@ -56,6 +58,7 @@ struct Seen {
     /// The time of the last wakeup, and the number of consecutive immediate wakeups.
     woken: u64,
     wakes: u32,
+    response_bytes: Meter,
     /// Sorted by the other node's index.
     pairs: Vec<(u32, Pair)>,
     /// The time of the last response, indexed by the number of prefix bits that the responder's id shares with the
@@ -88,8 +91,10 @@ struct Question {
     node: u32,
     from: u32,
     transaction: u64,
-    /// Whether the query is malformed, so that it may get an error but not a reply.
-    is_malformed: bool,
+    /// Whether it is a put or an announce.
+    is_write: bool,
+    /// The torrent of an announce.
+    info_hash: Option<Id>,
 }
 
 /// Inspects every datagram of an overlay.
@@ -97,42 +102,59 @@ struct Question {
 pub struct Inspector {
     addresses: Addresses,
     is_black_box: bool,
-    rates: RateLimits,
+    response_rate: Rate,
+    byte_rate: Rate,
+    query_rate: Option<Rate>,
+    /// The nodes whose messages may be malformed.
+    pub untrusted: Range<u32>,
+    /// Whether the datagram that a node is handling is malformed, so that it may get an error but not a reply.
+    is_malformed: bool,
     seen: Vec<Seen>,
     question: Option<Question>,
+    /// The write that a node has just accepted.
+    write: Option<Question>,
     /// The node that has just received a response, with the responder's address and id, which must now be in its table.
     entering: Option<(u32, SocketAddrV4, Id)>,
     /// Whether to check `entering`. Valid only if no node is Byzantine or restarts under a new id.
     pub checks_entry: bool,
     /// A model of the nodes' stores.
     pub stores: Registers,
+    /// Whether to check `stores`. Valid only if no store fills up and no write is dropped.
+    pub checks_stores: bool,
     violation: Option<(u64, Violation)>,
     /// The number of responses sent.
     pub responses: u64,
     /// The number of responses sent to unverified addresses.
     pub responses_to_unverified: u64,
     /// The number of unsolicited replies that reached honest nodes.
-    pub unasked: u64,
+    pub unsolicited: u64,
     /// The number of malformed datagrams that reached honest nodes.
     pub garbage: u64,
 }
 
 impl Inspector {
-    /// Creates an inspector. In black-box mode it checks only externally visible properties.
-    pub fn new(addresses: Addresses, is_black_box: bool, config: &Config) -> Self {
+    /// Creates an inspector for `nodes` initial nodes. In black-box mode it checks only externally visible properties.
+    pub fn new(addresses: Addresses, is_black_box: bool, config: &Config, nodes: u32) -> Self {
         Inspector {
             addresses,
             is_black_box,
-            rates: config.rates,
+            // Churn adds addresses.
+            response_rate: Rate::of_responses(config, 2 * nodes),
+            byte_rate: Rate::of_response_bytes(config),
+            query_rate: Rate::of_queries(config),
+            untrusted: 0..0,
+            is_malformed: false,
             seen: Vec::new(),
             question: None,
+            write: None,
             entering: None,
             checks_entry: false,
             stores: Registers::new(&config.items, &config.peers),
+            checks_stores: true,
             violation: None,
             responses: 0,
             responses_to_unverified: 0,
-            unasked: 0,
+            unsolicited: 0,
             garbage: 0,
         }
     }
@@ -211,26 +233,70 @@ impl Inspector {
             self.fail(at, from, "unasked-answer", message);
             return;
         };
-        if question.is_malformed && is_reply {
-            let message = format!("replied to a malformed query from {to}");
-            self.fail(at, from, "refuses-malformed", message);
+        let rate = self.byte_rate;
+        if self.seen(from).response_bytes.exceeds(at, bytes, rate) {
+            let message = format!("the bytes of its responses exceed {rate:?}");
+            self.fail(at, from, "limits", message);
         }
-        let rate = self.rates.queries_per_second;
-        let burst = self.rates.query_burst;
+        self.write = (is_reply && question.is_write).then_some(question);
+        let rate = self.response_rate;
         let pair = self.seen(from).pair(question.from);
         if pair.has_responded {
             return;
         }
-        let span = SECOND / u64::from(rate.max(1));
-        pair.rested = pair.rested.max(at) + span;
-        let is_too_much = pair.rested - at > span.saturating_mul(burst.into());
+        // The sender of an accepted write has verified its address by presenting a token that was sent there.
+        pair.has_responded = is_reply && question.is_write;
+        let is_too_much = pair.responses.exceeds(at, 1, rate);
         self.responses_to_unverified += 1;
         if is_too_much {
-            let message = format!(
-                "{to} has never responded, but was sent more than a burst of {burst} responses plus {rate} per second"
-            );
+            let message =
+                format!("{to} has never responded, but the responses to it exceed {rate:?}");
             self.fail(at, from, "amplification", message);
         }
+    }
+
+    /// Records an outgoing query, and checks the rate of queries to its destination.
+    fn check_query(&mut self, at: u64, from: u32, to: SocketAddrV4, transaction: u64) {
+        let Some(destination) = self.addresses.index(to) else {
+            return;
+        };
+        let rate = self.query_rate;
+        let pair = self.seen(from).pair(destination);
+        pair.pending
+            .retain(|(sent, _)| at - sent <= RESPONSE_WITHIN);
+        if pair.pending.len() == PENDING {
+            pair.pending.remove(0);
+        }
+        pair.pending.push((at, transaction));
+        if let Some(rate) = rate
+            && pair.queries.exceeds(at, 1, rate)
+        {
+            self.fail(
+                at,
+                from,
+                "limits",
+                format!("its queries to {to} exceed {rate:?}"),
+            );
+        }
+    }
+
+    fn check_stored(&mut self, at: u64, from: u32, datagram: &[u8], message: &Message<'_>) {
+        let checked = self.stores.check_response(at, from, datagram, message);
+        self.heed(at, from, checked.map(drop));
+    }
+
+    fn record_query(&mut self, node: u32, from: u32, transaction: u64, call: Option<Call<'_>>) {
+        let info_hash = match call {
+            Some(Call::AnnouncePeer { info_hash, .. }) => Some(info_hash),
+            _ => None,
+        };
+        self.question = Some(Question {
+            node,
+            from,
+            transaction,
+            is_write: info_hash.is_some() || matches!(call, Some(Call::Put(_))),
+            info_hash,
+        });
     }
 }
 
@@ -256,14 +322,7 @@ impl Watch for Inspector {
                     let message = format!("sent a query with the wrong node id {}", query.id);
                     self.fail(at, from, "own-id", message);
                 }
-                if let Some(to) = self.addresses.index(to) {
-                    let pending = &mut self.seen(from).pair(to).pending;
-                    pending.retain(|(sent, _)| at - sent <= RESPONSE_WITHIN);
-                    if pending.len() == PENDING {
-                        pending.remove(0);
-                    }
-                    pending.push((at, transaction));
-                }
+                self.check_query(at, from, to, transaction);
             }
             Body::Reply(reply) => {
                 if reply.id != self.seen(from).id {
@@ -281,16 +340,16 @@ impl Watch for Inspector {
                     );
                     self.fail(at, from, "reply-length", message);
                 }
-                if message.transaction == INVALID {
-                    let message = format!("replied to an invalid query from {to}");
+                if self.is_malformed {
+                    let message = format!("replied to a malformed query from {to}");
                     self.fail(at, from, "refuses-malformed", message);
                 }
                 self.check_response(at, from, to, transaction, (datagram.len(), true));
-                self.check_stored(at, from, to, datagram, &message);
+                self.check_stored(at, from, datagram, &message);
             }
             Body::Error(_) => {
                 self.check_response(at, from, to, transaction, (datagram.len(), false));
-                self.check_stored(at, from, to, datagram, &message);
+                self.check_stored(at, from, datagram, &message);
             }
         }
     }
@@ -298,16 +357,21 @@ impl Watch for Inspector {
     fn delivered(&mut self, at: u64, from: u32, to: u32, datagram: &[u8]) {
         self.question = None;
         self.entering = None;
+        self.is_malformed = self.untrusted.contains(&from) && grammar::is_malformed(datagram);
         let (transaction, id) = match Message::decode(datagram) {
             Ok(message) => {
                 let transaction = bytes_hash(message.transaction);
                 match message.body {
                     Body::Query(query) => {
-                        self.record_query(to, from, transaction);
-                        let source = self.addresses.address(from);
-                        self.stores.record_query(at, to, (from, source), &query);
+                        self.record_query(to, from, transaction, Some(query.call));
+                        if self.checks_stores {
+                            let source = self.addresses.address(from);
+                            self.stores.record_query(at, to, (from, source), &query);
+                        }
                         return;
                     }
+                    // A node that accepts this as a response will list a contact that has never responded.
+                    _ if self.is_malformed => return,
                     Body::Reply(reply) => (transaction, Some(reply.id)),
                     Body::Error(_) => (transaction, None),
                 }
@@ -316,22 +380,19 @@ impl Watch for Inspector {
                 self.garbage += 1;
                 // A malformed query may get an error response.
                 if let Some(response) = malformed.response() {
-                    self.record_query(to, from, bytes_hash(response.transaction));
-                    if let Some(question) = &mut self.question {
-                        question.is_malformed = true;
-                    }
+                    self.record_query(to, from, bytes_hash(response.transaction), None);
                 }
                 return;
             }
         };
-        let own = self.seen(to).id;
+        let local_id = self.seen(to).id;
         let pair = self.seen(to).pair(from);
         let position = pair
             .pending
             .iter()
             .position(|(_, sent)| *sent == transaction);
         let Some(index) = position else {
-            self.unasked += 1;
+            self.unsolicited += 1;
             return;
         };
         let (sent, _) = pair.pending.remove(index);
@@ -346,7 +407,7 @@ impl Watch for Inspector {
         if self.checks_entry && at - sent <= PROMPT && self.seen(from).id == id {
             self.entering = Some((to, self.addresses.address(from), id));
         }
-        let depth = own.shared_bits(id) as usize;
+        let depth = local_id.shared_bits(id) as usize;
         if let Some(last_response) = self.seen(to).last_response.get_mut(depth) {
             *last_response = at;
         }
@@ -372,6 +433,10 @@ impl Watch for Inspector {
         self.heed(at, node, stored);
         let turned = self.stores.turn();
         self.heed(at, node, turned);
+        if let Some(write) = self.write.take() {
+            let checked = limits::check_stores(core, write.info_hash);
+            self.heed(at, node, checked.map_err(|message| ("limits", message)));
+        }
         let entering = self
             .entering
             .take()
@@ -407,47 +472,16 @@ impl Watch for Inspector {
     }
 }
 
-impl Inspector {
-    fn check_stored(
-        &mut self,
-        at: u64,
-        from: u32,
-        to: SocketAddrV4,
-        datagram: &[u8],
-        message: &Message<'_>,
-    ) {
-        match self.stores.check_response(at, from, datagram, message) {
-            // The sender has verified its address by presenting a token that was sent there.
-            Ok(true) => {
-                if let Some(to) = self.addresses.index(to) {
-                    self.seen(from).pair(to).has_responded = true;
-                }
-            }
-            Ok(false) => {}
-            Err(broken) => self.heed(at, from, Err(broken)),
-        }
-    }
-
-    fn record_query(&mut self, node: u32, from: u32, transaction: u64) {
-        self.question = Some(Question {
-            node,
-            from,
-            transaction,
-            is_malformed: false,
-        });
-    }
-}
-
 /// Describes the free room for a responder that is missing from the routing table, or returns `None` if it is present
 /// or there is no room.
 ///
 /// Slots are first come, first served. There is no room if the id or the address is taken, the bucket is full, or the
 /// bucket has reached its limit for the subnet. Only contacts in the table count.
 fn has_room_for(core: &Node<SocketAddrV4>, address: SocketAddrV4, id: Id) -> Option<String> {
-    let own = core.id();
+    let local_id = core.id();
     let table = core.table();
     let config = core.config();
-    let depth = |id: Id| own.shared_bits(id).min(table.depth());
+    let depth = |id: Id| local_id.shared_bits(id).min(table.depth());
     let bucket = depth(id);
     let network = |address: SocketAddrV4| u32::from(*address.ip()) >> 8;
     let mut occupied = 0;
@@ -467,7 +501,7 @@ fn has_room_for(core: &Node<SocketAddrV4>, address: SocketAddrV4, id: Id) -> Opt
     } else {
         config.room(bucket as usize)
     };
-    let has_room = occupied < capacity && of_network < config.per_network && id != own;
+    let has_room = occupied < capacity && of_network < config.per_network && id != local_id;
     has_room.then(|| {
         format!("its bucket has {occupied} of {capacity} contacts ({of_network} from its subnet)")
     })
@@ -480,15 +514,16 @@ fn id_word(id: Id) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use holdfast_kademlia::krpc::{Call, Query, Reply};
+    use holdfast_kademlia::krpc::{Query, Reply};
 
-    const OWN: Id = Id::ZERO;
+    const LOCAL: Id = Id::ZERO;
     const OTHER: Id = Id::MAX;
 
     fn inspector() -> (Inspector, SocketAddrV4) {
         let addresses = Addresses::new(0);
-        let mut inspector = Inspector::new(addresses, false, &Config::default());
-        inspector.began(1, 0, OWN);
+        let mut inspector = Inspector::new(addresses, false, &Config::default(), 2);
+        inspector.untrusted = 1..2;
+        inspector.began(1, 0, LOCAL);
         inspector.began(1, 1, OTHER);
         (inspector, addresses.address(1))
     }
@@ -515,12 +550,12 @@ mod tests {
     fn a_response_to_a_query_is_valid_and_a_second_one_is_not() {
         let (mut inspector, other) = inspector();
         inspector.delivered(5, 1, 0, &ping(OTHER, b"ab"));
-        inspector.sent(5, 0, other, &pong(OWN, b"ab"));
+        inspector.sent(5, 0, other, &pong(LOCAL, b"ab"));
         assert_eq!(
             (broken(&inspector), inspector.responses_to_unverified),
             (None, 1)
         );
-        inspector.sent(5, 0, other, &pong(OWN, b"ab"));
+        inspector.sent(5, 0, other, &pong(LOCAL, b"ab"));
         assert_eq!(broken(&inspector), Some("unasked-answer"));
     }
 
@@ -528,9 +563,9 @@ mod tests {
     fn a_response_to_a_response_is_invalid() {
         let (mut inspector, other) = inspector();
         inspector.delivered(5, 1, 0, &pong(OTHER, b"ab"));
-        inspector.sent(5, 0, other, &pong(OWN, b"ab"));
+        inspector.sent(5, 0, other, &pong(LOCAL, b"ab"));
         assert_eq!(
-            (broken(&inspector), inspector.unasked),
+            (broken(&inspector), inspector.unsolicited),
             (Some("unasked-answer"), 1)
         );
     }
@@ -544,7 +579,7 @@ mod tests {
                 inspector.woken(6, 0);
             }
             let transaction: &[u8] = if woken { b"ab" } else { b"ac" };
-            inspector.sent(6, 0, other, &pong(OWN, transaction));
+            inspector.sent(6, 0, other, &pong(LOCAL, transaction));
             assert_eq!(broken(&inspector), Some("unasked-answer"));
         }
     }
@@ -552,10 +587,10 @@ mod tests {
     #[test]
     fn unverified_nodes_get_a_burst_of_responses_until_they_have_responded() {
         let (mut inspector, other) = inspector();
-        let burst = RateLimits::default().query_burst;
+        let burst = Config::default().rates.query_burst;
         let respond = |inspector: &mut Inspector, at| {
             inspector.delivered(at, 1, 0, &ping(OTHER, b"ab"));
-            inspector.sent(at, 0, other, &pong(OWN, b"ab"));
+            inspector.sent(at, 0, other, &pong(LOCAL, b"ab"));
         };
         (0..burst).for_each(|_| respond(&mut inspector, 5));
         assert_eq!(broken(&inspector), None);
@@ -563,10 +598,10 @@ mod tests {
         respond(&mut strict, 5);
         assert_eq!(broken(&strict), Some("amplification"));
 
-        inspector.sent(5, 0, other, &ping(OWN, b"xy"));
+        inspector.sent(5, 0, other, &ping(LOCAL, b"xy"));
         inspector.delivered(6, 1, 0, &super::tests::pong(OTHER, b"xy"));
         assert!(
-            inspector.has_responded(0, other, OTHER) && !inspector.has_responded(0, other, OWN)
+            inspector.has_responded(0, other, OTHER) && !inspector.has_responded(0, other, LOCAL)
         );
         assert_eq!(inspector.last_response(0, 0), 6);
         (0..burst).for_each(|_| respond(&mut inspector, 7));
@@ -576,12 +611,15 @@ mod tests {
     #[test]
     fn unsolicited_response_does_not_verify_a_node() {
         let (mut inspector, other) = inspector();
-        inspector.sent(5, 0, other, &ping(OWN, b"xy"));
+        inspector.sent(5, 0, other, &ping(LOCAL, b"xy"));
         inspector.delivered(6, 1, 0, &pong(OTHER, b"xz"));
         assert!(!inspector.has_responded(0, other, OTHER));
         inspector.delivered(7, 1, 0, &pong(OTHER, b"xy"));
-        inspector.began(8, 0, OWN);
-        assert!(!inspector.has_responded(0, other, OTHER), "it begins anew");
+        inspector.began(8, 0, LOCAL);
+        assert!(
+            !inspector.has_responded(0, other, OTHER),
+            "it has restarted"
+        );
         assert_eq!(inspector.began_at(0), 8);
     }
 
@@ -589,13 +627,13 @@ mod tests {
     fn a_node_that_responded_and_fits_must_be_in_the_table() {
         let config = std::sync::Arc::new(Config::default());
         let chance = &mut holdfast_sim::overlay::Chance::new(1, 0, 0);
-        let mut core = Node::new(OWN, config, 1, chance);
+        let mut core = Node::new(LOCAL, config, 1, chance);
         let addresses = Addresses::new(0);
         let far = |n: u8| Id::new([0x80 | n; Id::LEN]);
         let fits = |core: &Node<SocketAddrV4>, n: u8| {
             has_room_for(core, addresses.address(n.into()), far(n)).is_some()
         };
-        assert!(fits(&core, 1) && has_room_for(&core, addresses.address(1), OWN).is_none());
+        assert!(fits(&core, 1) && has_room_for(&core, addresses.address(1), LOCAL).is_none());
         let near = Id::new([1; Id::LEN]);
         let mut adopt = |n: u8, id| {
             let address = addresses.address(n.into());
@@ -606,7 +644,7 @@ mod tests {
         // The first bucket of a table that was split holds twice as many as others.
         let rooms: Vec<bool> = (1..=16).map(|n| adopt(n, far(n))).collect();
         assert_eq!(rooms.iter().rposition(|has_room| *has_room), Some(14));
-        assert!(!fits(&core, 1), "he is there");
+        assert!(!fits(&core, 1), "it is already in the table");
         assert!(has_room_for(&core, addresses.address(1), near).is_none());
         let second = Id::new([2; Id::LEN]);
         assert!(has_room_for(&core, addresses.address(99), second).is_some());
@@ -619,7 +657,7 @@ mod tests {
         assert!(Message::decode(malformed).is_err_and(|m| m.response().is_some()));
         let mut rejecting = inspector.clone();
         inspector.delivered(5, 1, 0, malformed);
-        inspector.sent(5, 0, other, &pong(OWN, b"ab"));
+        inspector.sent(5, 0, other, &pong(LOCAL, b"ab"));
         assert_eq!(broken(&inspector), Some("refuses-malformed"));
         rejecting.delivered(5, 1, 0, malformed);
         let mut error = Vec::new();

@@ -4,6 +4,8 @@
 mod byzantine;
 mod check;
 mod choose;
+mod corrupt;
+mod grammar;
 mod history;
 mod inspect;
 mod limits;
@@ -51,6 +53,8 @@ const MARKS: &[&str] = &[
     "lie-silent",
     "lie-sybils-near-a-target",
     "looked-up-among-half-dead",
+    "lookup-cancelled",
+    "lookup-limit-reached",
     "mute-nodes-heard-again",
     "networks-shared",
     "node-replaced",
@@ -64,6 +68,7 @@ const MARKS: &[&str] = &[
     "secure-ids",
     "several-paths",
     "spare-kept",
+    "store-full",
     "stranger-answered",
     "table-deserted",
     "token-of-the-period-before",

@@ -3,11 +3,12 @@
 //!
 //! They put their own items with higher and lower sequence numbers and every kind of `cas`, and other keys' items with
 //! invalid signatures. They use current, previous and expired tokens, from the address that received the token and from
-//! a colluding one. They announce valid ports and port 0, and send invalid bencode. The required outcomes are defined
-//! not here but in [`Registers`](holdfast_sim::check::register::Registers).
+//! a colluding one. They announce bursts of new torrents to one node, and corrupt some of their queries. The required
+//! outcomes are defined by [`Registers`](holdfast_sim::check::register::Registers) and the [`grammar`](super::grammar).
 //!
 //! They never respond, so they are in no routing table. They run no lookups, and write to arbitrary nodes.
 
+use super::corrupt::corrupt;
 use holdfast_kademlia::{
     Id, Message,
     bencode::{Raw, write_bytes, write_dictionary, write_integer},
@@ -36,28 +37,13 @@ const MAX_GRANTS: usize = 48;
 const MAX_PENDING: usize = 64;
 /// The number of nodes that a probe targets at a time, and for how long.
 const VICTIMS: u64 = 3;
-const BOTHERS_FOR: u64 = 100 * SECOND;
-/// The number of torrents that one probe announces to a single node: more than fit in a response along with contacts.
-const HOARD: u32 = 48;
-/// The transaction id of the queries that must never get a reply, whatever the engine's decoder makes of them.
-pub const INVALID: &[u8] = b"invalid";
-/// Methods with arguments that violate BEP 5, BEP 44 or BEP 51. `#` stands for an id of 20 bytes.
-const INVALID_CALLS: [(&str, &str); 14] = [
-    ("ping", "de"),
-    ("ping", "le"),
-    ("ping", "d2:idi1ee"),
-    ("ping", "d2:id21:#xe"),
-    ("ping", "d2:id20:#i1ei1ee"),
-    ("pong", "d2:id20:#e"),
-    ("find_node", "d2:id20:#e"),
-    ("find_node", "d2:id20:#6:target3:abce"),
-    ("get_peers", "d2:id20:#6:target20:#e"),
-    ("get_peers", "d2:id20:#9:info_hash21:#xe"),
-    ("get", "d2:id20:#e"),
-    ("sample_infohashes", "d2:id20:#e"),
-    ("announce_peer", "d2:id20:#9:info_hash20:#4:porti1ee"),
-    ("put", "d2:id20:#1:v1:xe"),
-];
+const VICTIM_PERIOD: u64 = 100 * SECOND;
+/// The probability that a step begins a burst, and the range of its steps. A long burst announces more torrents than
+/// fit in a response.
+const BURST_CHANCE: f64 = 0.005;
+const BURST_STEPS: (u64, u64) = (20, 150);
+/// The fraction of queries that are corrupted.
+const CORRUPTED: f64 = 0.2;
 /// The salts of the probes' own items.
 const SALTS: [&[u8]; 3] = [b"", b"salt", b"another salt"];
 
@@ -75,7 +61,7 @@ pub struct Foreign {
 #[derive(Clone, Copy, Debug)]
 enum Subject {
     /// One of the probes' own items, with this salt.
-    Own(usize),
+    Signed(usize),
     /// An immutable value.
     Value(u64),
     /// A torrent.
@@ -99,7 +85,8 @@ struct Probe {
     node: u32,
     id: Id,
     grants: Vec<Grant>,
-    hoarded: u32,
+    /// The target and the remaining steps of the current burst.
+    burst: Option<(SocketAddrV4, u64)>,
 }
 
 /// All untrusted writers.
@@ -147,7 +134,7 @@ impl Probes {
             node,
             id,
             grants: Vec::new(),
-            hoarded: 0,
+            burst: None,
         });
     }
 
@@ -169,7 +156,7 @@ impl Probes {
     }
 
     /// Returns whether a node is a probe.
-    pub fn is_own(&self, node: u32) -> bool {
+    pub fn contains(&self, node: u32) -> bool {
         self.all.iter().any(|probe| probe.node == node)
     }
 
@@ -183,7 +170,13 @@ impl Probes {
     }
 
     /// Handles a response.
-    pub fn receive(&mut self, own: u32, from: SocketAddrV4, message: &Message<'_>) {
+    pub fn receive(
+        &mut self,
+        node: u32,
+        from: SocketAddrV4,
+        message: &Message<'_>,
+        post: &mut Post,
+    ) {
         let Body::Reply(reply) = &message.body else {
             return;
         };
@@ -196,68 +189,77 @@ impl Probes {
         };
         let Some(token) = reply
             .token
-            .filter(|t| !t.is_empty() && requester == own && victim == from)
+            .filter(|t| !t.is_empty() && requester == node && victim == from)
         else {
             return;
         };
-        let index = self.index_of(own);
+        let index = self.index_of(node);
+        let grant = Grant {
+            victim,
+            subject,
+            token: token.to_vec(),
+        };
+        if self.all[index].burst.is_some() {
+            return self.use_grant(index, grant, post);
+        }
         let grants = &mut self.all[index].grants;
         if grants.len() >= MAX_GRANTS {
             // Evict at random, so that some tokens are kept long enough to expire.
-            let goes = self.rng.range(0, MAX_GRANTS as u64) as usize;
-            grants.swap_remove(goes);
+            grants.swap_remove(self.rng.range(0, MAX_GRANTS as u64) as usize);
         }
-        let token = token.to_vec();
-        self.all[index].grants.push(Grant {
-            victim,
-            subject,
-            token,
-        });
+        grants.push(grant);
     }
 
     /// Runs the next step of a probe.
-    pub fn wake(&mut self, now: u64, own: u32, post: &mut Post) {
+    pub fn wake(&mut self, now: u64, node: u32, post: &mut Post) {
         let (min, max) = PACES[usize::from(now - self.began > BUSY)];
-        post.wake(now + self.rng.range(min, max), own);
-        let index = self.index_of(own);
-        if index == 0 && self.all[0].hoarded <= 2 * HOARD {
-            self.hoard(post);
+        post.wake(now + self.rng.range(min, max), node);
+        let index = self.index_of(node);
+        if let Some((victim, steps)) = self.all[index].burst {
+            self.all[index].burst = (steps > 1).then_some((victim, steps - 1));
+            let info_hash = Id::random(&mut self.chance());
+            if self.rng.chance(0.1) {
+                self.search(node, victim, post);
+            } else {
+                self.request_token(node, victim, Subject::Torrent(info_hash), post);
+            }
             return;
         }
-        let victim = self.victim(now, own);
+        let victim = self.victim(now, node);
+        if self.rng.chance(BURST_CHANCE) {
+            self.all[index].burst = Some((victim, self.rng.range(BURST_STEPS.0, BURST_STEPS.1)));
+        }
         match self.rng.range(0, 100) {
-            0..12 => self.garble(own, victim, post),
-            12..16 => self.sample(own, victim, post),
-            16..60 => {
-                let subject = self.any_what();
-                self.request_token(own, victim, subject, post);
+            0..10 => self.search(node, victim, post),
+            55.. if !self.all[index].grants.is_empty() => {
+                let grant = self.rng.pick(&self.all[index].grants).clone();
+                self.use_grant(index, grant, post);
             }
-            _ if self.all[index].grants.is_empty() => {
-                let subject = self.any_what();
-                self.request_token(own, victim, subject, post);
+            _ => {
+                let subject = self.random_subject();
+                self.request_token(node, victim, subject, post);
             }
-            _ => self.use_grant(index, post),
         }
     }
 
     /// Returns one of the nodes that a probe currently targets.
-    fn victim(&mut self, now: u64, own: u32) -> SocketAddrV4 {
+    fn victim(&mut self, now: u64, node: u32) -> SocketAddrV4 {
         let which = self.rng.range(0, VICTIMS);
-        let turn = now / BOTHERS_FOR * VICTIMS + which;
-        let bits = SeededRng::new(self.seed, Domain::Target, u64::from(own)).nth(turn);
-        let node = bits % u64::from(self.honest.max(1));
-        self.addresses.address(node as u32)
+        let turn = now / VICTIM_PERIOD * VICTIMS + which;
+        let bits = SeededRng::new(self.seed, Domain::Target, u64::from(node)).nth(turn);
+        let victim = bits % u64::from(self.honest.max(1));
+        self.addresses.address(victim as u32)
     }
 
-    fn any_what(&mut self) -> Subject {
+    fn random_subject(&mut self) -> Subject {
         let others = self.foreign.len() as u64;
         match self.rng.range(0, 10) {
-            0..3 => Subject::Own(self.rng.range(0, SALTS.len() as u64) as usize),
+            0..3 => Subject::Signed(self.rng.range(0, SALTS.len() as u64) as usize),
             3..5 => Subject::Value(self.rng.range(0, 12)),
             5 | 6 => Subject::Torrent(self.torrent()),
             7 | 8 if others > 0 => Subject::Foreign(self.rng.range(0, others) as usize),
             9 if others > 0 => Subject::Mismatch(self.rng.range(0, others) as usize),
-            _ => Subject::Own(0),
+            _ => Subject::Signed(0),
         }
     }
 
@@ -268,7 +270,7 @@ impl Probes {
 
     fn target(&self, subject: Subject) -> Id {
         match subject {
-            Subject::Own(salt) => item::mutable_target(self.key.public(), SALTS[salt]),
+            Subject::Signed(salt) => item::mutable_target(self.key.public(), SALTS[salt]),
             Subject::Value(n) => {
                 let value = value(n);
                 item::immutable_target(Raw::parse(&value).expect("it was written"))
@@ -297,13 +299,22 @@ impl Probes {
         let mut query = Query::new(self.all[self.index_of(from)].id, call);
         query.is_read_only = true;
         let transaction = self.transactions.to_be_bytes();
-        post.send(from, to, |bytes| {
-            Message::query(&transaction, query).encode_padded(length, bytes);
-        });
+        let mut datagram = Vec::new();
+        Message::query(&transaction, query).encode_padded(length, &mut datagram);
+        if self.rng.chance(CORRUPTED) {
+            datagram = corrupt(&datagram, &mut self.rng);
+        }
+        post.send(from, to, |bytes| bytes.extend(datagram));
         self.transactions
     }
 
-    fn request_token(&mut self, own: u32, victim: SocketAddrV4, subject: Subject, post: &mut Post) {
+    fn request_token(
+        &mut self,
+        node: u32,
+        victim: SocketAddrV4,
+        subject: Subject,
+        post: &mut Post,
+    ) {
         let target = self.target(subject);
         let call = match subject {
             Subject::Torrent(info_hash) => Call::GetPeers {
@@ -318,98 +329,59 @@ impl Probes {
                 want: None,
             },
         };
-        let transaction = self.send(own, victim, call, ITEM_REPLY_LIMIT_BYTES, post);
+        let transaction = self.send(node, victim, call, ITEM_REPLY_LIMIT_BYTES, post);
         if self.pending.len() >= MAX_PENDING {
             self.pending.pop_first();
         }
-        self.pending.insert(transaction, (own, victim, subject));
+        self.pending.insert(transaction, (node, victim, subject));
     }
 
-    fn sample(&mut self, own: u32, victim: SocketAddrV4, post: &mut Post) {
+    /// Sends a query that returns no token.
+    fn search(&mut self, node: u32, victim: SocketAddrV4, post: &mut Post) {
         let target = Id::random(&mut self.chance());
-        let call = Call::SampleInfohashes { target, want: None };
-        self.send(own, victim, call, DATAGRAM_LIMIT_BYTES - 100, post);
-    }
-
-    /// Makes the first probe fill one node with torrents and then request a sample from it.
-    fn hoard(&mut self, post: &mut Post) {
-        let own = self.all[0].node;
-        let victim = self.addresses.address(self.honest / 2);
-        let step = self.all[0].hoarded;
-        self.all[0].hoarded += 1;
-        if step == 2 * HOARD {
-            self.sample(own, victim, post);
-            return;
-        }
-        let of = Id::random(&mut Chance::new(self.seed, u32::MAX - 1, step / 2));
-        if step.is_multiple_of(2) {
-            self.request_token(own, victim, Subject::Torrent(of), post);
-            return;
-        }
-        let grants = &self.all[0].grants;
-        let is_it = |grant: &&Grant| matches!(grant.subject, Subject::Torrent(info_hash) if info_hash == of);
-        if let Some(grant) = grants.iter().find(is_it).cloned() {
-            let port = AnnouncedPort::Implied { fallback: None };
-            self.announce(own, &grant.token, of, port, victim, post);
-        }
-    }
-
-    fn announce(
-        &mut self,
-        from: u32,
-        token: &[u8],
-        info_hash: Id,
-        port: AnnouncedPort,
-        to: SocketAddrV4,
-        post: &mut Post,
-    ) {
-        let call = Call::AnnouncePeer {
-            info_hash,
-            port,
-            token,
-            is_seed: self.rng.chance(0.3),
+        let call = match self.rng.range(0, 4) {
+            0 => Call::Ping,
+            1 => Call::FindNode { target, want: None },
+            _ => Call::SampleInfohashes { target, want: None },
         };
-        self.send(from, to, call, 0, post);
+        self.send(node, victim, call, DATAGRAM_LIMIT_BYTES - 100, post);
     }
 
     /// Sends a write with a valid or invalid token.
-    fn use_grant(&mut self, index: usize, post: &mut Post) {
-        let count = self.all[index].grants.len() as u64;
-        let grant = self.all[index].grants[self.rng.range(0, count) as usize].clone();
-        let mut token = grant.token.clone();
+    fn use_grant(&mut self, index: usize, grant: Grant, post: &mut Post) {
+        let mut token = grant.token;
         let mut from = self.all[index].node;
         match self.rng.range(0, 20) {
             // A different probe writes, using this probe's token.
             0..4 => from = self.all[(index + 1) % self.all.len()].node,
             4 => token[0] ^= 1 << self.rng.range(0, 8),
             5 => token.clear(),
-            6 => {
-                // Use the token from a different request.
-                let other = self.rng.range(0, count) as usize;
-                token.clone_from(&self.all[index].grants[other].token);
+            // Use the token from a different request.
+            6 if !self.all[index].grants.is_empty() => {
+                token.clone_from(&self.rng.pick(&self.all[index].grants).token);
             }
             _ => {}
         }
         match grant.subject {
             Subject::Torrent(info_hash) => {
                 let port = NonZeroU16::new(self.rng.range(1, 65_536) as u16);
-                match (self.rng.range(0, 3), port) {
-                    (0, _) => self.announce_nowhere(from, &token, info_hash, grant.victim, post),
-                    (1, Some(port)) => {
-                        let port = AnnouncedPort::Given(port);
-                        self.announce(from, &token, info_hash, port, grant.victim, post);
-                    }
-                    _ => {
-                        let port = AnnouncedPort::Implied { fallback: None };
-                        self.announce(from, &token, info_hash, port, grant.victim, post);
-                    }
-                }
+                let port = port.filter(|_| self.rng.chance(0.7));
+                let call = Call::AnnouncePeer {
+                    info_hash,
+                    port: port.map_or(
+                        AnnouncedPort::Implied { fallback: None },
+                        AnnouncedPort::Given,
+                    ),
+                    token: &token,
+                    is_seed: self.rng.chance(0.3),
+                };
+                self.send(from, grant.victim, call, 0, post);
             }
             Subject::Value(n) => {
                 let value = value(n);
                 self.put(from, &token, &value, None, grant.victim, post);
             }
-            Subject::Own(salt) => {
+            Subject::Signed(salt) => {
                 let salt = SALTS[salt];
                 let key = self.key.clone();
                 let sequence = self.rng.range(0, self.sequence as u64 + 2) as i64;
@@ -484,65 +456,6 @@ impl Probes {
         };
         self.send(from, to, Call::Put(put), 0, post);
     }
-
-    /// Announces port 0. The message is encoded by hand because the typed API cannot express it.
-    fn announce_nowhere(
-        &mut self,
-        from: u32,
-        token: &[u8],
-        info_hash: Id,
-        to: SocketAddrV4,
-        post: &mut Post,
-    ) {
-        self.transactions += 1;
-        let transaction = self.transactions.to_be_bytes();
-        let id = self.all[self.index_of(from)].id;
-        post.send(from, to, |bytes| {
-            write_dictionary(bytes, |top| {
-                top.dictionary(b"a", |arguments| {
-                    arguments.bytes(b"id", id.as_bytes());
-                    arguments.bytes(b"info_hash", info_hash.as_bytes());
-                    arguments.integer(b"port", 0);
-                    arguments.bytes(b"token", token);
-                });
-                top.bytes(b"q", b"announce_peer");
-                top.integer(b"ro", 1);
-                top.bytes(b"t", &transaction);
-                top.bytes(b"y", b"q");
-            });
-        });
-    }
-
-    /// Sends a query with invalid arguments, or a ping with invalid bencode after its last key.
-    fn garble(&mut self, from: u32, to: SocketAddrV4, post: &mut Post) {
-        let depth = self.rng.range(33, 500) as usize;
-        let nested = format!("1:z{}{}e", "l".repeat(depth), "e".repeat(depth));
-        let endings = [
-            "1:zi-0ee",
-            "1:zi007ee",
-            "1:zi1x2ee",
-            "1:zix1ee",
-            "1:ziee",
-            // A length of 2^64 + 3.
-            "1:z18446744073709551619:abce",
-            "1:z99999:abce",
-            "1:z03:abce",
-            "1:ze",
-            "1:zle",
-            &nested,
-        ];
-        let ((method, arguments), ending) = if self.rng.chance(0.4) {
-            (*self.rng.pick(&INVALID_CALLS), "e")
-        } else {
-            (("ping", "d2:id20:#e"), *self.rng.pick(&endings))
-        };
-        let arguments = arguments.replace('#', &"i".repeat(Id::LEN));
-        post.send(from, to, |bytes| {
-            bytes.extend(format!("d1:a{arguments}1:q{}:{method}2:roi1e1:t", method.len()).bytes());
-            write_bytes(bytes, INVALID);
-            bytes.extend(format!("1:y1:q{ending}").bytes());
-        });
-    }
 }
 
 /// Returns the `n`th test value, cycling through kinds. Every fourth is an integer wider than a machine word.
@@ -577,24 +490,6 @@ mod tests {
             let value = value(n);
             let raw = Raw::parse(&value).expect("bencode");
             assert_eq!(item::check_value(raw), Ok(()), "{n}");
-        }
-    }
-
-    #[test]
-    fn garbled_probe_messages_fail_to_decode() {
-        let mut probes = Probes::new(1, Addresses::new(0));
-        probes.enlist(0, 7, Id::MAX, 7);
-        let to = Addresses::new(0).address(0);
-        let mut post = Post::default();
-        for _ in 0..60 {
-            probes.garble(7, to, &mut post);
-            probes.announce_nowhere(7, b"token", Id::ZERO, to, &mut post);
-        }
-        let sent: Vec<Vec<u8>> = post.sent().map(|(_, _, bytes)| bytes.to_vec()).collect();
-        assert_eq!(sent.len(), 120);
-        for datagram in sent {
-            let text = datagram.escape_ascii();
-            assert!(Message::decode(&datagram).is_err(), "{text}");
         }
     }
 }

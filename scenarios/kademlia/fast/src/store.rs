@@ -339,6 +339,11 @@ impl Storage {
         }
     }
 
+    /// Returns the number of this workload's lookups that a node is running.
+    pub fn running(&self, node: u32) -> usize {
+        self.tasks.keys().filter(|key| key.0 == node).count()
+    }
+
     /// Returns the number of items to republish.
     pub fn len(&self) -> usize {
         self.values.len() + self.writings.len()
@@ -533,7 +538,10 @@ impl Storage {
                 return Err(Violation::new("never-put", message));
             }
             if let (Some(reported), SocketAddr::V4(peer)) = (&mut reported, peer) {
-                reported.insert(*peer);
+                if !reported.insert(*peer) {
+                    let message = format!("{peer} was reported twice for {info_hash}");
+                    return Err(Violation::new("lookup-result", message));
+                }
                 self.found.1 += 1;
             }
         }

@@ -10,7 +10,7 @@ use super::{
     probe::PROBES,
     store::{Mix, Storage, describe},
 };
-use holdfast_kademlia::{Event, Id, LookupId, Request};
+use holdfast_kademlia::{Event, Id, LookupId, Request, krpc::ErrorCode};
 use holdfast_sim::{
     check::Violation,
     draw::{Domain, SeededRng},
@@ -19,7 +19,11 @@ use holdfast_sim::{
     sometimes,
 };
 use holdfast_worker::BLACK_BOX;
-use std::{collections::BTreeMap, net::SocketAddrV4, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddrV4,
+    sync::Arc,
+};
 
 const MS: u64 = 1_000_000;
 const SECOND: u64 = 1_000 * MS;
@@ -59,6 +63,7 @@ pub struct Run {
     requesters: Vec<u32>,
     looked: BTreeMap<u32, u32>,
     pending: BTreeMap<(u32, LookupId), PendingLookup>,
+    cancelled: BTreeSet<(u32, LookupId)>,
     tally: Tally,
     storage: Storage,
     ended: u64,
@@ -91,7 +96,8 @@ impl Run {
             .byzantine_nodes()
             .map_or(&[Lie::Silent][..], |(_, l)| l);
         let byzantine_nodes = ByzantineNodes::new(seed, addresses, lies.to_vec());
-        let mut inspector = Inspector::new(addresses, is_black_box, &chosen.config);
+        let mut inspector = Inspector::new(addresses, is_black_box, &chosen.config, chosen.nodes);
+        inspector.checks_stores = !matches!(chosen.trial, Trial::TinyLimits(..));
         inspector.checks_entry =
             chosen.trial.byzantine_nodes().is_none() && !matches!(chosen.trial, Trial::Comeback(_));
         let (_, longest) = check::usual_hops(chosen.nodes, 0, chosen.config.k);
@@ -104,6 +110,7 @@ impl Run {
             requesters: Vec::new(),
             looked: BTreeMap::new(),
             pending: BTreeMap::new(),
+            cancelled: BTreeSet::new(),
             tally: Tally::default(),
             storage,
             ended: 0,
@@ -145,7 +152,6 @@ impl Run {
 
     /// Executes the whole run.
     pub fn run(&mut self) {
-        self.heed(super::limits::check(self.world.seed()));
         self.build();
         if self.violation.is_some() {
             return;
@@ -155,9 +161,6 @@ impl Run {
         if self.violation.is_none() {
             let checked = check::check_tables(&self.world, |_| true, !self.is_black_box);
             self.heed(checked);
-        }
-        if self.violation.is_none() {
-            self.heed(super::limits::check_models(self.world.seed()));
         }
         self.note();
     }
@@ -185,6 +188,7 @@ impl Run {
             self.world.add_many(honest);
         }
         self.world.adversary_mut().learn(nodes + PROBES);
+        self.world.watch_mut().untrusted = honest..nodes + PROBES;
         for _ in 0..byzantine_nodes {
             let id = self.world.any_id();
             let node = self.world.add_adversary(id);
@@ -318,7 +322,8 @@ impl Run {
                     Some(check::with_byzantine_nodes(&chosen, *percent, lies)),
                 );
             }
-            Trial::Stores(befalls) => self.store(befalls),
+            Trial::Stores(fault) => self.store(fault),
+            Trial::TinyLimits(..) => self.overload(),
             Trial::Idle => {
                 self.keep(is_reliable);
                 let began = self.world.now();
@@ -381,13 +386,47 @@ impl Run {
         self.run_lookups(self.chosen.lookups / 2, Some(expected));
     }
 
+    /// Runs storage operations and bursts of lookups under churn. Full stores and dropped queries can make any of them
+    /// miss, so only safety and the deadlines are checked.
+    fn overload(&mut self) {
+        self.storage.histories.has_byzantine_nodes = true;
+        self.world.begin_churn(20 * MINUTE);
+        for mix in [Mix::Write, Mix::Write, Mix::Read] {
+            self.trade(self.chosen.lookups, mix, None);
+            for _ in 0..4 * self.chosen.lookups {
+                self.begin();
+                if self.rng.chance(0.2) {
+                    self.cancel();
+                }
+                let pause = self.rng.magnitude(MS, 200 * MS);
+                self.advance(pause);
+            }
+        }
+        self.world.end_churn();
+    }
+
+    /// Cancels a random lookup, which must then report nothing.
+    fn cancel(&mut self) {
+        let index = self.rng.bits() as usize % self.pending.len().max(1);
+        let Some(&(node, lookup)) = self.pending.keys().nth(index) else {
+            return;
+        };
+        self.pending.remove(&(node, lookup));
+        self.cancelled.insert((node, lookup));
+        sometimes!(self.marks, MARKS, "lookup-cancelled");
+        if self.world.act(node, |core, _, _, _| core.cancel(lookup)) == Some(false) {
+            let message = format!("{lookup:?} has not finished, but cannot be cancelled");
+            self.fail(Violation::new("lookup-ends", message).at(node));
+        }
+    }
+
     /// Runs puts and gets before and after a fault affects the nodes that store the data.
-    fn store(&mut self, befalls: &Stores) {
+    fn store(&mut self, fault: &Stores) {
         let chosen = self.chosen.clone();
         let plain = |dead| Some(check::expected(&chosen, dead));
         let changing = |percent| Some(check::while_changing(&chosen, percent));
         let all = chosen.lookups;
-        match befalls {
+        match fault {
             Stores::Dead(percent) => {
                 let dead = self.some(*percent);
                 self.world.kill_many(&dead);
@@ -541,7 +580,19 @@ impl Run {
         let request = Request::FindNode { target };
         self.script
             .log_call(self.world.now(), node, describe(&request));
-        let Some(Ok(lookup)) = self.world.look_up(node, request) else {
+        let running = self.pending.keys().filter(|key| key.0 == node).count();
+        let running = running + self.storage.running(node);
+        let limit = self.chosen.config.lookups;
+        let Some(started) = self.world.look_up(node, request) else {
+            return;
+        };
+        if started.is_ok() != (running < limit) {
+            let message =
+                format!("with {running} of {limit} lookups running, one more got {started:?}");
+            self.fail(Violation::new("limits", message).at(node));
+        }
+        let Ok(lookup) = started else {
+            sometimes!(self.marks, MARKS, "lookup-limit-reached");
             return;
         };
         let looked = self.looked.entry(node).or_default();
@@ -581,6 +632,17 @@ impl Run {
             let Event::Finished(end) = ended.event else {
                 continue;
             };
+            if self.cancelled.contains(&(ended.node, end.lookup)) {
+                let message = format!("{:?} finished after it was cancelled", end.lookup);
+                self.fail(Violation::new("lookup-result", message).at(ended.node));
+            }
+            if end
+                .refusals
+                .iter()
+                .any(|(code, _)| *code == ErrorCode::Server.number())
+            {
+                sometimes!(self.marks, MARKS, "store-full");
+            }
             let found = end.closest.len();
             let queries = end.steps.len();
             let result = format!(
@@ -654,7 +716,7 @@ impl Run {
         hit(self.chosen.network_bits > 0, "networks-shared");
         hit(counts.lost > 0, "datagram-lost");
         hit(watch.responses_to_unverified > 0, "stranger-answered");
-        hit(watch.unasked > 0, "answer-that-nobody-asked-for");
+        hit(watch.unsolicited > 0, "answer-that-nobody-asked-for");
         hit(watch.garbage > 0, "garbage-received");
         hit(
             self.chosen.trial.name() == "churn" && counts.died > 0,
