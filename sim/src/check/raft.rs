@@ -2,7 +2,7 @@
 
 use super::Violation;
 use bytes::Bytes;
-use holdfast_raft::{Entry, HardState, Index, NodeId, Term};
+use holdfast_raft::{Entry, GroupChange, HardState, Index, NodeId, Term};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Observes the replicas of a group, keeping the minimum state needed to detect a violation.
@@ -326,6 +326,23 @@ pub fn acknowledged_prefix(
         .at(node as u32 - 1)),
         _ => Ok(()),
     }
+}
+
+/// Checks that a leader proposes the membership change at `index` only when it has applied all earlier ones. Majorities
+/// overlap only between consecutive configurations (section 4.1 of the dissertation).
+pub(crate) fn single_change<'a>(
+    node: NodeId,
+    index: Index,
+    mut unapplied: impl Iterator<Item = &'a Entry>,
+) -> Result<(), Violation> {
+    let Some(earlier) = unapplied.find(|entry| GroupChange::of(entry).is_some()) else {
+        return Ok(());
+    };
+    let message = format!(
+        "node {node} proposes the membership change {index} before it has applied the change {}",
+        earlier.index
+    );
+    Err(Violation::new("single-change", message).at(node as u32 - 1))
 }
 
 /// Compares two payloads. Replicas in one simulation usually share the buffer, so pointer equality is tried first.

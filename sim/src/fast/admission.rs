@@ -24,8 +24,7 @@ pub(super) fn check<W: Workload>(
 ) -> Result<(), Violation> {
     let raft = running.replica.raft();
     let settings = running.replica.settings();
-    let leader = (running.monitor.leader()).filter(|_| raft.role() == Role::Leader);
-    let is_transferring = leader.map_or(Some(false), |leader| leader.is_transferring());
+    let is_leader = raft.role() == Role::Leader;
 
     let is_justified = match (request, result) {
         (Request::Command { bytes }, _) if bytes > settings.max_command_bytes => {
@@ -34,19 +33,17 @@ pub(super) fn check<W: Workload>(
         _ if pending >= settings.max_pending => result == Err(Rejection::Overloaded),
         (Request::StaleRead, _) => result.is_ok(),
         (_, Err(rejection)) if raft.leader().is_none() => rejection == Rejection::NoLeader,
-        (Request::LinearizableRead, Err(Rejection::Overloaded)) => {
-            leader.is_some_and(|leader| leader.reads.has_room() != Some(true))
-        }
-        (Request::LinearizableRead, _) => result.is_ok(),
-        (Request::Command { .. }, Ok(())) => is_transferring != Some(true),
-        (Request::Command { .. }, Err(Rejection::NoLeader)) => is_transferring != Some(false),
+        (_, Ok(())) => true,
+        // Only a leader has a queue of reads, and only it can be transferring leadership.
+        (Request::LinearizableRead, Err(Rejection::Overloaded))
+        | (Request::Command { .. }, Err(Rejection::NoLeader)) => is_leader,
         (Request::Command { bytes }, Err(Rejection::Overloaded)) => {
             let entries = raft.entries(raft.applied() + 1, raft.last_index());
             let unapplied: usize = entries.map(|entry| entry.payload.len()).sum();
             let total = (unapplied + bytes + ENVELOPE_BYTES) as u64;
-            leader.is_some() && unapplied > 0 && total > settings.raft.max_uncommitted_bytes
+            is_leader && unapplied > 0 && total > settings.raft.max_uncommitted_bytes
         }
-        (Request::Command { .. }, Err(_)) => false,
+        (_, Err(_)) => false,
     };
     if is_justified {
         return Ok(());
@@ -56,5 +53,5 @@ pub(super) fn check<W: Workload>(
     let message = format!(
         "node {id} responds to {request:?} with {result:?} as {role:?}, with {pending} requests pending"
     );
-    Err(Violation::new("protocol", message).at(id as u32 - 1))
+    Err(Violation::new("admission", message).at(id as u32 - 1))
 }

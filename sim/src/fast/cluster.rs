@@ -1,4 +1,7 @@
+//! The state of a simulated cluster, its event loop and its clients.
+
 use super::{
+    chains::{Action, Chains},
     client::{Client, ClientOptions, ClientState, Next, Pending, Reply},
     faults::ActiveFault,
     node::Node,
@@ -108,6 +111,8 @@ pub(super) enum Event<W: Workload> {
     Upgrade { node: u32 },
     /// An isolated candidate is reconnected.
     Reconnect { node: u32 },
+    /// A fault chain acts on a state that a node has reached.
+    Chain { node: u32, action: Action },
     /// A step of the plan.
     Fault(Step),
     /// The plan's fork begins.
@@ -186,6 +191,9 @@ pub struct Cluster<W: Workload> {
     /// The resolved targets of each fault of the plan while it is active.
     pub(super) strikes: Vec<Option<ActiveFault>>,
     pub(super) election_faults: ElectionFaults,
+    pub(super) chains: Chains,
+    /// The time since which no node has been leader.
+    pub(super) leaderless_since: Option<u64>,
     /// The votes that were sent: term, candidate, voter.
     pub(super) votes: BTreeSet<(u64, u64, u64)>,
     pub(super) states: BTreeMap<u32, u64>,
@@ -235,6 +243,8 @@ impl<W: Workload> Cluster<W> {
             configurations: Vec::new(),
             active_at: 0,
             election_faults: ElectionFaults::default(),
+            chains: Chains::default(),
+            leaderless_since: None,
             states: BTreeMap::new(),
             votes: BTreeSet::new(),
             has_transport_reports: transport::has_reports(seed),
@@ -426,22 +436,28 @@ impl<W: Workload> Cluster<W> {
             Event::Assassinate { node, incarnation } => self.assassinate(node, incarnation),
             Event::Fault(step) => self.fault_step(step),
             Event::Reconnect { node } => self.reconnect(node),
+            Event::Chain { node, action } => self.act(node, action),
             Event::Fork => self.fork(),
             Event::Heal => self.heal(),
             Event::Quiesce => self.quiescing = true,
         }
     }
 
-    /// Returns the time until which an event is deferred because its process is paused.
+    /// Returns the time until which an event is deferred, because its process is paused, its disk is stalled or its
+    /// client is idle.
     fn deferred_until(&self, event: &Event<W>) -> Option<u64> {
-        let node = match event {
-            Event::Arrive(envelope) => envelope.to,
-            Event::Timer { node, .. }
-            | Event::Started { node, .. }
-            | Event::Synced { node, .. } => *node,
+        let until = match event {
+            Event::Arrive(envelope) => self.nodes.get(envelope.to as usize)?.paused_until,
+            Event::Timer { node, .. } | Event::Started { node, .. } => {
+                self.nodes[*node as usize].paused_until
+            }
+            Event::Synced { node, .. } => {
+                let machine = &self.nodes[*node as usize];
+                machine.paused_until.max(machine.stalled_until)
+            }
+            Event::Client { .. } => self.chains.clients_idle_until,
             _ => return None,
         };
-        let until = self.nodes.get(node as usize)?.paused_until;
         (self.now < until).then_some(until)
     }
 
@@ -612,8 +628,10 @@ impl<W: Workload> Cluster<W> {
 
     pub(super) fn note_state(&mut self, node: u32, state: &str, term: u64) {
         self.count_state();
-        self.check(self.check_voters());
+        self.check(self.check_voters().and_then(|()| self.check_leases()));
         let at = self.now;
+        let since = self.leaderless_since.unwrap_or(at);
+        self.leaderless_since = self.leader().is_none().then_some(since);
         self.trace.timeline(|t| {
             t.push(TimelineEvent::State {
                 at,

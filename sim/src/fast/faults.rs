@@ -110,6 +110,7 @@ impl<W: Workload> Cluster<W> {
             Strike::Ambush { .. } => false,
             Strike::LateNews | Strike::CutCandidates { .. } => {
                 self.election_faults.begin(&strike, until);
+                self.chains.arm(self.setup.plan.seed);
                 false
             }
             Strike::Kill(nodes) => {
@@ -305,6 +306,7 @@ impl<W: Workload> Cluster<W> {
                         node.clock.resume(self.now, reading);
                     }
                 }
+                self.check(self.check_leases());
             }
             Strike::ClockStep { .. }
             | Strike::Ambush { .. }
@@ -405,7 +407,7 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    fn is_healed(&self) -> bool {
+    pub(super) fn is_healed(&self) -> bool {
         self.now >= self.setup.plan.horizon_ns
     }
 

@@ -66,10 +66,14 @@ impl<W: Workload> Cluster<W> {
     pub(super) fn arrive(&mut self, envelope: Envelope<W::Call, W::Answer>) {
         let from = envelope.from;
         let to = envelope.to;
-        if self.election_faults.are_on(self.now)
-            && let EnvelopeBody::Peer(message) = &envelope.body
-        {
-            match self.spoil(to, message) {
+        if let EnvelopeBody::Peer(message) = &envelope.body {
+            let disposition = match self.chains.disposition(self.now, from, to, message) {
+                Disposition::Handled if self.election_faults.are_on(self.now) => {
+                    self.spoil(to, message)
+                }
+                other => other,
+            };
+            match disposition {
                 Disposition::Handled => {}
                 Disposition::Lost => return,
                 Disposition::DelayedUntil(at) => {
@@ -91,9 +95,8 @@ impl<W: Workload> Cluster<W> {
                 let wall = node.clock.wall(now).as_nanos();
                 if let Some(running) = &mut node.running {
                     self.counts.messages += 1;
-                    running
-                        .monitor
-                        .receive(mono, running.replica.raft(), &message);
+                    running.monitor.contact(mono, u64::from(from) + 1);
+                    running.monitor.receive(running.replica.raft(), &message);
                     running.replica.handle_message(mono, wall, message);
                     self.drain(to);
                     if self.counts.messages == MAX_MESSAGES {
@@ -133,6 +136,7 @@ impl<W: Workload> Cluster<W> {
             return;
         };
         let mut floor = 0;
+        let mut read_began = None;
         let term = self
             .workload
             .is_command(&call)
@@ -150,10 +154,8 @@ impl<W: Workload> Cluster<W> {
             ),
             None => {
                 floor = self.reference.applied();
+                read_began = Some(now);
                 let result = running.replica.read(mono, Consistency::Linearizable);
-                if result.is_ok() {
-                    running.monitor.read(running.replica.raft());
-                }
                 (Request::LinearizableRead, result)
             }
         };
@@ -165,6 +167,7 @@ impl<W: Workload> Cluster<W> {
                     attempt,
                     call,
                     floor,
+                    read_began,
                     received_at: mono,
                     term,
                 };
@@ -196,6 +199,7 @@ impl<W: Workload> Cluster<W> {
             attempt,
             call,
             floor,
+            read_began,
             ..
         } = waiting;
         let applied = running.replica.state().applied();
@@ -218,6 +222,9 @@ impl<W: Workload> Cluster<W> {
                 None => Reply::Nonsense(format!("{outcome:?}")),
             },
         };
+        if let (Ok(None), Some(began)) = (outcome, read_began) {
+            self.check(self.check_read_quorum(node, began));
+        }
         self.send(node, client, 128, EnvelopeBody::Reply { attempt, reply });
     }
 
@@ -225,6 +232,7 @@ impl<W: Workload> Cluster<W> {
         if self.is_unsupported_by(to as u32 - 1, &message) {
             return;
         }
+        self.nodes[from as usize].sent_at = self.now;
         let bytes = message.wire_bytes();
         self.send(from, to as u32 - 1, bytes, EnvelopeBody::Peer(message));
     }

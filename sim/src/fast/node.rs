@@ -1,13 +1,16 @@
+//! A machine and its process, and the handling and checking of its replica's outputs.
+
 use super::{
+    chains::Trigger,
     cluster::{Cluster, Event},
-    monitor::Monitor,
+    replication::Monitor,
     storage::{HARD_STATE, LOG},
     workload::Workload,
 };
 use crate::{
     check::{
         Violation,
-        raft::{acknowledged_prefix, durable_commit, durable_promise},
+        raft::{acknowledged_prefix, durable_commit, durable_promise, single_change},
     },
     clock::NodeClock,
     disk::SimDisk,
@@ -52,6 +55,10 @@ pub(super) struct Node<W: Workload> {
     pub running: Option<Running<W>>,
     /// The time until which the process is paused and receives no events.
     pub paused_until: u64,
+    /// The time until which its disk completes no writes.
+    pub stalled_until: u64,
+    /// The time of its last message to a peer.
+    pub sent_at: u64,
     /// The reading at which the monotonic clock is frozen, if a planted bug has stopped it.
     pub clock_stopped: Option<Moment>,
     /// The slowdown factor of its disk.
@@ -160,6 +167,8 @@ pub(super) struct Waiting<C> {
     pub call: C,
     /// The minimum index that a linearizable read must observe: the commit index when it was received.
     pub floor: Index,
+    /// The simulated time at which a linearizable read was received.
+    pub read_began: Option<u64>,
     /// The node's monotonic time when it was received.
     pub received_at: u64,
     /// The term in which a command was proposed, unless a snapshot that may include it has been installed since.
@@ -175,6 +184,8 @@ impl<W: Workload> Node<W> {
             starting: None,
             running: None,
             paused_until: 0,
+            stalled_until: 0,
+            sent_at: 0,
             clock_stopped: None,
             slowness: 1,
             cut_at_vote: None,
@@ -237,11 +248,17 @@ impl<W: Workload> Cluster<W> {
         let mono = machine.clock.monotonic(now).as_nanos();
         if running.replica.timeout().is_some_and(|at| at <= mono) {
             self.trace.record(now, node, 5, mono, 0);
-            running.monitor.timeout(mono, running.replica.raft());
             running.replica.handle_timeout(mono);
         }
         self.drain(node);
         self.check(self.check_request_timeout(node, mono));
+        self.check(self.check_leases().and_then(|()| self.check_failover()));
+        if let Some(running) = &mut self.nodes[node as usize].running {
+            let checked = running
+                .monitor
+                .check_deadlines(mono, running.replica.raft());
+            self.check(checked);
+        }
     }
 
     /// Checks, after a timer, that no request is older than the timeout. Clients have their own timeouts, so they would
@@ -275,21 +292,25 @@ impl<W: Workload> Cluster<W> {
             };
             match output {
                 Output::Send { to, message } => {
-                    let conforms =
-                        (running.monitor).send(mono, running.replica.raft(), to, &message);
                     if let Message::Raft(message) = &message {
+                        let conforms = running.monitor.send(message);
                         let hard_state = running.store.durable_hard_state();
                         let index = running.store.durable_index();
                         let checked = durable_promise(message, hard_state, index)
                             .and_then(|()| self.check_acknowledgement(node, message))
                             .and(conforms);
                         self.check(checked);
-                        if let holdfast_raft::Body::VoteReply {
-                            pre: false,
-                            granted: true,
-                        } = message.body
-                        {
-                            self.votes.insert((message.term, message.to, message.from));
+                        match message.body {
+                            holdfast_raft::Body::VoteReply {
+                                pre: false,
+                                granted: true,
+                            } => {
+                                self.votes.insert((message.term, message.to, message.from));
+                            }
+                            holdfast_raft::Body::Vote { .. } => {
+                                self.trigger(node, Trigger::VoteRequested);
+                            }
+                            _ => {}
                         }
                     }
                     self.send_peer(node, to, message);
@@ -314,18 +335,14 @@ impl<W: Workload> Cluster<W> {
                     // No node in this lane has an on-disk state machine.
                 }
                 Output::Event(event) => {
-                    let conforms = match event {
-                        ReplicaEvent::Raft(event) => {
-                            running.monitor.event(mono, running.replica.raft(), event)
-                        }
-                        _ => Ok(()),
-                    };
+                    if let ReplicaEvent::Raft(event) = event {
+                        running.monitor.event(mono, event);
+                    }
                     self.event(node, event);
-                    self.check(conforms);
                 }
             }
         }
-        self.observe(node, mono);
+        self.observe(node);
         self.pump(node);
         self.arm(node);
     }
@@ -335,6 +352,11 @@ impl<W: Workload> Cluster<W> {
         if let StoreCommand::Persist { entries, .. } = &command {
             self.check(self.check_readable(node, entries));
             self.check(self.check_timestamps(node, entries));
+            for entry in entries {
+                if let Some(change) = GroupChange::of(entry) {
+                    self.change_appended(node, entry, &change);
+                }
+            }
         }
         let id = u64::from(node) + 1;
         let machine = &mut self.nodes[node as usize];
@@ -366,6 +388,22 @@ impl<W: Workload> Cluster<W> {
         self.check(checked);
     }
 
+    /// Checks a membership change, if this node has just proposed it.
+    fn change_appended(&mut self, node: u32, entry: &Entry, change: &GroupChange) {
+        let running = self.nodes[node as usize].running.as_ref();
+        let raft = running.expect("a running node").replica.raft();
+        if raft.role() != Role::Leader || entry.term != raft.term() {
+            return;
+        }
+        let unapplied = raft.entries(raft.applied() + 1, entry.index - 1);
+        self.check(single_change(raft.id(), entry.index, unapplied));
+        if change.configuration.is_joint() {
+            self.trigger(node, Trigger::JointChangeProposed);
+        } else {
+            self.trigger(node, Trigger::ChangeProposed);
+        }
+    }
+
     /// Checks an acknowledgement sent by `node` against the receiving leader's log, if both are still in the message's
     /// term.
     fn check_acknowledgement(
@@ -377,17 +415,17 @@ impl<W: Workload> Cluster<W> {
             return Ok(());
         };
         let raft = |node: u32| Some(self.nodes[node as usize].running.as_ref()?.replica.raft());
-        let (Some(own), Some(leader)) = (raft(node), raft(message.to as u32 - 1)) else {
+        let (Some(follower), Some(leader)) = (raft(node), raft(message.to as u32 - 1)) else {
             return Ok(());
         };
         let leads = leader.role() == Role::Leader && leader.term() == message.term;
-        if !leads || own.term() != message.term {
+        if !leads || follower.term() != message.term {
             return Ok(());
         }
         acknowledged_prefix(
             message.from,
             matched,
-            own.term_at(matched),
+            follower.term_at(matched),
             leader.term_at(matched),
         )
     }
@@ -397,6 +435,7 @@ impl<W: Workload> Cluster<W> {
             ReplicaEvent::Applied { index } => self.applied(node, index),
             ReplicaEvent::SnapshotInstalled { index } => {
                 self.mark("snapshot-installed");
+                self.trigger(node, Trigger::SnapshotInstalled);
                 self.nodes[node as usize].snapshot = index;
                 let running = self.nodes[node as usize].running.as_mut();
                 let running = running.expect("an event of a running node");
@@ -422,7 +461,10 @@ impl<W: Workload> Cluster<W> {
         use holdfast_raft::Event;
         match event {
             Event::Role { role, term } => self.role_changed(node, role, term),
-            Event::Conflict { .. } => self.mark("append-conflict-repaired"),
+            Event::Conflict { .. } => {
+                self.mark("append-conflict-repaired");
+                self.trigger(node, Trigger::LogConflict);
+            }
             Event::LeaseRead => {
                 self.mark("lease-read-served");
                 self.check(self.check_lease(node));
@@ -433,11 +475,20 @@ impl<W: Workload> Cluster<W> {
             Event::CampaignOrdered => {
                 let running = self.nodes[node as usize].running.as_mut();
                 running.expect("an event of a running node").is_ordered = true;
+                self.trigger(node, Trigger::CampaignOrdered);
             }
-            Event::GroupChanged => self.mark("group-changed"),
+            Event::GroupChanged => {
+                self.mark("group-changed");
+                self.trigger(node, Trigger::ChangeApplied);
+            }
+            Event::Silent { .. } => self.trigger(node, Trigger::FollowerSilent),
+            Event::Transfer { .. } => self.trigger(node, Trigger::TransferBegun),
             Event::Newcomer { .. } => self.mark("newcomer-met"),
             // The leader quiesces last.
-            Event::Rests if self.leader() == Some(node) => self.mark("all-rested"),
+            Event::Rests if self.leader() == Some(node) => {
+                self.mark("all-rested");
+                self.trigger(node, Trigger::Quiesced);
+            }
             Event::Contradiction { index } => {
                 let message = format!(
                     "entry {index} was committed on this node, but the leader has a different entry"
@@ -447,9 +498,7 @@ impl<W: Workload> Cluster<W> {
             Event::SnapshotWanted
             | Event::Dismissed
             | Event::Forgot { .. }
-            | Event::Silent { .. }
             | Event::Answers { .. }
-            | Event::Transfer { .. }
             | Event::SnapshotNeeded { .. }
             | Event::Leader { .. }
             | Event::Rests
@@ -473,6 +522,7 @@ impl<W: Workload> Cluster<W> {
             let id = u64::from(node) + 1;
             let checked = self.checker.leader(id, term, |index| raft.term_at(index));
             self.check(checked.and_then(|()| self.check_election(node, term)));
+            self.check(self.check_stable_leader(node));
             if self.writes_wait() {
                 self.mark("leader-changed-during-write");
                 if was_ordered {
@@ -480,6 +530,7 @@ impl<W: Workload> Cluster<W> {
                 }
             }
             self.elected(node);
+            self.trigger(node, Trigger::Elected);
         }
     }
 
@@ -543,7 +594,7 @@ impl<W: Workload> Cluster<W> {
                     "entry {} has the time {}, expected {wall}",
                     last.index, command.time
                 );
-                Err(Violation::new("protocol", message).at(node))
+                Err(Violation::new("command-time", message).at(node))
             }
             None => Ok(()),
         }
@@ -583,7 +634,7 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Checks the invariants that must hold after every step.
-    fn observe(&mut self, node: u32, mono: u64) {
+    fn observe(&mut self, node: u32) {
         let Some(running) = &mut self.nodes[node as usize].running else {
             return;
         };
@@ -619,7 +670,7 @@ impl<W: Workload> Cluster<W> {
         running.led = leads;
         let is_disk_idle = running.queue.is_empty() && !running.device.is_busy;
         let durable_commit = is_disk_idle.then(|| running.store.durable_hard_state().commit);
-        let conforms = running.monitor.finish_step(mono, raft, durable_commit);
+        let conforms = running.monitor.finish_step(raft, durable_commit);
         self.check(checked.and(conforms));
     }
 

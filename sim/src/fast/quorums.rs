@@ -4,7 +4,7 @@
 use super::{cluster::Cluster, workload::Workload};
 use crate::check::Violation;
 use holdfast_raft::{
-    NodeId, Raft,
+    NodeId, Raft, Role,
     quorum::{VoteResult, joint_vote_result},
 };
 
@@ -26,9 +26,17 @@ impl<W: Workload> Cluster<W> {
         is_majority.then(|| matching.map(|(raft, _)| raft.id()).collect())
     }
 
-    /// Checks that a new leader has a quorum of votes in its term, and that no earlier leader still holds a lease.
+    /// Checks that a new leader has a quorum of votes in a durable term, and that no earlier leader still holds a lease.
     pub(super) fn check_election(&self, node: u32, term: u64) -> Result<(), Violation> {
         let id = u64::from(node) + 1;
+        let durable = self.nodes[node as usize].durable;
+        // After a crash it could win the same term again, and write other entries at the same indexes.
+        if (durable.term, durable.vote) != (term, Some(id)) {
+            let message =
+                format!("node {id} is leader in term {term}, but its durable state is {durable:?}");
+            return Err(Violation::new("durable-promise", message).at(node));
+        }
+
         let voted = |voter| Some(voter == id || self.votes.contains(&(term, id, voter)));
         for (raft, now) in self.replicas() {
             if raft.id() == id
@@ -49,18 +57,46 @@ impl<W: Workload> Cluster<W> {
         Ok(())
     }
 
-    /// Checks that no majority can elect another leader while this one serves lease reads.
+    /// Checks every lease, whether or not a client happens to read in its last moments.
+    pub(super) fn check_leases(&self) -> Result<(), Violation> {
+        self.replicas()
+            .filter(|(raft, now)| raft.role() == Role::Leader && raft.holds_lease(*now))
+            .try_for_each(|(raft, _)| self.check_lease(raft.id() as u32 - 1))
+    }
+
+    /// Checks that no majority can elect another leader while this one relies on its lease.
     pub(super) fn check_lease(&self, node: u32) -> Result<(), Violation> {
         let id = u64::from(node) + 1;
-        let Some(free) =
-            self.majority(|raft, now| raft.id() != id && !raft.is_bound_to_leader(now))
-        else {
+        // A candidate votes for itself, whatever it has promised.
+        let is_free = |raft: &Raft, now| {
+            let campaigns = matches!(raft.role(), Role::PreCandidate | Role::Candidate);
+            raft.id() != id && (campaigns || !raft.is_bound_to_leader(now))
+        };
+        let Some(free) = self.majority(is_free) else {
             return Ok(());
         };
         let message = format!(
-            "node {id} serves a lease read while nodes {free:?} are free to elect another leader"
+            "node {id} holds a lease while nodes {free:?} are free to elect another leader"
         );
         Err(Violation::new("lease", message).at(node))
+    }
+
+    /// Checks a linearizable read that `node` serves now. Without leases, only a majority that has taken part since the
+    /// read `began` can rule out a newer leader.
+    pub(super) fn check_read_quorum(&self, node: u32, began: u64) -> Result<(), Violation> {
+        if self.setup.settings.raft.lease_reads {
+            return Ok(());
+        }
+        let id = u64::from(node) + 1;
+        let is_silent =
+            |raft: &Raft, _| raft.id() != id && self.nodes[raft.id() as usize - 1].sent_at < began;
+        let Some(silent) = self.majority(is_silent) else {
+            return Ok(());
+        };
+        let message = format!(
+            "node {id} serves a read, but nodes {silent:?} have sent nothing since it began"
+        );
+        Err(Violation::new("read-recency", message).at(node))
     }
 
     /// Checks that no majority of nodes that may vote lacks a committed entry.

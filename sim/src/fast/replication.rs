@@ -1,11 +1,21 @@
-//! Checks what a replica does beyond the safety rules of Raft: its events, its flow control and its leadership transfers.
-//!
-//! A mistake in these gives no wrong result, but misleads operators, floods a slow follower or causes a needless election.
+//! Invariants of one replica that depend on its earlier messages and events: the configured limits on data in flight,
+//! the acknowledgements that a leader may count, and the time within which it must act.
 
 use crate::check::Violation;
-use holdfast_raft::{Body, Event, Index, Message, Mode, NodeId, Progress, Raft, Role, Term};
+use holdfast_raft::{
+    Body, Config, Entry, Event, Index, Nanos, NodeId, Raft, Role, Term,
+    quorum::{VoteResult, joint_vote_result},
+};
+use holdfast_replica::{Message, Settings, StoreCommand};
+use std::collections::{BTreeMap, VecDeque};
 
-type Checked = Result<(), String>;
+type Checked = Result<(), Violation>;
+
+/// The number of election timeouts without contact with a quorum after which a leader must have stepped down.
+const STEPS_DOWN_WITHIN: u64 = 3;
+/// The number of election timeouts for which an idle leader may stay in a joint configuration. A leadership transfer
+/// blocks the change for one.
+const LEAVES_JOINT_WITHIN: u64 = 2;
 
 /// The state of a replica that its events describe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,128 +26,142 @@ struct Reported {
     commit: Index,
 }
 
-impl Reported {
-    fn of(raft: &Raft) -> Reported {
-        Reported {
-            role: raft.role(),
-            term: raft.term(),
-            leader: raft.leader(),
-            commit: raft.commit(),
-        }
-    }
-}
-
-/// A leader's record of a follower.
-#[derive(Clone, Copy, Debug, Default)]
+/// The traffic between a leader and one follower.
+#[derive(Clone, Debug, Default)]
 struct Follower {
     /// The highest index that it has acknowledged since it last lost its log.
     acknowledged: Index,
-    /// The index of the last snapshot that was reported as needed.
-    snapshot: Option<Index>,
-    /// The mode in which it was throttled after the last step, if it was.
-    throttled_in: Option<Mode>,
-    /// The appends that it was sent while throttled, since its last message.
-    appends: u32,
-    /// The commit index in the last append that it was sent.
-    sent_commit: Index,
-    /// The highest commit index in any message or snapshot that it was sent.
-    announced_commit: Index,
-    /// Its match index after the last step, unless an event since then allows a lower one.
-    matched: Index,
-    /// Whether a leadership transfer to it has been reported.
-    is_transferee: bool,
+    /// The last index and the payload size of each unacknowledged append.
+    in_flight: VecDeque<(Index, u64)>,
+    contact_at: Nanos,
 }
 
-/// Observes the inputs and outputs of one process.
+/// Observes the inputs and outputs of one process. All times are readings of its monotonic clock.
 #[derive(Clone, Debug)]
-pub(super) struct ReplicationMonitor {
+pub(super) struct Monitor {
+    config: Config,
+    snapshot_window: u64,
     /// Indexed by node id.
     followers: Vec<Follower>,
+    /// The highest offset that each peer has acknowledged of each snapshot.
+    snapshot_offsets: BTreeMap<(NodeId, Index), u64>,
     /// `None` until the end of the first step.
     reported: Option<Reported>,
-    /// The index and term of the last entry after the previous step, unless a conflict has been reported since.
-    last_entry: Option<(Index, Option<Term>)>,
-    /// The commit index that must be durable once the disk is idle, because it covers a membership change.
-    min_durable_commit: Index,
-    /// Whether the commit index has advanced in this step.
-    has_committed: bool,
+    /// The index of the last applied membership change.
+    applied_change: Index,
+    /// The time since which it has been awake and running, in the same role and configuration.
+    active_since: Nanos,
+    /// The time of the last commit or leadership transfer.
+    busy_at: Nanos,
+    timer_at: Nanos,
 }
 
-impl ReplicationMonitor {
-    pub fn new(nodes: u32) -> Self {
-        ReplicationMonitor {
+impl Monitor {
+    pub fn new(settings: &Settings, nodes: u32) -> Self {
+        Monitor {
+            config: settings.raft.clone(),
+            snapshot_window: settings.snapshot_window,
             followers: vec![Follower::default(); nodes as usize + 1],
+            snapshot_offsets: BTreeMap::new(),
             reported: None,
-            last_entry: None,
-            min_durable_commit: 0,
-            has_committed: false,
+            applied_change: 0,
+            active_since: 0,
+            busy_at: 0,
+            timer_at: 0,
         }
     }
 
+    /// Records that a message, or a part of one, has passed between the replica and `peer`.
+    pub fn contact(&mut self, now: Nanos, peer: NodeId) {
+        self.followers[peer as usize].contact_at = now;
+    }
+
+    /// Records a message that the replica is about to handle.
     pub fn receive(&mut self, raft: &Raft, message: &Message) {
-        let follower = &mut self.followers[message.from as usize];
-        follower.appends = 0;
-        if let Body::Appended { matched } = message.body
-            && message.term == raft.term()
-        {
-            follower.acknowledged = follower.acknowledged.max(matched);
-        }
-    }
-
-    pub fn send(&mut self, raft: &Raft, message: &Message) -> Result<(), Violation> {
-        let to = message.to;
-        let follower = &mut self.followers[message.to as usize];
-        if let Body::Append { commit, .. } = message.body {
-            follower.sent_commit = commit;
-        }
-        let announced = match &message.body {
-            Body::Append { commit, .. }
-            | Body::Heartbeat { commit, .. }
-            | Body::Rest { last: commit, .. } => *commit,
-            _ => 0,
-        };
-        follower.announced_commit = follower.announced_commit.max(announced);
-
-        // The leader may append an entry later in this step, if the step also ends the transfer.
-        let last_index = self.last_entry.map_or(0, |(index, _)| index);
-        let checked = match (&message.body, follower.throttled_in) {
-            (Body::TimeoutNow, _) if !follower.is_transferee => Err(format!(
-                "transfers leadership to node {to} without reporting it"
-            )),
-            (Body::Append { entries, .. }, Some(Mode::Probe)) if entries.is_empty() => Ok(()),
-            (Body::Append { .. }, Some(_)) => {
-                follower.appends += 1;
-                Ok(())
+        match message {
+            Message::Raft(message) if message.term == raft.term() => {
+                if let Body::Appended { matched } = message.body {
+                    let follower = &mut self.followers[message.from as usize];
+                    follower.acknowledged = follower.acknowledged.max(matched);
+                }
             }
-            (Body::TimeoutNow, _) if follower.acknowledged < last_index => Err(format!(
-                "transfers leadership to node {to}, which has acknowledged {} of {last_index} entries",
-                follower.acknowledged
-            )),
-            _ => Ok(()),
-        };
-        report(raft, checked)
-    }
-
-    /// Checks that a leader has started the transfer to a voter that was just requested.
-    pub fn check_transfer(&self, raft: &Raft, to: NodeId) -> Result<(), Violation> {
-        let is_possible = raft.role() == Role::Leader
-            && to != raft.id()
-            && raft.membership().voters.contains(&to);
-        if is_possible && !self.followers[to as usize].is_transferee {
-            return report(
-                raft,
-                Err(format!(
-                    "ignores the request to transfer leadership to node {to}"
-                )),
-            );
+            Message::SnapshotReceived {
+                from,
+                index,
+                received,
+                ..
+            } => {
+                let offset = self.snapshot_offsets.entry((*from, *index)).or_default();
+                *offset = (*offset).max(*received);
+            }
+            _ => {}
         }
-        Ok(())
     }
 
-    pub fn event(&mut self, event: Event) {
+    /// Checks a message that the replica sends against the limits on appends.
+    pub fn send(&mut self, message: &holdfast_raft::Message) -> Checked {
+        match &message.body {
+            // Replicas without a leader exchange entries with term 0, one message at a time.
+            Body::Append {
+                prev_index,
+                entries,
+                ..
+            } if message.term > 0 => self.send_entries(message.to, *prev_index, entries),
+            _ => Ok(()),
+        }
+    }
+
+    fn send_entries(&mut self, to: NodeId, prev_index: Index, entries: &[Entry]) -> Checked {
+        let Some(last) = entries.last() else {
+            return Ok(());
+        };
+        let bytes: u64 = entries.iter().map(|entry| entry.payload.len() as u64).sum();
+        if entries.len() > 1 && bytes > self.config.max_append_bytes {
+            let problem = format!("sends {bytes} bytes to node {to} in one append");
+            return self.violation("bounded", problem);
+        }
+
+        let Follower {
+            acknowledged,
+            in_flight,
+            ..
+        } = &mut self.followers[to as usize];
+        // An append that does not continue the previous one gives up the earlier ones as lost.
+        let continues = in_flight.back().is_some_and(|(end, _)| *end == prev_index);
+        in_flight.retain(|(end, _)| continues && *end > *acknowledged);
+        let count = in_flight.len();
+        let total: u64 = in_flight.iter().map(|(_, bytes)| bytes).sum();
+        in_flight.push_back((last.index, bytes));
+
+        let max_bytes = self.config.max_inflight_bytes;
+        if count < self.config.max_inflight_messages && (total < max_bytes || max_bytes == 0) {
+            return Ok(());
+        }
+        let problem =
+            format!("sends more to node {to}, with {count} appends and {total} bytes in flight");
+        self.violation("bounded", problem)
+    }
+
+    /// Checks that the chunks of a snapshot transfer stay within its window.
+    pub fn store<S>(&self, command: &StoreCommand<S>) -> Checked {
+        let StoreCommand::ReadChunk { to, file, offset } = command else {
+            return Ok(());
+        };
+        let acknowledged = self.snapshot_offsets.get(&(*to, file.meta.index));
+        let limit = acknowledged.unwrap_or(&0) + self.snapshot_window;
+        if *offset < limit {
+            return Ok(());
+        }
+        let problem =
+            format!("reads a snapshot at {offset} for node {to}, whose window ends at {limit}");
+        self.violation("bounded", problem)
+    }
+
+    pub fn event(&mut self, now: Nanos, event: Event) {
         match (event, &mut self.reported) {
             (Event::Role { role, term }, reported) => {
                 self.followers.fill(Follower::default());
+                self.active_since = now;
                 if let Some(reported) = reported {
                     (reported.role, reported.term) = (role, term);
                 }
@@ -145,22 +169,23 @@ impl ReplicationMonitor {
             (Event::Leader { leader, .. }, Some(reported)) => reported.leader = leader,
             (Event::Commit { index }, Some(reported)) => {
                 reported.commit = index;
-                self.has_committed = true;
+                self.busy_at = now;
             }
-            (Event::Conflict { .. }, _) => self.last_entry = None,
-            (Event::SnapshotNeeded { to, index }, _) => {
-                let follower = &mut self.followers[to as usize];
-                follower.snapshot = Some(index);
-                follower.announced_commit = follower.announced_commit.max(index);
+            (Event::Transfer { .. }, _) => self.busy_at = now,
+            (Event::Woke, _) => self.active_since = now,
+            (Event::SnapshotNeeded { to, .. }, _) => self.followers[to as usize].in_flight.clear(),
+            (Event::GroupChanged, _) => {
+                self.active_since = now;
+                // A member may be removed and added again.
+                for follower in &mut self.followers {
+                    follower.in_flight.clear();
+                }
             }
-            (Event::Transfer { to }, _) => self.followers[to as usize].is_transferee = true,
-            (Event::Forgot { node, has, .. }, _) => self.followers[node as usize].matched = has,
-            // A member may have been removed and added again.
-            (Event::GroupChanged, _) => self
-                .followers
-                .iter_mut()
-                .for_each(|follower| follower.matched = 0),
-            (Event::Newcomer { node }, _) => self.followers[node as usize] = Follower::default(),
+            (Event::Newcomer { node }, _) => {
+                let follower = &mut self.followers[node as usize];
+                follower.acknowledged = 0;
+                follower.in_flight.clear();
+            }
             _ => {}
         }
     }
@@ -168,116 +193,86 @@ impl ReplicationMonitor {
     /// Records that the replica has applied a membership change. A restart must not forget it, if it is in the local log.
     pub fn apply_change(&mut self, raft: &Raft, index: Index) {
         if index <= raft.stable() {
-            self.min_durable_commit = index;
+            self.applied_change = index;
         }
     }
 
     /// Checks the replica once all outputs of a step have been handled. `durable_commit` is `None` while the disk is busy.
-    pub fn finish_step(
-        &mut self,
-        raft: &Raft,
-        durable_commit: Option<Index>,
-    ) -> Result<(), Violation> {
-        let mut checked = self.check_events(raft);
-        if raft.role() == Role::Leader {
-            for progress in raft
-                .progress()
-                .iter()
-                .filter(|entry| entry.id() != raft.id())
-            {
-                checked = checked.and(self.check_follower(raft, progress));
+    pub fn finish_step(&mut self, raft: &Raft, durable_commit: Option<Index>) -> Checked {
+        let actual = Reported {
+            role: raft.role(),
+            term: raft.term(),
+            leader: raft.leader(),
+            commit: raft.commit(),
+        };
+        let reported = self.reported.replace(actual).unwrap_or(actual);
+        if reported != actual {
+            let problem = format!("has reported {reported:?}, expected {actual:?}");
+            return self.violation("raft-events", problem);
+        }
+
+        for progress in raft.progress() {
+            let id = progress.id();
+            let acknowledged = self.followers[id as usize].acknowledged;
+            if id != raft.id() && progress.matched() > acknowledged {
+                let problem = format!(
+                    "counts {} entries on node {id}, which has acknowledged {acknowledged}",
+                    progress.matched()
+                );
+                return self.violation("acknowledged-prefix", problem);
             }
         }
-        self.has_committed = false;
 
-        let expected = self.min_durable_commit;
-        if let Some(commit) =
-            durable_commit.filter(|entry| expected > raft.snapshot_index().max(*entry))
-        {
-            checked = Err(format!(
-                "has applied the membership change {expected}, but its durable commit index is {commit}"
-            ));
-        }
-        report(raft, checked)
-    }
-
-    fn check_events(&mut self, raft: &Raft) -> Checked {
-        let actual = Reported::of(raft);
-        if let Some(reported) = self
-            .reported
-            .replace(actual)
-            .filter(|previous| *previous != actual)
-        {
-            return Err(format!("has reported {reported:?}, expected {actual:?}"));
-        }
-
-        let last = (raft.last_index(), raft.term_at(raft.last_index()));
-        match self.last_entry.replace(last) {
-            // A snapshot from the leader may replace the whole log.
-            Some((index, term))
-                if raft.term_at(index) != term
-                    && raft.first_index() <= index
-                    && raft.snapshot_index() < raft.last_index() =>
-            {
-                Err(format!(
-                    "replaces entry {index} without reporting a conflict"
-                ))
+        let change = self.applied_change;
+        match durable_commit {
+            Some(commit) if change > commit.max(raft.snapshot_index()) => {
+                let problem = format!(
+                    "has applied the membership change {change}, but its durable commit index is {commit}"
+                );
+                self.violation("durable-commit", problem)
             }
             _ => Ok(()),
         }
     }
 
-    fn check_follower(&mut self, raft: &Raft, progress: &Progress) -> Checked {
-        let id = progress.id();
-        let mode = progress.mode();
-        let follower = &mut self.followers[id as usize];
-        let is_throttled =
-            mode == Mode::Probe || mode == Mode::Replicate && progress.is_window_full();
-        let throttled_in = is_throttled.then_some(mode);
-        if std::mem::replace(&mut follower.throttled_in, throttled_in) != throttled_in {
-            follower.appends = 0;
+    /// Checks a leader's time bounds, once it has handled a timer.
+    pub fn check_deadlines(&mut self, now: Nanos, raft: &Raft) -> Checked {
+        // A process that was paused could not notice the silence of its followers.
+        if now - std::mem::replace(&mut self.timer_at, now) > 2 * self.config.heartbeat_interval {
+            self.active_since = now;
+        }
+        if raft.role() != Role::Leader || raft.is_resting() {
+            return Ok(());
         }
 
-        let can_receive = mode == Mode::Replicate
-            && !progress.is_paused()
-            && progress.next() > raft.first_index();
-        let matched = std::mem::replace(&mut follower.matched, progress.matched());
-        // An acknowledgement may come after the commit, which was not sent while the follower was throttled.
-        let lacks_commit = matched > 0
-            && progress.matched() > matched
-            && follower.announced_commit < raft.commit().min(progress.matched());
-        let is_outdated = self.has_committed && follower.sent_commit < raft.commit();
-        match mode {
-            _ if can_receive && (is_outdated || lacks_commit) => {
-                Err(format!("does not send the new commit index to node {id}"))
-            }
-            _ if progress.matched() < matched => Err(format!(
-                "lowers the match index of node {id} from {matched} to {} without reporting it",
-                progress.matched()
-            )),
-            _ if progress.matched() > follower.acknowledged => Err(format!(
-                "counts {} entries on node {id}, which has acknowledged {}",
-                progress.matched(),
-                follower.acknowledged
-            )),
-            Mode::Snapshot(index) if follower.snapshot != Some(index) => Err(format!(
-                "sends snapshot {index} to node {id} without reporting it"
-            )),
-            // After a response, one append fills the window again, and one more may announce a commit.
-            _ if follower.appends > 2 && progress.inflight() < follower.appends as usize => {
-                Err(format!(
-                    "sends {} appends to node {id} in mode {mode:?} without a response",
-                    follower.appends
-                ))
-            }
-            _ => Ok(()),
+        let timeout = self.config.election_timeout;
+        let is_in_contact = |id: NodeId| {
+            let since = self.followers[id as usize].contact_at;
+            Some(
+                id == raft.id()
+                    || now - since.max(self.active_since) <= STEPS_DOWN_WITHIN * timeout,
+            )
+        };
+        let group = raft.configuration();
+        if self.config.check_quorum
+            && joint_vote_result(group.halves(), is_in_contact) != VoteResult::Won
+        {
+            let problem =
+                format!("still leads after {STEPS_DOWN_WITHIN} election timeouts without a quorum");
+            return self.violation("check-quorum", problem);
         }
+
+        let is_idle = raft.applied() == raft.last_index()
+            && now - self.busy_at > LEAVES_JOINT_WITHIN * timeout;
+        if group.auto_leave && is_idle {
+            let problem = format!("is idle, but does not leave the joint configuration {group:?}");
+            return self.violation("liveness", problem);
+        }
+        Ok(())
     }
-}
 
-fn report(raft: &Raft, checked: Checked) -> Result<(), Violation> {
-    let id = raft.id();
-    checked.map_err(|problem| {
-        Violation::new("protocol", format!("node {id} {problem}")).at(id as u32 - 1)
-    })
+    fn violation(&self, property: &'static str, problem: String) -> Checked {
+        let id = self.config.id;
+        Err(Violation::new(property, format!("node {id} {problem}")).at(id as u32 - 1))
+    }
 }

@@ -4,8 +4,8 @@ use super::{
     branches::Branch,
     cluster::{Cluster, Event},
     faults::Crash,
-    monitor::Monitor,
     node::{Device, Running, Starting, take_from},
+    replication::Monitor,
     workload::Workload,
 };
 use crate::{
@@ -238,7 +238,7 @@ impl<W: Workload> Cluster<W> {
             u64::from(incarnation),
         );
         let rng = draw::node_rng(seed, node, incarnation, "replica", 0);
-        let monitor = Monitor::new(&settings, self.setup.plan.nodes, mono);
+        let monitor = Monitor::new(&settings, self.setup.plan.nodes);
         let mut replica = Replica::new(settings, recovered, origin, rng, mono)
             .expect("the scenario's settings are valid");
         if self.setup.plan.has_joining_members() && !is_old {
@@ -399,7 +399,6 @@ impl<W: Workload> Cluster<W> {
         self.trace.record(now, node, 6, done.len() as u64, 0);
         let mono = machine.clock.monotonic(now).as_nanos();
         for done in done {
-            running.monitor.stored(running.replica.raft(), &done);
             running.replica.handle_stored(mono, done);
         }
         if let Some(file) = loose {

@@ -21,14 +21,13 @@ impl<W: Workload> Cluster<W> {
         if self.nodes[to as usize].running.is_none() {
             let peer = u64::from(to) + 1;
             self.report(from, |running, now| {
-                running.monitor.unreachable(running.replica.raft(), peer);
                 running.replica.handle_unreachable(now, peer);
             });
         } else if bytes >= LONG_MESSAGE_BYTES {
             for (node, other) in [(to, from), (from, to)] {
                 let peer = u64::from(other) + 1;
                 self.report(node, |running, now| {
-                    running.monitor.partial(now, running.replica.raft(), peer);
+                    running.monitor.contact(now, peer);
                     running.replica.handle_partial(now, peer);
                 });
             }

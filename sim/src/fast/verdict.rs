@@ -13,6 +13,10 @@ use holdfast_replica::{Consistency, GroupCommand};
 
 /// The number of election timeouts after the last fault by which a call must find a leader.
 const ELECTIONS: u64 = 5;
+/// The number of election timeouts within which healthy nodes must elect a leader. It allows for several split votes.
+const FAILOVER_TIMEOUTS: u64 = 12;
+/// The additional time for processes to restart and for queued messages to arrive, in nanoseconds.
+const FAILOVER_SLACK_NS: u64 = 2_000_000_000;
 /// Maximum number of draws to obtain a call of the kind that a client still has to make.
 const MAX_CLOSING_ATTEMPTS: u32 = 100;
 
@@ -45,6 +49,42 @@ impl<W: Workload> Cluster<W> {
         let plan = &self.setup.plan;
         let settling = ELECTIONS * self.setup.settings.raft.election_timeout;
         plan.horizon_ns + settling.min(plan.liveness_ns / 3)
+    }
+
+    fn max_failover(&self) -> u64 {
+        FAILOVER_TIMEOUTS * self.setup.settings.raft.election_timeout + FAILOVER_SLACK_NS
+    }
+
+    /// Checks the time without a leader after the faults. A quiesced group misses its leader only at the next request.
+    pub(super) fn check_failover(&self) -> Result<(), Violation> {
+        let since = self.leaderless_since.unwrap_or(self.now);
+        let elapsed = self
+            .now
+            .saturating_sub(since.max(self.setup.plan.horizon_ns));
+        if elapsed <= self.max_failover() || self.setup.rest_after.is_some() {
+            return Ok(());
+        }
+        let message = format!("no leader for {elapsed} ns, although the faults have ended");
+        Err(Violation::new("liveness", message))
+    }
+
+    /// Checks that the election of `node` does not disrupt a cluster that has long been healthy. Only pre-vote and the
+    /// quorum check together promise that, and a membership change may transfer leadership at any time.
+    pub(super) fn check_stable_leader(&self, node: u32) -> Result<(), Violation> {
+        let plan = &self.setup.plan;
+        let raft = &self.setup.settings.raft;
+        let is_healthy = plan.outcasts.is_empty() && plan.spares == 0;
+        // A quiesced group may elect its first leader only when the clients make their final calls.
+        let began = self
+            .setup
+            .rest_after
+            .map_or(plan.horizon_ns, |_| self.quiesces_at());
+        let settled_at = (began + self.max_failover()).max(self.quiesces_at());
+        if !(raft.pre_vote && raft.check_quorum && is_healthy) || self.now < settled_at {
+            return Ok(());
+        }
+        let message = format!("node {} is elected long after the last fault", node + 1);
+        Err(Violation::new("stable-leader", message).at(node))
     }
 
     /// Records whether a completed call is the write or the read that each client must complete after recovery.
@@ -235,6 +275,11 @@ impl<W: Workload> Cluster<W> {
         } else {
             any
         };
+        self.request_transfer(recipient, to, n);
+    }
+
+    /// Passes a transfer request to a node, if it is running. `n` identifies the request in the trace.
+    pub(super) fn request_transfer(&mut self, recipient: u32, to: u64, n: u64) {
         let now = self.now;
         let machine = &mut self.nodes[recipient as usize];
         let mono = machine.clock.monotonic(now).as_nanos();
@@ -247,8 +292,5 @@ impl<W: Workload> Cluster<W> {
         running.replica.transfer_leader(mono, to);
         self.trace.record(now, recipient, 15, n, to);
         self.drain(recipient);
-        if let Some(running) = &self.nodes[recipient as usize].running {
-            self.check(running.monitor.check_transfer(running.replica.raft(), to));
-        }
     }
 }

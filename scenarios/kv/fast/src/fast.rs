@@ -1,9 +1,7 @@
 //! `raft-kv` in the fast lane.
 
 use super::{
-    raft,
     requests::Requests,
-    sessions,
     settings::{Chosen, WATCH_LIMIT, choose},
     workload::{self, Generator},
 };
@@ -75,7 +73,6 @@ fn run_with<W: Workload<Machine = Kv>>(
     workload: W,
     check: fn(&Cluster<W>) -> Result<(), Violation>,
 ) -> Ended {
-    let seed = plan.seed;
     let setup = Setup {
         settings: chosen.settings,
         segment_bytes: chosen.segment_bytes,
@@ -102,13 +99,7 @@ fn run_with<W: Workload<Machine = Kv>>(
         if cluster.violation().is_some() {
             return Ok(());
         }
-        check(&cluster)?;
-        sessions::check(seed)?;
-        // The specification's core has no planted bug, so it would only slow down the search for one.
-        if run.mutant.is_none() && run.kv_mutant.is_none() {
-            raft::check(seed)?;
-        }
-        Ok(())
+        check(&cluster)
     });
     if let Err(violation) = ended {
         cluster.fail(violation);

@@ -5,9 +5,7 @@
 
 mod compat;
 pub mod fast;
-mod raft;
 mod requests;
-mod sessions;
 pub mod workload;
 
 pub use holdfast_worker::settings;

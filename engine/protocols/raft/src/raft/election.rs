@@ -9,11 +9,9 @@ use holdfast_planted::planted;
 
 impl Raft {
     pub(super) fn start_campaign(&mut self, now: Nanos, kind: Campaign) {
-        // `campaign_soon` overrides the promise, and marks that with a timeout of zero.
         debug_assert!(
             kind != Campaign::Timeout
                 || now >= self.promised_until
-                || self.randomized_timeout == 0
                 || self.configuration.is_alone(self.config.id),
             "a node does not campaign while a lease may depend on it: {now} < {}",
             self.promised_until

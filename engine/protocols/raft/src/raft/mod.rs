@@ -343,7 +343,7 @@ impl Raft {
             self.tick_leader(now);
         } else if self.joining.is_some() {
             self.query_peers(now);
-        } else if now >= self.contact.saturating_add(self.randomized_timeout) {
+        } else if now >= self.election_deadline() {
             if self.is_promotable() {
                 // After the first timeout, an election usually brings a leader.
                 let was_leaderless = self.leader.is_none();
@@ -540,7 +540,7 @@ impl Raft {
     }
 
     /// Expires the election timer, so that [`timeout`](Raft::timeout) is due immediately and the replica campaigns when
-    /// it is handled.
+    /// it is handled. If another node may hold a lease that depends on this one, the timer is due when that has ended.
     pub fn campaign_soon(&mut self, now: Nanos) {
         self.contact = now;
         self.randomized_timeout = 0;
@@ -574,8 +574,17 @@ impl Raft {
         if let Some(at) = self.next_query() {
             return Some(at);
         }
-        (self.is_promotable() || self.leader.is_some())
-            .then(|| self.contact.saturating_add(self.randomized_timeout))
+        (self.is_promotable() || self.leader.is_some()).then(|| self.election_deadline())
+    }
+
+    /// Returns when the election timer expires. A campaign includes this node's own vote, so it waits for any lease that
+    /// may depend on the node. Only a sole voter knows that there is none.
+    fn election_deadline(&self) -> Nanos {
+        let deadline = self.contact.saturating_add(self.randomized_timeout);
+        if deadline < self.promised_until && !self.configuration.is_alone(self.config.id) {
+            return self.promised_until;
+        }
+        deadline
     }
 
     // ---- Roles ----

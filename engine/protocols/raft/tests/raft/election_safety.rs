@@ -1,8 +1,8 @@
 //! Elections that a slow disk or a quiesced follower could make unsafe.
 
 use crate::{
-    cluster::live,
-    world::{TICK, World},
+    cluster::{live, strong},
+    world::{ELECTION_TICKS, TICK, World},
 };
 use holdfast_raft::{Body, Message, Role};
 
@@ -61,4 +61,29 @@ fn a_follower_that_a_candidate_wakes_does_not_campaign_during_the_lease() {
         world.tick(2);
     }
     assert_eq!(world.raft(2).role(), Role::PreCandidate);
+}
+
+#[test]
+fn an_expired_election_timer_waits_for_the_lease() {
+    let mut world = strong(3);
+    world.elect(1);
+    world.isolate(&[2]);
+    world.call(2, |raft, now| raft.campaign_soon(now));
+    for _ in 1..ELECTION_TICKS {
+        world.tick(2);
+        assert_eq!(world.raft(2).role(), Role::Follower);
+    }
+
+    world.tick(2);
+    assert_eq!(world.raft(2).role(), Role::PreCandidate);
+}
+
+#[test]
+fn a_sole_voter_does_not_wait_for_a_lease_after_a_restart() {
+    let mut world = strong(1);
+    world.restart(1);
+    world.call(1, |raft, now| raft.campaign_soon(now));
+    world.pass(1, 0);
+    world.stabilize();
+    assert_eq!(world.raft(1).role(), Role::Leader);
 }

@@ -16,4 +16,5 @@ mod random;
 mod reads;
 mod rest;
 mod script;
+mod validation;
 mod world;
