@@ -237,21 +237,23 @@ impl Monitor {
 
     /// Checks a leader's time bounds, once it has handled a timer.
     pub fn check_deadlines(&mut self, now: Nanos, raft: &Raft) -> Checked {
+        // A planted bug turns the clock back.
+        let elapsed = |since: Nanos| now.saturating_sub(since);
         // A process that was paused could not notice the silence of its followers.
-        if now - std::mem::replace(&mut self.timer_at, now) > 2 * self.config.heartbeat_interval {
+        if elapsed(self.timer_at) > 2 * self.config.heartbeat_interval {
             self.active_since = now;
         }
+        self.timer_at = now;
         if raft.role() != Role::Leader || raft.is_resting() {
             return Ok(());
         }
 
         let timeout = self.config.election_timeout;
         let is_in_contact = |id: NodeId| {
-            let since = self.followers[id as usize].contact_at;
-            Some(
-                id == raft.id()
-                    || now - since.max(self.active_since) <= STEPS_DOWN_WITHIN * timeout,
-            )
+            let since = self
+                .active_since
+                .max(self.followers[id as usize].contact_at);
+            Some(id == raft.id() || elapsed(since) <= STEPS_DOWN_WITHIN * timeout)
         };
         let group = raft.configuration();
         if self.config.check_quorum
@@ -263,7 +265,7 @@ impl Monitor {
         }
 
         let is_idle = raft.applied() == raft.last_index()
-            && now - self.busy_at > LEAVES_JOINT_WITHIN * timeout;
+            && elapsed(self.busy_at) > LEAVES_JOINT_WITHIN * timeout;
         if group.auto_leave && is_idle {
             let problem = format!("is idle, but does not leave the joint configuration {group:?}");
             return self.violation("liveness", problem);
