@@ -131,7 +131,8 @@ impl<W: Workload> Cluster<W> {
                     self.setup.settings.mutant == Some(Mutant::SuspendedTimeNotCounted);
                 for node in nodes {
                     let node = &mut self.nodes[node as usize];
-                    node.paused_until = node.paused_until.max(until);
+                    // A stopped clock is set back at `until`, which must precede the process's next event.
+                    node.paused_until = node.paused_until.max(until + u64::from(stops_clocks));
                     if stops_clocks && node.is_up() {
                         let reading = node.clock.monotonic(self.now);
                         node.clock_stopped.get_or_insert(reading);
@@ -301,7 +302,7 @@ impl<W: Workload> Cluster<W> {
                     let node = &mut self.nodes[node as usize];
                     if let Some(reading) = node
                         .clock_stopped
-                        .take_if(|_| node.paused_until <= self.now)
+                        .take_if(|_| node.paused_until <= self.now + 1)
                     {
                         node.clock.resume(self.now, reading);
                     }

@@ -237,7 +237,6 @@ impl Monitor {
 
     /// Checks a leader's time bounds, once it has handled a timer.
     pub fn check_deadlines(&mut self, now: Nanos, raft: &Raft) -> Checked {
-        // A planted bug turns the clock back.
         let elapsed = |since: Nanos| now.saturating_sub(since);
         // A process that was paused could not notice the silence of its followers.
         if elapsed(self.timer_at) > 2 * self.config.heartbeat_interval {
