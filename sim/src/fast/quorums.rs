@@ -64,9 +64,17 @@ impl<W: Workload> Cluster<W> {
             .try_for_each(|(raft, _)| self.check_lease(raft.id() as u32 - 1))
     }
 
-    /// Checks that no majority can elect another leader while this one relies on its lease.
+    /// Checks that a leader that relies on its lease has no successor, and that no majority can elect one.
     pub(super) fn check_lease(&self, node: u32) -> Result<(), Violation> {
         let id = u64::from(node) + 1;
+        if let Some(successor) = self.leader().filter(|leader| *leader != node) {
+            let message = format!(
+                "node {id} holds a lease, but node {} leads a later term",
+                successor + 1
+            );
+            return Err(Violation::new("lease", message).at(node));
+        }
+
         // A candidate votes for itself, whatever it has promised.
         let is_free = |raft: &Raft, now| {
             let campaigns = matches!(raft.role(), Role::PreCandidate | Role::Candidate);
