@@ -5,11 +5,12 @@ use holdfast_api::table::Service;
 use holdfast_record::coverage::Inventory;
 
 /// The kinds of fault and operator action, under the names by which records count them.
-const FAULTS: [&str; 44] = [
+const FAULTS: [&str; 45] = [
     "ambush",
     "backup",
     "bit_flip",
     "bridge",
+    "chain",
     "clock_drift",
     "clock_step",
     "cut_candidates",

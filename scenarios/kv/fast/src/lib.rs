@@ -5,15 +5,13 @@
 
 mod compat;
 pub mod fast;
-mod raft;
 mod requests;
-mod sessions;
 pub mod workload;
 
 pub use holdfast_worker::settings;
 
 use holdfast_record::Lane;
-use holdfast_record::worker::{LaneInfo, ScenarioInfo};
+use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::plan::{FaultPlan, Menu, Recipe, SwarmOption};
 use holdfast_worker::record::{cpu_ns, failure, record};
 use holdfast_worker::{BLACK_BOX, Outcome, RunOptions, Source, info::lane};
@@ -37,10 +35,7 @@ pub fn info() -> ScenarioInfo {
         ]
         .map(String::from)
         .into(),
-        lanes: vec![LaneInfo {
-            varies: true,
-            ..lane(NAME, Lane::Fast, 2_000, fast::MARKS)
-        }],
+        lanes: vec![lane(NAME, Lane::Fast, 2_000, fast::MARKS)],
     }
 }
 
