@@ -187,7 +187,7 @@ impl Client {
     }
 
     fn pick_node(&self, rng: &mut SeededRng) -> u32 {
-        rng.range(0, u64::from(self.world().plan().nodes)) as u32
+        self.world().pick_node(rng)
     }
 
     async fn expect_rejection(&self, request: &Request<'_>, defect: &str, rng: &mut SeededRng) {

@@ -1,4 +1,4 @@
-//! The state of a whole cluster: as a number for the guided search, and as a table for reports.
+//! The state of a whole cluster: as a number for coverage, and as a table for reports.
 
 use super::{cluster::Cluster, node::Node, workload::Workload};
 use holdfast_raft::{Raft, Role};

@@ -72,13 +72,17 @@ impl Core {
         });
     }
 
-    /// Returns the time for which `receiver` must withhold a message of `group` from `sender`.
+    /// Returns the time for which `receiver` must withhold a message from `sender` in the group with this id.
     pub(super) fn group_stall(
         &mut self,
-        group: u64,
+        group_id: u64,
         sender: IpAddr,
         receiver: u32,
     ) -> Option<Duration> {
+        // An id is the log index at which the group was created, which a plan cannot know. It names the rank instead.
+        self.events.group_ids.insert(group_id);
+        let group = self.events.group_ids.range(..group_id).count() as u64;
+
         let involves = |node| node == receiver || self.addresses.get(&sender) == Some(&node);
         let stalls = self.events.group_stalls.iter();
         let stall = stalls

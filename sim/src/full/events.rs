@@ -16,7 +16,7 @@ use crate::{
     trace::content_hash,
 };
 use holdfast_record::TimelineEvent;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The time after a restart during which [`World::pick_node`] prefers a node.
 const PROBE_WINDOW_NS: u64 = 2_000_000_000;
@@ -40,6 +40,8 @@ pub(super) struct Events {
     pub(super) planned: Vec<Event>,
     pub(super) armed: Vec<Armed>,
     pub(super) task_delays: Option<TaskDelays>,
+    /// The ids of the Raft groups whose messages have been seen.
+    pub(super) group_ids: BTreeSet<u64>,
     pub(super) group_stalls: Vec<GroupStall>,
     /// The index of the [`Action::ProbeRestarts`] that has begun, if any.
     probing: Option<usize>,
@@ -223,6 +225,15 @@ impl Core {
         detail: impl FnOnce() -> String,
     ) {
         self.count_fault(kind);
+        self.draw_fault(kind, nodes, detail);
+    }
+
+    pub(super) fn draw_fault(
+        &mut self,
+        kind: &str,
+        nodes: &[u32],
+        detail: impl FnOnce() -> String,
+    ) {
         let at = self.now;
         self.trace.timeline(|timeline| {
             timeline.push(TimelineEvent::Fault {

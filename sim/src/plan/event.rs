@@ -105,6 +105,7 @@ pub enum Action {
         for_ns: u64,
     },
     /// The messages of one Raft group to and from the node are withheld for `for_ns`. Its other groups are not affected.
+    /// The main group is 0, and the others are numbered in the order of their creation.
     StallGroup { node: u32, group: u64, for_ns: u64 },
     /// Until the end of the safety phase, one in `one_in` of the nodes' task wake-ups and blocking jobs is late by up to
     /// `max_ns`.

@@ -55,7 +55,8 @@ impl NodeFilter {
 }
 
 /// The effect of a [`Trigger`]. A fault starts `after_ns` after the point is reached and lasts `for_ns`. If `after_ns`
-/// is zero, the task does not get past the point before the fault starts.
+/// is zero, the task does not get past the point before the fault starts, unless the point cannot delay it: it then runs
+/// until it next waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 #[non_exhaustive]
@@ -123,6 +124,17 @@ impl Trigger {
             within(trigger.times, 1, MAX_TIMES, field("times"))?;
             within(after_ns, 0, MAX_RUN_NS, field("then"))?;
             within(for_ns, 0, MAX_RUN_NS, field("then"))?;
+            // These points are the simulator's own. No code of the program could fail there, or wait at the last two.
+            let is_supported = !matches!(
+                (trigger.point.as_str(), trigger.then),
+                ("disk-job", Reaction::Fail)
+                    | (
+                        "external-write" | "restarted",
+                        Reaction::Fail | Reaction::Delay { .. }
+                    )
+            );
+            let problem = format!("`{}` does not support this reaction", trigger.point);
+            require(is_supported, field("then"), problem)?;
             let has_effect = trigger.then != Reaction::Continue || trigger.next.is_some();
             require(
                 has_effect,

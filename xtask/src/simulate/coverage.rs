@@ -5,6 +5,9 @@ use holdfast_record::coverage::Gaps;
 use holdfast_reports::{summary::WIDTH, table::wrapped};
 use std::{collections::BTreeSet, path::Path};
 
+/// The names of directories and files whose code no seed runs.
+const NOT_SIMULATED: [&str; 4] = ["cli", "tests", "tests.rs", "tokio_host"];
+
 /// Returns the locations at which the engine logs a warning or an error, as `FILE:LINE`.
 pub(super) fn error_branches(root: &Path) -> Result<BTreeSet<String>, XtaskError> {
     let mut branches = BTreeSet::new();
@@ -16,7 +19,7 @@ pub(super) fn error_branches(root: &Path) -> Result<BTreeSet<String>, XtaskError
     for file in lint::files(root, engine, &[".rs"])? {
         if file
             .iter()
-            .any(|part| part == "tests" || part == "tests.rs")
+            .any(|part| NOT_SIMULATED.iter().any(|name| part == *name))
         {
             continue;
         }

@@ -110,6 +110,10 @@ fn periods(plan: &Plan) -> Vec<FaultPeriod> {
             Action::Partition(partition) => partition
                 .for_ns
                 .map_or(u64::MAX, |nanos| event.at_ns + nanos),
+            Action::FailingDisk { for_ns, .. } | Action::StallGroup { for_ns, .. } => {
+                event.at_ns + for_ns
+            }
+            Action::SlowTasks { .. } => plan.horizon_ns,
             action => action.node().map(|_| event.at_ns)?,
         };
         Some(period(

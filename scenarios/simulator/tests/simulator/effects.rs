@@ -168,15 +168,21 @@ fn a_passing_run_lists_its_faults_among_random_ones() {
 #[test]
 fn a_leader_whose_group_is_stalled_is_replaced() {
     let text = format!(
-        "duration = '10s'\nseeds = 1\n{KV}[[fault]]\nat = '2s'\ntransfer_leadership = 1\n\
-         [[fault]]\nat = '4s'\nstall_group = 1\ngroup = 0\nfor = '5s'\n\
-         [[fault]]\nat = '4s'\non = 'elected'\nthen = 'pause'\nfor = '1ms'"
+        "{KV}[[fault]]\nat = '2s'\ntransfer_leadership = 1\n\
+         [[fault]]\nat = '3s'\nstall_group = 1\ngroup = 0\nfor = '3s'\n\
+         [[fault]]\nat = '3s'\non = 'elected'\nthen = 'pause'\nfor = '1ms'"
     );
     check(
         &text,
         0,
         &["Raft group 0 are withheld", "reaches `elected`"],
     );
+}
+
+#[test]
+fn the_first_group_of_a_service_can_be_stalled() {
+    let text = "[[workload]]\nkind = 'ledger'\n[[fault]]\nat = '4s'\nstall_group = 1\ngroup = 1\nfor = '2s'";
+    check(text, 0, &["Raft group 1 are withheld"]);
 }
 
 #[test]
