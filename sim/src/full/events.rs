@@ -225,10 +225,10 @@ impl Core {
         detail: impl FnOnce() -> String,
     ) {
         self.count_fault(kind);
-        self.draw_fault(kind, nodes, detail);
+        self.draw_instant(kind, nodes, detail);
     }
 
-    pub(super) fn draw_fault(
+    pub(super) fn draw_instant(
         &mut self,
         kind: &str,
         nodes: &[u32],

@@ -122,7 +122,7 @@ impl Core {
 
         let kind = match then {
             Reaction::Continue => {
-                self.draw_fault("trigger", &[node], site);
+                self.draw_instant("trigger", &[node], site);
                 return Injection::None;
             }
             Reaction::Fail => {
