@@ -4,7 +4,7 @@
 use super::{
     NAME,
     client::{Rows, execute},
-    expiry,
+    expiry, postgres, sessions,
 };
 use holdfast_columns::{api::ChangeReply, columnar::Mutant};
 use holdfast_harness::{
@@ -15,7 +15,14 @@ use holdfast_sim::{full::World, plan::Action};
 use holdfast_worker::machine::mismatch;
 use std::collections::BTreeMap;
 
-pub(super) const MARKS: &[&str] = &["earlier-version-read", "key-claimed", "sent-again"];
+pub(super) const MARKS: &[&str] = &[
+    "earlier-version-read",
+    "key-claimed",
+    "read-after-concurrent-write",
+    "sent-again",
+    "transaction-committed",
+    "transaction-conflicted",
+];
 
 const SECOND: u64 = 1_000_000_000;
 const WRITERS: u32 = 3;
@@ -29,8 +36,8 @@ pub(super) static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 40,
     marks: MARKS,
-    // Two more for the final checks.
-    clients: WRITERS + 2,
+    // One more for the sessions, and two for the final checks.
+    clients: WRITERS + 3,
     faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 90 * SECOND)),
     events: EventMenu::cluster(&["columns"]),
     max_clock_error_ns: None,
@@ -40,13 +47,21 @@ pub(super) static FULL: FullLane = FullLane {
 async fn simulate(world: World, run: Run) -> u64 {
     holdfast_node_harness::start(
         &world,
-        cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)),
+        cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)).with(own_bug(
+            &run,
+            &sessions::MUTANTS,
+            sessions::number,
+        )),
         |node, config| {
             adapt(node, config);
             expiry::listen(config);
+            postgres::listen(config);
         },
     );
-    let operations = work(world.clone()).await;
+    let outside = world.clone();
+    let transact =
+        move |host| sessions::run(TestClient::new(outside, host, u64::from(WRITERS) + 2));
+    let operations = work_with(world.clone(), world.client("sessions", transact)).await;
 
     let outside = world.clone();
     let check = move |host| expiry::check(outside, host, u64::from(WRITERS) + 1);
@@ -62,6 +77,11 @@ pub fn adapt(node: u32, config: &mut EngineConfig) {
 
 /// Runs the clients and their checks. Returns the number of operations.
 pub async fn work(world: World) -> u64 {
+    work_with(world, std::future::ready(())).await
+}
+
+/// Also waits for another client before the cluster settles.
+async fn work_with(world: World, other_client: impl Future) -> u64 {
     let start = |number: u32| {
         let outside = world.clone();
         world.client(&format!("writer-{}", number + 1), move |host| async move {
@@ -75,6 +95,7 @@ pub async fn work(world: World) -> u64 {
     for writer in Vec::from_iter((0..WRITERS).map(start)) {
         models.extend(writer.await);
     }
+    other_client.await;
 
     cluster::settle(&world).await;
     let outside = world.clone();

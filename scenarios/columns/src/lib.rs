@@ -10,13 +10,15 @@ mod fast;
 #[doc(hidden)]
 pub mod full;
 mod model;
+mod postgres;
 mod publish;
+mod sessions;
 mod writer;
 
 #[doc(hidden)]
 pub use publish::Publishing;
 
-use holdfast_columns::columnar::Mutant;
+use holdfast_columns::{SessionMutant, columnar::Mutant};
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, planted_bugs,
 };
@@ -74,6 +76,18 @@ const BUGS: &[Planted] = planted_bugs! {
         "Q14" "stale-table" "holdfast-columns" OfScenario(Mutant::StaleRead as u8),
             "ClickHouse replicas without select_sequential_consistency",
             "a node serves queries from stale local state and misses acknowledged batches";
+        "Q15" "snapshot-per-statement" "holdfast-columns" OfScenario(sessions::number(SessionMutant::SnapshotPerStatement)),
+            "the non-repeatable read anomaly",
+            "a repeatable-read transaction sees a later commit";
+        "Q16" "snapshot-not-refreshed" "holdfast-columns" OfScenario(sessions::number(SessionMutant::SnapshotNotRefreshed)),
+            "common MVCC bug: a session caches its snapshot",
+            "a statement of a read-committed transaction misses an acknowledged write";
+        "Q17" "concurrent-keys-ignored" "holdfast-columns" OfScenario(sessions::number(SessionMutant::ConcurrentKeysIgnored)),
+            "uniqueness checks in applications, which see only their snapshot",
+            "two transactions insert the same key, and both commit";
+        "Q18" "for-update-ignored" "holdfast-columns" OfScenario(sessions::number(SessionMutant::ForUpdateIgnored)),
+            "SQL dialects that parse FOR UPDATE and ignore it",
+            "a transaction commits although another has changed a row that it selected for update";
     }
 };
 

@@ -1,6 +1,6 @@
 //! The handle through which sessions access the tables of their node.
 
-use crate::{Tables, activity::Activities, error::error_of};
+use crate::{SessionMutant, Tables, activity::Activities, error::error_of};
 use holdfast_api::{Backend, Consistency, LateGroup, Problem, Scope, budget::admit_write};
 use holdfast_columnar::{
     Catalog, Command, Done, Mutant, Sizes, Store,
@@ -78,6 +78,7 @@ pub struct Shared {
     pub(crate) backend: Arc<Backend>,
     pub(crate) group: LateGroup,
     pub(crate) options: ColumnsOptions,
+    pub(crate) session_mutant: Option<SessionMutant>,
     pub(crate) own: Vec<OwnTable>,
     pub(crate) budget: Budget,
     pub(crate) jobs: Arc<Semaphore>,
@@ -124,6 +125,16 @@ impl Columns {
         options: ColumnsOptions,
         own: Vec<OwnTable>,
     ) -> Columns {
+        Columns::with_session_mutant(backend, group, options, own, None)
+    }
+
+    pub(crate) fn with_session_mutant(
+        backend: Arc<Backend>,
+        group: LateGroup,
+        options: ColumnsOptions,
+        own: Vec<OwnTable>,
+        session_mutant: Option<SessionMutant>,
+    ) -> Columns {
         let (background_tasks, open) = mpsc::unbounded_channel();
         let rng = Mutex::new(StdRng::from_rng(&mut backend.host.rng("columns")));
         let budget = Budget::new(options.query_bytes);
@@ -138,6 +149,7 @@ impl Columns {
             backend,
             group,
             options,
+            session_mutant,
             own,
             budget,
             jobs,

@@ -130,7 +130,13 @@ async fn start_group(section: &ColumnsSection, context: &mut StartContext) -> Co
         mutant: context.setup.planted.get(),
     };
     let system_tables: Vec<OwnTable> = context.setup.resources.remove().unwrap_or_default();
-    let columns = Columns::new(context.backend(), group, options, system_tables);
+    let columns = Columns::with_session_mutant(
+        context.backend(),
+        group,
+        options,
+        system_tables,
+        context.setup.planted.get(),
+    );
 
     let cluster = context.cluster.clone();
     columns

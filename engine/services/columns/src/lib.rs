@@ -47,3 +47,4 @@ pub use output::FileEncoder;
 #[doc(hidden)]
 pub use publish::PublishLauncher;
 pub use publish::PublishSection;
+pub use session::SessionMutant;

@@ -45,6 +45,8 @@ pub(super) struct State {
     failure_chance: f64,
     /// The error of the current outage, and its end.
     outage: Option<(Error, Duration)>,
+    /// Whether reads of data files fail as if the store had lost them.
+    pub hides_data_files: bool,
     pub objects: BTreeMap<String, Object>,
     /// The metadata and the parts of each multipart upload.
     pub uploads: BTreeMap<String, (String, BTreeMap<u32, Bytes>)>,
@@ -86,6 +88,7 @@ impl Bucket {
             rng: SeededRng::new(world.plan().seed, Domain::Workload, FAILURES),
             failure_chance,
             outage: None,
+            hides_data_files: false,
             objects: BTreeMap::new(),
             uploads: BTreeMap::new(),
             last_id: 0,
@@ -208,7 +211,9 @@ impl State {
     }
 
     fn read(&self, head: &Parts, key: &str) -> Result<Response<ReplyBody>, Error> {
-        let object = self.objects.get(key).ok_or((404, "NoSuchKey"))?;
+        let is_hidden = self.hides_data_files && !key.contains("_delta_log");
+        let object = self.objects.get(key).filter(|_| !is_hidden);
+        let object = object.ok_or((404, "NoSuchKey"))?;
         if header(head, "if-match").is_some_and(|etag| etag != object.etag) {
             return Err((412, "PreconditionFailed"));
         }

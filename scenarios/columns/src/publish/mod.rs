@@ -2,11 +2,15 @@
 //! final state. Rows that retention drops from the cluster stay in the Delta table.
 
 mod bucket;
+mod command;
 mod reader;
 
-use crate::client::execute;
+use crate::client::{Rows, execute};
 use bucket::Bucket;
-use holdfast_columns::{api::ChangeReply, publish::Mutant};
+use holdfast_columns::{
+    api::ChangeReply,
+    publish::{Mutant, StepMutant},
+};
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, client::TestClient, cluster,
     events::EventMenu, planted_bugs, record::own_bug,
@@ -27,6 +31,19 @@ const TABLES: [&str; 2] = ["kept", "archived"];
 /// The time for the last changes to be published. It covers a connection that has to time out.
 const CATCH_UP: Duration = Duration::from_secs(150);
 const MUTANTS: [Mutant; 2] = [Mutant::CommitErrorIgnored, Mutant::RetentionNotRecorded];
+const STEP_MUTANTS: [StepMutant; 4] = [
+    StepMutant::ConflictRetried,
+    StepMutant::LogReadLate,
+    StepMutant::FileNotVerified,
+    StepMutant::FilesNotSplit,
+];
+/// The number of rows that any file may have.
+const SMALL_FILE_ROWS: u64 = 1024;
+
+/// Returns the number of a planted bug, which follows those of [`MUTANTS`].
+const fn bug_number(bug: StepMutant) -> u8 {
+    100 + bug as u8
+}
 
 /// The number of rows in each batch.
 type Batches = BTreeMap<u32, u64>;
@@ -39,15 +56,33 @@ const BUGS: &[Planted] = planted_bugs! {
         "PB2" "retention-not-recorded" "holdfast-columns" OfScenario(Mutant::RetentionNotRecorded as u8),
             "common change data capture bug: a purge is replicated as a deletion",
             "after a failed commit, rows that retention has dropped are also removed from the Delta table";
+        "PB3" "delta-conflict-retried" "holdfast-columns" OfScenario(bug_number(StepMutant::ConflictRetried)),
+            "Delta Lake's blind appends, which are retried after a conflict",
+            "two writers publish the same rows";
+        "PB4" "delta-log-read-late" "holdfast-columns" OfScenario(bug_number(StepMutant::LogReadLate)),
+            "Holdfast's `engine columns publish`, which took its snapshot first",
+            "a slow writer restores rows whose deletion has been published";
+        "PB5" "delta-file-not-verified" "holdfast-columns" OfScenario(bug_number(StepMutant::FileNotVerified)),
+            "common tiering bug: an acknowledged upload is trusted",
+            "rows are dropped from the cluster although the store does not have their file";
+        "PB6" "delta-files-not-split" "holdfast-columns" OfScenario(bug_number(StepMutant::FilesNotSplit)),
+            "the write amplification of copy-on-write tables",
+            "a change to the newest rows rewrites a large file";
     }
 };
 
 static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 10,
-    marks: &["checkpoint-written", "rows-archived", "sent-again"],
-    // The writers, the checker and the bucket.
-    clients: TABLES.len() as u32 + 2,
+    marks: &[
+        "checkpoint-written",
+        "client-lost-race",
+        "client-published",
+        "rows-archived",
+        "sent-again",
+    ],
+    // The writers, the second publisher, the checker and the bucket.
+    clients: TABLES.len() as u32 + 3,
     faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 300 * SECOND)),
     // After a restore, a table with retention is not published until an operator has moved it.
     events: EventMenu::cluster(&["columns"]).without_restore(),
@@ -88,7 +123,8 @@ async fn simulate(world: World, run: Run) -> u64 {
         config.publish.interval = Duration::from_secs(1);
         config.publish.keep_local = [(TABLES[1].to_owned(), keep_local)].into();
     };
-    let planted = cluster::plant(own_bug(&run, &MUTANTS, |bug| bug as u8));
+    let step_mutant = own_bug(&run, &STEP_MUTANTS, bug_number);
+    let planted = cluster::plant(own_bug(&run, &MUTANTS, |bug| bug as u8)).with(step_mutant);
     holdfast_node_harness::start(&world, planted, configure);
     let bucket = Bucket::start(&world, 0.03);
 
@@ -101,20 +137,28 @@ async fn simulate(world: World, run: Run) -> u64 {
             (states, client.requests)
         })
     };
+    let writers = Vec::from_iter((0..TABLES.len()).map(start));
+    let outside = world.clone();
+    let publish = move |host| {
+        let client = TestClient::new(outside, host, TABLES.len() as u64 + 1);
+        command::run(client, step_mutant)
+    };
+    world.client("publisher", publish).await;
     let mut results = Vec::new();
-    for writer in Vec::from_iter((0..TABLES.len()).map(start)) {
+    for writer in writers {
         results.push(writer.await.unwrap_or_default());
     }
 
     cluster::settle(&world).await;
     let outside = world.clone();
     let checker = world.client("checker", move |host| async move {
-        let client = TestClient::new(outside, host, TABLES.len() as u64);
+        let mut client = TestClient::new(outside, host, TABLES.len() as u64);
         for (table, (states, _)) in TABLES.iter().zip(&results) {
             if let Some(states) = states {
                 check(&client, &bucket, table, states).await;
             }
         }
+        check_lost_file(&mut client, &bucket, keep_local).await;
         results.iter().map(|(_, requests)| requests).sum()
     });
     checker.await.unwrap_or(0)
@@ -173,6 +217,29 @@ async fn write(client: &mut TestClient, bucket: &Bucket, table: &str) -> Option<
     Some(states)
 }
 
+/// Checks that retention does not drop a row whose file the store has acknowledged, but does not have.
+async fn check_lost_file(
+    client: &mut TestClient,
+    bucket: &Bucket,
+    keep_local: Duration,
+) -> Option<()> {
+    let table = TABLES[1];
+    bucket.lock().hides_data_files = true;
+    let insert = format!("INSERT INTO {table} VALUES (-1, 0)");
+    execute::<ChangeReply>(client, None, &insert, Some("lost-file".into())).await?;
+    client
+        .world
+        .sleep(keep_local + Duration::from_secs(5))
+        .await;
+
+    let sql = format!("SELECT 0, count(*) FROM {table} WHERE batch = -1");
+    let found: Rows = execute(client, None, &sql, None).await?;
+    bucket.lock().hides_data_files = false;
+    client.check(found.rows == [(0, 1)], "durability", || {
+        "a row was dropped although the store does not have its file".to_owned()
+    })
+}
+
 async fn check(
     client: &TestClient,
     bucket: &Bucket,
@@ -190,12 +257,28 @@ async fn check(
         let versions = versions.ok()?;
 
         let mut remaining = states;
-        for (number, version) in versions.iter().enumerate() {
+        for (
+            number,
+            reader::Version {
+                batches: version,
+                added,
+            },
+        ) in versions.iter().enumerate()
+        {
             let position = remaining.iter().position(|state| state == version);
             client.check(position.is_some(), "model", || {
                 format!("Delta version {number} of `{table}` is no state since the previous version: {}", mismatch(&remaining[0], version))
             })?;
             remaining = &remaining[position?..];
+
+            // Rows that retention has dropped never change, so their files may be larger.
+            let min_limit = SMALL_FILE_ROWS.max(version.values().sum::<u64>() / 100);
+            let is_bounded = added
+                .iter()
+                .all(|(rows, newer_rows)| *rows <= min_limit.max(*newer_rows));
+            client.check(is_bounded || table == TABLES[1], "write-amplification", || {
+                format!("Delta version {number} of `{table}` adds files with these rows and newer rows: {added:?}")
+            })?;
         }
         if bucket
             .lock()
@@ -205,14 +288,15 @@ async fn check(
         {
             world.mark("checkpoint-written");
         }
-        if versions.last() == Some(last) {
+        let published = versions.last().map(|version| &version.batches);
+        if published == Some(last) {
             return Some(());
         }
 
         client.check(world.now() < deadline, "liveness", || {
             format!(
                 "`{table}` is not up to date: {}",
-                mismatch(last, versions.last().unwrap_or(&Batches::new()))
+                mismatch(last, published.unwrap_or(&Batches::new()))
             )
         })?;
         world

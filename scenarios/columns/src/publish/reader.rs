@@ -20,8 +20,16 @@ fn count(parquet: &[u8]) -> Batches {
     batches
 }
 
-/// Returns the content of each version of a table, or the name of a missing file.
-pub(super) fn versions(bucket: &State, table: &str) -> Result<Vec<Batches>, String> {
+/// A version of a Delta table.
+#[derive(Debug)]
+pub(super) struct Version {
+    pub batches: Batches,
+    /// For each file that it adds, the number of its rows and of the rows that follow them.
+    pub added: Vec<(u64, u64)>,
+}
+
+/// Returns each version of a table, or the name of a missing file.
+pub(super) fn versions(bucket: &State, table: &str) -> Result<Vec<Version>, String> {
     let read = |name: &str| {
         let key = format!("tables/public/{table}/{name}");
         bucket
@@ -37,19 +45,36 @@ pub(super) fn versions(bucket: &State, table: &str) -> Result<Vec<Batches>, Stri
     let mut versions = Vec::new();
     for version in 0..bucket.objects.keys().filter(is_entry).count() {
         let entry = read(&format!("_delta_log/{version:020}.json"))?;
+        let mut added: Vec<(u64, u64)> = Vec::new();
         for action in serde_json::Deserializer::from_slice(entry).into_iter::<Value>() {
             let action = action.expect("it is JSON");
             if let Some(path) = action["add"]["path"].as_str() {
-                files.insert(path.to_owned(), count(read(path)?));
+                let start = action["add"]["tags"]["holdfast.start"].as_str();
+                let start: u64 = start
+                    .and_then(|key| key.parse().ok())
+                    .expect("it is tagged");
+                let batches = count(read(path)?);
+                added.push((start, batches.values().sum()));
+                files.insert(path.to_owned(), (start, batches));
             } else if let Some(path) = action["remove"]["path"].as_str() {
                 files.remove(path);
             }
         }
         let mut all = Batches::new();
-        for (batch, rows) in files.values().flatten() {
+        for (batch, rows) in files.values().flat_map(|(_, batches)| batches) {
             *all.entry(*batch).or_default() += rows;
         }
-        versions.push(all);
+        let rows_after = |key: u64| -> u64 {
+            let newer = files.values().filter(|(start, _)| *start > key);
+            newer.flat_map(|(_, batches)| batches.values()).sum()
+        };
+        let added = added
+            .into_iter()
+            .map(|(start, rows)| (rows, rows_after(start)));
+        versions.push(Version {
+            batches: all,
+            added: added.collect(),
+        });
     }
     Ok(versions)
 }

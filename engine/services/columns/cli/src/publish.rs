@@ -102,13 +102,15 @@ impl Publish {
         let store = open_store(host, &self.folder).await;
         let store = store.map_err(|error| about(&self.folder, error))?;
         let client = connection.client_for(host, Some(TIMEOUT)).await?;
+        let mut publisher = Publisher::new(host, store);
+        let prepared = publisher.prepare().await;
+        prepared.map_err(|error| about(&self.folder, error))?;
         let (snapshot, version) = self.snapshot(&client).await?;
 
         let mut source = Remote {
             client: &client,
             failure: None,
         };
-        let mut publisher = Publisher::new(host, store);
         let published = publisher.publish_table(&mut source, &snapshot);
         let published = with_spinner(format!("publishing {}", self.table), published).await;
         let published = published

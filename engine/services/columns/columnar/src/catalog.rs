@@ -347,3 +347,32 @@ impl Change<'_> {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn idempotency_keys_expire_by_age_and_by_count() {
+        let key = |number: u32| Key {
+            name: number.to_string(),
+            fingerprint: 0,
+        };
+        let is_replayed = |catalog: &mut Catalog, number, now| {
+            let transaction = Transaction {
+                key: Some(key(number)),
+                ..Transaction::default()
+            };
+            let done = catalog.commit(&transaction, now, &|_| None, None);
+            done.unwrap().is_replayed
+        };
+        let mut catalog = Catalog::default();
+        assert!(!is_replayed(&mut catalog, 0, 0));
+        assert!(is_replayed(&mut catalog, 0, DAY - 1));
+        for number in 0..=100_000 {
+            assert!(!is_replayed(&mut catalog, number, DAY));
+        }
+        assert_eq!(catalog.replay(&key(0)).unwrap(), None);
+        assert!(catalog.replay(&key(1)).unwrap().is_some());
+    }
+}

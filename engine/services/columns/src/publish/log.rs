@@ -1,6 +1,6 @@
 //! Reads and appends to a Delta log. See `PUBLISHING.md` for what the publisher records in it.
 
-use super::{Mutant, PublishError, Publisher, Result, checkpoint};
+use super::{Mutant, PublishError, Publisher, Result, StepMutant, checkpoint};
 use holdfast_columnar::sql::{self, ErrorKind};
 use holdfast_planted::planted;
 use serde_json::{Value, json};
@@ -396,6 +396,10 @@ impl Publisher {
         match self.store.create(&entry_name(version), entry.into()).await {
             Err(_) if planted!(self.mutant, CommitErrorIgnored) => {}
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+                if planted!(self.step_mutant, StepMutant::ConflictRetried) {
+                    self.refresh().await?;
+                    return Box::pin(self.commit(commit)).await;
+                }
                 self.uncommitted = files;
                 return Err(PublishError::Conflict);
             }

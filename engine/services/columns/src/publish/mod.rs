@@ -43,6 +43,20 @@ pub enum Mutant {
     RetentionNotRecorded,
 }
 
+/// A planted bug in a step. [`Mutant`] is exhaustive, so it cannot have these.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum StepMutant {
+    /// The changes of a commit that lost a race are committed as the next version.
+    ConflictRetried,
+    /// The log is read after the snapshot was taken.
+    LogReadLate,
+    /// Rows are dropped without reading their file.
+    FileNotVerified,
+    /// The newest files are as large as the oldest.
+    FilesNotSplit,
+}
+
 /// The reason why a table was not published.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -92,7 +106,11 @@ pub struct Publisher {
     keep_local: Option<Duration>,
     /// The data files that no commit refers to yet.
     uncommitted: Vec<String>,
+    /// Whether [`Publisher::prepare`] has read the log for the next step.
+    is_prepared: bool,
     mutant: Option<Mutant>,
+    #[doc(hidden)]
+    pub step_mutant: Option<StepMutant>,
 }
 
 impl Publisher {
@@ -104,7 +122,9 @@ impl Publisher {
             log: Log::default(),
             keep_local: None,
             uncommitted: Vec::new(),
+            is_prepared: false,
             mutant: None,
+            step_mutant: None,
         }
     }
 

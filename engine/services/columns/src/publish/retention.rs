@@ -4,7 +4,7 @@
 //! rows that a user has deleted, whichever node takes it.
 
 use super::{
-    Mutant, Published, Publisher, Result,
+    Mutant, Published, Publisher, Result, StepMutant,
     log::Commit,
     merge::missing,
     table::{Snapshot, TableSource, number},
@@ -110,6 +110,9 @@ impl Publisher {
             return Ok(());
         };
         for file in expired {
+            if planted!(self.step_mutant, StepMutant::FileNotVerified) {
+                break;
+            }
             let tail = self
                 .store
                 .read_chunk(&file.path, file.bytes - 1, None)

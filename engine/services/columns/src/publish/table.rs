@@ -4,7 +4,7 @@
 //! row count is.
 
 use super::{
-    MAX_FILE_BYTES, MAX_FILE_ROWS, PublishError, Published, Publisher, Result,
+    MAX_FILE_BYTES, MAX_FILE_ROWS, PublishError, Published, Publisher, Result, StepMutant,
     log::{Commit, DataFile, Definition},
     merge::{Limits, rewritable_rows},
     schema, statistics,
@@ -12,6 +12,7 @@ use super::{
 use crate::api::TableReply;
 use holdfast_columnar::sql::{self, ErrorKind};
 use holdfast_host::BoxFuture;
+use holdfast_planted::planted;
 use std::ops::Range;
 
 /// Runs the queries of a publisher, in a node or over its API.
@@ -110,7 +111,9 @@ impl Pass<'_> {
                 continue;
             }
             let allowed = rewritable_rows(table.summary.rows, self.newer_rows);
-            if rows <= allowed.min(self.max_rows) {
+            if rows <= allowed.min(self.max_rows)
+                || planted!(self.publisher.step_mutant, StepMutant::FilesNotSplit)
+            {
                 let max_bytes = if rows == 1 {
                     usize::MAX
                 } else {
@@ -134,6 +137,17 @@ impl Pass<'_> {
 }
 
 impl Publisher {
+    /// Reads the log for the next [`Publisher::publish_table`]. Call it before taking the snapshot: one that is older than the
+    /// log would restore rows whose deletion another writer has published.
+    #[doc(hidden)]
+    pub fn prepare(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            self.refresh().await?;
+            self.is_prepared = !planted!(self.step_mutant, StepMutant::LogReadLate);
+            Ok(())
+        })
+    }
+
     /// Brings the Delta table up to date with a snapshot. Fails if a node publishes to it with retention.
     pub fn publish_table<'a>(
         &'a mut self,
@@ -141,7 +155,9 @@ impl Publisher {
         snapshot: &'a Snapshot,
     ) -> BoxFuture<'a, Result<Published>> {
         Box::pin(async move {
-            self.refresh().await?;
+            if !std::mem::take(&mut self.is_prepared) {
+                self.refresh().await?;
+            }
             if self.log.has_retention() {
                 let reason = "a node publishes to this location";
                 return Err(PublishError::Irreplaceable(reason));

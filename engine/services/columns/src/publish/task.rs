@@ -63,6 +63,7 @@ impl Launcher for PublishLauncher<'_> {
                 let store = store.within(&name.schema).within(&name.table);
                 let mut publisher = Publisher::new(&host, store);
                 publisher.mutant = context.setup.planted.get();
+                publisher.step_mutant = context.setup.planted.get();
                 publisher.keep_local = self.section.retention_of(&name);
                 destinations.push(Destination { name, publisher });
             }

@@ -48,6 +48,7 @@ use holdfast_columnar::{
     },
 };
 use holdfast_host::BoxFuture;
+use holdfast_planted::planted;
 use std::{net::SocketAddr, sync::Arc};
 
 /// The maximum number of attempts for a single-statement transaction that hits conflicts.
@@ -55,6 +56,20 @@ const ATTEMPTS: u32 = 20;
 /// The maximum memory of a parsed statement, as a multiple of `columns.query_bytes`, and the least that this can be.
 const STATEMENT_FACTOR: u64 = 4;
 const MIN_STATEMENT_BYTES: u64 = 64 << 20;
+
+/// A planted bug in transactions.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SessionMutant {
+    /// Each statement of a repeatable-read transaction takes a snapshot.
+    SnapshotPerStatement,
+    /// A read-committed transaction keeps its first snapshot.
+    SnapshotNotRefreshed,
+    /// The keys that a transaction inserts are not compared with those committed since its snapshot.
+    ConcurrentKeysIgnored,
+    /// `FOR UPDATE` has no effect.
+    ForUpdateIgnored,
+}
 
 /// The parameter types of a statement, and its result columns, if any.
 type Description = (Vec<SqlType>, Option<Header>);
@@ -395,7 +410,17 @@ impl Session {
         let host = self.columns.host();
         let used = transaction.draft.uploads().to_vec();
         let began = host.now();
-        let finished = transaction.draft.finish(self.key.clone(), transaction.rows);
+        let mut finished = transaction.draft.finish(self.key.clone(), transaction.rows);
+        if planted!(
+            self.columns.session_mutant,
+            SessionMutant::ConcurrentKeysIgnored
+        ) && transaction.is_explicit
+            && let [Step::Insert(name, _)] = &finished.steps[..]
+            && let Some(table) = self.columns.snapshot(self.consistency).await?.get(name)
+            && let Some((.., next_row)) = &mut finished.seen[0].table
+        {
+            *next_row = table.version().next_row;
+        }
         let changes = self.audited.map(|remote| (remote, finished.summary()));
         let is_definition = |step: &Step| !matches!(step, Step::Insert(..) | Step::Delete(..));
         let definitions = finished
@@ -480,6 +505,7 @@ impl Session {
             .try_for_each(|(_, scope)| self.identity.check_keys(scope, |_| true))
             .map_err(error_of)?;
         let is_read_only = self.is_read_only;
+        let mutant = self.columns.session_mutant;
         let transaction = self.transaction();
         let modes = transaction.settings.modes();
         if transaction.has_failed {
@@ -490,6 +516,8 @@ impl Session {
         }
         // A batch of inserts does not need a linearizable read for each statement.
         let keeps_snapshot = modes.is_repeatable
+            && !planted!(mutant, SessionMutant::SnapshotPerStatement)
+            || planted!(mutant, SessionMutant::SnapshotNotRefreshed) && transaction.is_explicit
             || transaction.holds_snapshot
             || !reads
                 && matches!(statement, Command::Write(write) if transaction.draft.has_changed(&write.table.within(&transaction.settings.schema())));
@@ -542,7 +570,9 @@ impl Session {
     /// Runs `SELECT ... FOR UPDATE`. There are no locks: a transaction rewrites the rows instead, so that it conflicts with
     /// any other that changes them before it ends.
     async fn query_for_update(&mut self, request: &Request, claim: &Write) -> Result<Reply> {
-        if !self.transaction().is_explicit {
+        if !self.transaction().is_explicit
+            || planted!(self.columns.session_mutant, SessionMutant::ForUpdateIgnored)
+        {
             return self.query(request).await;
         }
         let claim = Request {

@@ -1,7 +1,7 @@
 //! Continuous publishing to a directory. The simulator's scenario `publish` adds faults.
 #![allow(clippy::disallowed_methods)]
 
-use crate::{rows, settings};
+use crate::{Node, odd_input::post, rows, settings};
 use holdfast_fixtures::{ENGINE, Engine};
 use serde_json::Value;
 use std::{
@@ -54,11 +54,15 @@ fn statistics(table: &Path) -> Vec<Value> {
     files.iter().map(parse).collect()
 }
 
+fn file_rows(table: &Path) -> Vec<u64> {
+    let rows = |file: &Value| file["numRecords"].as_u64().unwrap();
+    statistics(table).iter().map(rows).collect()
+}
+
 #[track_caller]
 fn wait_for_rows(table: &Path, count: u64) {
-    let rows = |file: &Value| file["numRecords"].as_u64().unwrap();
     wait_for(&format!("{count} published rows"), || {
-        statistics(table).iter().map(rows).sum::<u64>() == count
+        file_rows(table).iter().sum::<u64>() == count
     });
 }
 
@@ -169,6 +173,55 @@ fn statistics_bound_all_values_or_are_omitted() {
     let max = serde_json::json!({"i": 7, "s": format!("{long}{}", char::MAX), "at": "2026-01-02T03:04:05.003Z"});
     assert_eq!((&file["minValues"], &file["maxValues"]), (&min, &max));
     assert_eq!(file["nullCount"]["none"], 2);
+}
+
+#[test]
+fn replaced_rows_are_published_until_they_are_deleted() {
+    let Some(node) = Node::start("publish-replacing", &[]) else {
+        return;
+    };
+    let lake = TempDir::new().unwrap();
+    for sql in [
+        "CREATE TABLE t (k Int32, n Int32) ENGINE = ReplacingMergeTree ORDER BY k",
+        "INSERT INTO t VALUES (1, 1)",
+    ] {
+        assert_eq!(post(node.clickhouse, "/", sql.as_bytes()).0, 200, "{sql}");
+    }
+    let published_after = |sql: &str| {
+        node.engine.out(&["sql", sql]);
+        node.engine
+            .out(&["columns", "publish", "t", lake.path().to_str().unwrap()]);
+        file_rows(lake.path()).iter().sum::<u64>()
+    };
+    // The first hourly deletion follows the table's creation.
+    wait_for("a published replaced row", || {
+        published_after("insert into t values (1, 2)") > 1
+    });
+    assert_eq!(published_after("optimize table t"), 1);
+}
+
+#[test]
+fn a_change_rewrites_one_file_of_limited_size() {
+    let Some(node) = Engine::start("publish-large") else {
+        return;
+    };
+    let lake = TempDir::new().unwrap();
+    let publish = ["columns", "publish", "t", lake.path().to_str().unwrap()];
+    node.out(&[
+        "sql",
+        "create table t as select g / 1000 as n from generate_series(999, 2400000) g",
+    ]);
+    node.out(&publish);
+    let mut expected = file_rows(lake.path());
+    assert!(expected.iter().all(|rows| *rows <= 1 << 20), "{expected:?}");
+    assert!(expected[0] > 1 << 19, "{expected:?}");
+
+    node.out(&["sql", "delete from t where n = 0"]);
+    expected[0] -= 1;
+    let report: Value =
+        serde_json::from_str(&node.out(&[&publish[..], &["--json"]].concat())).unwrap();
+    assert_eq!(report["rows"], expected[0]);
+    assert_eq!(file_rows(lake.path()), expected);
 }
 
 #[test]
