@@ -82,6 +82,12 @@ const BUGS: &[Planted] = planted_bugs! {
         "V13" "precondition-checked-early" "holdfast-clocks" OfScenario(of_quorum(QuorumMutant::PreconditionCheckedEarly)),
             "Riak's conditional requests, which are not atomic",
             "several concurrent writes with the same If-Match succeed";
+        "V14" "stale-key-list" "holdfast-clocks" OfScenario(of_quorum(QuorumMutant::StaleKeyList)),
+            "S3 before 2020: lists are only eventually consistent",
+            "a key list misses a key that a default read has shown";
+        "V15" "events-acknowledged-early" "holdfast-clocks" OfScenario(of_quorum(QuorumMutant::EventsAcknowledgedEarly)),
+            "MySQL's semi-synchronous replication, which becomes asynchronous after a timeout",
+            "a node without a majority acknowledges an event";
     }
 };
 

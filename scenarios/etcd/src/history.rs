@@ -10,6 +10,7 @@ use super::{
     leadership::Leadership,
     leases::{ELECTION, LOCK},
     model::{Keys, States, covers, deletion, pair_of, strip, successor},
+    rest::expected_pairs,
     writers::PREFIX,
 };
 use holdfast_etcd::messages::*;
@@ -60,6 +61,7 @@ pub fn check(world: &World, book: &Book) -> Verdict {
     history.check_causes()?;
     (book.watches.iter()).try_for_each(|watch| history.check_watch(watch))?;
     history.check_turns()?;
+    history.check_rest_ranges()?;
     let mut missed = book.leases.iter();
     missed.try_for_each(|(id, lease)| {
         lease
@@ -283,6 +285,29 @@ impl History<'_> {
                 )
             })?;
             next = next.max(last + 1);
+        }
+        Ok(())
+    }
+
+    /// Checks that the REST API shows the keys and revisions that etcd's watches have reported.
+    fn check_rest_ranges(&self) -> Verdict {
+        for (after, reply) in &self.book.rest_ranges {
+            let revision = reply["revision"].as_i64().expect("a range has a revision");
+            let expected = self
+                .states
+                .at(revision)
+                .map(expected_pairs)
+                .unwrap_or_default();
+            ensure(
+                revision >= *after && reply["kvs"] == expected,
+                "both-apis",
+                || {
+                    format!(
+                        "expected a REST range at revision {after} or later with {expected}, got {reply}"
+                    )
+                },
+            )?;
+            self.world.mark("rest-range-compared");
         }
         Ok(())
     }

@@ -14,6 +14,7 @@ mod leadership;
 mod leases;
 mod maintenance;
 mod model;
+mod rest;
 mod watchers;
 mod writers;
 
@@ -63,6 +64,7 @@ const MARKS: &[&str] = &[
     "lease-outlived-transfer",
     "lease-renewed-late",
     "lock-waited-for",
+    "rest-range-compared",
     "snapshot-received",
     "unanswered-write-happened",
     "waiter-gave-up",
@@ -206,8 +208,8 @@ impl Scenario for Etcd {
 }
 
 /// The clients of the workload, with one recorder for each of up to five nodes, the compactor, the inspector, the
-/// guest, the checker and the drill.
-const CLIENTS: u32 = WRITERS + TENANTS + CONTENDERS + WATCHERS + 5 + 5;
+/// guest, the REST client, the checker and the drill.
+const CLIENTS: u32 = WRITERS + TENANTS + CONTENDERS + WATCHERS + 5 + 6;
 /// A restore would end the recorders' watches.
 const EVENTS: EventMenu = EventMenu::cluster(&["etcd"]).without_restore();
 
@@ -365,6 +367,9 @@ pub async fn work(world: World, guest: Option<Guest>) -> u64 {
         Vec::from_iter((0..WATCHERS).map(|_| spawner.add("watcher", watchers::roam)));
     for node in 0..world.plan().nodes {
         watching.push(spawner.add("recorder", move |client| watchers::record(client, node)));
+    }
+    if !world.is_shared_by_workloads() {
+        busy.push(spawner.add("rest", rest::run));
     }
     for client in busy {
         client.await;

@@ -12,6 +12,8 @@ use std::collections::BTreeMap;
 const DAY: i64 = 86_400;
 const WINDOW: i64 = 3 * DAY;
 const VARIANTS: [&str; 2] = ["control", "new"];
+/// Amounts are in hundredths, so that floating-point sums would depend on the order of the rows.
+const CENTS: f64 = 100.0;
 const UNITS: u32 = 120;
 const EXPOSURE_FILES: usize = 6;
 const EVENT_FILES: usize = 12;
@@ -107,6 +109,7 @@ fn to_request(file: &Rows, start: i64) -> (&'static str, String) {
             } else {
                 String::new()
             };
+            let amount = *amount as f64 / CENTS;
             format!("{},u{unit},purchase,{amount},{id}\n", date(time))
         }
     };
@@ -150,7 +153,7 @@ fn check(client: &TestClient, rows: &Rows, report: &Report) -> Option<()> {
         let units = own().count() as f64;
         let buyers = own().filter(|amounts| !amounts.is_empty()).count() as f64;
         let purchases = own().flatten().count() as f64;
-        let revenue = own().flatten().sum::<u64>() as f64;
+        let revenue = own().flatten().sum::<u64>() as f64 / CENTS;
         // The window of the last metric is still open for every unit.
         let expected = [
             (units, buyers / units),

@@ -78,24 +78,27 @@ pub(super) async fn resolve(
         "reason": find(&reply, 2).map(Field::string),
         "variant": find(&reply, 3).map(Field::string),
     });
-    Some(Observation::new(version(&reply, 4), move |file| {
-        let expected = file.and_then(|file| evaluate(file, query.flag, &query.context));
-        let Some(expected) = expected else {
-            return expect_status(query.flag, NOT_FOUND, status);
-        };
-        let expected_status = match &expected["value"] {
-            _ if expected["reason"] == "ERROR" => UNKNOWN,
-            // In version 1, only an error makes a client use its own default.
-            Value::Null if !is_v2 => NOT_FOUND,
-            value if !value.is_null() && !(resolver.accepts)(value) => INVALID_ARGUMENT,
-            _ => OK,
-        };
-        expect_status(query.flag, expected_status, status)?;
-        if status != OK {
-            return Ok(());
-        }
-        expect_result(file, query.flag, &query.context, &expected, &actual)
-    }))
+    Some(
+        Observation::new(version(&reply, 4), move |file| {
+            let expected = file.and_then(|file| evaluate(file, query.flag, &query.context));
+            let Some(expected) = expected else {
+                return expect_status(query.flag, NOT_FOUND, status);
+            };
+            let expected_status = match &expected["value"] {
+                _ if expected["reason"] == "ERROR" => UNKNOWN,
+                // In version 1, only an error makes a client use its own default.
+                Value::Null if !is_v2 => NOT_FOUND,
+                value if !value.is_null() && !(resolver.accepts)(value) => INVALID_ARGUMENT,
+                _ => OK,
+            };
+            expect_status(query.flag, expected_status, status)?;
+            if status != OK {
+                return Ok(());
+            }
+            expect_result(file, query.flag, &query.context, &expected, &actual)
+        })
+        .needing_version(status == OK),
+    )
 }
 
 pub(super) async fn resolve_all(client: &NodeClient, query: Query) -> Option<Observation> {
@@ -110,22 +113,25 @@ pub(super) async fn resolve_all(client: &NodeClient, query: Query) -> Option<Obs
 
     let (status, reply) = split(result);
     let results = decode_map(&reply, decode_any_flag);
-    Some(Observation::new(version(&reply, 2), move |file| {
-        expect_status(
-            "the set",
-            if file.is_some() { OK } else { NOT_FOUND },
-            status,
-        )?;
-        let Some(file) = file else { return Ok(()) };
-        for key in flags(file).keys() {
-            let mut expected = evaluate(file, key, &query.context).unwrap_or_default();
-            if expected["value"].is_null() {
-                expected = json!({"value": null, "reason": null});
+    Some(
+        Observation::new(version(&reply, 2), move |file| {
+            expect_status(
+                "the set",
+                if file.is_some() { OK } else { NOT_FOUND },
+                status,
+            )?;
+            let Some(file) = file else { return Ok(()) };
+            for key in flags(file).keys() {
+                let mut expected = evaluate(file, key, &query.context).unwrap_or_default();
+                if expected["value"].is_null() {
+                    expected = json!({"value": null, "reason": null});
+                }
+                expect_result(Some(file), key, &query.context, &expected, &results[key])?;
             }
-            expect_result(Some(file), key, &query.context, &expected, &results[key])?;
-        }
-        Ok(())
-    }))
+            Ok(())
+        })
+        .needing_version(status == OK),
+    )
 }
 
 pub(super) async fn fetch(client: &NodeClient, query: Query) -> Option<Observation> {

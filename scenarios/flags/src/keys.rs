@@ -23,18 +23,31 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL: Duration = Duration::from_millis(100);
 
 /// One key at one node.
-struct Probe<'a> {
+pub(super) struct Probe<'a> {
     world: &'a World,
-    node: u32,
+    pub node: u32,
     /// The target that reads the key's metadata from the node's tables, without a leader.
     target: String,
     administrator: Client,
-    holder: Client,
+    pub holder: Client,
 }
 
-impl Probe<'_> {
+impl<'a> Probe<'a> {
+    /// Returns a probe for the key in the response to a creation, if it has one.
+    pub fn new(world: &'a World, host: &Host, node: u32, created: &Value) -> Option<Probe<'a>> {
+        let key = created["key"].as_str()?.parse().expect("it is a key");
+        let client = |key| rest::client(host, endpoints(node + 1).split_off(node as usize), key);
+        Some(Probe {
+            world,
+            node,
+            target: format!("/v1/keys/{}?consistency=stale", created["id"].as_str()?),
+            administrator: client(User::Admin.key(world)),
+            holder: client(Some(key)),
+        })
+    }
+
     /// Returns whether the node accepts the key, if it says so.
-    async fn is_accepted(&self) -> Option<bool> {
+    pub async fn is_accepted(&self) -> Option<bool> {
         match self.holder.send(&rest::get(&self.target)).await {
             Ok(_) => Some(true),
             Err(error) => (error.problem_kind()? == ProblemKind::Unauthenticated).then_some(false),
@@ -42,7 +55,7 @@ impl Probe<'_> {
     }
 
     /// Returns whether the node accepts the key at `bound` after its metadata has `field` there.
-    async fn is_accepted_after(&self, field: &str, bound: Duration) -> Option<bool> {
+    pub async fn is_accepted_after(&self, field: &str, bound: Duration) -> Option<bool> {
         let incarnation = self.world.incarnation(self.node);
         let deadline = self.world.now() + POLL_TIMEOUT;
         while !self.has_applied(field).await {
@@ -78,20 +91,12 @@ pub(super) async fn run(world: World, host: Host) -> Checked<u64> {
         let create = create.json(&json!({"scopes": ["keys:read"]}));
         let created = cluster.send(&create).await?.body()?;
         let id = created["id"].as_str().expect("a key has an id");
+        let node = rng.range(0, world.plan().nodes.into()) as u32;
         // The response with the key may have been lost.
-        let Some(key) = created["key"].as_str() else {
+        let Some(probe) = Probe::new(&world, &host, node, &created) else {
             continue;
         };
 
-        let node = rng.range(0, world.plan().nodes.into()) as u32;
-        let client = |key| rest::client(&host, endpoints(node + 1).split_off(node as usize), key);
-        let probe = Probe {
-            world: &world,
-            node,
-            target: format!("/v1/keys/{id}?consistency=stale"),
-            administrator: client(User::Admin.key(&world)),
-            holder: client(Some(key.parse().expect("it is a key"))),
-        };
         // A node that lags caches the key's absence.
         probe.is_accepted().await;
         let is_accepted = probe.is_accepted_after("created_at", ABSENCE_TTL).await;

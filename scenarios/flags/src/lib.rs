@@ -4,10 +4,11 @@
 //! result must include all changes that were acknowledged long enough before. [Concurrent writers](race) must not overwrite each
 //! other's changes, and [browsers] must be notified of the last one. An [audit] follows the faults.
 //!
-//! If the nodes require API [keys], an administrator also creates and revokes some.
+//! If the nodes require API [keys], an administrator also creates and revokes some, and keys [create keys](delegation).
 
 mod audit;
 mod browsers;
+mod delegation;
 mod editor;
 mod exports;
 mod generate;
@@ -29,6 +30,7 @@ use holdfast_harness::{
     expect::Checked, planted_bugs, record::own_bug,
 };
 use holdfast_host::Host;
+use holdfast_keys::api::IssueMutant;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_runtime::{Catalog, KeyMutant, ServiceList, catalog};
 use holdfast_sim::{
@@ -71,10 +73,24 @@ const MARKS: &[&str] = &[
     "outdated-draft-rejected",
     "own-draft-rejected",
     "revoked-key-rejected",
+    "watch-of-invalid-key-ended",
 ];
 
 /// The number of the planted bug in the checking of API keys.
 const CACHE_TTL_IGNORED: u8 = 100;
+
+const OF_ISSUE: [IssueMutant; 5] = [
+    IssueMutant::RetryShowsKey,
+    IssueMutant::NamedAfterSecret,
+    IssueMutant::ScopesUnchecked,
+    IssueMutant::ExpiryNotInherited,
+    IssueMutant::RevocationCascades,
+];
+
+/// Returns the number of a planted bug in the creation or revocation of keys.
+const fn in_issue(bug: IssueMutant) -> u8 {
+    CACHE_TTL_IGNORED + 1 + bug as u8
+}
 
 const BUGS: &[Planted] = planted_bugs! {
     "flags" Full {
@@ -108,6 +124,21 @@ const BUGS: &[Planted] = planted_bugs! {
         "F10" "key-cache-ttl-ignored" "holdfast-runtime" OfScenario(CACHE_TTL_IGNORED),
             "common configuration bug: a setting is parsed, but its default is used",
             "a node accepts a revoked API key for longer than `auth.cache_ttl`";
+        "F11" "retry-shows-key" "holdfast-keys" OfScenario(in_issue(IssueMutant::RetryShowsKey)),
+            "common idempotency bug: a replay mixes the stored outcome with new values",
+            "a retry returns a key, which no node accepts";
+        "F12" "key-named-after-secret" "holdfast-keys" OfScenario(in_issue(IssueMutant::NamedAfterSecret)),
+            "common leak: a secret is copied into a descriptive field",
+            "the log and the tables contain a key";
+        "F13" "key-scopes-unchecked" "holdfast-keys" OfScenario(in_issue(IssueMutant::ScopesUnchecked)),
+            "common privilege escalation: whoever may create keys may create any key",
+            "a key grants a scope that it lacks";
+        "F14" "key-expiry-not-inherited" "holdfast-keys" OfScenario(in_issue(IssueMutant::ExpiryNotInherited)),
+            "common validation bug: a limit applies only to explicit values",
+            "a key outlives its creator";
+        "F15" "revocation-cascades" "holdfast-keys" OfScenario(in_issue(IssueMutant::RevocationCascades)),
+            "Vault's token hierarchy, in which a token is revoked with its parent",
+            "a key is revoked with its creator";
     }
 };
 
@@ -115,8 +146,8 @@ static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 40,
     marks: MARKS,
-    // Two editors, the administrator and the auditor.
-    clients: WRITERS + READERS + BROWSERS + 4,
+    // Two editors, the administrator, the delegator and the auditor.
+    clients: WRITERS + READERS + BROWSERS + 5,
     faults: plan,
     events: EventMenu::cluster(&["flag"]),
     max_clock_error_ns: None,
@@ -172,6 +203,7 @@ async fn simulate(world: World, run: Run) -> u64 {
         &[KeyMutant::CacheTtlIgnored],
         |_| CACHE_TTL_IGNORED,
     ));
+    let planted = planted.with(own_bug(&run, &OF_ISSUE, in_issue));
     let has_keys = users::has_keys(&world);
     cluster::start(&world, planted, move |_, config| {
         config.set_services(ServiceList::new(&CATALOG));
@@ -223,6 +255,9 @@ pub async fn work(world: World) -> u64 {
     if users::has_keys(&world) {
         others.push(spawn(&world, &sets, "administrator", |world, host, _| {
             keys::run(world, host)
+        }));
+        others.push(spawn(&world, &sets, "delegator", |world, host, _| {
+            delegation::run(world, host)
         }));
     }
 

@@ -22,6 +22,8 @@ pub(super) type Comparison = Box<dyn Fn(Option<&Value>) -> Checked + Send>;
 pub(super) struct Observation {
     /// The version that the response names.
     pub version: Option<u64>,
+    /// Whether it has flags or their values, and so must name a version.
+    pub needs_version: bool,
     pub compare: Comparison,
 }
 
@@ -31,7 +33,18 @@ impl Observation {
         compare: impl Fn(Option<&Value>) -> Checked + Send + 'static,
     ) -> Observation {
         let compare = Box::new(compare);
-        Observation { version, compare }
+        Observation {
+            version,
+            needs_version: false,
+            compare,
+        }
+    }
+
+    pub fn needing_version(self, needs_version: bool) -> Observation {
+        Observation {
+            needs_version,
+            ..self
+        }
     }
 }
 

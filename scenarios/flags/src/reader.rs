@@ -111,6 +111,11 @@ impl Reader {
         at_least: u64,
         observation: &Observation,
     ) -> Checked {
+        require(
+            observation.version.is_some() || !observation.needs_version,
+            "answers",
+            || format!("`{name}`: expected a version in the response, got none"),
+        )?;
         let set = self.sets.get(name);
         let compare = |number: u64| {
             let version = number
@@ -197,7 +202,7 @@ impl Reader {
                 &body,
             )
         };
-        Some(Observation::new(version, compare))
+        Some(Observation::new(version, compare).needing_version(status == 200))
     }
 
     async fn ofrep(&self, query: Query) -> Option<Observation> {
@@ -209,6 +214,7 @@ impl Reader {
             .await?;
 
         let version = response.body["metadata"]["flagSetVersion"].as_u64();
+        let is_success = response.status == 200;
         let compare = move |file: Option<&Value>| {
             let expected = file.and_then(|file| evaluate(file, query.flag, &query.context));
             let Some((file, expected)) = file.zip(expected) else {
@@ -228,7 +234,7 @@ impl Reader {
             expect_status(query.flag, status, response.status)?;
             expect_ofrep(file, query.flag, &query.context, &response.body)
         };
-        Some(Observation::new(version, compare))
+        Some(Observation::new(version, compare).needing_version(is_success))
     }
 
     async fn ofrep_bulk(&mut self, query: Query) -> Option<Observation> {
@@ -244,18 +250,23 @@ impl Reader {
             .await?;
 
         let version = response.body["metadata"]["flagSetVersion"].as_u64();
-        Some(observe_set(version, response, move |file, body| {
-            let results = items(&body["flags"]);
-            let keys = Vec::from_iter(results.iter().map(|result| text(&result["key"])));
-            expect_equal(
-                "answers",
-                "the evaluated flags",
-                &Vec::from_iter(flags(file).into_keys()),
-                &keys,
-            )?;
-            let mut results = keys.iter().zip(results);
-            results.try_for_each(|(key, result)| expect_ofrep(file, key, &query.context, result))
-        }))
+        let is_success = response.status == 200;
+        Some(
+            observe_set(version, response, move |file, body| {
+                let results = items(&body["flags"]);
+                let keys = Vec::from_iter(results.iter().map(|result| text(&result["key"])));
+                expect_equal(
+                    "answers",
+                    "the evaluated flags",
+                    &Vec::from_iter(flags(file).into_keys()),
+                    &keys,
+                )?;
+                let mut results = keys.iter().zip(results);
+                results
+                    .try_for_each(|(key, result)| expect_ofrep(file, key, &query.context, result))
+            })
+            .needing_version(is_success),
+        )
     }
 
     async fn describe(&self, rng: &mut SeededRng, query: Query) -> Option<Observation> {
@@ -320,9 +331,13 @@ impl Reader {
         let response = self.cached(set, &target, Vec::new(), None).await?;
 
         let version = response.body["flagSetVersion"].as_u64();
-        Some(observe_set(version, response, move |file, body| {
-            exports::check(file, library, body, prefix, &query.samples)
-        }))
+        let is_success = response.status == 200;
+        Some(
+            observe_set(version, response, move |file, body| {
+                exports::check(file, library, body, prefix, &query.samples)
+            })
+            .needing_version(is_success),
+        )
     }
 
     /// Sends a conditional request. After 304, returns the cached response, which must then be right for this request.

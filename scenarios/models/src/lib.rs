@@ -64,10 +64,11 @@ const fn in_evaluator(bug: Evaluator) -> u8 {
     MUTANTS.len() as u8 + bug as u8
 }
 
-const OF_SWITCH: [SwitchMutant; 3] = [
+const OF_SWITCH: [SwitchMutant; 4] = [
     SwitchMutant::NotAwaited,
     SwitchMutant::OnlyOnDemand,
     SwitchMutant::ReadEachTime,
+    SwitchMutant::CanaryRedrawn,
 ];
 
 /// Returns the switch number of a bug in the change of revisions.
@@ -128,6 +129,9 @@ const BUGS: &[Planted] = planted_bugs! {
         "N17" "routes-read-each-time" "holdfast-models" OfScenario(in_switch(SwitchMutant::ReadEachTime)),
             "common design error: the data plane depends on the control plane",
             "a partitioned node stops serving the versions that it has";
+        "N18" "canary-redrawn" "holdfast-models" OfScenario(in_switch(SwitchMutant::CanaryRedrawn)),
+            "common bucketing bug: a change of the allocation rehashes all units",
+            "units leave the canary when its share grows";
     }
 };
 

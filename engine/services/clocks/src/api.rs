@@ -9,7 +9,7 @@ use crate::{
     events::{self, LogPosition},
     extended::Extended,
     journal::JournalWrites,
-    keys::{self, context},
+    keys::{self, QuorumMutant, context},
     problem::to_problem,
     riak, service,
 };
@@ -25,12 +25,13 @@ use holdfast_api::{
 };
 use holdfast_causality::{Clock, token};
 use holdfast_journal::{Merge, Merger, Quorum};
+use holdfast_planted::planted;
 use holdfast_tables::{Reader, Service as _};
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use std::fmt::Write;
+use std::{fmt::Write, time::Duration};
 
 holdfast_api::export_service!(DEFINITION);
 
@@ -199,7 +200,16 @@ operations! {
         .verb("order", &[("first", ""), ("second", "")]);
 }
 
-async fn list_keys(context: RequestContext<'_>, request: ListRequest) -> HandlerResult<KeysReply> {
+async fn list_keys(
+    context: RequestContext<'_>,
+    mut request: ListRequest,
+) -> HandlerResult<KeysReply> {
+    if planted!(
+        keys::Keys::of(context.parts).mutant,
+        QuorumMutant::StaleKeyList
+    ) {
+        request.consistency = Consistency::Stale;
+    }
     let read = |reader: Reader<'_>, from: Option<KeyPosition>, limit| {
         let after = from.map_or_else(String::new, |KeyPosition(key)| key);
         service::keys(reader, &after, limit)
@@ -535,9 +545,20 @@ async fn record(
     request: RecordRequest,
 ) -> HandlerResult<RecordedReply> {
     let RecordRequest { log, events } = request;
-    let proposed = context
-        .propose::<Clocks>(&Command::Record { log, events })
-        .await?;
+    let command = Command::Record { log, events };
+    if planted!(
+        keys::Keys::of(context.parts).mutant,
+        QuorumMutant::EventsAcknowledgedEarly
+    ) {
+        let commit = Box::pin(context.propose::<Clocks>(&command));
+        let _ = context
+            .backend
+            .host
+            .timeout(Duration::from_millis(250), commit)
+            .await;
+        return Ok(RecordedReply { added: 1 }.into());
+    }
+    let proposed = context.propose::<Clocks>(&command).await?;
     let Outcome::Recorded(added) = proposed.outcome.map_err(to_problem)? else {
         unreachable!("recording events returns a count");
     };

@@ -27,6 +27,10 @@ pub enum QuorumMutant {
     StaleRead,
     /// Preconditions are evaluated before the write enters the log.
     PreconditionCheckedEarly,
+    /// A key list does not confirm that the node is up to date.
+    StaleKeyList,
+    /// Events are acknowledged after a short wait for their commit, like a write with a small quorum.
+    EventsAcknowledgedEarly,
 }
 
 /// This node's access to the keys.

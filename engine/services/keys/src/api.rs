@@ -14,6 +14,7 @@ use holdfast_api::{
     table::{Operation, Path, Reply, Service},
     time,
 };
+use holdfast_planted::planted;
 use holdfast_tables::Reader;
 use http::{Method, header};
 use schemars::JsonSchema;
@@ -40,12 +41,35 @@ const DEFINITION: Service = Service {
         },
     ],
     tables: Some(|services, _| services.with(Keys)),
+    begin: Some(|node| {
+        node.parts.insert(node.planted.get::<IssueMutant>());
+    }),
     page: Some(include_str!("console.js")),
     ..Service::BARE
 };
 
 const ALL: &str = "/v1/keys";
 const KEY_PATH: &str = "/v1/keys/{id}";
+
+/// A planted bug in the creation or revocation of keys.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IssueMutant {
+    /// A retry returns the key that it has generated itself.
+    RetryShowsKey,
+    /// A key without a name is named after itself.
+    NamedAfterSecret,
+    /// The scopes are not compared with the creator's.
+    ScopesUnchecked,
+    /// A key without an expiry time never expires.
+    ExpiryNotInherited,
+    /// A revocation extends to the keys that the key created.
+    RevocationCascades,
+}
+
+fn mutant(context: &RequestContext<'_>) -> Option<IssueMutant> {
+    *context.parts.get()?
+}
 
 /// The start of a page of keys.
 #[derive(Debug, Serialize, Deserialize)]
@@ -146,10 +170,14 @@ async fn create(context: RequestContext<'_>, request: NewKeyRequest) -> HandlerR
     let grants = granted(&context, &request.scopes)?;
     let expires_at = expiry(&context, request.expires_at.as_deref())?;
     let key = ApiKey::generate(&mut context.backend.host.rng("api-key"));
+    let mut name = request.name;
+    if planted!(mutant(&context), IssueMutant::NamedAfterSecret) && name.is_empty() {
+        name = key.reveal().to_owned();
+    }
     let command = Command::Create(NewKey {
         id: key.id(),
         hash: key.hash(),
-        name: request.name,
+        name,
         scopes: grants.iter().map(spelling::stored).collect(),
         expires_at,
         created_by: context.identity.actor.to_string(),
@@ -157,7 +185,7 @@ async fn create(context: RequestContext<'_>, request: NewKeyRequest) -> HandlerR
     let proposed = context.propose::<Keys>(&command).await?;
     let Outcome::Key(record) = proposed.outcome.map_err(to_problem)?;
     context.backend.authenticator.forget(record.id);
-    let is_ours = record.id == key.id();
+    let is_ours = record.id == key.id() || planted!(mutant(&context), IssueMutant::RetryShowsKey);
     let created = CreatedKey {
         key: is_ours.then(|| key.reveal().to_owned()),
         // A replay has only the stored outcome, which does not contain the secret.
@@ -232,6 +260,18 @@ async fn revoke(
     context.backend.authenticator.forget(id);
     let proposed = proposed?;
     proposed.outcome.map_err(to_problem)?;
+    if planted!(mutant(&context), IssueMutant::RevocationCascades) {
+        let read = |reader: Reader<'_>| query::list(reader, None, query::MAX_PAGE);
+        let keys = context
+            .backend
+            .read_tables(Consistency::Stale, read)
+            .await?;
+        for child in keys.iter().filter(|key| key.created_by == id.as_str()) {
+            let _ = context
+                .propose_part::<Keys>(&Command::Revoke { id: child.id })
+                .await;
+        }
+    }
     Ok(TypedResponse::from(()).replayed(proposed.replayed))
 }
 
@@ -248,6 +288,9 @@ fn expiry(context: &RequestContext<'_>, requested: Option<&str>) -> Result<Optio
             time::format(caller_expiry)
         );
         return Err(Problem::new(P::InsufficientScope, detail));
+    }
+    if planted!(mutant(context), IssueMutant::ExpiryNotInherited) {
+        return Ok(requested);
     }
     Ok(requested.or(caller_expiry))
 }
@@ -270,9 +313,11 @@ fn granted(context: &RequestContext<'_>, scopes: &[String]) -> Result<Grants, Pr
         );
         return Err(invalid("scopes", &reason));
     }
-    grants
-        .iter()
-        .try_for_each(|grant| context.identity.check_grant(grant))?;
+    if !planted!(mutant(context), IssueMutant::ScopesUnchecked) {
+        grants
+            .iter()
+            .try_for_each(|grant| context.identity.check_grant(grant))?;
+    }
     Ok(grants)
 }
 

@@ -30,6 +30,8 @@ pub enum SwitchMutant {
     OnlyOnDemand,
     /// Every request reads the current revision from the cluster.
     ReadEachTime,
+    /// The units of a canary are drawn again in each revision.
+    CanaryRedrawn,
 }
 
 /// One revision of a model, with its routed versions loaded. A request uses the same revision throughout.
@@ -323,7 +325,10 @@ let mut version = self.store.version(name, number).await?;
             )));
         }
         let salts = [model.canary, model.shadow].map(|share| {
-            let salt = format!("{}/{}", model.name, share.map_or(0, |share| share.version));
+            let mut salt = format!("{}/{}", model.name, share.map_or(0, |share| share.version));
+            if planted!(self.switch_mutant, SwitchMutant::CanaryRedrawn) {
+                salt += &model.revision.to_string();
+            }
             Salted::new(Algorithm::Murmur3, &salt)
         });
         let name = model.name.clone();

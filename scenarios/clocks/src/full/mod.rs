@@ -4,6 +4,7 @@
 //! small quorums and read single nodes, on both sides of partitions.
 
 mod counters;
+mod lists;
 mod preconditions;
 
 use super::{NAME, NUMBERS_BEGIN_ANEW, of_quorum};
@@ -58,8 +59,8 @@ pub(super) static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 40,
     marks: MARKS,
-    // Two more: for preconditions, and the checker.
-    clients: CLIENTS + LOCAL_CLIENTS + counters::CLIENTS + 2,
+    // Three more: for preconditions, for lists, and the checker.
+    clients: CLIENTS + LOCAL_CLIENTS + counters::CLIENTS + 3,
     faults: |seed| {
         local::add_long_partition(cluster::faults(
             seed,
@@ -77,6 +78,8 @@ async fn simulate(world: World, run: Run) -> u64 {
     let quorum_bugs = [
         QuorumMutant::StaleRead,
         QuorumMutant::PreconditionCheckedEarly,
+        QuorumMutant::StaleKeyList,
+        QuorumMutant::EventsAcknowledgedEarly,
     ];
     let planted = planted.with(own_bug(&run, &quorum_bugs, of_quorum));
     cluster::start(&world, planted, |_, config| {
@@ -104,8 +107,11 @@ async fn work_with(world: World, clients: u32) -> u64 {
     if let Some(counters) = &counters {
         let outside = world.clone();
         let contender = world.client("contender", move |host| preconditions::run(outside, host));
+        let outside = world.clone();
+        let lister = world.client("lister", move |host| lists::run(outside, host));
         counters.work(&world).await;
         contender.await;
+        lister.await;
     }
     for client in writers {
         client.await;
