@@ -194,7 +194,11 @@ pub(crate) mod discovery {
     #[doc(hidden)]
     #[deprecated(note = "`Node::launch` discovers the members itself")]
     pub async fn completed(host: &Host, config: NodeConfig) -> Result<NodeConfig, DiscoveryError> {
-        Ok(with_members(host, config.into(), None).await?.into())
+        Ok(
+            with_members(host, config.into(), &holdfast_api::Planted::default())
+                .await?
+                .into(),
+        )
     }
 }
 

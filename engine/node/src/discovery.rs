@@ -8,7 +8,7 @@ pub use holdfast_discovery::{
 };
 
 use crate::config::EngineConfig;
-use holdfast_cluster::Mutant;
+use holdfast_api::Planted;
 use holdfast_discovery::find_members;
 use holdfast_host::Host;
 
@@ -20,9 +20,15 @@ use holdfast_host::Host;
 pub(crate) async fn with_members(
     host: &Host,
     mut config: EngineConfig,
-    mutant: Option<Mutant>,
+    planted: &Planted,
 ) -> Result<EngineConfig, DiscoveryError> {
-    let found = find_members(host, &config.discovery_config(&config.base()), mutant).await?;
+    let found = find_members(
+        host,
+        &config.discovery_config(&config.base()),
+        planted.get(),
+        planted.get(),
+    )
+    .await?;
     if let Some(peers) = found {
         config.cluster.peers = peers;
         config.validate().map_err(DiscoveryError::Config)?;

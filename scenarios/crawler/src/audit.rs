@@ -62,6 +62,7 @@ pub(super) async fn run(owner: &mut Owner) -> Checked {
         watch_revisits(owner, index, &snapshot, since).await?;
     }
     if let Some((mut job, snapshot)) = baseline {
+        job.check_sitemap_is_reproducible().await?;
         let status = *rng.pick(&[401, 403, 404]);
         job.check_outage(&snapshot, status, COMPLETION).await?;
     }

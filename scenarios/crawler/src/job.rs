@@ -449,6 +449,22 @@ impl Job {
         expect_sitemap(self.client.get(path).await?, &expected)
     }
 
+    /// Checks that two builds of a complete job's sitemap are byte-identical. Nodes cache the default site's sitemap
+    /// separately from that of a named site.
+    pub async fn check_sitemap_is_reproducible(&self) -> Checked {
+        let path = format!("{JOBS}/{}/sitemap", self.id);
+        let summary = self.client.get(&path).await?.body()?;
+        if summary["urls"] == 0 {
+            return Ok(());
+        }
+        let site = summary["site"].as_str().unwrap_or_default();
+        let file = format!("{path}/sitemap.xml");
+        let first = self.client.get(&file).await?.body()?;
+        self.client.world.sleep(Duration::from_secs(2)).await;
+        let second = self.client.get(format!("{file}?site={site}")).await?;
+        expect_equal("same-sitemap", file, first, second.body()?)
+    }
+
     /// Checks the sitemap of a complete job, for its first host or another one.
     pub async fn check_sitemap(&self, snapshot: &Snapshot, rng: &mut SeededRng) -> Checked {
         let (host, query) = self.web.with(&self.name, |crawl| {

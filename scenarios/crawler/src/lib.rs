@@ -20,7 +20,7 @@ mod robots;
 mod site;
 mod web;
 
-use holdfast_crawl::Mutant;
+use holdfast_crawl::{HandlerMutant, Mutant};
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
     planted_bugs, record::own_bug,
@@ -53,6 +53,13 @@ const MARKS: &[&str] = &[
     "revisit-not-modified",
     "site-recrawled",
 ];
+
+const OF_HANDLERS: [HandlerMutant; 2] =
+    [HandlerMutant::LeaseOmitted, HandlerMutant::SitemapStamped];
+
+const fn in_handler(bug: HandlerMutant) -> u8 {
+    100 + bug as u8
+}
 
 const BUGS: &[Planted] = planted_bugs! {
     "crawler" Full {
@@ -89,6 +96,12 @@ const BUGS: &[Planted] = planted_bugs! {
         "CR11" "wall-clock-schedule" "holdfast-crawl" OfScenario(Mutant::WallClockSchedule as u8),
             "common scheduler bug: due times use a clock that can be set back",
             "the crawl stalls until the wall clock catches up";
+        "CR12" "frontier-lease-omitted" "holdfast-crawl" OfScenario(in_handler(HandlerMutant::LeaseOmitted)),
+            "common work queue bug: a visibility timeout of zero",
+            "two clients receive the same URL";
+        "CR13" "sitemap-stamped" "holdfast-crawl" OfScenario(in_handler(HandlerMutant::SitemapStamped)),
+            "reproducible-builds.org: timestamps in generated files",
+            "two sitemaps of the same pages differ";
     }
 };
 
@@ -143,7 +156,11 @@ fn plan(seed: u64) -> FaultPlan {
 async fn simulate(world: World, run: Run) -> u64 {
     holdfast_node_harness::start(
         &world,
-        cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)),
+        cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)).with(own_bug(
+            &run,
+            &OF_HANDLERS,
+            in_handler,
+        )),
         adapt,
     );
     work(world).await
@@ -201,15 +218,21 @@ pub async fn work(world: World) -> u64 {
     requests.map(|requests| requests.len() as u64).sum()
 }
 
-/// Runs the URLFrontier client, if the seed has one.
+/// Runs the URLFrontier clients, if the seed has any. Returns the crawls that have a model.
 async fn use_frontier(world: &World) -> Option<frontier::Crawls> {
-    if !SeededRng::new(world.plan().seed, Domain::Workload, ENTITY + 3).chance(0.6) {
+    let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, ENTITY + 3);
+    let has_model = rng.chance(0.6);
+    if !has_model && rng.chance(0.5) {
         return None;
     }
     let own = world.clone();
     let client = world.client("frontier-client", move |host| async move {
-        let crawls = frontier::run(&own, &host).await;
-        crawls.map_err(|violation| own.report(violation)).ok()
+        let crawls = if has_model {
+            frontier::run(&own, &host).await.map(Some)
+        } else {
+            frontier::compete(&own, &host).await.map(|()| None)
+        };
+        crawls.map_err(|violation| own.report(violation)).ok()?
     });
     client.await.flatten()
 }

@@ -7,6 +7,7 @@ use super::{
     neighbour::{client, mark_fetched},
     shared::{NodeHandle, SharedState},
     workload::{TestClient, provider},
+    wrong_list,
 };
 use holdfast_blobs::{BlobId, fetch};
 use holdfast_host::{Host, read_file};
@@ -41,6 +42,7 @@ pub(super) async fn check(
     host: Host,
     number: u32,
     mutant: Option<holdfast_blobs::Mutant>,
+    roster_mutant: Option<holdfast_discovery::RosterMutant>,
 ) -> u64 {
     let mut checker = Checker {
         client: TestClient::new(&shared, &host, number),
@@ -56,6 +58,13 @@ pub(super) async fn check(
         checker.forget().await;
         checker.check_all("after the DHT lost its records").await;
     }
+    wrong_list::run(
+        &checker.shared,
+        &checker.host,
+        &mut checker.client.rng,
+        roster_mutant,
+    )
+    .await;
     checker.client.requests
 }
 

@@ -47,7 +47,7 @@ const ANNOUNCED: Duration = Duration::from_secs(17 * 60);
 /// The time a discovery round may take beyond its interval, including one retry after a conflicting update.
 const ROUND: Duration = Duration::from_secs(4 * 60);
 /// The additional time that the checker needs.
-const CHECK_TIME: Duration = Duration::from_secs(12 * 60);
+const CHECK_TIME: Duration = Duration::from_secs(15 * 60);
 /// The time after which items that were not republished have expired everywhere, assuming accurate clocks.
 pub(super) const ITEMS_EXPIRED: Duration = Duration::from_secs(126 * 60);
 

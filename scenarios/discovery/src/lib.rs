@@ -18,13 +18,16 @@ mod planted_bugs;
 mod shared;
 mod untrusted_peers;
 mod workload;
+mod wrong_list;
 
 #[doc(hidden)]
 pub use planted_bugs::BUGS;
 
 use futures_util::future::LocalBoxFuture;
+use holdfast_discovery::RosterMutant;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, cluster::name, corruption, events::EventMenu,
+    record::own_bug,
 };
 use holdfast_node::TestHooks;
 use holdfast_record::worker::ScenarioInfo;
@@ -123,12 +126,14 @@ impl Scenario for Discovery {
 struct Mutants {
     blobs: Option<holdfast_blobs::Mutant>,
     node: Option<holdfast_node::Mutant>,
+    roster: Option<RosterMutant>,
 }
 
 fn start(world: World, run: Run) -> LocalBoxFuture<'static, u64> {
     let mutants = Mutants {
         blobs: run.mutant.and_then(|planted| planted.blobs()),
         node: run.mutant.and_then(|planted| planted.node()),
+        roster: own_bug(&run, &[RosterMutant::AloneAccepted], |bug| bug as u8),
     };
     let chosen = choose::choose(&world.plan());
     Box::pin(simulate(SharedState::new(world, chosen), mutants))
@@ -198,7 +203,7 @@ async fn simulate(shared: SharedState, mutants: Mutants) -> u64 {
         .sleep_until(world.horizon() + shared.chosen.settling())
         .await;
     let checker = world.client("judge", move |host| {
-        check::check(shared, host, CLIENTS, mutants.blobs)
+        check::check(shared, host, CLIENTS, mutants.blobs, mutants.roster)
     });
     operations + checker.await.unwrap_or(0)
 }

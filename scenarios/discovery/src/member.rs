@@ -3,6 +3,7 @@
 use super::{
     choose::{CLUSTER_SEED, KEY_FILE, blobs_directory},
     shared::{MemberHandle, NodeHandle, SharedState},
+    wrong_list,
 };
 use holdfast_blobs::MAX_DRAFTS;
 use holdfast_harness::cluster::Lifecycle;
@@ -89,6 +90,9 @@ pub(super) async fn live(
     });
     let reason = loop {
         inspect(&shared, node, &member);
+        if shared.has_wrong_list() {
+            wrong_list::check_membership(&shared, node, &started).await;
+        }
         let ended = lifecycle.last(&started, &stops[node as usize]);
         match first(ended, host.sleep(INSPECT_INTERVAL)).await {
             First::One(reason) => break reason,

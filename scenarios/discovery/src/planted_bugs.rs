@@ -1,9 +1,10 @@
 //! The planted bugs that this scenario must detect.
 
 use holdfast_blobs::Mutant as B;
+use holdfast_discovery::RosterMutant;
 use holdfast_harness::{
     Planted,
-    Switch::{Blobs, Node},
+    Switch::{Blobs, Node, OfScenario},
     planted_bugs,
 };
 use holdfast_node::Mutant as N;
@@ -44,5 +45,8 @@ pub const BUGS: &[Planted] = planted_bugs! {
         "M4" "hints-forgotten" "holdfast-node" Node(N::HintsForgotten),
             "common bug: a lookup result is never passed to its consumer",
             "member addresses from the list are never used to connect";
+        "B8" "list-of-one-accepted" "holdfast-discovery" OfScenario(RosterMutant::AloneAccepted as u8),
+            "common bootstrap bug: a node that discovers only itself elects itself",
+            "a new node forms a separate cluster from a list that names only itself";
     }
 };

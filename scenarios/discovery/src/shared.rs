@@ -51,6 +51,8 @@ struct Observations {
     leaders: BTreeSet<(u32, Term)>,
     /// The observed lists by sequence number, for the peer that replays old ones.
     lists: BTreeMap<i64, FoundItem>,
+    /// Whether a signed list with the wrong members may be in the DHT.
+    has_wrong_list: bool,
 }
 
 /// The last observed state of a member.
@@ -262,8 +264,19 @@ impl SharedState {
         }
     }
 
+    pub(super) fn note_wrong_list(&self) {
+        self.observations().has_wrong_list = true;
+    }
+
+    pub(super) fn has_wrong_list(&self) -> bool {
+        self.observations().has_wrong_list
+    }
+
     /// Describes the problem if a list has the wrong members, or an address that its member never had.
     pub(super) fn unknown_member(&self, roster: &Roster) -> Option<String> {
+        if self.has_wrong_list() {
+            return None;
+        }
         let numbers = roster.members().keys().copied();
         if !numbers.eq(1..=u64::from(self.chosen.count())) {
             return Some(format!(

@@ -2,7 +2,7 @@
 //! replicas against each other.
 
 use super::{
-    LINK_TIMEOUT,
+    LINK_TIMEOUT, credentials,
     expect::{self, JobContext},
     jobs::Chosen,
     politeness::{self, Conditions},
@@ -63,6 +63,7 @@ pub(super) async fn check(
         links += rows.len() as u64;
         checker.job(ended, job, &verdicts, &rows);
     }
+    checker.report(credentials::check_requests(&sites.web, &sites.observed));
     checker.check_politeness(ended).await;
     shared.replicas.audit(host).await;
     let Some(before) = checker.convergence(&endpoints).await else {
@@ -144,6 +145,8 @@ impl Checker<'_> {
             options: &ended.spec.new.options,
             was_cut,
         };
+        self.report(credentials::check_redacted(&job));
+        self.report(rows.iter().try_for_each(credentials::check_redacted));
         self.report(expect::check(&context, &job, verdicts, rows));
         for row in rows {
             let Some(verdict) = row.verdict else { continue };

@@ -10,6 +10,7 @@
 
 mod check;
 mod compat;
+mod credentials;
 mod expect;
 mod jobs;
 mod planted_bugs;
@@ -30,7 +31,7 @@ use holdfast_harness::{
     events::EventMenu,
 };
 use holdfast_host::{BoxFuture, Host};
-use holdfast_links::LinksSection;
+use holdfast_links::{CheckMutant, LinksSection};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_runtime::{Catalog, ServiceList, catalog};
 use holdfast_runtime::{Hooks, LaunchFailure, Node, NodeConfig};
@@ -204,6 +205,7 @@ async fn simulate(world: World, run: Run) -> u64 {
         sites: sites.clone(),
         chosen: chosen.clone(),
         bug: run.mutant,
+        check_bug: planted_bugs::check_bug(&run),
     };
     cluster::start_processes(&world, process);
     sites.serve(&chosen);
@@ -213,11 +215,12 @@ async fn simulate(world: World, run: Run) -> u64 {
         .iter_mut()
         .map(|spec| {
             spec.set_starts(&web, plan.seed);
+            let starts = credentials::start_urls(&web, plan.seed, spec);
             let shared = shared.clone();
             let spec = spec.clone();
             let jobs = jobs.clone();
             world.client(&format!("person-{}", spec.number + 1), move |host| {
-                workload::run_job(shared, host, spec, jobs)
+                workload::run_job(shared, host, spec, starts, jobs)
             })
         })
         .collect();
@@ -264,6 +267,7 @@ struct Checker {
     sites: Sites,
     chosen: Chosen,
     bug: Option<&'static Planted>,
+    check_bug: Option<CheckMutant>,
 }
 
 impl Process for Checker {
@@ -282,6 +286,7 @@ impl Process for Checker {
             timeout: LINK_TIMEOUT,
             connect_timeout: LINK_TIMEOUT,
             lease: chosen.lease,
+            sites: credentials::site_sections(&self.sites.web, self.shared.world.plan().seed),
             ..LinksSection::default()
         };
         config.set_services(ServiceList::new(&CATALOG).with(links));
@@ -289,6 +294,7 @@ impl Process for Checker {
         hooks.mutant = self.bug.and_then(Planted::replica);
         hooks.tables_mutant = self.bug.and_then(Planted::tables);
         hooks.planted = cluster::plant(self.bug.and_then(Planted::links))
+            .with(self.check_bug)
             .with(Some(outbox(self.shared.world.plan().seed)));
         hooks.observer = Some(self.shared.observer(node));
         hooks.witness = Some(self.shared.replicas.witness(node));

@@ -1,12 +1,21 @@
 //! The planted bugs that this scenario must detect.
 
 use holdfast_harness::{
-    Planted,
-    Switch::{Links, Tables},
+    Planted, Run,
+    Switch::{Links, OfScenario, Tables},
     planted_bugs,
+    record::own_bug,
 };
-use holdfast_links::Mutant as C;
+use holdfast_links::{CheckMutant, Mutant as C};
 use holdfast_tables::Mutant as T;
+
+pub(super) fn check_bug(run: &Run) -> Option<CheckMutant> {
+    let all = [
+        CheckMutant::PasswordInReferer,
+        CheckMutant::PasswordInDetail,
+    ];
+    own_bug(run, &all, |bug| bug as u8)
+}
 
 #[doc(hidden)]
 pub const BUGS: &[Planted] = planted_bugs! {
@@ -56,5 +65,11 @@ pub const BUGS: &[Planted] = planted_bugs! {
         "T6" "lax-names" "holdfast-sqlite" Tables(T::LaxNames),
             "SQLite, How To Corrupt, section 3.2: a deleted journal reappears, or the database is lost",
             "directories are not fsynced when SQLite creates or removes files";
+        "L9" "password-in-referer" "holdfast-links" OfScenario(CheckMutant::PasswordInReferer as u8),
+            "RFC 9110, section 10.1.3: Referer must not include userinfo",
+            "other sites receive a start URL's password in the Referer header";
+        "L10" "password-in-detail" "holdfast-links" OfScenario(CheckMutant::PasswordInDetail as u8),
+            "common logging bug: an error message quotes the URL",
+            "the result of a dead link shows a start URL's password";
     }
 };

@@ -51,6 +51,7 @@ pub(super) async fn run_job(
     shared: SharedState,
     host: Host,
     spec: JobSpec,
+    starts: Vec<String>,
     jobs: Jobs,
 ) -> Option<Ended> {
     // The job and its changes are one step.
@@ -65,7 +66,7 @@ pub(super) async fn run_job(
         spec,
         changes: 0,
     };
-    let ended = client.run(jobs, steps).await;
+    let ended = client.run(starts, jobs, steps).await;
     client.shared.job_ends(client.spec.number);
     if ended.is_none() {
         let message = format!(
@@ -88,9 +89,9 @@ struct JobClient {
 }
 
 impl JobClient {
-    async fn run(&mut self, jobs: Jobs, steps: ClientSteps) -> Option<Ended> {
+    async fn run(&mut self, starts: Vec<String>, jobs: Jobs, steps: ClientSteps) -> Option<Ended> {
         let mut new = NewJobRequest {
-            start_urls: Some(self.spec.new.start_urls.clone()),
+            start_urls: Some(starts),
             options: self.spec.new.options.clone(),
             ..NewJobRequest::default()
         };

@@ -136,7 +136,7 @@ impl Services for AllServices {
         let mut config = self.0.clone();
         config.change_base(|target| target.clone_from(base));
         Box::pin(async move {
-            let completed = crate::discovery::with_members(host, config, planted.get()).await;
+            let completed = crate::discovery::with_members(host, config, planted).await;
             Ok(Some(completed.map_err(LaunchError::service)?.cluster.peers))
         })
     }

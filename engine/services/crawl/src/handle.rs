@@ -12,6 +12,16 @@ use tokio::sync::watch;
 /// The maximum number of jobs to read for alarms and metrics, and the timeout for that read.
 const RECENT: (usize, Duration) = (200, Duration::from_secs(1));
 
+/// A planted bug in a request handler.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HandlerMutant {
+    /// `GetURLs` does not pass on the lease's duration.
+    LeaseOmitted,
+    /// A sitemap includes the time at which it was built.
+    SitemapStamped,
+}
+
 /// A handle to the frontier and the jobs, usable on any node. Clones share the same state.
 #[derive(Clone)]
 pub struct CrawlHandle {
@@ -21,6 +31,7 @@ pub struct CrawlHandle {
     pub(crate) index: Option<Arc<dyn Index>>,
     pub(crate) has_chromium: bool,
     pub(crate) published: Arc<Published>,
+    pub(crate) mutant: Option<HandlerMutant>,
 }
 
 impl CrawlHandle {
@@ -34,6 +45,7 @@ impl CrawlHandle {
             index: None,
             has_chromium: false,
             published: Arc::default(),
+            mutant: None,
         }
     }
 

@@ -71,6 +71,7 @@ fn start(section: &CrawlSection, context: &mut StartContext) {
     let handle = CrawlHandle {
         index: settings.index.clone(),
         has_chromium: chromium.is_some(),
+        mutant: context.setup.planted.get(),
         ..CrawlHandle::new(group, context.backend(), settings.index.is_some())
     };
     let host = context.setup.host.clone();

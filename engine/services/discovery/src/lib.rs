@@ -50,7 +50,7 @@ pub use holdfast_peers::cluster::{
 };
 pub use launch::MANIFEST;
 pub use publisher::{DiscoveryHandle, DiscoveryState, RoundError};
-pub use resolve::DiscoveryError;
+pub use resolve::{DiscoveryError, RosterMutant};
 pub use table::SERVICE;
 
 // Used by the node's wiring.

@@ -25,6 +25,14 @@ const MAX_SECRET_BYTES: u64 = 1 << 10;
 /// Initial and maximum backoff after an unsuccessful lookup.
 const LOOK_AGAIN: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(15));
 
+/// A planted bug in the validation of a member list.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RosterMutant {
+    /// A new node accepts a list that names only itself.
+    AloneAccepted,
+}
+
 /// An error from discovering the members to join.
 #[derive(Debug, thiserror::Error)]
 pub enum DiscoveryError {
@@ -126,6 +134,7 @@ pub async fn find_members(
     host: &Host,
     config: &DiscoveryConfig<'_>,
     mutant: Option<Mutant>,
+    roster_mutant: Option<RosterMutant>,
 ) -> Result<Option<BTreeMap<u64, String>>, DiscoveryError> {
     if !config.discovery.is_on() || !config.base.cluster.peers.is_empty() {
         return Ok(None);
@@ -143,7 +152,7 @@ pub async fn find_members(
     let (members, saved) = looked.await?;
     let validator = RosterValidator {
         node: config.base.node.id,
-        has_data: members.is_some(),
+        has_data: members.is_some() || planted!(roster_mutant, RosterMutant::AloneAccepted),
         seen: saved.as_ref().map(SignedRoster::sequence),
     };
     let known = saved.and_then(|saved| validator.validate(&saved).ok());

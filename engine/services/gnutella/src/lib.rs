@@ -38,7 +38,7 @@ pub use error::{Error, StartError};
 pub use holdfast_api::ByteRange;
 pub use holdfast_gnutella::Sha1;
 pub use launch::MANIFEST;
-pub use mutant::Mutant;
+pub use mutant::{Mutant, RestartMutant};
 pub use names::file_name;
 pub use search::Magnet;
 pub use service::Gnutella;

@@ -11,6 +11,18 @@ pub enum Mutant {
     ChangedFileServed,
 }
 
+/// A planted bug that loses an acknowledged change in a restart.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestartMutant {
+    /// Shares change only in memory.
+    Shares,
+    /// Added peers change only in memory.
+    Peers,
+    /// A download is first saved when it has made progress.
+    Downloads,
+}
+
 impl Mutant {
     /// Returns whether this is the planted bug.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {

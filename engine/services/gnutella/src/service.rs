@@ -1,7 +1,7 @@
 //! The handle of a running service, with startup and shutdown.
 
 use crate::{
-    BlobStore, Error, GnutellaSection, Mutant, Settings, StartError,
+    BlobStore, Error, GnutellaSection, Mutant, RestartMutant, Settings, StartError,
     config::MAX_CALLERS,
     connection_limits::Slots,
     download::{self, Downloads},
@@ -34,6 +34,7 @@ pub(crate) struct Shared {
     pub address: SocketAddrV4,
     pub blobs: Option<Arc<dyn BlobStore>>,
     pub mutant: Option<Mutant>,
+    pub restart_mutant: Option<RestartMutant>,
     pub stop: Signal,
     pub overlay: Overlay,
     pub shares: Shares,
@@ -70,6 +71,16 @@ impl Gnutella {
     /// Opens the port, loads the service's directory, and starts connecting to peers, scanning shares and resuming
     /// downloads.
     pub async fn start(host: &Host, settings: Settings) -> Result<Gnutella, StartError> {
+        Gnutella::start_planted(host, settings, None).await
+    }
+
+    /// Like [`start`](Self::start), with a planted bug.
+    #[doc(hidden)]
+    pub async fn start_planted(
+        host: &Host,
+        settings: Settings,
+        restart_mutant: Option<RestartMutant>,
+    ) -> Result<Gnutella, StartError> {
         let unset = || StartError::Settings("gnutella.listen is not set".to_owned());
         let mut address = settings.section.listen.ok_or_else(unset)?;
         settings
@@ -108,6 +119,7 @@ impl Gnutella {
             address,
             blobs,
             mutant,
+            restart_mutant,
             stop: Signal::default(),
             shares,
             searches: Searches::default(),

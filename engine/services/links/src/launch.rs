@@ -61,10 +61,14 @@ impl Launcher for LinksSection {
         Box::pin(async move {
             if self.enabled {
                 let Setup {
-                    host, resources, ..
+                    host,
+                    resources,
+                    planted,
+                    ..
                 } = &context.setup;
                 let settings = resources.get().expect("the settings were loaded");
-                let worker = LinksWorker::start(host, context.backend().tables.clone(), settings);
+                let tables = context.backend().tables.clone();
+                let worker = LinksWorker::start_planted(host, tables, settings, planted.get());
                 // It outlives the replica's shutdown, so that it can release its lease to the next leader.
                 context.guards.insert(worker.map_err(LaunchError::service)?);
             }

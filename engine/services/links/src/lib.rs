@@ -36,6 +36,7 @@ pub use holdfast_planted::links::Mutant;
 pub use holdfast_web::address;
 pub use job::{CheckJob, InvalidJobId, JobId, JobOptions, LinkResult, Redirect, Status, Timings};
 pub use launch::MANIFEST;
+pub use perform::CheckMutant;
 pub use service::{Links, MAX_RUNNING};
 pub use stream::{ReportError, ReportStream};
 pub use verdict::Verdict;

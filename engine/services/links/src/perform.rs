@@ -20,6 +20,7 @@ use holdfast_web::{
     Fragments, Limits, LinkKind, charset, css, gzip, header, markdown, page, sitemap, urls,
 };
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
@@ -59,6 +60,16 @@ const PUT_OFF: &str = "put_off";
 /// The maximum length of a detail message, in characters.
 const MAX_DETAIL: usize = 300;
 
+/// A planted bug in what a check discloses.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CheckMutant {
+    /// `Referer` keeps the password of the page.
+    PasswordInReferer,
+    /// The detail of a dead link quotes its URL with the password.
+    PasswordInDetail,
+}
+
 /// Checks targets, using one HTTP client and one robots.txt cache.
 pub(crate) struct Checker {
     host: Host,
@@ -67,6 +78,7 @@ pub(crate) struct Checker {
     probes: Probes,
     choice: Choice,
     mutant: Option<Mutant>,
+    check_mutant: Option<CheckMutant>,
     /// The number of consecutive requests that each host has deferred with `Retry-After`.
     strikes: Mutex<BTreeMap<Origin, u32>>,
 }
@@ -98,6 +110,7 @@ impl Checker {
         probes: Probes,
         choice: Choice,
         mutant: Option<Mutant>,
+        check_mutant: Option<CheckMutant>,
     ) -> Self {
         Checker {
             host: client.host().clone(),
@@ -106,6 +119,7 @@ impl Checker {
             probes,
             choice,
             mutant,
+            check_mutant,
             strikes: Mutex::default(),
         }
     }
@@ -154,6 +168,11 @@ impl Checker {
             checked.reason = RECOVERED.into();
             checked.detail = format!("succeeded on retry; the previous attempt failed: {last}");
         }
+        if planted!(self.check_mutant, CheckMutant::PasswordInDetail)
+            && checked.verdict == Verdict::Dead
+        {
+            checked.detail = format!("cannot fetch {url}");
+        }
         checked.timings.total_ms = millis(self.host.now().since(began));
         End::Done(encoded(&checked))
     }
@@ -173,7 +192,7 @@ impl Checker {
             && (url.scheme() == "https" || !referer.starts_with("https:"))
             && let Ok(with_referer) = request
                 .clone()
-                .header("Referer", &userinfo::without(referer))
+                .header("Referer", &self.referer(referer))
         {
             request = with_referer;
         }
@@ -203,6 +222,13 @@ impl Checker {
             Err(error) => classify::failure(error),
         };
         (fetched, classification, onward)
+    }
+
+    fn referer<'a>(&self, page: &'a str) -> Cow<'a, str> {
+        if planted!(self.check_mutant, CheckMutant::PasswordInReferer) {
+            return page.into();
+        }
+        userinfo::without(page)
     }
 
     /// Applies the server's `Retry-After`, and returns the delay if a retry is worthwhile.

@@ -1,5 +1,5 @@
 use crate::{
-    Choice, Command, Links, Mutant, Outcome,
+    CheckMutant, Choice, Command, Links, Mutant, Outcome,
     command::MAX_REDIRECTS,
     perform::{CheckPerformer, Checker},
     probe::Probes,
@@ -99,6 +99,15 @@ impl LinksWorker {
         tables: TablesHandle,
         settings: &LinksSettings,
     ) -> Result<LinksWorker, ConfigError> {
+        LinksWorker::start_planted(host, tables, settings, None)
+    }
+
+    pub(crate) fn start_planted(
+        host: &Host,
+        tables: TablesHandle,
+        settings: &LinksSettings,
+        mutant: Option<CheckMutant>,
+    ) -> Result<LinksWorker, ConfigError> {
         let client = Client::new(
             host,
             settings.client_config("link checker"),
@@ -113,7 +122,7 @@ impl LinksWorker {
         );
         let probes = Probes::new(nonce);
         let choice = settings.choice.clone();
-        let checker = Checker::new(client, robots, probes, choice, settings.mutant);
+        let checker = Checker::new(client, robots, probes, choice, settings.mutant, mutant);
         let pool = PoolSettings {
             in_flight: settings.in_flight,
             per_lane: settings.per_host,

@@ -6,11 +6,15 @@ mod model;
 mod reads;
 mod wire;
 
+use futures_util::future::join;
 use holdfast_harness::expect::{Checked, expect_equal, require};
 use holdfast_host::Host;
 use holdfast_sim::{draw::SeededRng, full::World, plan::FaultKind};
 use model::{Crawl, Delay, Queue, State};
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 use wire::{Info, Message, integer, message, method, nested, string};
 
 const KEYS: [&str; 3] = ["a.test", "b.test", "custom"];
@@ -55,6 +59,40 @@ pub(super) async fn run(world: &World, host: &Host) -> Checked<Crawls> {
         }
     }
     Ok(crawls)
+}
+
+/// Adds URLs until the faults end, while two clients compete for them. No lease expires, so no URL may be received twice.
+pub(super) async fn compete(world: &World, host: &Host) -> Checked {
+    let mut leased = BTreeSet::new();
+    let mut steps = world.steps(100..1_500);
+    while let Some(mut rng) = steps.next().await {
+        let [mut first, second] = [(); 2].map(|()| {
+            let node = rng.range(0, world.plan().nodes.into()) as u32;
+            Client::new(world, host, node, "contended", Crawl::new())
+        });
+        first
+            .put(
+                rng.pick::<&str>(&KEYS),
+                steps.number().into(),
+                State::New(0),
+                "contended",
+            )
+            .await?;
+
+        let request = message().integer(4, DECADES).bytes(6, "contended");
+        let replies = join(
+            first.call(method!("GetURLs"), request.clone()),
+            second.call(method!("GetURLs"), request),
+        )
+        .await;
+        for reply in [replies.0, replies.1].iter().flatten().flatten() {
+            let url = Info::decode(reply).url;
+            require(leased.insert(url.clone()), "exactly-once", || {
+                format!("GetURLs: {url} was leased twice")
+            })?;
+        }
+    }
+    Ok(())
 }
 
 /// Checks that the crawls have survived the faults, and that leases expire.

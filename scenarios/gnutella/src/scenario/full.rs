@@ -8,8 +8,7 @@ use super::{
     shared::{CHUNK_BYTES, FILES, File, PAUSE, SharedState},
     sources,
 };
-use holdfast_gnutella_service::Mutant;
-use holdfast_harness::{FullLane, cluster, corruption, events::EventMenu};
+use holdfast_harness::{FullLane, Run, cluster, corruption, events::EventMenu};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
@@ -36,7 +35,7 @@ pub(super) static FULL: FullLane = FullLane {
     faults,
     events: EventMenu::MACHINES,
     max_clock_error_ns: None,
-    simulate: |world, run| Box::pin(simulate(world, super::service_bug(&run))),
+    simulate: |world, run| Box::pin(simulate(world, run)),
 };
 
 fn faults(seed: u64) -> FaultPlan {
@@ -47,7 +46,7 @@ fn faults(seed: u64) -> FaultPlan {
     FaultPlan::draw(seed, &menu)
 }
 
-async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
+async fn simulate(world: World, run: Run) -> u64 {
     let plan = world.plan();
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, 0);
     let file = |number| {
@@ -63,7 +62,12 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         )
     };
     let files = (0..FILES).map(file).collect();
-    let shared = Arc::new(SharedState::new(world.clone(), files, mutant));
+    let shared = Arc::new(SharedState::new(
+        world.clone(),
+        files,
+        super::service_bug(&run),
+        super::restart_bug(&run),
+    ));
     for node in 0..plan.nodes {
         let shared = shared.clone();
         // A process exits when its disk fails, and is restarted.

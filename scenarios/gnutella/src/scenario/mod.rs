@@ -3,13 +3,14 @@
 //! The fast lane ([`trial`]) runs hundreds of servents, and takes only the seed and the calls of a plan. The full lane
 //! ([`full`]) runs the service, with its files and transfers.
 
+mod durable;
 mod full;
 mod shared;
 mod sources;
 
 use crate::trial;
 use holdfast_gnutella::Mutant;
-use holdfast_gnutella_service::Mutant as Service;
+use holdfast_gnutella_service::{Mutant as Service, RestartMutant};
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
@@ -53,6 +54,10 @@ const OF_SERVICE: [Service; 4] = [
 /// Returns the switch number of a bug in the service. These numbers follow those of the servent.
 const fn in_service(bug: Service) -> u8 {
     MUTANTS.len() as u8 + bug as u8
+}
+
+const fn in_restart(bug: RestartMutant) -> u8 {
+    100 + bug as u8
 }
 
 const BUGS: &[Planted] = planted_bugs! {
@@ -119,6 +124,15 @@ const BUGS: &[Planted] = planted_bugs! {
         "U20" "changed-file-served" "holdfast-gnutella-service" OfScenario(in_service(Service::ChangedFileServed)),
             "common shared directory bug: a tag editor rewrites a file",
             "a file that changed after it was hashed is served under its old hash";
+        "U21" "shares-unsaved" "holdfast-gnutella-service" OfScenario(in_restart(RestartMutant::Shares)),
+            "common bug: settings are saved only at shutdown",
+            "a restart undoes a change to the shares";
+        "U22" "added-peers-unsaved" "holdfast-gnutella-service" OfScenario(in_restart(RestartMutant::Peers)),
+            "common bug: a change at run time is never written back",
+            "a restart undoes a change to the added peers";
+        "U23" "queued-download-unsaved" "holdfast-gnutella-service" OfScenario(in_restart(RestartMutant::Downloads)),
+            "common bug: resume data is first written with the first chunk",
+            "a restart loses a download that has not begun";
     }
 };
 
@@ -150,6 +164,15 @@ impl Scenario for Gnutella {
 
 fn service_bug(run: &Run) -> Option<holdfast_gnutella_service::Mutant> {
     own_bug(run, &OF_SERVICE, in_service)
+}
+
+fn restart_bug(run: &Run) -> Option<RestartMutant> {
+    let all = [
+        RestartMutant::Shares,
+        RestartMutant::Peers,
+        RestartMutant::Downloads,
+    ];
+    own_bug(run, &all, in_restart)
 }
 
 fn run_fast(run: &Run) -> Outcome {

@@ -1,7 +1,9 @@
 //! The files of a run, and the honest nodes that share and download them.
 
+use super::durable::{Acknowledged, Item};
 use holdfast_gnutella_service::{
-    DownloadState, Gnutella, GnutellaSection, Mutant, Role, Settings, Sha1, SourceState,
+    DownloadState, Gnutella, GnutellaSection, Mutant, RestartMutant, Role, Settings, Sha1,
+    SourceState,
 };
 use holdfast_harness::{cluster, corruption::LocalFiles};
 use holdfast_host::{Host, write_durably};
@@ -45,6 +47,8 @@ pub(super) struct SharedState {
     pub world: World,
     pub files: Vec<File>,
     mutant: Option<Mutant>,
+    restart_mutant: Option<RestartMutant>,
+    acknowledged: Acknowledged,
     /// The path of each download that a node has reported as done.
     done: Mutex<BTreeMap<(u32, usize), PathBuf>>,
 }
@@ -56,17 +60,25 @@ impl LocalFiles for SharedState {
     }
 
     fn note_changed(&self, node: u32, path: &Path) {
+        self.acknowledged.forget(node);
         self.done()
             .retain(|(owner, _), done| *owner != node || done != path);
     }
 }
 
 impl SharedState {
-    pub fn new(world: World, files: Vec<File>, mutant: Option<Mutant>) -> SharedState {
+    pub fn new(
+        world: World,
+        files: Vec<File>,
+        mutant: Option<Mutant>,
+        restart_mutant: Option<RestartMutant>,
+    ) -> SharedState {
         SharedState {
             world,
             files,
             mutant,
+            restart_mutant,
+            acknowledged: Acknowledged::default(),
             done: Mutex::default(),
         }
     }
@@ -120,7 +132,7 @@ impl SharedState {
             mutant: self.mutant,
             ..Settings::new(section, "/gnutella".into())
         };
-        Gnutella::start(host, settings)
+        Gnutella::start_planted(host, settings, self.restart_mutant)
             .await
             .map_err(io::Error::other)
     }
@@ -138,7 +150,14 @@ impl SharedState {
             };
             section.firewalled = node == self.world.plan().nodes - 1;
         };
+        let errors = || self.world.disk(node, |disk| disk.counts().errors);
+        let errors_before = errors();
         let service = self.start(host, &shared, configure).await?;
+        // A node starts without the state files that it cannot read.
+        if errors() > errors_before {
+            self.acknowledged.forget(node);
+        }
+        self.acknowledged.check(&self.world, &service, node);
         for file in self.missing_files(node) {
             let status = service.download_status(self.files[file].hash);
             if let Some(path) = status.ok().and_then(|status| status.path) {
@@ -156,27 +175,47 @@ impl SharedState {
             }
         }
         let mut rng = host.rng("downloads");
+        let mut settings_rng = host.rng("settings");
+        // Nothing listens at the peer's port, so it does not change the overlay.
+        let settings = [
+            Item::Share(format!("/shared/{}", shared[0].name)),
+            Item::Peer(format!("{}:{}", cluster::name(0), PORT + 1)),
+        ];
         loop {
             for file in self.missing_files(node) {
                 // Keep downloads running while faults are being injected.
                 let is_again = self.world.now() + 5 * PAUSE < self.world.horizon()
                     && rand::Rng::random_bool(&mut rng, 0.05);
                 if is_again && self.done().remove(&(node, file)).is_some() {
-                    service
-                        .remove_download(self.files[file].hash)
-                        .await
-                        .map_err(io::Error::other)?;
+                    self.toggle(&service, node, Item::Download(self.files[file].hash))
+                        .await?;
                 }
                 if !self.done().contains_key(&(node, file)) {
                     self.fetch(&service, node, file).await?;
+                }
+            }
+            for item in &settings {
+                if self.world.now() < self.world.horizon()
+                    && rand::Rng::random_bool(&mut settings_rng, 0.05)
+                {
+                    self.toggle(&service, node, item.clone()).await?;
                 }
             }
             host.sleep(PAUSE).await;
         }
     }
 
+    async fn toggle(&self, service: &Gnutella, node: u32, item: Item) -> io::Result<()> {
+        let toggled = self.acknowledged.toggle(service, node, item).await;
+        toggled.map_err(io::Error::other)
+    }
+
     /// Requests a file, and verifies it if the download is complete.
     async fn fetch(&self, service: &Gnutella, node: u32, file: usize) -> io::Result<()> {
+        let item = Item::Download(self.files[file].hash);
+        if !item.is_present(service) {
+            self.toggle(service, node, item).await?;
+        }
         let status = service
             .download(self.files[file].hash, None)
             .await

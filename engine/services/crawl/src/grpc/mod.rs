@@ -6,7 +6,7 @@ mod messages {
 mod reads;
 
 use crate::{
-    Command, CrawlHandle, Done,
+    Command, CrawlHandle, Done, HandlerMutant,
     api::WRITES,
     foreign::{self, Call, ForeignReply, Item, Setting, Take},
     millis,
@@ -18,6 +18,7 @@ use holdfast_api::{
     grpc::{self, GrpcServices, duplex},
     table::Access,
 };
+use holdfast_planted::planted;
 use holdfast_tables::{Reader, SqlError};
 use messages::*;
 use prost::Message;
@@ -338,7 +339,7 @@ impl Frontier {
                 limit as usize
             }
         };
-        let take = Take {
+        let mut take = Take {
             crawl: request.any_crawl.is_none().then(|| crawl_of(request.crawl)),
             key: Some(request.key).filter(|key| !key.is_empty()),
             queues: bound(request.queues),
@@ -349,6 +350,9 @@ impl Frontier {
                 request.lease
             }),
         };
+        if planted!(self.handle.mutant, HandlerMutant::LeaseOmitted) {
+            take.lease = 0;
+        }
         // Clients poll constantly, so avoid writing to the log while no URL is ready.
         let looked = take.clone();
         let now = self.now();

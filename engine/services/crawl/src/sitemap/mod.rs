@@ -6,6 +6,7 @@ use crate::{CrawlError, CrawlHandle, date, decode, job::Job, page::Page, rules::
 use bytes::Bytes;
 use holdfast_api::{Consistency, Problem, ProblemKind};
 use holdfast_host::{BoxFuture, Host, Moment};
+use holdfast_planted::planted;
 use holdfast_tables::{Reader, SqlError, TablesHandle, params};
 use holdfast_web::sitemap::{Facts, File, Gzip, Summary, Survey, Writer, url_hash};
 use orphans::{LinkGraph, Node};
@@ -230,7 +231,14 @@ impl Published {
         let read =
             |cursor: PageCursor| handle.read(Consistency::Stale, move |reader| cursor.read(reader));
         let orphans = BTreeSet::new();
-        let sitemap = Arc::new(build(host, job, key.1.clone(), Gzip::Parts, &orphans, read).await?);
+        let mut sitemap = build(host, job, key.1.clone(), Gzip::Parts, &orphans, read).await?;
+        if planted!(handle.mutant, crate::HandlerMutant::SitemapStamped)
+            && let Some((_, bytes)) = sitemap.files.last_mut()
+        {
+            let stamp = format!("<!-- {} -->", host.unix_time().as_nanos());
+            *bytes = [&bytes[..], stamp.as_bytes()].concat().into();
+        }
+        let sitemap = Arc::new(sitemap);
         all.insert(
             key,
             CachedSitemap {

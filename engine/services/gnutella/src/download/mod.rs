@@ -8,13 +8,15 @@ mod store;
 pub(crate) use store::{FINISHED, read_part};
 
 use crate::{
-    DownloadState, DownloadStatus, Error, Gnutella, Settings, SourceStatus, StartError, file_name,
+    DownloadState, DownloadStatus, Error, Gnutella, RestartMutant, Settings, SourceStatus,
+    StartError, file_name,
     search::Source,
     service::Shared,
     tasks::{Signal, lock, until},
 };
 use holdfast_gnutella::Sha1;
 use holdfast_host::Disk;
+use holdfast_planted::planted;
 use job::Job;
 use std::{
     collections::BTreeMap,
@@ -231,13 +233,15 @@ async fn add(shared: Arc<Shared>, hash: Sha1, name: Option<String>) -> Result<()
         None => Record::default(),
     };
     record.name = name.or(record.name);
-    let store = downloads.store.clone();
-    let copy = record.clone();
-    let saved = shared
-        .host
-        .blocking(move |disk| store.save(disk, hash, &copy))
-        .await;
-    saved.map_err(|error| Error::Disk(format!("failed to save the download: {error}")))?;
+    if !planted!(shared.restart_mutant, RestartMutant::Downloads) {
+        let store = downloads.store.clone();
+        let copy = record.clone();
+        let saved = shared
+            .host
+            .blocking(move |disk| store.save(disk, hash, &copy))
+            .await;
+        saved.map_err(|error| Error::Disk(format!("failed to save the download: {error}")))?;
+    }
     lock(&downloads.all).insert(hash, Entry::new(hash, record));
     resume(&shared);
     Ok(())

@@ -1,7 +1,7 @@
 //! The hosts that the node connects to: configured, added and cached ones.
 
 use crate::{
-    EndedLink, Error, Gnutella, LinkStatus, PeersStatus, Role,
+    EndedLink, Error, Gnutella, LinkStatus, PeersStatus, RestartMutant, Role,
     config::{InvalidPeer, MAX_PEERS, split_peer},
     service::Shared,
     stored,
@@ -9,6 +9,7 @@ use crate::{
 };
 use holdfast_gnutella::{PeerInfo, SECOND};
 use holdfast_host::Disk;
+use holdfast_planted::planted;
 use std::{
     collections::BTreeSet,
     io,
@@ -144,6 +145,10 @@ async fn save_added(
     added: &mut BTreeSet<String>,
     edited: BTreeSet<String>,
 ) -> Result<(), Error> {
+    if planted!(shared.restart_mutant, RestartMutant::Peers) {
+        *added = edited;
+        return Ok(());
+    }
     let directory = shared.directory.clone();
     let copy = edited.clone();
     let saved = shared

@@ -11,7 +11,7 @@ pub use origin::BlobStore;
 pub(crate) use origin::Origin;
 
 use crate::{
-    Error, Gnutella, Settings, ShareStatus, SharedEntry, StartError,
+    Error, Gnutella, RestartMutant, Settings, ShareStatus, SharedEntry, StartError,
     service::Shared,
     stored,
     tasks::{lock, until},
@@ -19,6 +19,7 @@ use crate::{
 use error::ShareError;
 use holdfast_gnutella::MAX_FILES;
 use holdfast_host::{Disk, write_durably};
+use holdfast_planted::planted;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -215,7 +216,8 @@ async fn edit(
     let mut added = shares.added.lock().await;
     let mut edited = added.clone();
     change(&mut edited)?;
-    if edited != *added || lock(&shares.state).lost.is_some() {
+    let must_save = edited != *added || lock(&shares.state).lost.is_some();
+    if must_save && !planted!(shared.restart_mutant, RestartMutant::Shares) {
         let directory = shared.directory.clone();
         let copy = edited.clone();
         let saved = shared

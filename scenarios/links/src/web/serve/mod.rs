@@ -10,6 +10,7 @@ mod observed;
 mod tls;
 
 pub use loopback::{Loopback, LoopbackError};
+pub(crate) use observed::SECRET;
 pub use observed::{Crowd, MAX_RECORDS, Observed, Record, Summary, Violation};
 pub use tls::{Authorities, TlsError};
 
@@ -310,6 +311,7 @@ impl Site {
         let Some(origin) = origin else {
             return (Reply::empty(421).into(), in_flight);
         };
+        self.observed.note_credentials(origin, request.headers());
         let web_request = WebRequest {
             method: request.method(),
             target,

@@ -2,6 +2,7 @@
 
 use crate::web::Web;
 use holdfast_host::Moment;
+use http::{HeaderMap, header::AUTHORIZATION};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,6 +17,8 @@ pub const MAX_RECORDS: usize = 1 << 20;
 const MAX_TARGETS: usize = 1 << 18;
 /// The tolerance for early requests, because arrival times are measured rather than send times.
 const EARLY: Duration = Duration::from_millis(20);
+/// The prefix of all passwords and secret header values.
+pub(crate) const SECRET: &str = "s3cret-";
 
 /// One request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,6 +67,8 @@ struct Observations {
     running: BTreeMap<usize, BTreeSet<(IpAddr, u64)>>,
     max_running: BTreeMap<usize, u64>,
     crowds: Vec<Crowd>,
+    /// The header values with credentials, and the origins that received them.
+    credentials: BTreeSet<(usize, String)>,
     next: u64,
 }
 
@@ -207,6 +212,19 @@ impl Observed {
             key,
         };
         (attempt, in_flight)
+    }
+
+    pub(super) fn note_credentials(&self, origin: usize, headers: &HeaderMap) {
+        for (name, value) in headers {
+            let value = String::from_utf8_lossy(value.as_bytes());
+            if name == AUTHORIZATION || value.contains(SECRET) {
+                self.seen().credentials.insert((origin, value.into_owned()));
+            }
+        }
+    }
+
+    pub(crate) fn credentials(&self) -> BTreeSet<(usize, String)> {
+        self.seen().credentials.clone()
     }
 
     /// Clears all records and attempt counters, so that the next client sees the web in its initial state.
