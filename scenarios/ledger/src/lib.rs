@@ -118,7 +118,7 @@ impl Scenario for Ledger {
 
     fn run(&self, run: &Run) -> Outcome {
         match run.lane {
-            Lane::Fast => fast::run(
+            Lane::Fast => fast::run_planted(
                 &run.options(),
                 own_bug(run, &Mutant::ALL, |bug| bug as u8),
                 own_bug(run, &INVARIANT_MUTANTS, bug_number),

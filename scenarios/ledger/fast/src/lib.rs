@@ -61,7 +61,13 @@ pub fn info() -> ScenarioInfo {
 }
 
 /// Runs one seed in the fast lane.
-pub fn run(
+pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
+    run_planted(run, mutant, None)
+}
+
+/// Like [`run`], with either kind of planted bug.
+#[doc(hidden)]
+pub fn run_planted(
     run: &RunOptions,
     mutant: Option<Mutant>,
     invariant_mutant: Option<InvariantMutant>,
