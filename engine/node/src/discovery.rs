@@ -9,7 +9,7 @@ pub use holdfast_discovery::{
 
 use crate::config::EngineConfig;
 use holdfast_api::Planted;
-use holdfast_discovery::find_members;
+use holdfast_discovery::find_members_planted;
 use holdfast_host::Host;
 
 /// Returns the configuration with the discovered members filled in. It is unchanged if the members are configured or
@@ -22,7 +22,7 @@ pub(crate) async fn with_members(
     mut config: EngineConfig,
     planted: &Planted,
 ) -> Result<EngineConfig, DiscoveryError> {
-    let found = find_members(
+    let found = find_members_planted(
         host,
         &config.discovery_config(&config.base()),
         planted.get(),

@@ -38,17 +38,26 @@ impl Leadership {
 
     /// Records the leaders, and never returns.
     pub async fn record(&self, world: &World) {
+        let mut targeted_faults = 0;
         loop {
             let before = world.now();
             world.sleep(SAMPLE_INTERVAL).await;
             let leader = world.leader();
             let time = before..world.now();
+            // These faults can end a leadership between two samples, and its followers then saw no long outage.
+            let may_hide_leader = leader.is_none() && {
+                let faults = world.counts().faults;
+                let count = |kind| faults.get(kind).copied().unwrap_or(0);
+                let total = count("ambush") + count("trigger");
+                std::mem::replace(&mut targeted_faults, total) != total
+            };
+
             let mut periods = self.periods();
             let mut last = periods.last_mut();
             if let Some(last) = &mut last {
                 last.time.end = time.end;
             }
-            if last.is_none_or(|last| last.leader != leader) {
+            if may_hide_leader || last.is_none_or(|last| last.leader != leader) {
                 periods.push(Period { leader, time });
             }
         }

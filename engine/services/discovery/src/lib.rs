@@ -57,4 +57,4 @@ pub use table::SERVICE;
 #[doc(hidden)]
 pub use config::DiscoveryConfig;
 pub use publisher::{Publisher, PublisherParts};
-pub use resolve::{dht_mutant, find_members, secret_of};
+pub use resolve::{dht_mutant, find_members, find_members_planted, secret_of};

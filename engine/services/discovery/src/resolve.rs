@@ -134,6 +134,16 @@ pub async fn find_members(
     host: &Host,
     config: &DiscoveryConfig<'_>,
     mutant: Option<Mutant>,
+) -> Result<Option<BTreeMap<u64, String>>, DiscoveryError> {
+    find_members_planted(host, config, mutant, None).await
+}
+
+/// Like [`find_members`], with either kind of planted bug.
+#[doc(hidden)]
+pub async fn find_members_planted(
+    host: &Host,
+    config: &DiscoveryConfig<'_>,
+    mutant: Option<Mutant>,
     roster_mutant: Option<RosterMutant>,
 ) -> Result<Option<BTreeMap<u64, String>>, DiscoveryError> {
     if !config.discovery.is_on() || !config.base.cluster.peers.is_empty() {
