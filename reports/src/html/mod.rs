@@ -155,7 +155,6 @@ fn property_meaning(property: &str) -> Option<&'static str> {
         "lease" => "while a leader holds a lease, no other can be elected",
         "elected-by-quorum" => "a leader has the votes of a quorum in its own term",
         "committed-in-every-quorum" => "every majority of voters has each committed entry",
-        "acknowledged-prefix" => "an entry counts as replicated only where the log has it",
         "single-change" => "at most one membership change is uncommitted",
         "check-quorum" => "a leader without a quorum steps down in time",
         "stable-leader" => "once the cluster has recovered, its leader stays",

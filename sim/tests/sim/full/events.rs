@@ -169,7 +169,7 @@ fn slow_tasks_wake_up_late_until_the_safety_phase_ends() {
     async fn is_punctual(host: Host) -> bool {
         let began = host.now();
         host.sleep(Duration::from_millis(1)).await;
-        host.now() <= began + Duration::from_millis(1)
+        host.now().since(began) <= Duration::from_millis(1)
     }
     let slow = Action::SlowTasks {
         one_in: 1,
