@@ -263,6 +263,12 @@ async fn with_fault(
         }
         if rng.chance(0.5) {
             minority.lead(faulty).await?;
+        } else if fault == Fault::Absent {
+            // The healthy members then know of the absent one only what they have stored.
+            for node in minority.healthy() {
+                world.restart(node);
+                minority.await_bootstrap().await?;
+            }
         }
     }
     minority.inject().await?;
