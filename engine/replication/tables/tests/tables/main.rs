@@ -48,7 +48,7 @@ impl Service for Tally {
             name: "words",
             sql: "CREATE TABLE words (word TEXT PRIMARY KEY, seen INTEGER NOT NULL CHECK (seen > 0)) STRICT;
                   CREATE TABLE said (id INTEGER PRIMARY KEY, word TEXT NOT NULL, attempts INTEGER NOT NULL) STRICT;
-                  CREATE TABLE dead_letters (id INTEGER PRIMARY KEY, word TEXT NOT NULL, reason TEXT NOT NULL) STRICT;",
+                  CREATE TABLE undelivered (id INTEGER PRIMARY KEY, word TEXT NOT NULL, reason TEXT NOT NULL) STRICT;",
         }],
     };
 
@@ -107,7 +107,7 @@ impl Service for Tally {
     ) -> Result<(), SqlError> {
         let word: String = postcard::from_bytes(&effect.payload).expect("as enqueued");
         change.execute(
-            "INSERT INTO dead_letters (id, word, reason) VALUES (?1, ?2, ?3)",
+            "INSERT INTO undelivered (id, word, reason) VALUES (?1, ?2, ?3)",
             params![effect.id, word, reason],
         )?;
         Ok(())

@@ -199,7 +199,7 @@ fn effects_complete_effectively_once_or_become_dead_letters() {
                             r.get(0)
                         })?;
                     let dead_letters: Vec<(String, String)> = reader.all(
-                        "SELECT word, reason FROM dead_letters ORDER BY word",
+                        "SELECT word, reason FROM undelivered ORDER BY word",
                         [],
                         |r| Ok((r.get(0)?, r.get(1)?)),
                     )?;
