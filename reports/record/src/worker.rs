@@ -101,7 +101,6 @@ pub struct Shrunk {
 }
 
 /// The result of varying the plans that reached rare states. No worker prints it.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Varied {
     /// The number of runs.
