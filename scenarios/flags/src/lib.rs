@@ -4,7 +4,7 @@
 //! result must include all changes that were acknowledged long enough before. [Concurrent writers](race) must not overwrite each
 //! other's changes, and [browsers] must be notified of the last one. An [audit] follows the faults.
 //!
-//! If the nodes require API [keys], an administrator also creates and revokes some, and keys [create keys](delegation).
+//! If the nodes require API keys, an administrator also creates and revokes some, and keys create other keys.
 
 mod audit;
 mod browsers;

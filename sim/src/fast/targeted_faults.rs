@@ -73,6 +73,7 @@ impl<W: Workload> Cluster<W> {
                     && self.now < self.election_faults.new_terms_delayed_until =>
             {
                 self.mark("news-came-late");
+                self.count_fault("late_news");
                 return Disposition::DelayedUntil(self.election_faults.new_terms_delayed_until);
             }
             Role::Candidate if is_vote && self.now < self.election_faults.candidates_cut_until => {
