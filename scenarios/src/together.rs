@@ -194,6 +194,7 @@ async fn look_at_overlays(world: World) -> u64 {
     let own = world.clone();
     let looked = world.client("inspector", move |host| async move {
         let mut client = TestClient::new(own, host, 0);
+        let healthy_nodes = client.clients.len();
         let mut call = async |node, method, target: &str, body: String| {
             let response = client.send(Some(node), method, target, body).await?;
             serde_json::from_slice::<Value>(&response).ok()
@@ -202,7 +203,7 @@ async fn look_at_overlays(world: World) -> u64 {
         let stored = call(0, Method::POST, "/v1/dht/items", item).await?;
         let target = format!("/v1/dht/items/{}", stored["target"].as_str()?);
         let mut reports = Vec::new();
-        for node in 0..NODES as usize {
+        for node in 0..healthy_nodes {
             let item = call(node, Method::GET, &target, String::new()).await?;
             let peers = call(node, Method::GET, "/v1/gnutella/peers", String::new()).await?;
             reports.push((item, peers));
