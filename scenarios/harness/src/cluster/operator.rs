@@ -234,8 +234,12 @@ impl Operator {
             let member = reply.members.iter().find(|member| member.node == id(node));
             !reply.changing && member.map(|member| member.role.as_str()) == role
         };
-        let everyone = self.client(self.nodes());
-        let endpoints = role.map_or(client.endpoints(), |_| everyone.endpoints());
+        // Only the leader's reply counts, and the client may not know that node.
+        let members = self.client(
+            self.nodes()
+                .filter(|other| role.is_some() || *other != node),
+        );
+        let endpoints = members.endpoints();
         self.retry("complete a membership change", || async {
             let mut problem = "no leader".to_owned();
             for endpoint in endpoints {
