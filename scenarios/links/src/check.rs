@@ -13,7 +13,11 @@ use super::{
 use holdfast_client::{Client, ClientConfig};
 use holdfast_host::Host;
 use holdfast_links::{CheckJob, LinkResult, query};
-use holdfast_sim::{full::World, harness::Look, plan::FaultKind};
+use holdfast_sim::{
+    full::World,
+    harness::Look,
+    plan::{Action, FaultKind},
+};
 use holdfast_tables::Reader;
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
@@ -202,7 +206,13 @@ impl Checker<'_> {
             .into_iter()
             .map(|(at, node)| (at, World::ip(node)))
             .collect();
+        let events = self.shared.world.events();
+        let task_delays = events.iter().filter_map(|event| match event.action {
+            Action::SlowTasks { max_ns, .. } => Some(Duration::from_nanos(max_ns)),
+            _ => None,
+        });
         let conditions = Conditions {
+            task_delay: task_delays.max().unwrap_or_default(),
             began: &began,
             web: &self.sites.web,
             epoch: self.sites.epoch(),

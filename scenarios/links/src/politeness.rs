@@ -26,6 +26,8 @@ use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
 /// The tolerance for early requests, in addition to latency and clock drift.
 const EARLY: Duration = Duration::from_millis(20);
+/// The number of wake-ups that may be late between scheduling a request and sending it.
+const WAKE_UPS: u32 = 3;
 /// The time after a process pause or partition during which delayed requests may still arrive.
 const AFTERWARDS: Duration = Duration::from_secs(12);
 /// The time after an owner has seen its job end during which requests may still arrive, in addition to the time for
@@ -54,6 +56,8 @@ pub(super) struct Conditions<'a> {
     pub outages: &'a [(Duration, Duration, Option<IpAddr>)],
     /// The one-way latency to the web.
     pub latency: Duration,
+    /// The longest time by which one wake-up of a task may be late.
+    pub task_delay: Duration,
     /// The maximum clock drift, in parts per million.
     pub drift_ppm: u32,
     /// The maximum number of in-flight requests from one process to one origin.
@@ -150,8 +154,8 @@ impl Conditions<'_> {
             let at = self.time(record);
             let own = self.web.origins()[record.origin].conduct().min_gap;
             let required = own.max(self.requested_gap(from, at));
-            let slack =
-                required.mul_f64(f64::from(self.drift_ppm) * 2e-6) + self.latency * 2 + EARLY;
+            let drift = required.mul_f64(f64::from(self.drift_ppm) * 2e-6);
+            let slack = drift + self.latency * 2 + self.task_delay * WAKE_UPS + EARLY;
             let passed = at - from;
             if passed + slack < required
                 && !self.stood_still(record.client, at)
