@@ -308,6 +308,7 @@ mod tests {
             millis(200),
         )];
         let conditions = Conditions {
+            task_delay: Duration::ZERO,
             web,
             epoch: Duration::ZERO,
             active: &active,
