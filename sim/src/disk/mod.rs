@@ -12,12 +12,15 @@
 mod cut;
 mod file;
 mod names;
+mod posix;
 mod tamper;
 #[cfg(test)]
 mod tests;
 
 pub use cut::CutCounts;
 pub use file::{MAX_FILE, SECTOR};
+#[doc(hidden)]
+pub use posix::Metadata;
 
 use crate::{
     draw::{Domain, SeededRng, bytes_hash, draw},
@@ -597,8 +600,8 @@ impl Disk for SimDisk {
     fn open(&mut self, path: &Path, mode: OpenMode) -> io::Result<FileId> {
         self.begin()?;
         self.spend(self.profile.read_ns);
-        let Location { directory, name } = self.names.locate(path)?;
-        let inode = match (self.names.lookup(directory, name), mode) {
+        let location = self.names.locate(path)?;
+        let inode = match (self.names.lookup(location.directory, location.name), mode) {
             (Some(Entry::Directory(_)), _) => return Err(ErrorKind::IsADirectory.into()),
             (Some(Entry::File(_)), OpenMode::CreateNew) => {
                 return Err(ErrorKind::AlreadyExists.into());
@@ -608,8 +611,7 @@ impl Disk for SimDisk {
             (None, _) if self.space == Space::Full => return Err(self.storage_full()),
             (None, OpenMode::Create | OpenMode::CreateNew) => {
                 let inode = self.create_inode(path);
-                let entry = Some(Entry::File(inode));
-                self.names.change(directory, vec![(name.to_owned(), entry)]);
+                self.names.set(&location, Some(Entry::File(inode)));
                 inode
             }
         };
@@ -717,21 +719,13 @@ impl Disk for SimDisk {
             (Entry::File(_), Some(Entry::Directory(_))) => {
                 return Err(ErrorKind::IsADirectory.into());
             }
-            // Directories are created once and never moved, so renaming one is not supported.
+            // The trait renames only files.
             (Entry::Directory(_), _) => return Err(ErrorKind::Unsupported.into()),
         }
         if (from.directory, from.name) == (to.directory, to.name) {
             return Ok(());
         }
-        let appears = (to.name.to_owned(), Some(moved));
-        let vanishes = (from.name.to_owned(), None);
-        // One change is atomic in a power cut. Across directories there are two, so both names or neither may survive.
-        if from.directory == to.directory {
-            self.names.change(to.directory, vec![appears, vanishes]);
-        } else {
-            self.names.change(to.directory, vec![appears]);
-            self.names.change(from.directory, vec![vanishes]);
-        }
+        self.names.rename(&from, &to, moved);
         self.has_garbage = true;
         Ok(())
     }
@@ -740,13 +734,13 @@ impl Disk for SimDisk {
         self.failed_removals += u64::from(self.error_after == Some(0));
         self.begin()?;
         self.spend(self.profile.write_ns);
-        let Location { directory, name } = self.names.locate(path)?;
-        match self.names.lookup(directory, name) {
+        let location = self.names.locate(path)?;
+        match self.names.lookup(location.directory, location.name) {
             Some(Entry::File(_)) => {}
             Some(Entry::Directory(_)) => return Err(ErrorKind::IsADirectory.into()),
             None => return Err(ErrorKind::NotFound.into()),
         }
-        self.names.change(directory, vec![(name.to_owned(), None)]);
+        self.names.set(&location, None);
         self.has_garbage = true;
         Ok(())
     }

@@ -41,7 +41,7 @@ fn apply(names: &mut BTreeMap<String, Entry>, change: &Change) {
     }
 }
 
-/// All directories of one disk; directories are never removed, and number 0 is the root.
+/// All directories of one disk; numbers are never reused, and 0 is the root.
 #[derive(Clone, Debug)]
 pub(super) struct Names {
     directories: Vec<Directory>,
@@ -100,6 +100,29 @@ impl Names {
             .cache
             .get(name)
             .copied()
+    }
+
+    /// Makes a name refer to `entry`, or removes it.
+    pub(super) fn set(&mut self, location: &Location<'_>, entry: Option<Entry>) {
+        self.change(location.directory, vec![(location.name.to_owned(), entry)]);
+    }
+
+    /// Moves the entry `moved` to another name.
+    pub(super) fn rename(&mut self, from: &Location<'_>, to: &Location<'_>, moved: Entry) {
+        // One change is atomic in a power cut. Across directories there are two, so both names or neither may survive.
+        if from.directory == to.directory {
+            let appears = (to.name.to_owned(), Some(moved));
+            self.change(to.directory, vec![appears, (from.name.to_owned(), None)]);
+        } else {
+            self.set(to, Some(moved));
+            self.set(from, None);
+        }
+    }
+
+    /// Returns a new, empty directory that has no name yet.
+    pub(super) fn add_directory(&mut self) -> Entry {
+        self.directories.push(Directory::default());
+        Entry::Directory(self.directories.len() as u32 - 1)
     }
 
     /// Applies a change to the cached directory. It becomes durable when the directory is synced.

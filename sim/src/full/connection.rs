@@ -3,7 +3,7 @@
 //! Application operations are in [`endpoint`](super::endpoint), and packet handling is in
 //! [`transport`](super::transport).
 
-use super::decode::Decoder;
+use super::{decode::Decoder, keepalive::KeepaliveTimer};
 use bytes::Bytes;
 use std::{collections::VecDeque, io::ErrorKind, net::SocketAddr, task::Waker};
 
@@ -135,6 +135,7 @@ pub(super) struct Side {
     pub(super) last_received_at: u64,
     pub(super) retries: u32,
     pub(super) timer: bool,
+    pub(super) keepalive: Option<Box<KeepaliveTimer>>,
 
     pub(super) received: VecDeque<Bytes>,
     pub(super) unread: u64,
@@ -176,6 +177,7 @@ impl Side {
             last_received_at: now,
             retries: 0,
             timer: false,
+            keepalive: None,
             received: VecDeque::new(),
             unread: 0,
             arrived: 0,
@@ -282,6 +284,20 @@ impl Connections {
     /// Returns the number of connections not yet freed.
     pub(super) fn live(&self) -> usize {
         self.slots.len() - self.free.len()
+    }
+
+    /// Returns the open end on `node` that has these addresses.
+    pub(super) fn find(
+        &mut self,
+        node: u32,
+        local: SocketAddr,
+        remote: SocketAddr,
+    ) -> Option<(ConnectionKey, End)> {
+        self.on_node(node).into_iter().find(|(key, end)| {
+            self.side(*key, *end).is_some_and(|side| {
+                (side.local, side.remote, side.presence) == (local, remote, SocketState::Open)
+            })
+        })
     }
 
     /// Returns the connection ends on one node, in a deterministic order.

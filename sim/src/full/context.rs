@@ -1,10 +1,12 @@
 //! Lets a simulated process run on threads of its own, one at a time.
 
-use super::{entropy, gate::Gate, tasks, world::World};
+use super::{disk::NodeDisk, entropy, gate::Gate, keepalive::Keepalive, tasks, world::World};
 use holdfast_host::{Moment, UnixTime};
 use madsim::{runtime::Runtime, time::TimeHandle};
 use std::{
-    sync::Arc,
+    io,
+    net::{IpAddr, SocketAddr},
+    sync::{Arc, TryLockError},
     time::{Duration, SystemTime},
 };
 use tracing::{Dispatch, dispatcher};
@@ -65,5 +67,56 @@ impl ProcessContext {
     /// Makes the end of the process leak its tasks, so that their destructors do not run.
     pub fn skip_destructors(&self) {
         self.gate.skip_destructors();
+    }
+}
+
+/// The calls of an operating system that a [`Host`](holdfast_host::Host) does not offer.
+impl ProcessContext {
+    /// Runs `job` on the machine's disk. Returns the true time at which the device completes it, or `None` if the machine
+    /// is losing power.
+    pub fn run_disk_job(&self, job: impl FnOnce(&mut NodeDisk<'_>)) -> Option<Duration> {
+        if self.is_losing_power() {
+            return None;
+        }
+        NodeDisk::run(&self.world, &self.gate, job).map(Duration::from_nanos)
+    }
+
+    /// Returns whether the calling code is a part of a disk job, which has locked the disk.
+    pub fn is_in_disk_job(&self) -> bool {
+        let disk = self
+            .world
+            .with(|core| core.nodes[self.gate.node as usize].disk.clone());
+        matches!(disk.try_lock(), Err(TryLockError::WouldBlock))
+    }
+
+    /// Returns the address from which the machine sends to `to`.
+    pub fn source_ip(&self, to: IpAddr) -> IpAddr {
+        self.world.with(|core| core.source_ip(self.gate.node, to))
+    }
+
+    /// Sends a datagram from the socket at `bound` to every machine, including this one.
+    pub fn broadcast(&self, bound: SocketAddr, bytes: &[u8], to: SocketAddr) -> io::Result<()> {
+        self.world.with(|core| {
+            let last = core.nodes.len() as u32 - 1;
+            core.send_to_nodes(self.gate.node, bound, bytes, to, 0..=last)
+        })
+    }
+
+    /// Turns keepalive on or off for the stream with these addresses, if it is open.
+    pub fn set_keepalive(&self, local: SocketAddr, remote: SocketAddr, options: Option<Keepalive>) {
+        self.world.with(|core| {
+            if let Some((key, end)) = core.connections.find(self.gate.node, local, remote) {
+                core.set_keepalive(key, end, options);
+            }
+        });
+    }
+
+    /// Resets the stream with these addresses, if it is open. Its handle may then only be dropped.
+    pub fn reset(&self, local: SocketAddr, remote: SocketAddr) {
+        self.world.with(|core| {
+            if let Some((key, end)) = core.connections.find(self.gate.node, local, remote) {
+                core.abandon(key, end);
+            }
+        });
     }
 }

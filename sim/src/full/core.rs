@@ -76,6 +76,10 @@ pub(super) enum Event {
         key: ConnectionKey,
         end: End,
     },
+    Keepalive {
+        key: ConnectionKey,
+        end: End,
+    },
     Command(Command),
 }
 

@@ -2,7 +2,7 @@
 
 use super::{core::Core, gate::Gate, outcomes::DiskSignal, world::World};
 use crate::disk::{DiskFault, SimDisk};
-use holdfast_host::{Disk, FileId, Job, OpenMode};
+use holdfast_host::{Disk, FileId, OpenMode};
 use std::{
     io::{self, Error},
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
@@ -12,7 +12,8 @@ use std::{
 
 /// One job's view of the disk. Every operation is traced and counted, and all operations fail after a power failure
 /// during the job.
-pub(super) struct NodeDisk<'a> {
+#[doc(hidden)]
+pub struct NodeDisk<'a> {
     world: &'a World,
     gate: &'a Gate,
     disk: &'a mut SimDisk,
@@ -25,7 +26,11 @@ pub(super) struct NodeDisk<'a> {
 
 impl NodeDisk<'_> {
     /// Runs `job`. Returns the time at which the device completes it, or `None` if the node lost power during the job.
-    pub(super) fn run(world: &World, gate: &Gate, job: Job) -> Option<u64> {
+    pub(super) fn run(
+        world: &World,
+        gate: &Gate,
+        job: impl FnOnce(&mut NodeDisk<'_>),
+    ) -> Option<u64> {
         let disk = world.with(|core| core.nodes[gate.node as usize].disk.clone());
         let mut disk = disk.lock().unwrap_or_else(PoisonError::into_inner);
         let mut errors = disk.pending_errors().to_vec();
@@ -67,6 +72,24 @@ impl NodeDisk<'_> {
             return None;
         }
         Some(world.with(|core| core.occupy_device(gate.node, used)))
+    }
+
+    /// Performs one change of the name `path` that [`Disk`] has no method for.
+    pub fn change_name(
+        &mut self,
+        path: &Path,
+        change: impl FnOnce(&mut SimDisk) -> io::Result<()>,
+    ) -> io::Result<()> {
+        self.admit()?;
+        let result = change(self.disk);
+        self.note_space(&result);
+        self.trace(
+            DiskOperation::ChangeName,
+            failed(&result),
+            0,
+            path_bytes(path),
+        );
+        result
     }
 
     /// Admits one operation, unless power fails at this point.
@@ -118,6 +141,7 @@ pub(super) enum DiskOperation {
     CreateDir,
     SyncDir,
     Lock,
+    ChangeName,
 }
 
 fn path_bytes(path: &Path) -> &[u8] {

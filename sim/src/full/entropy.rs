@@ -71,15 +71,15 @@ type Syscall = unsafe extern "C" fn(c_long, ...) -> c_long;
 /// libc's original `syscall`, cached after the first lookup.
 static ORIGINAL: AtomicPtr<c_void> = AtomicPtr::new(std::ptr::null_mut());
 
-/// Handles the first four arguments of a `futex` call, or returns `None` to pass it to the kernel.
-type FutexHandler = unsafe fn([c_long; 4]) -> Option<c_long>;
+/// Returns the result of a system call with this number and these arguments, or `None` to pass it to the kernel.
+type SyscallHandler = unsafe fn(c_long, [c_long; 6]) -> Option<c_long>;
 
-static FUTEX_HANDLER: OnceLock<FutexHandler> = OnceLock::new();
+static HANDLER: OnceLock<SyscallHandler> = OnceLock::new();
 
-/// Installs the process's handler of `futex` calls, on which Rust's locks and channels are built.
+/// Installs the process's handler of the calls that go through libc's `syscall`, such as those of Rust's locks.
 #[doc(hidden)]
-pub fn intercept_futex(handler: FutexHandler) {
-    FUTEX_HANDLER.get_or_init(|| handler);
+pub fn intercept_syscalls(handler: SyscallHandler) {
+    HANDLER.get_or_init(|| handler);
 }
 
 /// Replaces libc's `syscall`. The original is variadic, but on the architectures that Linux supports, a variadic caller
@@ -109,10 +109,9 @@ unsafe extern "C" fn syscall(
         let got = unsafe { libc::getrandom(a as *mut c_void, b as usize, c as c_uint) };
         return got as c_long;
     }
-    if number == libc::SYS_futex
-        && let Some(handler) = FUTEX_HANDLER.get()
-        // SAFETY: the caller's arguments are valid for `futex`.
-        && let Some(result) = unsafe { handler([a, b, c, d]) }
+    if let Some(handler) = HANDLER.get()
+        // SAFETY: the caller's arguments are valid for this system call.
+        && let Some(result) = unsafe { handler(number, [a, b, c, d, e, f]) }
     {
         return result;
     }

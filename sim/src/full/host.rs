@@ -200,7 +200,7 @@ impl Tasks for Process {
             if !gate.is_alive() || world.with(|core| core.nodes[gate.node as usize].power_failing) {
                 pending::<()>().await;
             }
-            let Some(done_at) = NodeDisk::run(&world, &gate, job) else {
+            let Some(done_at) = NodeDisk::run(&world, &gate, |disk| job(disk)) else {
                 return pending().await;
             };
             let delay = world.with(|core| core.task_delay(gate.node));

@@ -65,6 +65,7 @@ mod events;
 mod faults;
 mod gate;
 mod host;
+mod keepalive;
 mod logs;
 mod net;
 mod outcomes;
@@ -81,7 +82,9 @@ mod world;
 
 pub use self::core::Counts;
 #[doc(hidden)]
-pub use self::{context::ProcessContext, entropy::intercept_futex};
+pub use self::{
+    context::ProcessContext, disk::NodeDisk, entropy::intercept_syscalls, keepalive::Keepalive,
+};
 pub use events::Coverage;
 #[doc(hidden)]
 pub use outcomes::{FaultEffect, FaultId, FaultOutcome};

@@ -9,6 +9,7 @@ use std::{
     collections::VecDeque,
     io::{self, ErrorKind},
     net::{IpAddr, SocketAddr},
+    ops::RangeInclusive,
     task::{Context, Poll, Waker},
 };
 
@@ -72,7 +73,7 @@ impl Core {
     }
 
     /// Returns the source address that node `from` uses to reach `to`.
-    fn source_ip(&self, from: u32, to: IpAddr) -> IpAddr {
+    pub(super) fn source_ip(&self, from: u32, to: IpAddr) -> IpAddr {
         match to.is_loopback() {
             true => to,
             false if to.is_ipv6() => self.nodes[from as usize].ip6,
@@ -233,6 +234,19 @@ impl Core {
         bytes: &[u8],
         to: SocketAddr,
     ) -> io::Result<()> {
+        let target = self.node_at(node, to.ip());
+        self.send_to_nodes(node, bound, bytes, to, target..=target)
+    }
+
+    /// Sends a datagram to each of `targets`, over its own link.
+    pub(super) fn send_to_nodes(
+        &mut self,
+        node: u32,
+        bound: SocketAddr,
+        bytes: &[u8],
+        to: SocketAddr,
+        targets: RangeInclusive<u32>,
+    ) -> io::Result<()> {
         if bytes.len() > MAX_DATAGRAM_BYTES {
             return Err(ErrorKind::InvalidInput.into());
         }
@@ -241,16 +255,17 @@ impl Core {
         } else {
             bound
         };
-        let target = self.node_at(node, to.ip());
-        self.send_in_flight(
-            node,
-            InFlightDatagram {
+
+        let payload = Bytes::copy_from_slice(bytes);
+        for target in targets {
+            let datagram = InFlightDatagram {
                 node: target,
                 from,
                 to,
-                payload: Bytes::copy_from_slice(bytes),
-            },
-        );
+                payload: payload.clone(),
+            };
+            self.send_in_flight(node, datagram);
+        }
         Ok(())
     }
 

@@ -359,6 +359,7 @@ impl Core {
             Event::Datagram(datagram) => self.datagram_arrived(*datagram),
             Event::Retransmit { key, end } => self.retransmit(key, end),
             Event::DelayedReceipt { key, end } => self.delayed_receipt(key, end),
+            Event::Keepalive { key, end } => self.check_keepalive(key, end),
             Event::Command(command) => self.enqueue_command(command),
         }
     }

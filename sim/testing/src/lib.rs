@@ -8,8 +8,8 @@
 //! A server must be reachable again once the faults have ended:
 //!
 //! ```no_run
-//! use holdfast_testing::{Sim, faults_ended, net::{TcpListener, TcpStream}};
-//! use tokio::io::{AsyncReadExt, AsyncWriteExt};
+//! use holdfast_testing::{Sim, faults_ended};
+//! use tokio::{io::{AsyncReadExt, AsyncWriteExt}, net::{TcpListener, TcpStream}};
 //!
 //! #[holdfast_testing::test]
 //! fn the_server_recovers(sim: &mut Sim) {
@@ -41,7 +41,7 @@ mod machine;
 pub mod net;
 #[cfg(feature = "node")]
 mod node;
-mod os;
+mod register;
 mod runtime;
 mod sim;
 mod simulation;
@@ -56,5 +56,6 @@ pub use holdfast_testing_macros::test;
 pub use machine::{Steps, faults_ended, host, note, steps};
 #[cfg(feature = "node")]
 pub use node::{cluster, endpoints};
+pub use register::Register;
 pub use sim::Sim;
 pub use simulation::Simulation;

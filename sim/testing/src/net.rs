@@ -1,5 +1,7 @@
 //! Simulated TCP, with the interface of `tokio::net`. Addresses are `host:port`, where the host is an IP address or the
 //! name of a machine or client.
+//!
+//! `tokio::net` itself is simulated too, and does more. This module serves the tests that already use it.
 
 use crate::host;
 use holdfast_host::{Listener, Stream};

@@ -14,10 +14,19 @@ use holdfast_sim::{
     full::World,
     harness::{Onlooker, observer},
 };
-use std::{net::SocketAddr, path::Path, time::Duration};
+use std::{
+    net::SocketAddr,
+    path::Path,
+    sync::atomic::{AtomicU32, Ordering::Relaxed},
+    time::Duration,
+};
 
 const CLIENT_PORT: u16 = 7480;
 const PEER_PORT: u16 = 7481;
+
+/// The number of nodes in the cluster.
+#[derive(Default)]
+struct NodeCount(AtomicU32);
 
 /// Returns a client of the cluster, with the default retries and timeouts.
 pub fn cluster() -> Client {
@@ -26,7 +35,8 @@ pub fn cluster() -> Client {
 
 /// Returns the client addresses of the cluster's nodes, as `host:port`.
 pub fn endpoints() -> Vec<String> {
-    (0..current().nodes).map(endpoint).collect()
+    let nodes = current().world.shared::<NodeCount>();
+    (0..nodes.0.load(Relaxed)).map(endpoint).collect()
 }
 
 pub(crate) fn name(node: u32) -> String {
@@ -76,6 +86,10 @@ pub(crate) fn configs(text: &str, nodes: u32) -> Result<Vec<EngineConfig>, Confi
 
 /// Creates a machine for each node.
 pub(crate) fn start(world: &World, configs: Vec<EngineConfig>) {
+    world
+        .shared::<NodeCount>()
+        .0
+        .store(configs.len() as u32, Relaxed);
     for (node, config) in (0..).zip(configs) {
         let outside = world.clone();
         world.machine(&name(node), move |host| {

@@ -4,66 +4,12 @@
     reason = "this runtime's threads and clock are simulated"
 )]
 
-use crate::os::{Process, current_process};
-use holdfast_host::{BoxFuture, Host, Job, Moment, Probe, Sleep, TaskHandle, Tasks};
-use holdfast_sim::full::World;
-use std::{
-    future::poll_fn,
-    panic,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc},
-    task::Poll,
-};
+use holdfast_host::{BoxFuture, Job, Moment, Probe, Sleep, TaskHandle, Tasks};
+use holdfast_os::{Machine, Process, STACK_BYTES, current_process};
+use std::{future::poll_fn, panic, sync::Arc, task::Poll};
 use tokio::runtime::Builder;
 
-/// The stack size of a machine's threads. Unoptimised futures need much more than in production.
-pub(crate) const STACK_BYTES: usize = 16 << 20;
 const MAX_WORKERS: usize = 3;
-
-/// A machine that runs tokio code.
-#[derive(Clone)]
-pub(crate) struct Machine {
-    pub world: World,
-    pub host: Host,
-    pub name: String,
-    pub number: u32,
-    /// The number of nodes in the cluster.
-    #[cfg(feature = "node")]
-    pub nodes: u32,
-    pub outbox: Arc<Mutex<Outbox>>,
-}
-
-/// The failure, jobs and exit that a process's threads report to the simulator's thread.
-#[derive(Default)]
-pub(crate) struct Outbox {
-    /// The property and message of the first failure.
-    failure: Option<(&'static str, String)>,
-    jobs: Vec<Box<dyn FnOnce() + Send>>,
-    has_exited: bool,
-}
-
-impl Machine {
-    pub fn is_client(&self) -> bool {
-        self.number >= self.world.plan().nodes
-    }
-
-    /// Fails the run once all threads wait, unless the machine has lost power.
-    pub fn fail(&self, property: &'static str, message: String) {
-        self.outbox().failure.get_or_insert((property, message));
-    }
-
-    /// Runs `job` on the simulator's thread, which alone can start and kill processes. No simulated time passes.
-    pub fn on_simulator<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
-        let (sender, receiver) = mpsc::channel();
-        self.outbox()
-            .jobs
-            .push(Box::new(move || _ = sender.send(job())));
-        receiver.recv().expect("the simulator runs every job")
-    }
-
-    fn outbox(&self) -> MutexGuard<'_, Outbox> {
-        self.outbox.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
 
 /// Returns the machine whose code is running.
 pub(crate) fn current() -> &'static Machine {
@@ -83,9 +29,6 @@ pub(crate) fn record_panics() {
 
         let message = info.payload_as_str().unwrap_or("panic without a message");
         let mut message = Vec::from_iter(message.lines().map(str::trim)).join("; ");
-        if message.contains("IO is disabled") {
-            message = "tokio's I/O driver is not simulated, so its sockets, pipes and signals do not work".to_owned();
-        }
         if let Some(location) = info.location() {
             message += &format!(" ({location})");
         }
@@ -139,9 +82,9 @@ fn block_on(main: BoxFuture<'static, ()>) {
         .worker_threads(1 + process.draw(MAX_WORKERS))
         .thread_name(process.machine.name.clone())
         .thread_stack_size(STACK_BYTES)
-        .enable_time()
+        .enable_all()
         .build()
-        .expect("a runtime without I/O needs no resources");
+        .expect("simulated descriptors are unlimited");
 
     // The tasks that a worker spawns run in another order than those of the main thread.
     if process.draw(2) == 0 {

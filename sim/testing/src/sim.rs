@@ -1,7 +1,8 @@
 //! The machines of one run.
 
-use crate::runtime::{self, Machine};
+use crate::runtime;
 use holdfast_host::{BoxFuture, Host};
+use holdfast_os::Machine;
 use holdfast_sim::full::World;
 use std::collections::BTreeSet;
 
@@ -67,10 +68,10 @@ impl Sim {
 
     /// Starts the programs in a world that has the cluster's nodes, and waits for the clients.
     pub(crate) async fn run(self, world: &World) {
-        #[cfg(feature = "node")]
-        let nodes = world.next_number();
         let next_machine = |name: &str| {
-            let (world, name, number) = (world.clone(), name.to_owned(), world.next_number());
+            let world = world.clone();
+            let name = name.to_owned();
+            let number = world.next_number();
             move |host: Host| {
                 world.log_calls_of(number);
                 Machine {
@@ -78,8 +79,6 @@ impl Sim {
                     host,
                     name: name.clone(),
                     number,
-                    #[cfg(feature = "node")]
-                    nodes,
                     outbox: Default::default(),
                 }
             }

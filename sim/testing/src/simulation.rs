@@ -119,8 +119,8 @@ impl Simulation {
         self
     }
 
-    /// Selects the kinds of fault, from [`Recipe::USUAL`]. Each must take effect in some seed. The default is all of
-    /// those, of which at least one must.
+    /// Selects the kinds of fault, from [`Recipe::USUAL`] and [`Recipe::SyncError`]. Each must take effect in some seed. The
+    /// default is all the usual ones, of which at least one must.
     ///
     /// # Panics
     /// Panics if another is named.
@@ -129,8 +129,8 @@ impl Simulation {
         self.named.insert("faults");
         for recipe in &self.menu.recipes {
             assert!(
-                Recipe::USUAL.contains(recipe),
-                "{recipe:?} is not in `Recipe::USUAL`"
+                Recipe::USUAL.contains(recipe) || *recipe == Recipe::SyncError,
+                "{recipe:?} is not in `Recipe::USUAL`, nor `Recipe::SyncError`"
             );
         }
         self
@@ -352,6 +352,7 @@ impl Simulation {
     }
 
     fn run_child(&self, plan: &Plan, detail: Detail) -> Result<(Run, Outcomes), RunError> {
+        holdfast_os::disable_address_randomization();
         let mut command = Command::new(env::current_exe()?);
         command.args(["--exact", &self.test, "--include-ignored", "--nocapture"]);
         let (result, output) = child::run(command, (plan, detail), RUN_TIMEOUT)?;
@@ -424,6 +425,7 @@ fn simulate(
     start_nodes: impl FnOnce(&World) + Send + 'static,
     sim: Sim,
 ) -> (Run, Outcomes) {
+    holdfast_os::install();
     runtime::record_panics();
     let mut settings = Settings::new(request.plan.base.clone(), MAX_CLIENTS);
     settings.timeline = request.detail == Detail::Timeline;

@@ -3,7 +3,14 @@
 use holdfast_testing::{OpenMode, Recipe, Sim, Simulation, faults, faults_ended, host, note};
 use std::{
     collections::HashSet,
+    fs::{File, OpenOptions},
+    net::UdpSocket,
+    os::{
+        fd::AsRawFd,
+        unix::{net::UnixListener, process::CommandExt},
+    },
     path::Path,
+    process::Command,
     sync::{
         Arc, Mutex,
         atomic::{AtomicUsize, Ordering::SeqCst},
@@ -207,6 +214,74 @@ fn a_machine_without_power_cannot_panic(sim: &mut Sim) {
     sim.client("test", faults_ended());
 }
 
+#[holdfast_testing::test(nodes = 0, seeds = 1, faults = [])]
+fn a_program_waits_for_a_signal_that_never_comes(sim: &mut Sim) {
+    // The test's own runtime makes the socket on which tokio receives signals a real one.
+    drop(tokio::runtime::Runtime::new());
+    sim.machine("idle", std::future::pending);
+    sim.client("test", async {
+        let signal = tokio::time::timeout(60_000 * MS, tokio::signal::ctrl_c());
+        assert!(signal.await.is_err());
+    });
+}
+
+/// The notes are compared between the two runs of the first seed.
+#[holdfast_testing::test(nodes = 0, seeds = 1, faults = [])]
+fn identity_and_entropy_come_from_the_simulation(sim: &mut Sim) {
+    sim.machine("idle", std::future::pending);
+    sim.client("test", async {
+        let mut name = [0_u8; 16];
+        // SAFETY: the buffer has this length.
+        #[allow(unsafe_code, reason = "the standard library has no such function")]
+        unsafe {
+            libc::gethostname(name.as_mut_ptr().cast(), name.len())
+        };
+        assert!(name.starts_with(b"test\0"));
+
+        let mut random = [0; 16];
+        std::io::Read::read_exact(&mut File::open("/dev/urandom").unwrap(), &mut random).unwrap();
+        assert_ne!(random, [0; 16]);
+        note(format!("{} {random:?}", std::process::id()));
+    });
+}
+
+#[holdfast_testing::test(nodes = 0, seeds = 1, faults = [], shrink_seconds = 0)]
+#[should_panic(expected = "the descriptor belongs to another process, of `owner`")]
+fn a_file_in_a_static_cannot_be_used_by_another_machine(sim: &mut Sim) {
+    static SHARED: std::sync::OnceLock<File> = std::sync::OnceLock::new();
+    sim.machine("owner", || async {
+        SHARED.get_or_init(|| File::create("/shared").unwrap());
+        std::future::pending().await
+    });
+    sim.client("test", async {
+        sleep(MS).await;
+        SHARED.wait().sync_all().ok();
+    });
+}
+
+#[holdfast_testing::test(nodes = 0, seeds = 1, faults = [], shrink_seconds = 0)]
+#[should_panic(expected = "`fsync`: the descriptor is real")]
+fn a_file_that_the_test_function_has_opened_is_rejected(sim: &mut Sim) {
+    let file = tempfile::tempfile().unwrap();
+    sim.machine("idle", std::future::pending);
+    sim.client("test", async move { _ = file.sync_all() });
+}
+
+#[allow(unsafe_code, reason = "the standard library has no such function")]
+fn map(file: &File) {
+    // SAFETY: the mapping is never used.
+    unsafe {
+        libc::mmap(
+            std::ptr::null_mut(),
+            1,
+            libc::PROT_READ,
+            libc::MAP_SHARED,
+            file.as_raw_fd(),
+            0,
+        )
+    };
+}
+
 /// Declares tests whose client must fail with a message.
 macro_rules! rejected {
     ($($name:ident: $body:expr => $message:literal;)*) => {$(
@@ -220,9 +295,14 @@ macro_rules! rejected {
 }
 
 rejected! {
-    writing_a_real_file_is_rejected: std::fs::write("/dev/null", "") => "`open64`: `std::fs` and `tokio::fs`";
-    a_real_socket_is_rejected: std::net::UdpSocket::bind("127.0.0.1:0") => "`socket`: `std::net` and `tokio::net`";
-    a_child_process_is_rejected: std::process::Command::new("true").status() => "child processes are not simulated";
-    a_second_reactor_is_rejected: thread::spawn(|| drop(tokio::runtime::Runtime::new())).join() => "a runtime with I/O";
+    changing_a_real_file_is_rejected: OpenOptions::new().append(true).open("Cargo.toml") => "Cargo.toml` exists in the real file system";
+    a_child_process_is_rejected: Command::new("true").status() => "`posix_spawnp`: child processes are not simulated";
+    a_fork_is_rejected: Command::new("true").uid(0).status() => "child processes are not simulated";
+    mapping_a_file_is_rejected: map(&File::create_new("/mapped").unwrap()) => "`mmap`: a simulated file cannot be mapped";
+    a_unix_socket_is_rejected: UnixListener::bind("/socket") => "`socket`: Unix sockets with a path";
+    multicast_is_rejected: UdpSocket::bind("0.0.0.0:0").unwrap().send_to(b"", "224.0.0.1:9") => "`sendto`: multicast";
+    a_symbolic_link_is_rejected: std::os::unix::fs::symlink("/a", "/b") => "`symlinkat`: this system call is not simulated";
+    a_raw_system_call_is_rejected: rustix::fs::statfs("/") => "`statfs`: this system call is not simulated";
+    std_fs_within_a_disk_job_is_rejected: host().blocking(|_| std::fs::write("/file", "")).await => "must use its `Disk`";
     a_busy_loop_is_reported: while Instant::now() + MS > Instant::now() {} => "busy loop on test";
 }

@@ -6,8 +6,12 @@
     reason = "these tests run ordinary tokio code"
 )]
 
+mod disks;
 mod faults;
+mod linux;
 mod lock;
 mod machines;
+mod networks;
 mod orders;
+mod register;
 mod runtime;

@@ -81,7 +81,7 @@ fn a_run_that_is_not_deterministic_is_reported_at_its_first_difference(sim: &mut
     sim.machine("idle", std::future::pending);
     sim.client("test", async {
         sleep(5 * MS).await;
-        note(format!("process {}", std::process::id()));
+        note(format!("process {:?}", std::fs::read_link("/proc/self")));
     });
 }
 

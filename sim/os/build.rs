@@ -6,8 +6,13 @@
 use std::{env, fs, io};
 
 const SCRIPT: &str = "holdfast-overrides.ld";
-/// Each is defined with the prefix `holdfast_` in `src/os`.
-const FUNCTIONS: [&str; 3] = ["clock_gettime", "gettimeofday", "pthread_attr_init"];
+/// Each is defined with the prefix `holdfast_` in `src/overrides`.
+const FUNCTIONS: [&str; 4] = [
+    "clock_gettime",
+    "gethostname",
+    "gettimeofday",
+    "pthread_attr_init",
+];
 
 fn main() -> io::Result<()> {
     let directory = env::var("OUT_DIR").expect("cargo sets it");

@@ -1,16 +1,12 @@
 //! The calls with which threads start, wait and end.
 
-use super::{
-    clocks::to_duration,
-    fail_with,
-    scheduler::{ROLE, Role, Thread, Wait, current_thread, wake},
-};
+use super::{clocks::to_duration, fail_with};
+use crate::scheduler::{ROLE, Role, Thread, Wait, current_thread, wake};
 use holdfast_sim::full::ProcessContext;
-use libc::{c_int, c_long, c_void, clockid_t, pthread_attr_t, pthread_t, timespec};
+use libc::{c_int, c_long, c_void, pthread_attr_t, pthread_t, timespec};
 use std::{
     cell::OnceCell,
     sync::atomic::{AtomicU32, Ordering::Relaxed},
-    time::Duration,
 };
 use tracing::dispatcher;
 
@@ -20,7 +16,9 @@ type Start = unsafe extern "C" fn(*mut c_void) -> *mut c_void;
 ///
 /// # Safety
 /// The arguments must be valid for the system call.
-pub(super) unsafe fn futex([address, operation, value, timeout]: [c_long; 4]) -> Option<c_long> {
+pub(crate) unsafe fn futex(
+    [address, operation, value, timeout, ..]: [c_long; 6],
+) -> Option<c_long> {
     let is_wall_clock = operation as c_int & libc::FUTEX_CLOCK_REALTIME != 0;
     let operation = operation as c_int & libc::FUTEX_CMD_MASK;
     let address = address as usize;
@@ -49,12 +47,14 @@ pub(super) unsafe fn futex([address, operation, value, timeout]: [c_long; 4]) ->
                 return Some(fail_with(libc::EAGAIN).into());
             }
 
-            let base = match operation {
-                libc::FUTEX_WAIT => Base::Now,
-                _ if is_wall_clock => Base::WallClock,
-                _ => Base::MonotonicClock,
-            };
-            let deadline = timeout.map(|timeout| deadline(thread, base, timeout));
+            let deadline = timeout.map(to_duration).map(|time| match operation {
+                libc::FUTEX_WAIT => thread.deadline_after(time),
+                _ if is_wall_clock => thread
+                    .process
+                    .clocks()
+                    .to_monotonic(libc::CLOCK_REALTIME, time),
+                _ => time,
+            });
             let is_woken = thread.wait(Wait { address, deadline });
             Some(if is_woken {
                 0
@@ -64,78 +64,6 @@ pub(super) unsafe fn futex([address, operation, value, timeout]: [c_long; 4]) ->
         }
         _ => None,
     }
-}
-
-/// The reference point of a timeout.
-enum Base {
-    Now,
-    MonotonicClock,
-    WallClock,
-}
-
-/// Converts a timeout to a reading of the monotonic clock.
-fn deadline(thread: &Thread, base: Base, timeout: &timespec) -> Duration {
-    let now = thread.process.clocks();
-    let timeout = to_duration(timeout);
-    let remaining = match base {
-        Base::Now => timeout,
-        Base::MonotonicClock => return timeout,
-        Base::WallClock => timeout.saturating_sub(now.wall),
-    };
-    now.monotonic.saturating_add(remaining)
-}
-
-fn sleep(thread: &Thread, base: Base, timeout: &timespec) -> c_int {
-    thread.wait(Wait {
-        address: 0,
-        deadline: Some(deadline(thread, base, timeout)),
-    });
-    0
-}
-
-#[unsafe(no_mangle)]
-unsafe extern "C" fn nanosleep(timeout: *const timespec, rest: *mut timespec) -> c_int {
-    type Original = unsafe extern "C" fn(*const timespec, *mut timespec) -> c_int;
-    // SAFETY: the caller passes valid arguments.
-    unsafe {
-        match current_thread() {
-            Some(thread) => sleep(thread, Base::Now, &*timeout),
-            None => original!(nanosleep as Original)(timeout, rest),
-        }
-    }
-}
-
-#[unsafe(no_mangle)]
-unsafe extern "C" fn clock_nanosleep(
-    clock: clockid_t,
-    flags: c_int,
-    timeout: *const timespec,
-    rest: *mut timespec,
-) -> c_int {
-    type Original = unsafe extern "C" fn(clockid_t, c_int, *const timespec, *mut timespec) -> c_int;
-    let base = match (flags & libc::TIMER_ABSTIME, clock) {
-        (0, _) => Base::Now,
-        (_, libc::CLOCK_REALTIME) => Base::WallClock,
-        _ => Base::MonotonicClock,
-    };
-    // SAFETY: the caller passes valid arguments.
-    unsafe {
-        match current_thread() {
-            Some(thread) => sleep(thread, base, &*timeout),
-            None => original!(clock_nanosleep as Original)(clock, flags, timeout, rest),
-        }
-    }
-}
-
-#[unsafe(no_mangle)]
-unsafe extern "C" fn sched_yield() -> c_int {
-    let Some(thread) = current_thread() else {
-        // SAFETY: the function has no arguments.
-        return unsafe { original!(sched_yield as unsafe extern "C" fn() -> c_int)() };
-    };
-    thread.process.count_spin();
-    thread.switch();
-    0
 }
 
 /// madsim's version rejects all threads, or warns of each. [`pthread_create`] decides instead.

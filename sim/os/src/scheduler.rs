@@ -1,15 +1,14 @@
 //! Decides which thread runs.
 
-use super::{abort_run, clocks::Clocks, threads, turn::Turn};
-use crate::runtime::Machine;
+use crate::{Machine, abort_run, lock, overrides::Clocks, turn::Turn};
 use holdfast_host::Moment;
-use holdfast_sim::full::{self, ProcessContext};
+use holdfast_sim::full::ProcessContext;
 use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
 use std::{
     cell::Cell,
     ptr,
     sync::{
-        Mutex, MutexGuard, PoisonError,
+        Mutex,
         atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     task::Waker,
@@ -17,6 +16,8 @@ use std::{
 };
 use tracing::Dispatch;
 
+/// The stack size of a machine's threads. Unoptimised futures need much more than in production.
+pub const STACK_BYTES: usize = 16 << 20;
 /// The number of clock reads and yields at one instant that counts as a busy loop.
 const MAX_SPINS: u64 = 1_000_000;
 
@@ -27,7 +28,7 @@ static SIMULATOR: Turn = Turn::new();
 
 /// The part that a real thread plays.
 #[derive(Clone, Copy)]
-pub(super) enum Role {
+pub(crate) enum Role {
     /// None: its calls go to libc.
     Outside,
     /// It runs the world, and may wake threads.
@@ -38,18 +39,18 @@ pub(super) enum Role {
 }
 
 thread_local! {
-    pub(super) static ROLE: Cell<Role> = const { Cell::new(Role::Outside) };
+    pub(crate) static ROLE: Cell<Role> = const { Cell::new(Role::Outside) };
 }
 
 /// Runs `code` with the real threads, locks and clocks.
-pub(super) fn unscheduled<T>(code: impl FnOnce() -> T) -> T {
+pub(crate) fn unscheduled<T>(code: impl FnOnce() -> T) -> T {
     let role = ROLE.replace(Role::Outside);
     let result = code();
     ROLE.set(role);
     result
 }
 
-pub(super) fn current_thread() -> Option<&'static Thread> {
+pub(crate) fn current_thread() -> Option<&'static Thread> {
     match ROLE.get() {
         Role::Thread(thread) => Some(thread),
         _ => None,
@@ -57,20 +58,17 @@ pub(super) fn current_thread() -> Option<&'static Thread> {
 }
 
 /// Returns the process to which this thread belongs.
-pub(crate) fn current_process() -> Option<&'static Process> {
+pub fn current_process() -> Option<&'static Process> {
     current_thread().map(|thread| thread.process)
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// One incarnation of a machine's program. It is leaked, like the threads that it leaves behind when it is killed.
-pub(crate) struct Process {
+#[doc(hidden)]
+pub struct Process {
     pub machine: Machine,
     pub context: ProcessContext,
     /// Puts `tracing` events on the timeline, if one is recorded.
-    pub(super) logs: Option<Dispatch>,
+    pub(crate) logs: Option<Dispatch>,
     /// The monotonic clock at the start of the process.
     origin: Duration,
     /// The clocks in nanoseconds. They stand still while threads run, and need no lock because allocators read them.
@@ -82,7 +80,7 @@ pub(crate) struct Process {
     waker: Mutex<Option<Waker>>,
 }
 
-pub(super) struct Thread {
+pub(crate) struct Thread {
     pub process: &'static Process,
     pub turn: Turn,
     /// Its `pthread_t`.
@@ -97,7 +95,7 @@ struct Entry {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Wait {
+pub(crate) struct Wait {
     /// The address at which [`wake`] ends the wait, or 0.
     pub address: usize,
     /// The reading of the monotonic clock at which it ends otherwise.
@@ -107,7 +105,6 @@ pub(super) struct Wait {
 impl Process {
     /// Creates the process whose task is running, with a first thread that will run `main`.
     pub fn start(machine: Machine, main: impl FnOnce() + Send + 'static) -> &'static Process {
-        full::intercept_futex(threads::futex);
         let context = ProcessContext::current().expect("a machine's task starts its process");
         context.skip_destructors();
         let process = Box::leak(Box::new(Process {
@@ -125,7 +122,7 @@ impl Process {
         lock(&THREADS).retain(|entry| entry.thread.process.context.is_alive());
         let thread = std::thread::Builder::new()
             .name(process.machine.name.clone())
-            .stack_size(crate::runtime::STACK_BYTES);
+            .stack_size(STACK_BYTES);
         ROLE.set(Role::Launcher(process));
         let spawned = thread.spawn(main);
         ROLE.set(Role::Simulator);
@@ -161,12 +158,18 @@ impl Process {
         Some(Moment::ORIGIN.saturating_add(deadline - self.origin))
     }
 
+    /// Fails the run, because the program has made a call that is not simulated.
+    pub(crate) fn reject(&self, call: &str, reason: &str) {
+        self.machine
+            .fail("unsupported", format!("`{call}`: {reason}"));
+    }
+
     /// Returns a number below `limit`, determined by the seed.
     pub fn draw(&self, limit: usize) -> usize {
         lock(&self.random).next_u32() as usize % limit
     }
 
-    pub(super) fn clocks(&self) -> Clocks {
+    pub(crate) fn clocks(&self) -> Clocks {
         self.count_spin();
         Clocks {
             monotonic: Duration::from_nanos(self.monotonic_ns.load(Relaxed)),
@@ -175,7 +178,7 @@ impl Process {
     }
 
     /// Counts an operation that a busy loop repeats.
-    pub(super) fn count_spin(&self) {
+    pub(crate) fn count_spin(&self) {
         if self.spins.fetch_add(1, Relaxed) == MAX_SPINS {
             abort_run(&format!(
                 "busy loop on {}: simulated time passes only while all tasks and threads wait; sleep instead of yielding or polling",
@@ -185,7 +188,7 @@ impl Process {
     }
 
     /// Adds a thread that can run. It must [take](Turn::take) its turn first.
-    pub(super) fn add_thread(&'static self) -> &'static Thread {
+    pub(crate) fn add_thread(&'static self) -> &'static Thread {
         let thread = Box::leak(Box::new(Thread {
             process: self,
             turn: Turn::new(),
@@ -251,6 +254,19 @@ impl Thread {
         !self.has_timed_out.swap(false, Relaxed)
     }
 
+    /// Returns the reading of the monotonic clock at which `timeout` will have passed.
+    pub fn deadline_after(&self, timeout: Duration) -> Duration {
+        self.process.clocks().monotonic.saturating_add(timeout)
+    }
+
+    /// Lets other threads run until the monotonic clock reads `deadline`, or for ever.
+    pub fn sleep_until(&self, deadline: Option<Duration>) {
+        self.wait(Wait {
+            address: 0,
+            deadline,
+        });
+    }
+
     /// Lets the seed choose again which thread of the process runs.
     pub fn switch(&self) {
         self.process.pass_turn();
@@ -272,7 +288,7 @@ impl Thread {
 }
 
 /// Ends the waits of up to `limit` threads at `address`, in any process. Returns their number.
-pub(super) fn wake(address: usize, limit: usize) -> usize {
+pub(crate) fn wake(address: usize, limit: usize) -> usize {
     let mut threads = lock(&THREADS);
     let waiting = threads.iter_mut().filter(|entry| {
         entry.wait.is_some_and(|wait| wait.address == address)

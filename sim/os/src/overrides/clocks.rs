@@ -1,13 +1,13 @@
 //! The calls that read the time, for `std::time` and everything built on it.
 
-use super::scheduler::current_process;
+use crate::scheduler::current_process;
 use holdfast_host::Moment;
 use holdfast_sim::full::ProcessContext;
 use libc::{c_int, c_void, clockid_t, timespec, timeval};
 use std::time::{Duration, UNIX_EPOCH};
 
 /// A reading of a machine's clocks.
-pub(super) struct Clocks {
+pub(crate) struct Clocks {
     pub monotonic: Duration,
     /// The time since the Unix epoch.
     pub wall: Duration,
@@ -16,6 +16,32 @@ pub(super) struct Clocks {
 impl Clocks {
     /// The monotonic clock at the start of a run.
     pub const BOOT: Duration = Duration::from_secs(86_400);
+
+    /// Reads a clock of the calling code. Returns `None` if it is not simulated.
+    pub fn read_one(clock: clockid_t) -> Option<timespec> {
+        let time = match clock {
+            libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE => Clocks::read()?.wall,
+            libc::CLOCK_MONOTONIC
+            | libc::CLOCK_MONOTONIC_COARSE
+            | libc::CLOCK_MONOTONIC_RAW
+            | libc::CLOCK_BOOTTIME => Clocks::read()?.monotonic,
+            _ => return None,
+        };
+        Some(timespec {
+            tv_sec: time.as_secs() as _,
+            tv_nsec: time.subsec_nanos().into(),
+        })
+    }
+
+    /// Converts a time on `clock` to a reading of the monotonic clock.
+    pub fn to_monotonic(&self, clock: clockid_t, time: Duration) -> Duration {
+        match clock {
+            libc::CLOCK_REALTIME => self
+                .monotonic
+                .saturating_add(time.saturating_sub(self.wall)),
+            _ => time,
+        }
+    }
 
     /// Returns the clocks of the calling code, or `None` outside a simulation.
     fn read() -> Option<Clocks> {
@@ -37,12 +63,12 @@ impl Clocks {
     }
 }
 
-pub(super) fn to_duration(time: &timespec) -> Duration {
+pub(crate) fn to_duration(time: &timespec) -> Duration {
     Duration::new(time.tv_sec.max(0) as u64, time.tv_nsec as u32)
 }
 
 /// Returns the real CPU time that the run has used.
-pub(super) fn cpu_time() -> Duration {
+pub(crate) fn cpu_time() -> Duration {
     let mut time = timespec {
         tv_sec: 0,
         tv_nsec: 0,
@@ -55,23 +81,11 @@ pub(super) fn cpu_time() -> Duration {
 #[unsafe(no_mangle)]
 unsafe extern "C" fn holdfast_clock_gettime(clock: clockid_t, result: *mut timespec) -> c_int {
     type Original = unsafe extern "C" fn(clockid_t, *mut timespec) -> c_int;
-    let time = match clock {
-        libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE => Clocks::read().map(|now| now.wall),
-        libc::CLOCK_MONOTONIC
-        | libc::CLOCK_MONOTONIC_COARSE
-        | libc::CLOCK_MONOTONIC_RAW
-        | libc::CLOCK_BOOTTIME => Clocks::read().map(|now| now.monotonic),
-        _ => None,
-    };
-    let Some(time) = time else {
+    let Some(time) = Clocks::read_one(clock) else {
         // SAFETY: the arguments are forwarded unchanged.
         return unsafe { original!(clock_gettime as Original)(clock, result) };
     };
 
-    let time = timespec {
-        tv_sec: time.as_secs() as _,
-        tv_nsec: time.subsec_nanos().into(),
-    };
     // SAFETY: the caller passes a valid pointer.
     unsafe { result.write(time) };
     0

@@ -1,6 +1,9 @@
 //! The permission to run, which threads pass to each other.
 
-use super::{abort_run, clocks::cpu_time, scheduler::unscheduled};
+use crate::{
+    abort_run,
+    overrides::{cpu_time, original_syscall},
+};
 use libc::{FUTEX_PRIVATE_FLAG, FUTEX_WAIT, FUTEX_WAKE, c_int, c_long, timespec};
 use std::{
     io, ptr,
@@ -22,7 +25,7 @@ const CHECK_INTERVAL: timespec = timespec {
 const MIN_PROGRESS: Duration = Duration::from_millis(1);
 
 /// The turn of one thread.
-pub(super) struct Turn(AtomicU32);
+pub(crate) struct Turn(AtomicU32);
 
 impl Turn {
     pub const fn new() -> Turn {
@@ -53,7 +56,7 @@ impl Turn {
             previous = Some(used);
             if idle_intervals == 2 {
                 abort_run(&format!(
-                    "{machine} is blocked in a call that is not simulated, such as a read from a pipe or a C library's lock"
+                    "{machine} is blocked in a call that is not simulated, such as a read from standard input or a C library's lock"
                 ));
             }
         }
@@ -75,9 +78,10 @@ impl Turn {
     fn futex(&self, operation: c_int, value: u32, timeout: Option<&timespec>) -> c_long {
         let operation = operation | FUTEX_PRIVATE_FLAG;
         let timeout = timeout.map_or(ptr::null(), ptr::from_ref);
+        #[allow(unsafe_code, reason = "the standard library's waits are simulated")]
         // SAFETY: both pointers are valid during the call.
-        unscheduled(|| unsafe {
-            libc::syscall(libc::SYS_futex, self.0.as_ptr(), operation, value, timeout)
-        })
+        unsafe {
+            original_syscall()(libc::SYS_futex, self.0.as_ptr(), operation, value, timeout)
+        }
     }
 }
