@@ -54,6 +54,7 @@ pub struct Simulation {
     seeds: u64,
     config: String,
     menu: Menu,
+    has_garbled_writes: bool,
     shrink_timeout: Duration,
     /// The only plan to run.
     plan: Option<Plan>,
@@ -74,6 +75,7 @@ impl Simulation {
             seeds: 100,
             config: String::new(),
             menu,
+            has_garbled_writes: true,
             shrink_timeout: Duration::from_secs(60),
             plan: None,
             named: BTreeSet::new(),
@@ -141,6 +143,14 @@ impl Simulation {
     pub fn failover_ms(mut self, milliseconds: u32) -> Simulation {
         self.menu.tempo_ns = u64::from(milliseconds) * 1_000_000;
         self.named.insert("failover_ms");
+        self
+    }
+
+    /// Sets whether a power cut may leave random bytes in place of an unsynced write. The default is `true`. Turn it off for
+    /// a store that is designed for disks on which each byte is either old or new. Writes are still lost and torn.
+    pub fn garbled_writes(mut self, are_possible: bool) -> Simulation {
+        self.has_garbled_writes = are_possible;
+        self.named.insert("garbled_writes");
         self
     }
 
@@ -277,6 +287,7 @@ impl Simulation {
                 "seconds",
                 "faults",
                 "failover_ms",
+                "garbled_writes",
                 "shrink_seconds",
             ] {
                 reject(name, "on a test with a `plan`");
@@ -290,6 +301,9 @@ impl Simulation {
         let (plan, recipes) = FaultPlan::draw_with_recipes(seed, &self.menu);
         let mut plan = Plan::from(plan);
         plan.lane = Lane::Full;
+        if !self.has_garbled_writes {
+            plan.disk.power_cut.garbage = 0.0;
+        }
 
         let start_ns = if self.nodes > 0 { STARTUP_NS } else { 0 };
         plan.horizon_ns += start_ns;

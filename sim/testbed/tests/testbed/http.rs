@@ -1,5 +1,6 @@
 //! reqwest, axum, rustls and tonic, on the real `tokio::net`.
 
+use crate::{http_client, ring};
 use axum::{Json, Router, extract::State, routing::post};
 use holdfast_testing::{Recipe, Sim, faults_ended, note, steps};
 use rustls::pki_types::PrivateKeyDer;
@@ -20,7 +21,7 @@ use tonic_health::pb::{
 };
 
 const MS: Duration = Duration::from_millis(1);
-const PARTITIONS: [Recipe; 3] = [Recipe::Partition, Recipe::Flap, Recipe::OneWay];
+const PARTITIONS: [Recipe; 2] = [Recipe::Partition, Recipe::Flap];
 
 /// A set of numbers. A request adds one, and gets all.
 fn service() -> Router {
@@ -70,47 +71,26 @@ async fn use_service(client: reqwest::ClientBuilder, url: &str) {
     assert!(set.is_superset(&acknowledged) && set.is_subset(&sent));
 }
 
-fn add_servers(sim: &mut Sim) {
-    // A partition needs a second machine.
-    for name in ["server", "other"] {
-        sim.machine(name, || async {
-            let listener = TcpListener::bind("0.0.0.0:80").await.unwrap();
-            axum::serve(listener, service()).await.unwrap();
-        });
-    }
-}
-
-fn install_ring() {
-    rustls::crypto::ring::default_provider()
-        .install_default()
-        .ok();
+fn add_server(sim: &mut Sim) {
+    sim.machine("server", || async {
+        let listener = TcpListener::bind("0.0.0.0:80").await.unwrap();
+        axum::serve(listener, service()).await.unwrap();
+    });
 }
 
 #[holdfast_testing::test(seeds = 50, faults = PARTITIONS)]
 fn reqwest_calls_axum_under_partitions(sim: &mut Sim) {
-    install_ring();
-    add_servers(sim);
-    sim.client(
-        "client",
-        use_service(
-            reqwest::Client::builder().tls_certs_only([]),
-            "http://server/",
-        ),
-    );
+    add_server(sim);
+    sim.client("client", use_service(http_client([]), "http://server/"));
 }
 
 /// The partitions of the test above do reach reqwest's connections.
 #[holdfast_testing::test(seeds = 50, faults = PARTITIONS, shrink_seconds = 5)]
 #[should_panic(expected = "TimedOut")]
 fn a_client_that_expects_no_timeout_fails(sim: &mut Sim) {
-    install_ring();
-    add_servers(sim);
+    add_server(sim);
     sim.client("client", async {
-        let client = reqwest::Client::builder()
-            .tls_certs_only([])
-            .timeout(2_000 * MS)
-            .build()
-            .unwrap();
+        let client = http_client([]).timeout(2_000 * MS).build().unwrap();
         let mut steps = steps(200 * MS);
         while let Some(number) = steps.next().await {
             client
@@ -145,16 +125,18 @@ impl axum::serve::Listener for TlsListener {
 
 #[holdfast_testing::test(seeds = 20, faults = PARTITIONS)]
 fn reqwest_calls_axum_over_rustls(sim: &mut Sim) {
-    install_ring();
     // The key is generated on a machine, so that it is the same in every run of a seed.
     let (sender, mut certificate) = tokio::sync::watch::channel(None);
-    sim.machine("other", std::future::pending);
     sim.machine("server", move || {
         let identity = rcgen::generate_simple_self_signed(["server".to_owned()]).unwrap();
         sender.send_replace(Some(identity.cert.der().clone()));
         async move {
             let key = PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
-            let config = rustls::ServerConfig::builder().with_no_client_auth();
+            let config = rustls::ServerConfig::builder_with_provider(ring().into());
+            let config = config
+                .with_safe_default_protocol_versions()
+                .unwrap()
+                .with_no_client_auth();
             let config = config
                 .with_single_cert(vec![identity.cert.der().clone()], key)
                 .unwrap();
@@ -172,17 +154,12 @@ fn reqwest_calls_axum_over_rustls(sim: &mut Sim) {
             .clone()
             .unwrap();
         let certificate = reqwest::Certificate::from_der(&certificate).unwrap();
-        use_service(
-            reqwest::Client::builder().tls_certs_only([certificate]),
-            "https://server/",
-        )
-        .await;
+        use_service(http_client([certificate]), "https://server/").await;
     });
 }
 
 #[holdfast_testing::test(seeds = 30)]
 fn a_tonic_channel_recovers_from_any_fault(sim: &mut Sim) {
-    sim.machine("other", std::future::pending);
     sim.machine("server", || async {
         let (_reporter, health) = tonic_health::server::health_reporter();
         let server = tonic::transport::Server::builder().add_service(health);

@@ -13,3 +13,14 @@ use std::hash::{BuildHasher, RandomState};
 fn random(limit: u64) -> u64 {
     RandomState::new().hash_one(0) % limit
 }
+
+/// Returns a builder of HTTP clients that trust only these certificates.
+fn http_client(roots: impl IntoIterator<Item = reqwest::Certificate>) -> reqwest::ClientBuilder {
+    ring().install_default().ok();
+    reqwest::Client::builder().tls_certs_only(roots)
+}
+
+#[allow(deprecated, reason = "the default provider takes minutes to compile")]
+fn ring() -> rustls::crypto::CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}

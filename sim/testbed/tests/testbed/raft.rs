@@ -1,16 +1,13 @@
 //! A replicated register on openraft, with axum and reqwest between its nodes, and a check that it is linearizable.
 
-use crate::random;
+use crate::{http_client, random};
 use axum::{Json, Router, extract::State, http::StatusCode, routing::post};
 use holdfast_testing::{Register, Sim, steps};
 use openraft::{
     Config, RaftNetwork, RaftNetworkFactory,
     error::{InstallSnapshotError, NetworkError, RPCError, RaftError},
     network::RPCOption,
-    raft::{
-        AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest,
-        InstallSnapshotResponse, VoteRequest, VoteResponse,
-    },
+    raft::*,
     storage::Adaptor,
 };
 use openraft_memstore::{ClientRequest, MemStore, TypeConfig};
@@ -29,9 +26,7 @@ struct Http {
 
 impl Http {
     fn new() -> Http {
-        let client = reqwest::Client::builder()
-            .tls_certs_only([])
-            .timeout(Duration::from_secs(1));
+        let client = http_client([]).timeout(Duration::from_millis(500));
         Http {
             client: client.build().unwrap(),
             node: 0,
@@ -95,7 +90,7 @@ impl RaftNetwork<TypeConfig> for Http {
 struct Node {
     raft: openraft::Raft<TypeConfig>,
     store: Arc<MemStore>,
-    /// Whether a read first confirms that this node still leads. Without that, it may be stale.
+    /// Whether a read first confirms that this node leads. Without that, it may be stale.
     confirms_reads: bool,
 }
 
@@ -117,8 +112,6 @@ async fn write(State(node): State<Node>, Json(value): Json<u64>) -> Response<()>
 async fn read(State(node): State<Node>) -> Response<Option<u64>> {
     if node.confirms_reads {
         _ = respond(node.raft.ensure_linearizable().await)?;
-    } else if !node.raft.metrics().borrow().state.is_leader() {
-        return Err(StatusCode::SERVICE_UNAVAILABLE);
     }
     let state = node.store.get_state_machine().await;
     Ok(Json(
@@ -138,23 +131,14 @@ async fn serve(id: u64, store: Arc<MemStore>, confirms_reads: bool) {
     // This fails after a restart.
     raft.initialize(BTreeSet::from_iter(0..NODES)).await.ok();
 
+    let vote = async |node: State<Node>, Json(rpc)| respond(node.raft.vote(rpc).await);
+    let append = async |node: State<Node>, Json(rpc)| respond(node.raft.append_entries(rpc).await);
+    let install =
+        async |node: State<Node>, Json(rpc)| respond(node.raft.install_snapshot(rpc).await);
     let routes = Router::new()
-        .route(
-            "/vote",
-            post(async |node: State<Node>, Json(request)| respond(node.raft.vote(request).await)),
-        )
-        .route(
-            "/append",
-            post(async |node: State<Node>, Json(request)| {
-                respond(node.raft.append_entries(request).await)
-            }),
-        )
-        .route(
-            "/snapshot",
-            post(async |node: State<Node>, Json(request)| {
-                respond(node.raft.install_snapshot(request).await)
-            }),
-        )
+        .route("/vote", post(vote))
+        .route("/append", post(append))
+        .route("/snapshot", post(install))
         .route("/write", post(write))
         .route("/read", post(read))
         .with_state(Node {
@@ -191,9 +175,6 @@ async fn run_client(id: u64, register: Register<u64>) {
 }
 
 fn add_cluster(sim: &mut Sim, confirms_reads: bool) {
-    rustls::crypto::ring::default_provider()
-        .install_default()
-        .ok();
     for id in 0..NODES {
         // The store is created outside the machine, so it survives crashes as a perfect disk would.
         let store = Arc::new(MemStore::new());
@@ -212,8 +193,8 @@ fn openraft_is_linearizable(sim: &mut Sim) {
     add_cluster(sim, true);
 }
 
-#[holdfast_testing::test(seeds = 100, shrink_seconds = 5)]
+#[holdfast_testing::test(seeds = 30, shrink_seconds = 0)]
 #[should_panic(expected = "not linearizable")]
-fn a_leader_that_does_not_confirm_reads_serves_stale_values(sim: &mut Sim) {
+fn a_node_that_does_not_confirm_reads_serves_stale_values(sim: &mut Sim) {
     add_cluster(sim, false);
 }

@@ -1,4 +1,4 @@
-//! redb under power cuts.
+//! redb under power cuts. Its design assumes that writing one byte is atomic, so writes are lost and torn, but not garbled.
 
 use crate::random;
 use holdfast_testing::{Sim, faults};
@@ -99,13 +99,13 @@ macro_rules! workload {
 workload!(current, redb);
 workload!(old, redb_old);
 
-#[holdfast_testing::test(seeds = SEEDS, seconds = 600, faults = [])]
+#[holdfast_testing::test(seeds = SEEDS, seconds = 600, faults = [], garbled_writes = false)]
 fn redb_survives_a_thousand_power_cuts(sim: &mut Sim) {
     current(sim);
 }
 
 /// It grows its file without a sync, so the header may outlive the new length. redb 4.2.0 has fixed that.
-#[holdfast_testing::test(seeds = SEEDS, seconds = 600, faults = [], shrink_seconds = 0)]
+#[holdfast_testing::test(seeds = SEEDS, seconds = 600, faults = [], garbled_writes = false, shrink_seconds = 0)]
 #[should_panic(expected = "raw_file_len")]
 fn redb_3_1_3_cannot_be_opened_after_a_power_cut(sim: &mut Sim) {
     old(sim);

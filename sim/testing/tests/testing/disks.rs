@@ -11,6 +11,7 @@ use std::{
 use tokio::time::sleep;
 
 const MS: Duration = Duration::from_millis(1);
+const LAST_BYTE: u8 = 9;
 
 /// The steps of replacing a file safely.
 #[derive(Clone, Copy, PartialEq)]
@@ -89,15 +90,10 @@ fn a_sync_can_fail(sim: &mut Sim) {
     save_numbers(sim, None);
 }
 
-#[holdfast_testing::test(nodes = 0, faults = [Recipe::PowerCut], shrink_seconds = 0)]
-#[should_panic(expected = "the write is torn")]
-fn a_power_cut_tears_a_write(sim: &mut Sim) {
-    sim.machine("store", || async {
-        let bytes = fs::read("/pages").unwrap_or_default();
-        assert!(
-            bytes.iter().all(|byte| *byte == bytes[0]),
-            "the write is torn"
-        );
+/// Overwrites a page with one byte after another, and calls `check` with what each crash has left.
+fn overwrite_page(sim: &mut Sim, check: fn(&[u8])) {
+    sim.machine("store", move || async move {
+        check(&fs::read("/pages").unwrap_or_default());
 
         let mut file = File::options()
             .write(true)
@@ -106,7 +102,7 @@ fn a_power_cut_tears_a_write(sim: &mut Sim) {
             .open("/pages")
             .unwrap();
         File::open("/").unwrap().sync_all().unwrap();
-        for byte in (0..=u8::MAX).cycle() {
+        for byte in (1..=LAST_BYTE).cycle() {
             io::Seek::rewind(&mut file).unwrap();
             file.write_all(&[byte; 4096]).unwrap();
             file.sync_all().unwrap();
@@ -114,6 +110,35 @@ fn a_power_cut_tears_a_write(sim: &mut Sim) {
         }
     });
     sim.client("test", faults_ended());
+}
+
+#[holdfast_testing::test(nodes = 0, faults = [Recipe::PowerCut], garbled_writes = false, shrink_seconds = 0)]
+#[should_panic(expected = "the write is torn")]
+fn a_power_cut_tears_a_write(sim: &mut Sim) {
+    overwrite_page(sim, |bytes| {
+        assert!(
+            bytes.iter().all(|byte| *byte == bytes[0]),
+            "the write is torn"
+        )
+    });
+}
+
+fn expect_only_written_bytes(bytes: &[u8]) {
+    assert!(
+        bytes.iter().all(|byte| *byte <= LAST_BYTE),
+        "the write is garbled"
+    );
+}
+
+#[holdfast_testing::test(nodes = 0, seeds = 40, faults = [Recipe::PowerCut], shrink_seconds = 0)]
+#[should_panic(expected = "the write is garbled")]
+fn a_power_cut_garbles_a_write(sim: &mut Sim) {
+    overwrite_page(sim, expect_only_written_bytes);
+}
+
+#[holdfast_testing::test(nodes = 0, seeds = 40, faults = [Recipe::PowerCut], garbled_writes = false)]
+fn garbling_can_be_turned_off(sim: &mut Sim) {
+    overwrite_page(sim, expect_only_written_bytes);
 }
 
 #[holdfast_testing::test(nodes = 0, seeds = 1, faults = [])]
