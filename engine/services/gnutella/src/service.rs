@@ -95,11 +95,8 @@ impl Gnutella {
         let opened = host.blocking(move |disk| {
             let shares = Shares::open(disk, &task_settings)?;
             let downloads = Downloads::open(disk, &task_settings)?;
-            Ok::<_, StartError>((
-                shares,
-                downloads,
-                overlay::SavedHosts::load(disk, &task_settings.folder),
-            ))
+            let saved = overlay::SavedHosts::load(disk, &task_settings.folder)?;
+            Ok::<_, StartError>((shares, downloads, saved))
         });
         let (shares, downloads, saved) = opened.await?;
         let Settings {

@@ -21,13 +21,16 @@ pub(crate) fn save(
     write_durably(disk, directory, name, &bytes)
 }
 
-/// Reads a file. Returns the default value if it is missing, and `InvalidData` if it is corrupt.
+/// Reads a file. Returns the default value if it is missing, and `None` if it is corrupt.
+///
+/// After an error, the file may be intact. A caller that continued without its value would overwrite it.
 pub(crate) fn load<T: DeserializeOwned + Default>(
     disk: &mut dyn Disk,
     path: &Path,
-) -> io::Result<T> {
+) -> io::Result<Option<T>> {
     let bytes = match read_file(disk, path, MAX_BYTES) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(T::default()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Some(T::default())),
+        Err(error) if error.kind() == io::ErrorKind::FileTooLarge => return Ok(None),
         read => read?,
     };
     let value = bytes
@@ -36,20 +39,25 @@ pub(crate) fn load<T: DeserializeOwned + Default>(
         .and_then(|(summed, _)| postcard::take_from_bytes(summed.strip_prefix(&[VERSION])?).ok());
     let own_name = path.file_name().unwrap_or_default().as_encoded_bytes();
     match value {
-        Some((value, name)) if name.is_empty() || name == own_name => Ok(value),
-        _ => Err(io::Error::new(
-            io::ErrorKind::InvalidData,
-            "the file is corrupt",
-        )),
+        Some((value, name)) if name.is_empty() || name == own_name => Ok(Some(value)),
+        _ => Ok(None),
     }
 }
 
-/// Reads a non-essential file, falling back to the default value on error.
+/// Reads a file. Returns the default value if it is missing or corrupt.
 pub(crate) fn load_or_default<T: DeserializeOwned + Default>(
     disk: &mut dyn Disk,
     path: &Path,
-) -> T {
-    load(disk, path).unwrap_or_else(|error| {
+) -> io::Result<T> {
+    Ok(load(disk, path)?.unwrap_or_else(|| {
+        tracing::warn!(path = %path.display(), "ignoring corrupt Gnutella state file");
+        T::default()
+    }))
+}
+
+/// Reads a file whose contents the node can rebuild. Returns the default value on any error.
+pub(crate) fn load_cache<T: DeserializeOwned + Default>(disk: &mut dyn Disk, path: &Path) -> T {
+    load_or_default(disk, path).unwrap_or_else(|error| {
         tracing::warn!(path = %path.display(), error = %error.kind(), "ignoring unreadable Gnutella state file");
         T::default()
     })

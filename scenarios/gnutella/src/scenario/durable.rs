@@ -62,7 +62,7 @@ impl Acknowledged {
         Ok(())
     }
 
-    /// Drops the expectations for a node whose files are corrupt or unreadable.
+    /// Drops the expectations for a node whose files are corrupt.
     pub fn forget(&self, node: u32) {
         self.items().retain(|(owner, _), _| *owner != node);
     }

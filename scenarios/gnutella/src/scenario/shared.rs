@@ -150,13 +150,7 @@ impl SharedState {
             };
             section.firewalled = node == self.world.plan().nodes - 1;
         };
-        let errors = || self.world.disk(node, |disk| disk.counts().errors);
-        let errors_before = errors();
         let service = self.start(host, &shared, configure).await?;
-        // A node starts without the state files that it cannot read.
-        if errors() > errors_before {
-            self.acknowledged.forget(node);
-        }
         self.acknowledged.check(&self.world, &service, node);
         for file in self.missing_files(node) {
             let status = service.download_status(self.files[file].hash);

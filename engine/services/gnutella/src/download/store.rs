@@ -120,7 +120,7 @@ impl Store {
                 remove(disk, &path)?;
                 continue;
             };
-            let mut record: Record = stored::load_or_default(disk, &path);
+            let mut record: Record = stored::load_or_default(disk, &path)?;
             if let Some(name) = record.file.clone() {
                 if disk.describe(&self.partial(hash)).is_ok() {
                     if !self.is_intact(disk, hash)? {

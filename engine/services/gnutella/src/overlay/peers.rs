@@ -1,7 +1,7 @@
 //! The hosts that the node connects to: configured, added and cached ones.
 
 use crate::{
-    EndedLink, Error, Gnutella, LinkStatus, PeersStatus, RestartMutant, Role,
+    EndedLink, Error, Gnutella, LinkStatus, PeersStatus, RestartMutant, Role, StartError,
     config::{InvalidPeer, MAX_PEERS, split_peer},
     service::Shared,
     stored,
@@ -34,11 +34,12 @@ pub(crate) struct SavedHosts {
 }
 
 impl SavedHosts {
-    pub fn load(disk: &mut dyn Disk, directory: &Path) -> SavedHosts {
-        SavedHosts {
-            hosts: stored::load_or_default(disk, &directory.join(HOSTS)),
-            added: stored::load_or_default(disk, &directory.join(PEERS)),
-        }
+    pub fn load(disk: &mut dyn Disk, directory: &Path) -> Result<SavedHosts, StartError> {
+        let hosts = stored::load_cache(disk, &directory.join(HOSTS));
+        let path = directory.join(PEERS);
+        let added = stored::load_or_default(disk, &path);
+        let added = added.map_err(|error| StartError::Disk { path, error })?;
+        Ok(SavedHosts { hosts, added })
     }
 }
 

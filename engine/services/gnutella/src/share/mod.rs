@@ -108,9 +108,13 @@ impl Shares {
             })?;
         }
         let added = stored::load::<BTreeSet<Share>>(disk, &path);
-        let lost = added.as_ref().err().map(|error| {
+        let added = added.map_err(|error| StartError::Disk {
+            path: path.clone(),
+            error,
+        })?;
+        let lost = added.is_none().then(|| {
             format!(
-                "{}: {error}; shares added by users are no longer offered. Add them again",
+                "{}: the file is corrupt; shares added by users are no longer offered. Add them again",
                 path.display()
             )
         });

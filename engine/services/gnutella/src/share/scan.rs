@@ -62,7 +62,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
     let shares = &shared.shares;
     let path = shared.directory.join(HASHES);
     let hashes = host
-        .blocking(move |disk| stored::load_or_default(disk, &path))
+        .blocking(move |disk| stored::load_cache(disk, &path))
         .await;
     let mut scanner = Scanner {
         shared: shared.clone(),

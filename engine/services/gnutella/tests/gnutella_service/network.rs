@@ -50,6 +50,18 @@ fn added_peer_is_reconnected_after_a_restart() {
 }
 
 #[test]
+fn a_node_does_not_start_without_a_list_that_it_cannot_read() {
+    let world = World::new();
+    for name in ["peers", "shares"] {
+        // Reading a directory fails, also for root.
+        let list = world.path(name).join(name);
+        std::fs::create_dir_all(&list).expect("created");
+        let started = world.run(Gnutella::start(&world.host, world.settings(name)));
+        assert!(matches!(started, Err(StartError::Disk { path, .. }) if path == list));
+    }
+}
+
+#[test]
 fn garbage_input_closes_only_its_own_connection() {
     let world = World::new();
     let hub = world.start("hub", |_| {});
