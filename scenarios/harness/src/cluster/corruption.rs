@@ -58,13 +58,8 @@ pub(super) async fn inject(
         // Only a later run that all members know of is evidence against the image.
         operator.shut_down(node).await?;
         world.restart(node);
-        // A directory that has been replaced meanwhile is rejected for good, and needs an operator.
-        let identity = |disk: &SimDisk| disk.contents(&Path::new(DATA_DIR).join("identity")).ok();
         if !await_announcement(operator, node).await {
             return Ok(skipped(TOO_LATE));
-        }
-        if world.disk(node, |disk| identity(disk)) != identity(&image) {
-            return Ok(skipped("the disk was replaced before the rollback"));
         }
     } else if kind == Corruption::LostWrite {
         operator.host.sleep(IMAGE_AGE).await;
@@ -72,10 +67,22 @@ pub(super) async fn inject(
     if world.now() >= world.horizon() {
         return Ok(skipped(TOO_LATE));
     }
+    // After the loss of the disk or a repair of the whole node, the image is not an earlier state of these files.
+    if world.disk(node, |disk| directory_id(disk)) != directory_id(&image) {
+        return Ok(skipped("the data directory was replaced meanwhile"));
+    }
     if !world.reserve_disk_loss(node) {
         return Ok(skipped(NO_MAJORITY));
     }
     Ok(corrupt(world, node, kind, &image, &mut rng))
+}
+
+/// Returns the line of the identity file that has the data directory's random ID.
+fn directory_id(disk: &SimDisk) -> Option<String> {
+    let identity = disk.contents(&Path::new(DATA_DIR).join("identity")).ok()?;
+    let text = String::from_utf8_lossy(&identity);
+    let line = text.lines().find(|line| line.starts_with("folder = "));
+    line.map(str::to_owned)
 }
 
 /// Changes the disk, of which `image` is an earlier copy, and restarts the node if necessary.

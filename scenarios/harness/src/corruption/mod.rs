@@ -67,11 +67,16 @@ async fn inject(
     mut rng: SeededRng,
 ) {
     let image = world.disk(node, |disk| disk.clone());
+    let losses = world.disk_losses(node);
     if matches!(kind, Corruption::LostWrite | Corruption::Rollback) {
         world.sleep(world.horizon() / IMAGE_AGES_PER_RUN).await;
     }
     if world.now() >= world.horizon() || kind == Corruption::Rollback && !files.can_roll_back(node)
     {
+        return;
+    }
+    // No fault of a disk brings back the contents of another one.
+    if world.disk_losses(node) != losses {
         return;
     }
 
