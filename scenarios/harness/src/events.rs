@@ -5,8 +5,8 @@ use holdfast_sim::{
     disk::DiskFault,
     draw::{Domain, SeededRng},
     plan::{
-        Action, Corruption, DiskProfile, Event, FaultPlan, MemberFault, NetworkProfile, NodeFilter,
-        Plan, Reaction, Trigger,
+        Action, Corruption, DiskProfile, Event, FaultPlan, GroupMember, MemberFault,
+        NetworkProfile, NodeFilter, Partition, Plan, Reaction, Target, Trigger,
     },
 };
 
@@ -102,6 +102,8 @@ pub struct EventMenu {
     allows_member_fault: fn(MemberFault) -> bool,
     /// The share of seeds with a rolling upgrade.
     upgrades: f64,
+    /// The share of seeds with partitions into three groups, and that of seeds whose partitions include clients.
+    partitions: f64,
     /// Prefixes of the names of the background tasks that triggers single out.
     tasks: &'static [&'static str],
 }
@@ -114,6 +116,7 @@ impl EventMenu {
         restores: false,
         allows_member_fault: |_| false,
         upgrades: 0.0,
+        partitions: 0.0,
         tasks: &[],
     };
 
@@ -131,6 +134,7 @@ impl EventMenu {
             restores: true,
             allows_member_fault: |_| true,
             upgrades: 0.1,
+            partitions: 0.0,
             tasks,
         }
     }
@@ -158,11 +162,18 @@ impl EventMenu {
         self
     }
 
+    /// Adds partitions into three groups, and lets partitions include clients.
+    #[doc(hidden)]
+    pub const fn with_more_partitions(mut self) -> EventMenu {
+        self.partitions = 0.2;
+        self
+    }
+
     /// Adds the events of the plan's seed. Each kind is enabled in only some seeds.
     pub fn draw(&self, plan: &mut Plan) {
         type Draw = fn(&EventMenu, &mut SeededRng, u32) -> Action;
         // The share of seeds, the maximum number of events, and the action, given a random node.
-        let kinds: [(f64, u64, Draw); 19] = [
+        let kinds: [(f64, u64, Draw); 21] = [
             (0.75, 10, |menu, rng, _| {
                 let point = pick_point(rng, POINTS.iter());
                 Action::On(menu.trigger(rng, point))
@@ -212,6 +223,8 @@ impl EventMenu {
                 for_ns: rng.magnitude(200 * MS, 8 * SECOND),
             }),
             (0.25, 1, |_, _, _| Action::ProbeRestarts),
+            (self.partitions, 2, |_, rng, _| three_way_partition(rng)),
+            (self.partitions, 1, |_, _, _| Action::PartitionClients),
         ];
         // Such a plan tests a cluster's first moments without faults.
         if plan.horizon_ns < 5 * SECOND || self.draw_faulty_member(plan) {
@@ -239,7 +252,9 @@ impl EventMenu {
                 let latest = match action {
                     Action::Upgrade { .. } | Action::ReplaceMember { .. } => plan.horizon_ns / 2,
                     // These change the rest of the run.
-                    Action::SlowTasks { .. } | Action::ProbeRestarts => plan.horizon_ns / 4,
+                    Action::SlowTasks { .. } | Action::ProbeRestarts | Action::PartitionClients => {
+                        plan.horizon_ns / 4
+                    }
                     _ => plan.horizon_ns / 10 * 9,
                 };
                 let at_ns = rng.range(SECOND, latest);
@@ -374,6 +389,15 @@ fn pick_point(rng: &mut SeededRng, points: impl Iterator<Item = &'static Point>)
     rng.pick::<&Point>(&Vec::from_iter(weighted))
 }
 
+/// Draws a partition between the leader, a follower and the other nodes.
+fn three_way_partition(rng: &mut SeededRng) -> Action {
+    let groups = [Target::Leader, Target::Follower].map(|node| vec![GroupMember::Target(node)]);
+    let mut partition = Partition::default();
+    partition.groups = groups.into();
+    partition.for_ns = Some(rng.magnitude(500 * MS, 5 * SECOND));
+    Action::Partition(partition)
+}
+
 /// Draws a fault that starts at the point itself, or just after it.
 fn node_fault(rng: &mut SeededRng) -> Reaction {
     let after_ns = u64::from(rng.chance(0.6)) * rng.magnitude(10 * US, 50 * MS);
@@ -452,7 +476,7 @@ mod tests {
 
     #[test]
     fn seeds_generate_valid_events_of_every_kind_and_trigger_point() {
-        let menu = EventMenu::cluster(&["mail"]);
+        let menu = EventMenu::cluster(&["mail"]).with_more_partitions();
         let mut kinds = BTreeSet::new();
         let mut points = BTreeSet::new();
         for plan in (0..300).map(|seed| drawn(menu, seed)) {
@@ -464,7 +488,7 @@ mod tests {
                 }
             }
         }
-        assert_eq!((kinds.len(), points.len()), (19, all_points().count()));
+        assert_eq!((kinds.len(), points.len()), (21, all_points().count()));
     }
 
     #[test]

@@ -82,6 +82,17 @@ impl FullLane {
 
     /// Runs a seed, or a fault plan with these events.
     pub fn run(&'static self, run: &Run, events: &[Event]) -> Outcome {
+        self.run_and_inspect(run, events, |_| ()).0
+    }
+
+    /// Like [`run`](Self::run). Unless a violation stops the run, also returns what `inspect` finds at its end.
+    #[doc(hidden)]
+    pub fn run_and_inspect<T: Send + 'static>(
+        &'static self,
+        run: &Run,
+        events: &[Event],
+        inspect: fn(&World) -> T,
+    ) -> (Outcome, Option<T>) {
         let began = cpu_ns();
         let mut plan = match &run.source {
             Source::Seed(seed) => self.plan(*seed),
@@ -116,7 +127,7 @@ impl FullLane {
             // The operator starts second, so that the workload's clients are numbered from 0.
             let (operations, ()) = join(workload, cluster::operate(&world)).await;
             let unknown = world.shared::<UnknownOutcomes>().0.load(Ordering::Relaxed);
-            (operations, unknown, world.coverage())
+            (operations, unknown, world.coverage(), inspect(&world))
         });
 
         let mut record = ended.record();
@@ -124,7 +135,9 @@ impl FullLane {
         if limited > 0 {
             record.marks.insert("clock-error-limited".into(), limited);
         }
-        if let Some((operations, unknown, coverage)) = ended.output {
+        let mut inspected = None;
+        if let Some((operations, unknown, coverage, found)) = ended.output {
+            inspected = Some(found);
             record.operations = operations;
             record.unknown = unknown;
             record.states = coverage.states;
@@ -139,10 +152,8 @@ impl FullLane {
             timeline.plan = plan.to_json();
         }
         record.cpu_ns = cpu_ns() - began;
-        Outcome {
-            record,
-            timeline: ended.timeline,
-        }
+        let timeline = ended.timeline;
+        (Outcome { record, timeline }, inspected)
     }
 }
 

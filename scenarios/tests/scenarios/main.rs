@@ -4,6 +4,7 @@ mod catalog;
 mod chaos;
 mod cost;
 mod explore;
+mod faults;
 mod guarantees;
 mod lanes;
 mod links;

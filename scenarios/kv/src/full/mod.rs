@@ -112,7 +112,9 @@ pub(super) static FULL: FullLane = FullLane {
     // Two more: the compactor and the checker.
     clients: CLIENTS + WATCHERS + 2,
     faults: |seed| RaftKv::plan(Lane::Full, seed),
-    events: EventMenu::cluster(&["kv"]).without_restore(),
+    events: EventMenu::cluster(&["kv"])
+        .without_restore()
+        .with_more_partitions(),
     max_clock_error_ns: None,
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
