@@ -60,12 +60,16 @@ const MARKS: &[&str] = &[
 const UNCHECKED: u8 = Mutant::ALL.len() as u8;
 
 /// The planted bugs whose numbers follow [`UNCHECKED`].
-const GUARANTEE_BUGS: [GuaranteeMutant; 5] = [
+const GUARANTEE_BUGS: [GuaranteeMutant; 9] = [
     GuaranteeMutant::MessageIdByAttempt,
     GuaranteeMutant::HookIdByAttempt,
     GuaranteeMutant::RefundReducesPaid,
     GuaranteeMutant::VoidNumberReissued,
     GuaranteeMutant::SentMailRestarted,
+    GuaranteeMutant::IdExpires,
+    GuaranteeMutant::FinalizedReplaced,
+    GuaranteeMutant::VoidReopened,
+    GuaranteeMutant::OverpaymentDropped,
 ];
 
 const fn number(bug: GuaranteeMutant) -> u8 {
@@ -134,6 +138,18 @@ const BUGS: &[Planted] = planted_bugs! {
         "I20" "sent-mail-restarted" "holdfast-invoices-state" OfScenario(number(GuaranteeMutant::SentMailRestarted)),
             "common queue bug: a bulk retry also selects completed jobs",
             "customers get old invoices again";
+        "I21" "invoice-id-expires" "holdfast-invoices-state" OfScenario(number(GuaranteeMutant::IdExpires)),
+            "common idempotency bug: keys expire before clients stop retrying",
+            "a request that is repeated on a later day creates a second invoice";
+        "I22" "finalized-replaced" "holdfast-invoices-state" OfScenario(number(GuaranteeMutant::FinalizedReplaced)),
+            "common CRUD bug: an update does not check the status",
+            "an issued invoice becomes a draft, and loses its number";
+        "I23" "void-reopened" "holdfast-invoices-state" OfScenario(number(GuaranteeMutant::VoidReopened)),
+            "common state machine bug: a repeated step does not check for a final state",
+            "a void invoice is in force again";
+        "I24" "overpayment-dropped" "holdfast-invoices-state" OfScenario(number(GuaranteeMutant::OverpaymentDropped)),
+            "common billing bug: the balance is clamped at zero",
+            "a customer's overpayment is missing from the invoice";
     }
 };
 

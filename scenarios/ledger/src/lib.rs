@@ -28,11 +28,12 @@ pub static CATALOG: Catalog = catalog![holdfast_ledger_service::MANIFEST];
 /// The scenario.
 pub struct Ledger;
 
-const INVARIANT_MUTANTS: [InvariantMutant; 4] = [
+const INVARIANT_MUTANTS: [InvariantMutant; 5] = [
     InvariantMutant::RollbackIncomplete,
     InvariantMutant::ReservedDebitsIgnored,
     InvariantMutant::ClockStepFollowed,
     InvariantMutant::RequestGapAccepted,
+    InvariantMutant::CreditLedgerUnchecked,
 ];
 
 /// Returns a bug's number in the scenario, which is above those of [`Mutant`].
@@ -98,6 +99,9 @@ const BUGS: &[Planted] = planted_bugs! {
         "A18" "request-gap-accepted" "holdfast-ledger-books" OfScenario(bug_number(InvariantMutant::RequestGapAccepted)),
             "deduplication that accepts every higher request number",
             "a client's request is executed although its number skips one";
+        "A19" "credit-ledger-unchecked" "holdfast-ledger" OfScenario(bug_number(InvariantMutant::CreditLedgerUnchecked)),
+            "common multi-currency bug: only the payer's currency is validated",
+            "a transfer moves money from one ledger to another";
     }
 };
 

@@ -129,6 +129,18 @@ const BUGS: &[Planted] = planted_bugs! {
         "P20" "resend-forgotten" "holdfast-payouts-state" OfScenario(switch(GuaranteeMutant::ResendForgotten)),
             "common ACH bug: the rejection of a duplicate file has no code of its own",
             "an ACH payout that the bank pays is marked as failed";
+        "P21" "held-payout-batched" "holdfast-payouts-state" OfScenario(switch(GuaranteeMutant::HeldPayoutBatched)),
+            "common batch bug: the result of the final check is recorded, but not used",
+            "a payout that is not approved is put into a file";
+        "P22" "return-skips-settlement" "holdfast-payouts-state" OfScenario(switch(GuaranteeMutant::ReturnSkipsSettlement)),
+            "common ordering bug: a return that overtakes its settlement is treated as a rejection",
+            "a payout is returned although it was never settled";
+        "P23" "posted-reservation-voided" "holdfast-payouts-state" OfScenario(switch(GuaranteeMutant::PostedReservationVoided)),
+            "common card payment bug: a captured authorisation is voided instead of refunded",
+            "a late rejection voids a reservation that is already posted";
+        "P24" "charges-ignored" "holdfast-payouts-state" OfScenario(switch(GuaranteeMutant::ChargesIgnored)),
+            "common reconciliation bug: a difference within the tolerance counts as zero",
+            "a matched statement line differs from its payouts and charges";
     }
 };
 

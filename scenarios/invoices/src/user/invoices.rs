@@ -185,12 +185,12 @@ impl User {
 
         let mut body = request.body.clone();
         let creates = matches!(request.target, None | Some((Verb::Credit, _)));
-        if let Some(created) = response
-            .as_ref()
-            .ok()
-            .filter(|_| creates && body["id"].is_null())
-        {
-            body["id"] = created["id"].clone();
+        if creates && let Ok(created) = &response {
+            if body["id"].is_null() {
+                body["id"] = created["id"].clone();
+            }
+            // Ids are unique, so a second document for the same request would have another one.
+            compare("idempotent", &subject, &json!({"id": body["id"]}), created)?;
         }
         let predicted = match request.target {
             Some((verb, index)) => self

@@ -82,10 +82,18 @@ pub enum GuaranteeMutant {
     VoidNumberReissued,
     /// I20: `resume` also restarts the emails that were sent.
     SentMailRestarted,
+    /// I21: an invoice's id makes a request idempotent only until its issue date has passed.
+    IdExpires,
+    /// I22: the content of a finalised invoice can be replaced, which makes it a draft.
+    FinalizedReplaced,
+    /// I23: finalising or sending a void invoice opens it again.
+    VoidReopened,
+    /// I24: the part of a payment that exceeds the open amount is dropped.
+    OverpaymentDropped,
 }
 
-/// The service with a [`GuaranteeMutant`]. It changes the tables after a command, where no assertion sees it, so that
-/// only a scenario's checks can find the bug.
+/// The service with a [`GuaranteeMutant`]. Some of them change the tables after a command, where no assertion sees it, so
+/// that only a scenario's checks can find the bug.
 pub struct Mutated(pub Invoices, pub GuaranteeMutant);
 
 impl Service for Mutated {
@@ -100,10 +108,9 @@ impl Service for Mutated {
         let is_affected = matches!(
             (self.1, &command.order),
             (GuaranteeMutant::RefundReducesPaid, Order::Refund(_))
-                | (GuaranteeMutant::VoidNumberReissued, Order::Void { .. })
                 | (GuaranteeMutant::SentMailRestarted, Order::Resume)
         );
-        let outcome = self.0.apply(change, command)?;
+        let outcome = self.0.apply_with(change, command, Some(self.1))?;
         if is_affected {
             self.1.corrupt(change, outcome.place)?;
         }
@@ -142,20 +149,12 @@ impl GuaranteeMutant {
                            WHERE place = ?1";
                 change.execute(sql, [invoice_row_id])?;
             }
-            GuaranteeMutant::VoidNumberReissued => {
-                let sql = "UPDATE invoices_counters SET last = last - 1
-                           WHERE (SELECT number FROM invoices WHERE place = ?1) LIKE replace(form, '{}', '%' || last)";
-                if change.execute(sql, [invoice_row_id])? > 0 {
-                    let sql = "UPDATE invoices SET number = NULL WHERE place = ?1";
-                    change.execute(sql, [invoice_row_id])?;
-                }
-            }
             GuaranteeMutant::SentMailRestarted => {
                 let sql = "UPDATE invoices_tasks SET state = 'waiting', retry_at = 0, body = json_set(body, '$.state', 'waiting')
                            WHERE state = 'done' AND lane = 'mail'";
                 change.execute(sql, [])?;
             }
-            GuaranteeMutant::MessageIdByAttempt | GuaranteeMutant::HookIdByAttempt => {}
+            _ => {}
         }
         Ok(())
     }

@@ -11,4 +11,6 @@ pub enum InvariantMutant {
     ClockStepFollowed,
     /// A request is executed although its number skips one.
     RequestGapAccepted,
+    /// Only the debit account must be in the transfer's ledger.
+    CreditLedgerUnchecked,
 }

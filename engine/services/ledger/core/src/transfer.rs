@@ -100,7 +100,8 @@ impl<H: History> Ledger<H> {
         let debit = self.accounts.at(debit_position);
         let credit = self.accounts.at(credit_position);
         reject! { TransferStatus:
-            debit.ledger != credit.ledger => AccountsMustHaveTheSameLedger,
+            debit.ledger != credit.ledger && !planted!(self.mutant, InvariantMutant::CreditLedgerUnchecked)
+                => AccountsMustHaveTheSameLedger,
             debit.ledger != new.ledger => TransferMustHaveTheSameLedgerAsAccounts,
         }
         if new.has(Transfer::IMPORTED) {

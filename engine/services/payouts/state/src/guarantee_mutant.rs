@@ -32,6 +32,14 @@ pub enum GuaranteeMutant {
     WithdrawnFileReopened,
     /// P20: a file that is sent again is not recorded as such, so the rejection of its copy fails its ACH payouts.
     ResendForgotten,
+    /// P21: an attempt that the final check has stopped is put into the file anyway.
+    HeldPayoutBatched,
+    /// P22: a return that arrives before the settlement ends the attempt without settling it.
+    ReturnSkipsSettlement,
+    /// P23: the rejection of a settled attempt voids its reservation.
+    PostedReservationVoided,
+    /// P24: the difference between a statement line and its attempt is tolerated, but not counted as charges.
+    ChargesIgnored,
 }
 
 impl GuaranteeMutant {
@@ -44,6 +52,10 @@ impl GuaranteeMutant {
         GuaranteeMutant::ChargesNotSplit,
         GuaranteeMutant::WithdrawnFileReopened,
         GuaranteeMutant::ResendForgotten,
+        GuaranteeMutant::HeldPayoutBatched,
+        GuaranteeMutant::ReturnSkipsSettlement,
+        GuaranteeMutant::PostedReservationVoided,
+        GuaranteeMutant::ChargesIgnored,
     ];
 }
 
@@ -95,7 +107,7 @@ impl Service for WithBug {
             }
             _ => {}
         }
-        self.0.apply(change, command)
+        self.0.apply_with(change, command, Some(self.1))
     }
 
     fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
@@ -130,7 +142,7 @@ impl Participant for WithBug {
         bank: &Context<'_>,
         lines: &[Offer<'_>],
     ) -> Result<Vec<Verdict>, SqlError> {
-        let mut verdicts = self.0.match_lines(change, bank, lines)?;
+        let mut verdicts = self.0.match_lines_with(change, bank, lines, Some(self.1))?;
         for verdict in &mut verdicts {
             if self.1 == GuaranteeMutant::ChargesNotSplit
                 && let Verdict::Matched(matched) = verdict

@@ -33,6 +33,8 @@ fn check(simulate: Simulation) {
     let lane = Box::leak(Box::new(FullLane { simulate, ..FULL }));
     let mut plan = FaultPlan::quiet(NAME, 0, 3, SECOND);
     plan.liveness_ns = 600 * SECOND;
+    plan.disk.power_cut.lose_all = 1.0;
+    plan.disk.power_cut.keep_all = 0.0;
     let run = Run {
         lane: Lane::Full,
         source: Source::Plan(plan),

@@ -4,6 +4,7 @@ use super::{ApplyContext, conformity, entries::Cause, invariants};
 use crate::{
     Mutant,
     command::{Applied, Outcome, conflict, invalid},
+    mutant::GuaranteeMutant,
     store::{self, FullDocument, InvoiceRow, fingerprint, json},
     types::{Draft, EventKind, Series, Status, Summary},
 };
@@ -73,7 +74,15 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    pub(super) fn create(&mut self, draft: Draft) -> Applied<Outcome> {
+    pub(super) fn create(&mut self, mut draft: Draft) -> Applied<Outcome> {
+        if planted!(self.guarantee_mutant, GuaranteeMutant::IdExpires)
+            && let Some(id) = &draft.id
+            && let Some(known) = store::by_id(self.tables(), id)?
+            && known.summary.issue_date < self.today
+        {
+            draft.id = None;
+        }
+
         let request = fingerprint(&draft);
         if let Some(known) = self.repeated(draft.id.as_deref(), request)? {
             return Ok(known);
@@ -93,7 +102,9 @@ impl ApplyContext<'_, '_> {
     }
 
     pub(super) fn replace(&mut self, invoice: &mut InvoiceRow, draft: Draft) -> Applied {
-        Self::only_draft(invoice, "changed")?;
+        if !planted!(self.guarantee_mutant, GuaranteeMutant::FinalizedReplaced) {
+            Self::only_draft(invoice, "changed")?;
+        }
         let document = self.compose(&draft)?;
         self.save_or_finalize(invoice, &draft, document)
     }
@@ -125,6 +136,7 @@ impl ApplyContext<'_, '_> {
 
     fn describe(invoice: &mut InvoiceRow, document: &Document) {
         let known = &invoice.summary;
+        invariants::assert_replaceable(known);
         invoice.summary = Summary {
             version: known.version,
             ..draft_summary(known.id.clone(), document)
@@ -162,6 +174,13 @@ impl ApplyContext<'_, '_> {
                 self.take(&number)?;
                 invoice.summary.number = Some(number.text);
                 self.save(invoice)?;
+            }
+            if planted!(self.guarantee_mutant, GuaranteeMutant::VoidReopened)
+                && invoice.summary.status == Status::Void
+            {
+                self.record(invoice, EventKind::Finalized, None, None, |summary| {
+                    summary.status = Status::Open;
+                })?;
             }
             return Ok(());
         };
@@ -215,9 +234,15 @@ impl ApplyContext<'_, '_> {
         let (before, width, behind) = series.form(document.issue_date).ok_or_else(unknown)?;
         let form = format!("{before}{{}}{behind}");
         let first = store::any_record(self.tables(), FIRST, id)?.unwrap_or(1);
-        let count = (self.last_count(&form)? + 1).max(first);
-        let text = format!("{before}{count:0width$}{behind}");
-        match store::by_number(self.tables(), &text)? {
+        let last = self.last_count(&form)?;
+        let format = |count: i64| format!("{before}{count:0width$}{behind}");
+        let is_reissued = planted!(self.guarantee_mutant, GuaranteeMutant::VoidNumberReissued)
+            && store::by_number(self.tables(), &format(last))?
+                .is_some_and(|latest| latest.summary.status == Status::Void);
+
+        let count = (last + i64::from(!is_reissued)).max(first);
+        let text = format(count);
+        match store::by_number(self.tables(), &text)?.filter(|_| !is_reissued) {
             Some(_) => Err(conflict(format!(
                 "`series`: another series has given the number {text}. Change the pattern of `{id}`"
             ))),

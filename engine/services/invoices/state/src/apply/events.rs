@@ -3,6 +3,7 @@
 use super::{ApplyContext, catalog::MAX_WEBHOOKS, entries::Cause, invariants};
 use crate::{
     Mutant,
+    mutant::GuaranteeMutant,
     store::{self, InvoiceRow, json, word},
     types::{Event, EventKind, Status, Summary, Webhook, Work},
 };
@@ -55,6 +56,9 @@ impl ApplyContext<'_, '_> {
         cause: Option<Cause>,
     ) -> Result<(), SqlError> {
         derive(&mut invoice.summary, self.today);
+        if planted!(self.guarantee_mutant, GuaranteeMutant::OverpaymentDropped) {
+            invoice.summary.overpaid = 0;
+        }
         invoice.summary.version += 1;
         invariants::assert_change(&before, &invoice.summary);
         self.save(invoice)?;

@@ -46,6 +46,16 @@ pub(super) fn assert_change(before: &Summary, after: &Summary) {
     );
 }
 
+/// Checks that an invoice's content may be replaced. This resets its summary to that of a draft, without an event.
+pub(super) fn assert_replaceable(summary: &Summary) {
+    assert!(
+        summary.status == Status::Draft,
+        "a final invoice never becomes a draft: {} is {:?}",
+        summary.id,
+        summary.status
+    );
+}
+
 /// Checks that the counter of a number about to be issued exceeds the last one of its series.
 pub(super) fn assert_new_number(number: &str, count: i64, last: i64) {
     assert!(
@@ -96,6 +106,12 @@ mod tests {
     #[should_panic(expected = "a went from PartlyPaid to Draft")]
     fn a_final_invoice_that_becomes_a_draft_panics() {
         change(|invoice| invoice.status = Status::Draft);
+    }
+
+    #[test]
+    #[should_panic(expected = "never becomes a draft: a is PartlyPaid")]
+    fn replacing_a_final_invoice_panics() {
+        assert_replaceable(&invoice());
     }
 
     #[test]

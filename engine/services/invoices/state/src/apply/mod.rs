@@ -38,6 +38,7 @@ use crate::{
     Mutant,
     command::{Applied, Command, CommandError, Order, Outcome, Report, invalid},
     interlock::{Interlock, Pause},
+    mutant::GuaranteeMutant,
     store::{self, InvoiceRow},
     types::Seller,
     upgrade,
@@ -53,6 +54,22 @@ const BATCH_SIZE: i64 = 100;
 pub struct Invoices {
     /// A planted bug.
     pub mutant: Option<Mutant>,
+}
+
+impl Invoices {
+    pub(crate) fn apply_with(
+        self,
+        change: &mut Change<'_>,
+        command: Command,
+        guarantee_mutant: Option<GuaranteeMutant>,
+    ) -> Applied<Outcome> {
+        let mut context = ApplyContext::new(change, command.now, self.mutant)?;
+        context.guarantee_mutant = guarantee_mutant;
+        if command.order.is_dated() {
+            context.begin_dated()?;
+        }
+        context.execute(command.order)
+    }
 }
 
 impl Service for Invoices {
@@ -71,11 +88,7 @@ impl Service for Invoices {
     const SINCE: u32 = 9;
 
     fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied<Outcome> {
-        let mut context = ApplyContext::new(change, command.now, self.mutant)?;
-        if command.order.is_dated() {
-            context.begin_dated()?;
-        }
-        context.execute(command.order)
+        self.apply_with(change, command, None)
     }
 
     fn performed(
@@ -125,6 +138,7 @@ struct ApplyContext<'a, 'b> {
     /// Whether the rules of [data version 20](crate::upgrade) apply.
     is_upgraded: bool,
     mutant: Option<Mutant>,
+    guarantee_mutant: Option<GuaranteeMutant>,
 }
 
 impl<'a, 'b> ApplyContext<'a, 'b> {
@@ -139,6 +153,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             interlock,
             seller,
             mutant,
+            guarantee_mutant: None,
         })
     }
 

@@ -6,6 +6,7 @@ use crate::{
     command::{Applied, conflict},
     fact::Line,
     formats::statement::to_line,
+    guarantee_mutant::GuaranteeMutant,
     ids,
     rails::{MAX_RECORDS, Timetable},
     store::{self, Book, Mark, OpenLine, Statements, column, json, kind, line_state},
@@ -16,6 +17,7 @@ use holdfast_bank_state::{
     participant::{Context, KnownAccount, Match, Offer, OldBooking, Participant, Verdict},
     statement::{self, Format},
 };
+use holdfast_planted::planted;
 use holdfast_tables::{Change, Reader, Service, SqlError};
 use std::collections::BTreeSet;
 
@@ -52,6 +54,23 @@ impl Payouts {
             context.control.write(context.change)?;
         }
         Ok(result)
+    }
+
+    pub(crate) fn match_lines_with(
+        self,
+        change: &mut Change<'_>,
+        bank: &Context<'_>,
+        lines: &[Offer<'_>],
+        guarantee_mutant: Option<GuaranteeMutant>,
+    ) -> Result<Vec<Verdict>, SqlError> {
+        if bank.account.owner != self.name() {
+            return Ok(vec![Verdict::Unrelated; lines.len()]);
+        }
+        self.with_context(change, bank, |context| {
+            context.guarantee_mutant = guarantee_mutant;
+            let verdicts = lines.iter().map(|offer| context.verdict(bank, offer));
+            verdicts.collect()
+        })
     }
 }
 
@@ -113,13 +132,7 @@ impl Participant for Payouts {
         bank: &Context<'_>,
         lines: &[Offer<'_>],
     ) -> Result<Vec<Verdict>, SqlError> {
-        if bank.account.owner != self.name() {
-            return Ok(vec![Verdict::Unrelated; lines.len()]);
-        }
-        self.with_context(change, bank, |context| {
-            let verdicts = lines.iter().map(|offer| context.verdict(bank, offer));
-            verdicts.collect()
-        })
+        self.match_lines_with(change, bank, lines, None)
     }
 
     fn assign(
@@ -228,13 +241,16 @@ impl ApplyContext<'_, '_> {
         found: Found,
     ) -> Result<Match, SqlError> {
         let fees = Book::BankFees.of(line.currency.code());
-        let Found::Attempts(attempts, charges) = found else {
+        let Found::Attempts(attempts, mut charges) = found else {
             return Ok(Match {
                 postings: vec![(fees, line.amount)],
                 description: "Bank charges".to_owned(),
                 ..Match::default()
             });
         };
+        if planted!(self.guarantee_mutant, GuaranteeMutant::ChargesIgnored) {
+            charges = 0;
+        }
 
         let noun = if line.amount < 0 {
             "Payout"

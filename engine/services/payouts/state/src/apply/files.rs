@@ -4,6 +4,7 @@ use super::{ApplyContext, BATCH_SIZE, holds::Admission, invariants};
 use crate::{
     command::{Applied, Done, Reservations, conflict, not_found},
     fact::{BankStatus, Rejection},
+    guarantee_mutant::GuaranteeMutant,
     ids,
     interlock::DAY,
     rails::{Leaving, Terms},
@@ -103,6 +104,11 @@ impl ApplyContext<'_, '_> {
                     Admission::Passed => {
                         (total, sent) = (total + amount, sent.saturating_add(amount));
                         chosen.push(id);
+                    }
+                    Admission::Stopped
+                        if planted!(self.guarantee_mutant, GuaranteeMutant::HeldPayoutBatched) =>
+                    {
+                        chosen.push(id)
                     }
                     Admission::Stopped => done.place = id / ids::SPAN,
                     Admission::Unverified => has_unverified = true,

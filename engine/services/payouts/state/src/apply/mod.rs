@@ -18,6 +18,7 @@ mod restore;
 use crate::{
     Mutant,
     command::{Applied, Command, CommandError, Done, Order, Targets, conflict, not_found},
+    guarantee_mutant::GuaranteeMutant,
     ids,
     interlock::ControlState,
     plan::Planner,
@@ -42,6 +43,31 @@ pub struct Payouts {
     pub mutant: Option<Mutant>,
 }
 
+impl Payouts {
+    pub(crate) fn apply_with(
+        self,
+        change: &mut Change<'_>,
+        command: Command,
+        guarantee_mutant: Option<GuaranteeMutant>,
+    ) -> Applied<Done> {
+        let Command {
+            now,
+            actor,
+            timetable,
+            order,
+            bytes,
+        } = command;
+        let mut context = ApplyContext::new(change, now, actor, timetable, self.mutant)?;
+        context.guarantee_mutant = guarantee_mutant;
+        let before = context.control;
+        let done = context.execute(order, &bytes)?;
+        if context.control != before {
+            context.control.write(context.change)?;
+        }
+        Ok(done)
+    }
+}
+
 impl Service for Payouts {
     type Command = Command;
     type Outcome = Done;
@@ -58,20 +84,7 @@ impl Service for Payouts {
     const SINCE: u32 = 10;
 
     fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied<Done> {
-        let Command {
-            now,
-            actor,
-            timetable,
-            order,
-            bytes,
-        } = command;
-        let mut context = ApplyContext::new(change, now, actor, timetable, self.mutant)?;
-        let before = context.control;
-        let done = context.execute(order, &bytes)?;
-        if context.control != before {
-            context.control.write(context.change)?;
-        }
-        Ok(done)
+        self.apply_with(change, command, None)
     }
 
     fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
@@ -115,6 +128,7 @@ struct ApplyContext<'a, 'b> {
     bank_day: Option<dates::BankDay>,
     memo: matching::Memo,
     mutant: Option<Mutant>,
+    guarantee_mutant: Option<GuaranteeMutant>,
 }
 
 impl<'a, 'b> ApplyContext<'a, 'b> {
@@ -140,6 +154,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             actor,
             control,
             mutant,
+            guarantee_mutant: None,
         })
     }
 

@@ -4,6 +4,7 @@ use super::ApplyContext;
 use crate::{
     Mutant,
     fact::BankStatus,
+    guarantee_mutant::GuaranteeMutant,
     store::{Attempt, Step},
     types::Status,
 };
@@ -17,6 +18,7 @@ impl ApplyContext<'_, '_> {
         attempt: &mut Attempt,
         update: &BankStatus,
     ) -> Result<bool, SqlError> {
+        let bug = self.guarantee_mutant;
         match (attempt.status, update) {
             (Status::Settled | Status::Failed, BankStatus::Accepted)
                 if planted!(self.mutant, LatestReportWins) =>
@@ -29,6 +31,18 @@ impl ApplyContext<'_, '_> {
                     ..attempt.clone()
                 };
                 self.book(&duplicate, Step::Return)?;
+            }
+            (Status::Sent | Status::Accepted, BankStatus::Returned(_))
+                if planted!(bug, GuaranteeMutant::ReturnSkipsSettlement) =>
+            {
+                self.book(attempt, Step::Void)?;
+                self.set_status(attempt, Status::Returned);
+            }
+            (Status::Settled, BankStatus::Rejected(_))
+                if planted!(bug, GuaranteeMutant::PostedReservationVoided) =>
+            {
+                self.book(attempt, Step::Void)?;
+                self.set_status(attempt, Status::Failed);
             }
             _ => return Ok(false),
         }
