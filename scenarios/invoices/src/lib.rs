@@ -142,7 +142,7 @@ const BUGS: &[Planted] = planted_bugs! {
             "common idempotency bug: keys expire before clients stop retrying",
             "a request that is repeated on a later day creates a second invoice";
         "I22" "finalized-replaced" "holdfast-invoices-state" OfScenario(number(GuaranteeMutant::FinalizedReplaced)),
-            "common CRUD bug: an update does not check the status",
+            "common idempotency bug: a repeated create is an upsert",
             "an issued invoice becomes a draft, and loses its number";
         "I23" "void-reopened" "holdfast-invoices-state" OfScenario(number(GuaranteeMutant::VoidReopened)),
             "common state machine bug: a repeated step does not check for a final state",

@@ -84,7 +84,7 @@ pub enum GuaranteeMutant {
     SentMailRestarted,
     /// I21: an invoice's id makes a request idempotent only until its issue date has passed.
     IdExpires,
-    /// I22: the content of a finalised invoice can be replaced, which makes it a draft.
+    /// I22: a repeated request writes its draft again, even over a finalised invoice.
     FinalizedReplaced,
     /// I23: finalising or sending a void invoice opens it again.
     VoidReopened,

@@ -51,7 +51,7 @@ fn collect(disk: &mut SimDisk) -> io::Result<Vec<File>> {
     Ok(files)
 }
 
-/// Lists the files in the outbox without a disk operation.
+/// Lists the files in the outbox without a disk operation, which could fail.
 fn outbox_names(disk: &SimDisk) -> Vec<String> {
     let prefix = format!("{}/", &OUTBOX[1..]);
     let files = disk.files();
@@ -87,10 +87,10 @@ impl Workload {
         let node = self.mount_on_follower();
         self.create_directories(node);
 
-        let mut operations = 64_u64;
-        for round in 0..16 {
+        let mut operations = 256_u64;
+        for round in 0..24 {
             let payout = format!("CUT{round}");
-            let step = (32 >> round).max(1);
+            let step = (128 >> round).max(1);
             match self.send_with_power_cut(node, &payout, operations).await? {
                 [0, 1] => operations += step,
                 [1, 0] => operations = operations.saturating_sub(step),
@@ -104,7 +104,7 @@ impl Workload {
         Err(Violation::new("delivered", message))
     }
 
-    /// Sends a payout while the power fails after some disk operations, or else after the rename. Returns the numbers
+    /// Sends a payout, and cuts the power after some disk operations, or else after the rename. Returns the numbers
     /// of files that the bank collects before and after that, all of which must be the payout's file.
     async fn send_with_power_cut(
         &mut self,
@@ -124,12 +124,16 @@ impl Workload {
             self.download(id).await?.to_vec(),
         );
 
-        self.world.disk(node, |disk| disk.cut_after(operations));
-        let is_due = |disk: &mut SimDisk| disk.power_failed() || !outbox_names(disk).is_empty();
+        // An error stops the handover first. A power cut inside the job would leave the bank no time to collect the file.
+        let errors = self.world.disk(node, |disk| disk.counts().errors);
+        self.world
+            .disk(node, |disk| disk.fail_after(Some(operations)));
+        let is_due =
+            |disk: &mut SimDisk| disk.counts().errors > errors || !outbox_names(disk).is_empty();
         while !self.world.disk(node, is_due) {
             self.world.sleep(Duration::from_millis(10)).await;
         }
-        self.world.disk(node, SimDisk::keep_power);
+        self.world.disk(node, |disk| disk.fail_after(None));
         let before = self.world.disk(node, collect).expect("the disk works");
         self.world.power_cut(node);
         self.world.restart(node);

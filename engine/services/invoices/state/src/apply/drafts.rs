@@ -85,6 +85,12 @@ impl ApplyContext<'_, '_> {
 
         let request = fingerprint(&draft);
         if let Some(known) = self.repeated(draft.id.as_deref(), request)? {
+            if planted!(self.guarantee_mutant, GuaranteeMutant::FinalizedReplaced)
+                && let Some(mut invoice) = store::at(self.tables(), known.place)?
+            {
+                let document = self.compose(&draft)?;
+                self.save_or_finalize(&mut invoice, &draft, document)?;
+            }
             return Ok(known);
         }
         let document = self.compose(&draft)?;
@@ -102,9 +108,7 @@ impl ApplyContext<'_, '_> {
     }
 
     pub(super) fn replace(&mut self, invoice: &mut InvoiceRow, draft: Draft) -> Applied {
-        if !planted!(self.guarantee_mutant, GuaranteeMutant::FinalizedReplaced) {
-            Self::only_draft(invoice, "changed")?;
-        }
+        Self::only_draft(invoice, "changed")?;
         let document = self.compose(&draft)?;
         self.save_or_finalize(invoice, &draft, document)
     }
