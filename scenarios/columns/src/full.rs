@@ -2,11 +2,11 @@
 //! same unique keys and sequence values.
 
 use super::{
-    NAME,
+    NAME, clickhouse,
     client::{Rows, execute},
     expiry, postgres, sessions,
 };
-use holdfast_columns::{api::ChangeReply, columnar::Mutant};
+use holdfast_columns::{MachineMutant, api::ChangeReply, columnar::Mutant};
 use holdfast_harness::{
     FullLane, Run, client::TestClient, cluster, events::EventMenu, record::own_bug,
 };
@@ -26,6 +26,8 @@ pub(super) const MARKS: &[&str] = &[
 
 const SECOND: u64 = 1_000_000_000;
 const WRITERS: u32 = 3;
+/// The number of the planted bug in the state machine.
+pub(super) const SKIPS_AFTER_SNAPSHOT: u8 = 200;
 const CREATE: &str = "CREATE TABLE IF NOT EXISTS t (writer int, batch int, n int) ORDER BY n WITH (history = '100000 days')";
 
 const CREATE_CLAIMS: &str =
@@ -45,19 +47,15 @@ pub(super) static FULL: FullLane = FullLane {
 };
 
 async fn simulate(world: World, run: Run) -> u64 {
-    holdfast_node_harness::start(
-        &world,
-        cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)).with(own_bug(
-            &run,
-            &sessions::MUTANTS,
-            sessions::number,
-        )),
-        |node, config| {
-            adapt(node, config);
-            expiry::listen(config);
-            postgres::listen(config);
-        },
-    );
+    let of_machine = [MachineMutant::SkipsAfterSnapshot];
+    let planted = cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8))
+        .with(own_bug(&run, &sessions::MUTANTS, sessions::number))
+        .with(own_bug(&run, &of_machine, |_| SKIPS_AFTER_SNAPSHOT));
+    holdfast_node_harness::start(&world, planted, |node, config| {
+        adapt(node, config);
+        clickhouse::listen(config);
+        postgres::listen(config);
+    });
     let outside = world.clone();
     let transact =
         move |host| sessions::run(TestClient::new(outside, host, u64::from(WRITERS) + 2));

@@ -4,6 +4,7 @@
 //! The fast lane runs overlapping transactions on one replica, interleaved with merges, saves, copies and crashes. The
 //! full lane uses full nodes over HTTP.
 
+mod clickhouse;
 mod client;
 mod expiry;
 mod fast;
@@ -88,6 +89,9 @@ const BUGS: &[Planted] = planted_bugs! {
         "Q18" "for-update-ignored" "holdfast-columns" OfScenario(sessions::number(SessionMutant::ForUpdateIgnored)),
             "SQL dialects that parse FOR UPDATE and ignore it",
             "a transaction commits although another has changed a row that it selected for update";
+        "Q19" "entry-skipped-after-snapshot" "holdfast-columns" OfScenario(full::SKIPS_AFTER_SNAPSHOT),
+            "common off-by-one error in the index of a snapshot",
+            "a node that has received a snapshot lacks the rows of the next transaction";
     }
 };
 

@@ -1,5 +1,5 @@
-//! The checks after the faults: all jobs complete, revisits are on time, and a last job repeats no request and
-//! keeps its sitemap through an outage.
+//! The checks after the faults: all jobs complete, revisits are on time, and a last job repeats no request.
+//! Sitemaps and archives survive an outage of their site.
 
 use super::{
     ENTITY, generate,
@@ -10,7 +10,7 @@ use super::{
     politeness::EARLY,
     records::{Snapshot, check_coverage, number},
     site::{Resource, SHARED_HOST, split},
-    web::Crawl,
+    web::{Crawl, OUTAGE_HEADER},
 };
 use flate2::read::MultiGzDecoder;
 use holdfast_harness::{
@@ -22,7 +22,12 @@ use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
 };
-use std::{collections::BTreeMap, io::Read, path::Path, time::Duration};
+use std::{
+    collections::BTreeMap,
+    io::{self, Read},
+    path::Path,
+    time::Duration,
+};
 
 /// The time after the last fault for leadership to stabilize and leases to expire.
 const SETTLING: Duration = Duration::from_secs(15);
@@ -37,6 +42,8 @@ pub(super) async fn run(owner: &mut Owner) -> Checked {
     let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, ENTITY + 2);
     owner.list(0).await?;
     owner.jobs.retain(|job| !job.is_deleted);
+    let is_down = |job: &mut Job| job.before_outage.is_some();
+    let mut down = Vec::from_iter(owner.jobs.extract_if(.., is_down));
     for job in &mut owner.jobs {
         advance(job, 1_000).await?;
     }
@@ -63,8 +70,36 @@ pub(super) async fn run(owner: &mut Owner) -> Checked {
     }
     if let Some((mut job, snapshot)) = baseline {
         job.check_sitemap_is_reproducible().await?;
-        let status = *rng.pick(&[401, 403, 404]);
-        job.check_outage(&snapshot, status, COMPLETION).await?;
+        job.begin_outage(&snapshot, &mut rng).await?;
+        down.push(job);
+    }
+    for job in &down {
+        check_outage(&world, job).await?;
+    }
+    Ok(())
+}
+
+/// Waits for the end of a recrawl during an outage, if the job has one. It must change neither the sitemap nor the archived
+/// pages.
+async fn check_outage(world: &World, job: &Job) -> Checked {
+    let Some(before) = &job.before_outage else {
+        return Ok(());
+    };
+    let deadline = world.now() + COMPLETION;
+    while !job.check_outage(before).await? {
+        require(world.now() < deadline, "liveness", || {
+            format!("expected a recrawl during an outage to end within {COMPLETION:?}")
+        })?;
+        world.sleep(POLL).await;
+    }
+
+    // A crash may have torn the last record of a node's archive.
+    let (text, _) = read_archives(world, &job.id);
+    for (url, record) in responses(&text) {
+        let is_superseded = before.urls.contains(url) && record.contains(OUTAGE_HEADER);
+        require(!is_superseded, "outage", || {
+            format!("expected no capture of {url} during an outage, got {record:?}")
+        })?;
     }
     Ok(())
 }
@@ -174,34 +209,40 @@ fn check_request_counts(crawl: &Crawl) -> Checked {
     Ok(())
 }
 
-/// Checks that the archives have the body of every page that was read.
-fn check_archive(world: &World, crawl: &Crawl, id: &str, snapshot: &Snapshot) -> Checked {
+/// Returns the records of a job's archives on all nodes, and the first error in decompressing them.
+fn read_archives(world: &World, id: &str) -> (String, io::Result<()>) {
+    let path = format!("/data/warc/{id}.warc.gz");
     let mut records = Vec::new();
+    let mut result = Ok(());
     for node in 0..world.plan().nodes {
-        let path = format!("/data/warc/{id}.warc.gz");
         // Only nodes that have crawled have the file.
         if let Ok(bytes) = world.disk(node, |disk| read_file(disk, Path::new(&path), u64::MAX)) {
             let read = MultiGzDecoder::new(bytes.as_slice()).read_to_end(&mut records);
-            require(read.is_ok(), "recall", || {
-                format!("expected {path} to be valid gzip, got {read:?}")
-            })?;
+            result = result.and(read.map(drop));
         }
     }
+    (String::from_utf8_lossy(&records).into_owned(), result)
+}
 
-    let text = String::from_utf8_lossy(&records);
-    let responses = text
-        .split("WARC/1.1\r\n")
-        .filter(|record| record.contains("WARC-Type: response"));
-    let by_url: BTreeMap<&str, &str> = responses
+/// Returns the response records of an archive, each with its URL.
+fn responses(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    text.split("WARC/1.1\r\n")
+        .filter(|record| record.contains("WARC-Type: response"))
         .filter_map(|record| {
-            Some((
-                record
-                    .lines()
-                    .find_map(|line| line.strip_prefix("WARC-Target-URI: "))?,
-                record,
-            ))
+            let mut lines = record.lines();
+            let url = lines.find_map(|line| line.strip_prefix("WARC-Target-URI: "))?;
+            Some((url, record))
         })
-        .collect();
+}
+
+/// Checks that the archives have the body of every page that was read.
+fn check_archive(world: &World, crawl: &Crawl, id: &str, snapshot: &Snapshot) -> Checked {
+    let (text, read) = read_archives(world, id);
+    require(read.is_ok(), "recall", || {
+        format!("expected the archives of job {id} to be valid gzip, got {read:?}")
+    })?;
+
+    let by_url = BTreeMap::from_iter(responses(&text));
     for (url, record) in snapshot
         .pages
         .iter()

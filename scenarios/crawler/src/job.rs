@@ -29,6 +29,12 @@ const OVERTIME: Duration = Duration::from_secs(4);
 /// The number of pages from which an outage of a host differs from the removal of some of its pages.
 const OUTAGE_PAGES: usize = 3;
 
+/// The URLs in the sitemap of one host.
+pub(super) struct HostSitemap {
+    host: String,
+    pub urls: BTreeSet<String>,
+}
+
 pub(super) struct Job {
     client: Arc<RestClient>,
     web: Arc<Web>,
@@ -41,6 +47,8 @@ pub(super) struct Job {
     pub is_frozen: bool,
     /// Whether the job has paused itself after a disk error, which discards results.
     pub was_stuck: bool,
+    /// Set once its site is down. The model does not predict its records from then on.
+    pub before_outage: Option<HostSitemap>,
     is_paused: bool,
     /// The number of times that the job may have crawled its site.
     max_rounds: u64,
@@ -94,6 +102,7 @@ impl Job {
             is_deleted: false,
             is_frozen: false,
             was_stuck: false,
+            before_outage: None,
             is_paused: false,
             max_rounds: 1,
             visits_before_recrawl: BTreeMap::new(),
@@ -416,37 +425,38 @@ impl Job {
         response.expect(Err(ProblemKind::NotFound)).map(drop)
     }
 
-    /// Recrawls the site of a complete job while all its URLs return `status`, and checks that the sitemap of its first
-    /// host keeps every page. The model does not predict the job's records afterwards.
-    pub async fn check_outage(
-        &mut self,
-        before: &Snapshot,
-        status: u16,
-        timeout: Duration,
-    ) -> Checked {
-        let (host, expected) = self.web.with(&self.name, |crawl| {
+    /// Recrawls the site of a complete job while all its URLs return an error, unless its first host has too few pages.
+    pub async fn begin_outage(&mut self, before: &Snapshot, rng: &mut SeededRng) -> Checked {
+        let (host, urls) = self.web.with(&self.name, |crawl| {
             let host = split(&crawl.site.start_urls[0]).0.to_owned();
-            let expected = records::sitemap_urls(crawl, before, &host);
-            (host, expected)
+            let urls = records::sitemap_urls(crawl, before, &host);
+            (host, urls)
         });
-        if expected.len() < OUTAGE_PAGES {
+        if urls.len() < OUTAGE_PAGES {
             return Ok(());
         }
-
-        self.web
-            .with(&self.name, |crawl| crawl.outage = Some(status));
-        self.resume(before, 0, None).await?;
-        let world = &self.client.world;
-        let deadline = world.now() + timeout;
-        while self.show().await?["status"] == "running" {
-            require(world.now() < deadline, "liveness", || {
-                format!("expected a recrawl during an outage to end within {timeout:?}")
-            })?;
-            world.sleep(Duration::from_secs(2)).await;
+        if !self.client.world.is_quiescing() {
+            self.client.world.mark("outage-during-faults");
         }
 
+        let urls = urls.into_iter().map(str::to_owned).collect();
+        self.before_outage = Some(HostSitemap { host, urls });
+        let status = *rng.pick(&[401, 403, 404]);
+        self.web
+            .with(&self.name, |crawl| crawl.outage = Some(status));
+        self.resume(before, 0, None).await
+    }
+
+    /// Checks that the sitemap still has every page after a recrawl during an outage. Returns false while that is running.
+    pub async fn check_outage(&self, before: &HostSitemap) -> Checked<bool> {
+        if self.show().await?["status"] == "running" {
+            return Ok(false);
+        }
+
+        let HostSitemap { host, urls } = before;
         let path = format!("{JOBS}/{}/sitemap/sitemap.xml?site=http://{host}/", self.id);
-        expect_sitemap(self.client.get(path).await?, &expected)
+        let expected = urls.iter().map(String::as_str).collect();
+        expect_sitemap("outage", self.client.get(path).await?, &expected).map(|()| true)
     }
 
     /// Checks that two builds of a complete job's sitemap are byte-identical. Nodes cache the default site's sitemap
@@ -493,7 +503,7 @@ impl Job {
             .client
             .get(format!("{path}/sitemap.xml{query}"))
             .await?;
-        expect_sitemap(file, &expected)?;
+        expect_sitemap("answers", file, &expected)?;
         self.client
             .get(format!("{path}{query}"))
             .await?
@@ -514,23 +524,31 @@ impl Job {
         // The public file comes from a node's own replica, which may lag.
         if query.is_empty() && self.web.state().calm_since.is_some() {
             self.client.world.sleep(Duration::from_secs(1)).await;
-            expect_sitemap(self.client.get(public).await?, &expected)?;
+            expect_sitemap("answers", self.client.get(public).await?, &expected)?;
         }
         Ok(())
     }
 }
 
-fn expect_sitemap(response: Response, expected: &BTreeSet<&str>) -> Checked {
+fn expect_sitemap(
+    property: &'static str,
+    response: Response,
+    expected: &BTreeSet<&str>,
+) -> Checked {
     if expected.is_empty() {
         return response.expect(Err(ProblemKind::NotFound)).map(drop);
     }
     let request = response.request.clone();
-    let body = response.body()?;
+    // A sitemap without pages has no file.
+    let body = match response.result {
+        Err(ProblemKind::NotFound) => Value::Null,
+        _ => response.body()?,
+    };
     let entries = body.as_str().unwrap_or_default().split("<loc>").skip(1);
     let mut listed = Vec::from_iter(entries.filter_map(|entry| entry.split('<').next()));
     listed.sort_unstable();
     expect_equal(
-        "answers",
+        property,
         request,
         Vec::from_iter(expected.iter().copied()),
         listed,

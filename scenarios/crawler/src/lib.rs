@@ -20,7 +20,7 @@ mod robots;
 mod site;
 mod web;
 
-use holdfast_crawl::{HandlerMutant, Mutant};
+use holdfast_crawl::{Mutant, ServiceMutant};
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
     planted_bugs, record::own_bug,
@@ -49,15 +49,21 @@ const MARKS: &[&str] = &[
     "another-node-took-over",
     "crawl-budget-raised",
     "frontier-url-leased",
+    "outage-during-faults",
     "request-repeated",
     "revisit-not-modified",
     "site-recrawled",
 ];
 
-const OF_HANDLERS: [HandlerMutant; 2] =
-    [HandlerMutant::LeaseOmitted, HandlerMutant::SitemapStamped];
+const OF_SERVICE: [ServiceMutant; 5] = [
+    ServiceMutant::LeaseOmitted,
+    ServiceMutant::SitemapStamped,
+    ServiceMutant::GroupNotDeclared,
+    ServiceMutant::OutageIgnored,
+    ServiceMutant::OutageArchived,
+];
 
-const fn in_handler(bug: HandlerMutant) -> u8 {
+const fn in_service(bug: ServiceMutant) -> u8 {
     100 + bug as u8
 }
 
@@ -96,12 +102,21 @@ const BUGS: &[Planted] = planted_bugs! {
         "CR11" "wall-clock-schedule" "holdfast-crawl" OfScenario(Mutant::WallClockSchedule as u8),
             "common scheduler bug: due times use a clock that can be set back",
             "the crawl stalls until the wall clock catches up";
-        "CR12" "frontier-lease-omitted" "holdfast-crawl" OfScenario(in_handler(HandlerMutant::LeaseOmitted)),
+        "CR12" "frontier-lease-omitted" "holdfast-crawl" OfScenario(in_service(ServiceMutant::LeaseOmitted)),
             "common work queue bug: a visibility timeout of zero",
             "two clients receive the same URL";
-        "CR13" "sitemap-stamped" "holdfast-crawl" OfScenario(in_handler(HandlerMutant::SitemapStamped)),
+        "CR13" "sitemap-stamped" "holdfast-crawl" OfScenario(in_service(ServiceMutant::SitemapStamped)),
             "reproducible-builds.org: timestamps in generated files",
             "two sitemaps of the same pages differ";
+        "CR14" "crawl-group-not-declared" "holdfast-crawl" OfScenario(in_service(ServiceMutant::GroupNotDeclared)),
+            "common backup bug: a store is renamed, but not in the list of what is backed up",
+            "the jobs cannot be restored from a backup";
+        "CR15" "outage-ignored" "holdfast-crawl" OfScenario(in_service(ServiceMutant::OutageIgnored)),
+            "common sitemap generator bug: a crawl behind a firewall is published",
+            "a recrawl during an outage empties the sitemap";
+        "CR16" "outage-archived" "holdfast-crawl" OfScenario(in_service(ServiceMutant::OutageArchived)),
+            "web archives whose latest capture is an error page",
+            "a recrawl during an outage supersedes the archived pages";
     }
 };
 
@@ -158,8 +173,8 @@ async fn simulate(world: World, run: Run) -> u64 {
         &world,
         cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)).with(own_bug(
             &run,
-            &OF_HANDLERS,
-            in_handler,
+            &OF_SERVICE,
+            in_service,
         )),
         adapt,
     );

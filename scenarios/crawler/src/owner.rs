@@ -32,9 +32,10 @@ enum Operation {
     List,
     Invalid,
     ChangeSite,
+    Outage,
 }
 
-const WEIGHTS: [(Operation, usize); 7] = [
+const WEIGHTS: [(Operation, usize); 8] = [
     (Operation::Inspect, 5),
     (Operation::Pause, 3),
     (Operation::Resume, 5),
@@ -42,6 +43,7 @@ const WEIGHTS: [(Operation, usize); 7] = [
     (Operation::List, 1),
     (Operation::Invalid, 1),
     (Operation::ChangeSite, 4),
+    (Operation::Outage, 3),
 ];
 
 pub(super) struct Owner {
@@ -124,10 +126,11 @@ impl Owner {
 }
 
 async fn operate(job: &mut Job, operation: Operation, rng: &mut SeededRng) -> Checked {
-    match operation {
+    match (operation, &job.before_outage) {
         _ if job.is_deleted => return job.expect_not_found(rng).await,
-        Operation::Pause => return job.pause().await,
-        Operation::Delete => return job.delete().await,
+        (Operation::Delete, _) => return job.delete().await,
+        (_, Some(before)) => return job.check_outage(before).await.map(drop),
+        (Operation::Pause, _) => return job.pause().await,
         _ => {}
     }
 
@@ -137,6 +140,9 @@ async fn operate(job: &mut Job, operation: Operation, rng: &mut SeededRng) -> Ch
         Operation::ChangeSite if snapshot.is_complete() && !job.is_frozen => {
             job.change_site(&snapshot, rng);
             job.resume(&snapshot, 0, None).await?;
+        }
+        Operation::Outage if snapshot.is_complete() && !job.is_frozen => {
+            job.begin_outage(&snapshot, rng).await?;
         }
         Operation::Resume if !job.is_frozen => {
             let delay = rng.chance(0.15).then_some(Duration::from_millis(100));

@@ -2,11 +2,12 @@
 
 use super::site::Reply;
 use holdfast_harness::expect::{Checked, require};
-use holdfast_sim::full::World;
 use std::{net::IpAddr, time::Duration};
 
 /// The tolerance for clock drift and for the late arrival of an abandoned request.
 pub(super) const EARLY: Duration = Duration::from_millis(25);
+/// The number of wake-ups that may be late between scheduling a request and sending it.
+const WAKE_UPS: u32 = 3;
 /// The time after a response in which a request that was sent concurrently may still arrive.
 const CROSSING: Duration = Duration::from_millis(300);
 const MIN_BACKOFF: Duration = Duration::from_secs(1);
@@ -34,13 +35,18 @@ pub(super) struct HostLog {
 }
 
 impl HostLog {
-    /// Checks a request against the earlier ones, and logs it.
+    pub fn last_client(&self) -> Option<IpAddr> {
+        self.last.as_ref().map(|last| last.client)
+    }
+
+    /// Checks a request against the earlier ones, and logs it. During the faults, each wake-up of a task may be late by
+    /// `task_delay`.
     pub fn admit(
         &mut self,
-        world: &World,
         request: Request,
         reply: &Reply,
         calm_since: Option<Duration>,
+        task_delay: Duration,
     ) -> Checked {
         let is_calm = |time: Duration| calm_since.is_some_and(|since| time >= since);
         let url = &request.url;
@@ -56,11 +62,11 @@ impl HostLog {
             } else {
                 delay
             };
-            // A node that fails does not wait for its response.
+            // A node that fails does not wait for its response, and a slow task may send a request that it has abandoned.
             let since = if is_calm(last.at) {
                 last.responded_at
             } else {
-                last.at
+                last.at.saturating_sub(task_delay * WAKE_UPS)
             };
             require(
                 delay.is_zero() || request.at + EARLY >= since + delay,
@@ -73,9 +79,6 @@ impl HostLog {
                     )
                 },
             )?;
-            if last.client != request.client {
-                world.mark("another-node-took-over");
-            }
         }
 
         // A crash may lose a backoff that was just learned.
@@ -109,5 +112,37 @@ impl HostLog {
         })?;
         self.last = Some(request);
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns whether a host with a delay of one second accepts two requests that are `gap_ms` apart.
+    fn accepts(gap_ms: u64, calm_since: Option<Duration>, task_delay_ms: u64) -> bool {
+        let mut log = HostLog::default();
+        [10_000, 10_000 + gap_ms].into_iter().all(|at_ms| {
+            let request = Request {
+                url: "http://site.test/".to_owned(),
+                client: IpAddr::from([10, 0, 0, 1]),
+                at: Duration::from_millis(at_ms),
+                responded_at: Duration::from_millis(at_ms),
+                is_robots: false,
+                own_delay: Duration::from_secs(1),
+                delay: Duration::from_secs(1),
+            };
+            let task_delay = Duration::from_millis(task_delay_ms);
+            let admitted = log.admit(request, &Reply::empty(200), calm_since, task_delay);
+            admitted.is_ok()
+        })
+    }
+
+    #[test]
+    fn only_slow_tasks_during_the_faults_excuse_a_short_gap() {
+        assert!(accepts(800, None, 100));
+        assert!(!accepts(600, None, 100));
+        assert!(!accepts(800, None, 0));
+        assert!(!accepts(800, Some(Duration::ZERO), 100));
     }
 }

@@ -10,7 +10,7 @@ use super::{
 use holdfast_harness::expect::{Checked, require};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_node::http::{Handler, HttpLimits, ReplyBody, Server};
-use holdfast_sim::{check::Violation, full::World};
+use holdfast_sim::{check::Violation, full::World, plan::Action};
 use http::{HeaderMap, Request, Response};
 use hyper::body::Incoming;
 use std::{
@@ -23,6 +23,8 @@ use std::{
 /// The time after a pause or deletion in which requests may still arrive: without faults, and from a deposed leader.
 const STOP_DELAY: Duration = Duration::from_secs(1);
 const STOP_DELAY_WITH_FAULTS: Duration = Duration::from_secs(8);
+/// Marks the responses of a site that is down.
+pub(super) const OUTAGE_HEADER: &str = "x-outage";
 
 /// A site, and what is known about the job that crawls it.
 pub(super) struct Crawl {
@@ -52,6 +54,8 @@ pub(super) struct State {
 pub(super) struct Web {
     pub world: World,
     address: IpAddr,
+    /// The longest time by which one wake-up of a node's task may be late.
+    task_delay: Duration,
     state: Mutex<State>,
 }
 
@@ -59,7 +63,13 @@ impl Web {
     /// Starts the machine that serves all hosts.
     pub fn start(world: &World) -> Arc<Web> {
         let number = world.next_number();
+        let events = world.events();
+        let task_delays = events.iter().filter_map(|event| match event.action {
+            Action::SlowTasks { max_ns, .. } => Some(Duration::from_nanos(max_ns)),
+            _ => None,
+        });
         let web = Arc::new(Web {
+            task_delay: task_delays.max().unwrap_or_default(),
             world: world.clone(),
             address: World::ip(number),
             state: Mutex::default(),
@@ -164,7 +174,7 @@ impl Web {
         } else {
             crawl.check_expected(url)?;
             match crawl.outage {
-                Some(status) => Reply::empty(status),
+                Some(status) => Reply::empty(status).with(OUTAGE_HEADER, status),
                 None => crawl.reply(url, headers, earlier),
             }
         };
@@ -185,7 +195,10 @@ impl Web {
             delay: options.delay_for(crawl.site.hosts[host].crawl_delay()),
         };
         let log = state.logs.entry(host.to_owned()).or_default();
-        log.admit(&self.world, request, &reply, state.calm_since)?;
+        if log.last_client().is_some_and(|last| last != client) {
+            self.world.mark("another-node-took-over");
+        }
+        log.admit(request, &reply, state.calm_since, self.task_delay)?;
         if reply.status == 304 {
             self.world.mark("revisit-not-modified");
         } else if !is_robots

@@ -9,7 +9,7 @@ mod flagged;
 mod replay;
 
 use futures_util::future::{BoxFuture, join};
-use holdfast_experiment::{Mutant, Report, calibration::CASES};
+use holdfast_experiment::{JoinMutant, Mutant, Report, calibration::CASES};
 use holdfast_experiments::RampMutant;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario,
@@ -59,6 +59,8 @@ const MUTANTS: [Mutant; 12] = [
 
 /// The number of the planted bug in the raising of traffic.
 const VARIANTS_REDRAWN: u8 = 100;
+/// The number of the planted bug in the join.
+const FLOAT_SUMS: u8 = 101;
 
 const BUGS: &[Planted] = planted_bugs! {
     "experiments" Fast {
@@ -103,6 +105,9 @@ const BUGS: &[Planted] = planted_bugs! {
         "X13" "ramp-redraws-variants" "holdfast-experiments" OfScenario(VARIANTS_REDRAWN),
             "common bucketing bug: a change of the allocation rehashes all units",
             "enrolled units change their variant when the traffic is raised";
+        "X14" "float-sums" "holdfast-experiment" OfScenario(FLOAT_SUMS),
+            "sums of floating-point numbers in SQL engines, which depend on the order of the rows",
+            "nodes report different results for the same rows";
     }
 };
 
@@ -179,6 +184,7 @@ async fn simulate(world: World, run: Run) -> u64 {
     let planted = planted.with(own_bug(&run, &[RampMutant::VariantsRedrawn], |_| {
         VARIANTS_REDRAWN
     }));
+    let planted = planted.with(own_bug(&run, &[JoinMutant::FloatSums], |_| FLOAT_SUMS));
     holdfast_node_harness::start(&world, planted, |node, config| {
         config.experiments.enabled = true;
         config.columns.enabled = true;

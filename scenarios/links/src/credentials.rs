@@ -25,19 +25,17 @@ fn secret(origin: &Origin) -> String {
     format!("{SECRET}{}-", origin.authority().replace(':', "."))
 }
 
-/// Returns the start URLs to submit. In some seeds, the first job has a single one, with its site's password.
-///
-/// With more, another site could link to a page without the password, which makes it a second target with the same links.
-pub(super) fn start_urls(web: &Web, seed: u64, spec: &mut JobSpec) -> Vec<String> {
-    let starts = &mut spec.new.start_urls;
+/// Returns the start URLs to submit. In some seeds, the first one of the first job has its site's password.
+pub(super) fn start_urls(web: &Web, seed: u64, spec: &JobSpec) -> Vec<String> {
+    let mut starts = spec.new.start_urls.clone();
     if spec.number > 0 || !is_enabled(seed) {
-        return starts.clone();
+        return starts;
     }
-    starts.truncate(1);
     let mut origins = web.origins().iter();
     let origin = origins.find(|origin| starts[0].starts_with(origin.base()));
     let password = secret(origin.expect("a start URL is on the web"));
-    vec![starts[0].replacen("://", &format!("://anna:{password}@"), 1)]
+    starts[0] = starts[0].replacen("://", &format!("://anna:{password}@"), 1);
+    starts
 }
 
 /// In some seeds, configures a secret header for every other site.

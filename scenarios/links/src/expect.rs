@@ -279,6 +279,13 @@ fn model_verdict(row: &LinkResult) -> Option<Verdict> {
 /// not checked.
 fn verdict(context: &JobContext<'_>, row: &LinkResult) -> Result<(), PropertyViolation> {
     let target = normal(&row.target);
+    if row.verdict == Some(holdfast_links::Verdict::Unverifiable) && row.reason.is_empty() {
+        let message = format!(
+            "{target} on {:?} was not checked, but has no reason",
+            row.source
+        );
+        return Err(("right-verdict", message));
+    }
     let Some(expectation) = context.web.truth().get(&target) else {
         return Ok(());
     };
@@ -360,7 +367,7 @@ mod tests {
             Verdict::Throttled => ("throttled", ""),
             Verdict::Flaky => ("flaky", ""),
             Verdict::Soft404 => ("soft404", ""),
-            Verdict::Unverifiable => ("unverifiable", ""),
+            Verdict::Unverifiable => ("unverifiable", "scheme_ftp"),
         };
         LinkResult {
             id,

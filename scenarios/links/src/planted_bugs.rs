@@ -13,6 +13,7 @@ pub(super) fn check_bug(run: &Run) -> Option<CheckMutant> {
     let all = [
         CheckMutant::PasswordInReferer,
         CheckMutant::PasswordInDetail,
+        CheckMutant::UncheckedReportedAlive,
     ];
     own_bug(run, &all, |bug| bug as u8)
 }
@@ -71,5 +72,8 @@ pub const BUGS: &[Planted] = planted_bugs! {
         "L10" "password-in-detail" "holdfast-links" OfScenario(CheckMutant::PasswordInDetail as u8),
             "common logging bug: an error message quotes the URL",
             "the result of a dead link shows a start URL's password";
+        "L11" "unchecked-reported-alive" "holdfast-links" OfScenario(CheckMutant::UncheckedReportedAlive as u8),
+            "common link checker bug: whatever is not broken counts as working",
+            "a link that robots.txt disallows is reported as alive";
     }
 };

@@ -1,6 +1,9 @@
 //! The history of client operations, and its checks.
 
-use super::files::{fault, file};
+use super::{
+    cold,
+    files::{fault, file},
+};
 use holdfast_flags::bucket::{Algorithm, bucket};
 use holdfast_harness::client::TestClient;
 use holdfast_inference::{Parameter, Reply, rest::read_examples};
@@ -141,6 +144,11 @@ impl History {
             let expected = expected_version.map_or("no version".into(), |number| format!("version {number}"));
             let unit = &request.unit;
             format!("request {id} for {unit} at revision {revision}: expected {expected}, got version {version} ({routes:?})")
+        })?;
+        client.check(!cold::is_first_run(&exchange.outputs), "warmed-up", || {
+            format!(
+                "request {id}: expected version {version} to have run before, got its first run"
+            )
         })?;
         let fault = fault(self.marks[version], &request.inputs, &exchange.outputs);
         client.check(fault.is_none(), "one-version", || {

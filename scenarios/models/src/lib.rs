@@ -2,11 +2,12 @@
 //! it, a replay returns the same bytes, and each request gets one response.
 
 mod audit;
+mod cold;
 mod files;
 mod history;
 mod workload;
 
-use history::{History, Routes};
+use history::{History, Routes, lock};
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, client::TestClient, cluster,
     events::EventMenu, planted_bugs, record::own_bug,
@@ -64,11 +65,13 @@ const fn in_evaluator(bug: Evaluator) -> u8 {
     MUTANTS.len() as u8 + bug as u8
 }
 
-const OF_SWITCH: [SwitchMutant; 4] = [
+const OF_SWITCH: [SwitchMutant; 6] = [
     SwitchMutant::NotAwaited,
     SwitchMutant::OnlyOnDemand,
     SwitchMutant::ReadEachTime,
     SwitchMutant::CanaryRedrawn,
+    SwitchMutant::NotWarmedUp,
+    SwitchMutant::PolledRarely,
 ];
 
 /// Returns the switch number of a bug in the change of revisions.
@@ -132,6 +135,12 @@ const BUGS: &[Planted] = planted_bugs! {
         "N18" "canary-redrawn" "holdfast-models" OfScenario(in_switch(SwitchMutant::CanaryRedrawn)),
             "common bucketing bug: a change of the allocation rehashes all units",
             "units leave the canary when its share grows";
+        "N19" "not-warmed-up" "holdfast-models" OfScenario(in_switch(SwitchMutant::NotWarmedUp)),
+            "TensorFlow Serving without warm-up requests, whose first inference initializes the model",
+            "a client's request is the first run of a new version";
+        "N20" "revisions-polled-rarely" "holdfast-models" OfScenario(in_switch(SwitchMutant::PolledRarely)),
+            "model servers that poll their repository",
+            "other nodes serve the previous version for seconds after a change";
     }
 };
 
@@ -176,7 +185,9 @@ async fn simulate(world: World, run: Run) -> u64 {
         &OF_EVALUATOR,
         in_evaluator,
     ));
-    let planted = planted.with(own_bug(&run, &OF_SWITCH, in_switch));
+    let planted = planted
+        .with(own_bug(&run, &OF_SWITCH, in_switch))
+        .with(Some(cold::runtime as fn() -> _));
     holdfast_node_harness::start(&world, planted, adapt);
     work(world).await
 }
@@ -237,8 +248,21 @@ pub async fn work(world: World) -> u64 {
     let own = world.clone();
     let checker = world.client("checker", move |host| async move {
         let mut client = TestClient::new(own, host, PROGRAMS + 1);
-        audit::run(&mut client, &history).await;
-        client.requests
+        // The count goes on, because an operator derives its idempotency keys from it.
+        client.requests = requests;
+        let has_passed = audit::run(&mut client, &history).await.is_some();
+        let routes = lock(&history).routes.values().next_back().cloned();
+        let mut operator = Operator {
+            client,
+            history: &history,
+            routes: routes.unwrap_or_default(),
+            earlier: Vec::new(),
+        };
+        // Other workloads would delay the nodes.
+        if has_passed && !operator.client.world.is_shared_by_workloads() {
+            operator.check_followers().await;
+        }
+        operator.client.requests
     });
-    requests + checker.await.unwrap_or(0)
+    checker.await.unwrap_or(requests)
 }

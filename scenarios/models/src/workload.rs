@@ -1,6 +1,7 @@
 //! The workload: an operator that switches versions, and clients that request predictions.
 
 use super::{
+    cold,
     files::{FEATURES, PICKS, SPLIT, file},
     history::{Exchange, History, Inference, MODEL, Routes, Served, lock},
 };
@@ -29,6 +30,10 @@ use std::{sync::Mutex, time::Duration};
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// A request to a node without the model waits for a leader. The next one must find what the node has loaded meanwhile.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(300);
+/// The time in which a node serves a change that its tables have. It allows for the slowest load, and for a failed read.
+const FOLLOW_TIME: Duration = Duration::from_secs(2);
+/// The time for a change to reach a node's tables after the faults.
+const REPLICATION_TIME: Duration = Duration::from_secs(30);
 
 /// Makes changes sequentially, retrying each until its outcome is known, and tracks the expected routes.
 pub(super) struct Operator<'a> {
@@ -100,18 +105,19 @@ impl Operator<'_> {
         let mark = lock(self.history).marks.len() as u32 + 1;
         let role = self.client.rng.range(0, 4) * u64::from(mark > 1);
         let percent = self.client.rng.range(20, 80);
-        let query = [
-            String::new(),
-            format!("?role=canary&percent={percent}"),
-            "?role=shadow".to_owned(),
-            "?role=none".to_owned(),
-        ];
+        let mut query = match role {
+            0 => Vec::new(),
+            1 => vec![format!("role=canary&percent={percent}")],
+            2 => vec!["role=shadow".to_owned()],
+            _ => vec!["role=none".to_owned()],
+        };
+        // Only this scenario's own nodes have the runtime.
+        if mark.is_multiple_of(3) && !self.client.world.is_shared_by_workloads() {
+            query.push(format!("runtime={}", cold::NAME));
+        }
+        let path = format!("/versions?{}", query.join("&"));
         let changed = self
-            .change(
-                Method::POST,
-                &format!("/versions{}", query[role as usize]),
-                file(mark),
-            )
+            .change(Method::POST, path.trim_end_matches('?'), file(mark))
             .await?;
         let number = changed.version.as_ref()?.number;
         let before = lock(self.history).marks.insert(number, mark);
@@ -216,6 +222,47 @@ impl Operator<'_> {
             }
         }
         Some(())
+    }
+
+    /// Adds a version after the faults. Every node must serve it once it has had the time to load it.
+    pub async fn check_followers(&mut self) -> Option<()> {
+        let changed = self.add().await?;
+        self.note(&changed)?;
+        let revision = changed.model.revision;
+        let client = &mut self.client;
+        for node in 0..client.clients.len() {
+            await_tables(client, node, revision).await?;
+        }
+
+        client.host.sleep(FOLLOW_TIME).await;
+        for node in 0..client.clients.len() {
+            let id = format!("follower-{node}");
+            // The network may still lose a request.
+            let served = probe(client, self.history, node, id.clone()).await;
+            client.check(served.is_none_or(|served| served >= revision), "followed", || {
+                format!("request {id}: expected revision {revision} within {FOLLOW_TIME:?}, got {served:?}")
+            })?;
+        }
+        Some(())
+    }
+}
+
+/// Waits until a node's tables have a revision.
+async fn await_tables(client: &mut TestClient, node: usize, revision: u64) -> Option<()> {
+    let deadline = client.world.now() + REPLICATION_TIME;
+    loop {
+        let target = "/v1/models?consistency=stale";
+        let list = client
+            .send(Some(node), Method::GET, target, String::new())
+            .await?;
+        let list: Value = serde_json::from_slice(&list).expect("it is JSON");
+        if list["items"][0]["revision"].as_u64() >= Some(revision) {
+            return Some(());
+        }
+        client.check(client.world.now() < deadline, "liveness", || {
+            format!("{target}: expected revision {revision}, got {list}")
+        })?;
+        client.pause(100).await;
     }
 }
 

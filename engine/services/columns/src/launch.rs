@@ -108,15 +108,15 @@ async fn start_group(section: &ColumnsSection, context: &mut StartContext) -> Co
         mends: true,
         mutant: context.setup.planted.get(),
     };
+    let mutant = context.setup.planted.get();
     let open = move |disk: &mut dyn Disk, repairs| {
-        let store = store.clone();
-        Tables::open(
-            disk,
-            StoreOptions {
-                mends: repairs,
-                ..store
-            },
-        )
+        let options = StoreOptions {
+            mends: repairs,
+            ..store.clone()
+        };
+        let mut tables = Tables::open(disk, options)?;
+        tables.mutant = mutant;
+        Ok(tables)
     };
     let (group, mut local) = context.add_group(&GROUP, open, Tables::due);
 

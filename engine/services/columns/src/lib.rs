@@ -42,7 +42,7 @@ pub use holdfast_columnar as columnar;
 pub use holdfast_columnar::sql;
 pub use input::file;
 pub use launch::MANIFEST;
-pub use machine::{Due, Tables};
+pub use machine::{Due, MachineMutant, Tables};
 pub use output::FileEncoder;
 #[doc(hidden)]
 pub use publish::PublishLauncher;

@@ -1,8 +1,9 @@
 //! The tables as the on-disk state machine of a Raft group.
 
 use bytes::Bytes;
-use holdfast_columnar::{DiskFiles, Store, StoreOptions};
+use holdfast_columnar::{Command, DiskFiles, Store, StoreOptions};
 use holdfast_host::{Disk, UnixTime};
+use holdfast_planted::planted;
 use holdfast_replica::{DiskCommand, DiskMachineError, SegmentFiles, SegmentMachine};
 use holdfast_segments::{Segments, SegmentsError, Version, marked_corrupt};
 use std::{path::Path, sync::Arc};
@@ -10,6 +11,14 @@ use tokio::sync::watch;
 
 /// Signals every change to the tables, so that maintenance checks them again.
 pub type Due = watch::Receiver<()>;
+
+/// A planted bug in the state machine.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MachineMutant {
+    /// The first command after a snapshot is taken to be included in it.
+    SkipsAfterSnapshot,
+}
 
 /// All tables of a node. The log retains the commands after the last
 /// [`persist`](holdfast_replica::DiskMachine::persist).
@@ -20,6 +29,9 @@ pub struct Tables {
     /// The version that is being sent to another replica.
     pinned: Option<Version>,
     changed: watch::Sender<()>,
+    pub(crate) mutant: Option<MachineMutant>,
+    /// Set only by the planted bug.
+    skips_next_command: bool,
 }
 
 impl Tables {
@@ -52,6 +64,8 @@ impl Tables {
                 files,
                 pinned: None,
                 changed: watch::Sender::new(()),
+                mutant: None,
+                skips_next_command: false,
             }),
         }
     }
@@ -96,13 +110,11 @@ impl SegmentMachine for Tables {
     ) -> Result<Vec<Bytes>, DiskMachineError> {
         self.changed.send_replace(());
         let apply = |command: &DiskCommand| {
+            let tick = std::mem::take(&mut self.skips_next_command)
+                .then(|| postcard::to_stdvec(&Command::Tick).expect("commands encode"));
+            let payload = tick.as_deref().unwrap_or(&command.payload);
             let outcome = self.work(disk, |store, disk| {
-                store.apply(
-                    disk,
-                    command.index,
-                    (command.time / 1000) as i64,
-                    &command.payload,
-                )
+                store.apply(disk, command.index, (command.time / 1000) as i64, payload)
             })?;
             Ok(postcard::to_stdvec(&outcome)
                 .expect("outcomes encode")
@@ -118,6 +130,7 @@ impl SegmentMachine for Tables {
 
     fn install(&mut self, disk: &mut dyn Disk, source: &Path) -> Result<(), DiskMachineError> {
         self.changed.send_replace(());
+        self.skips_next_command = planted!(self.mutant, MachineMutant::SkipsAfterSnapshot);
         let files = self.files.clone();
         self.work(disk, |store, disk| {
             let manifest = files.receive(disk, store.segments(), source)?;

@@ -12,14 +12,20 @@ use tokio::sync::watch;
 /// The maximum number of jobs to read for alarms and metrics, and the timeout for that read.
 const RECENT: (usize, Duration) = (200, Duration::from_secs(1));
 
-/// A planted bug in a request handler.
+/// A planted bug outside the crawler's tables.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HandlerMutant {
+pub enum ServiceMutant {
     /// `GetURLs` does not pass on the lease's duration.
     LeaseOmitted,
     /// A sitemap includes the time at which it was built.
     SitemapStamped,
+    /// The group has another name than the manifest declares, so a backup of it cannot be restored.
+    GroupNotDeclared,
+    /// The responses during an outage count like any others.
+    OutageIgnored,
+    /// The responses during an outage are archived.
+    OutageArchived,
 }
 
 /// A handle to the frontier and the jobs, usable on any node. Clones share the same state.
@@ -31,7 +37,7 @@ pub struct CrawlHandle {
     pub(crate) index: Option<Arc<dyn Index>>,
     pub(crate) has_chromium: bool,
     pub(crate) published: Arc<Published>,
-    pub(crate) mutant: Option<HandlerMutant>,
+    pub(crate) mutant: Option<ServiceMutant>,
 }
 
 impl CrawlHandle {

@@ -1,12 +1,13 @@
 //! Starts the crawler and its Raft group.
 
 use crate::{
-    Chromium, ChromiumSection, CrawlHandle, CrawlSection, Crawls, Worker, WorkerSettings,
-    api::SERVICE, with_frontier,
+    Chromium, ChromiumSection, CrawlHandle, CrawlSection, Crawls, ServiceMutant, Worker,
+    WorkerSettings, api::SERVICE, with_frontier,
 };
 use holdfast_api::launch::{
     GroupSpec, Launcher, Manifest, NodeSettings, StartContext, StateKind, Step,
 };
+use holdfast_planted::planted;
 use holdfast_tables::TablesHandle;
 use std::sync::Arc;
 
@@ -28,6 +29,12 @@ pub const GROUP: GroupSpec = GroupSpec {
     files: "tables",
     lazy_since: Some(8),
     remedy: "Restore a backup, or move `groups/crawl` and `replica/group-crawl` out of the data directory to start with no jobs or URLs",
+};
+
+/// The group of a planted bug.
+const UNDECLARED_GROUP: GroupSpec = GroupSpec {
+    name: "crawler",
+    ..GROUP
 };
 
 impl Launcher for CrawlSection {
@@ -60,7 +67,13 @@ impl Launcher for ChromiumSection {
 fn start(section: &CrawlSection, context: &mut StartContext) {
     let mutant = context.setup.planted.get();
     let services = move || Crawls { mutant }.services();
-    let (group, mut local) = context.add_table_group(&GROUP, section.cache_bytes, services);
+    let service_mutant = context.setup.planted.get();
+    let spec = if planted!(service_mutant, ServiceMutant::GroupNotDeclared) {
+        &UNDECLARED_GROUP
+    } else {
+        &GROUP
+    };
+    let (group, mut local) = context.add_table_group(spec, section.cache_bytes, services);
 
     let settings = context.setup.resources.remove();
     let settings = WorkerSettings {
@@ -71,7 +84,7 @@ fn start(section: &CrawlSection, context: &mut StartContext) {
     let handle = CrawlHandle {
         index: settings.index.clone(),
         has_chromium: chromium.is_some(),
-        mutant: context.setup.planted.get(),
+        mutant: service_mutant,
         ..CrawlHandle::new(group, context.backend(), settings.index.is_some())
     };
     let host = context.setup.host.clone();
@@ -79,7 +92,8 @@ fn start(section: &CrawlSection, context: &mut StartContext) {
         while let Some((replica, changed)) = local.start().await {
             let crawl = async {
                 match Worker::new(&host, settings.clone()) {
-                    Ok(worker) => {
+                    Ok(mut worker) => {
+                        worker.service_mutant = service_mutant;
                         worker
                             .with_chromium(chromium.clone())
                             .run(TablesHandle::new(replica, changed))

@@ -26,7 +26,7 @@ pub use compat::*;
 pub use config::{ChromiumSection, CrawlSection};
 pub use extended::{ExtendedCommand, ExtendedCrawls};
 pub use grpc::with_frontier;
-pub use handle::{CrawlHandle, HandlerMutant};
+pub use handle::{CrawlHandle, ServiceMutant};
 pub use index::{DocumentChange, Index, SiteIndex};
 pub use job::{CrawlJob, Noted, Status};
 pub use launch::{GROUP, MANIFEST};

@@ -171,6 +171,10 @@ pub(crate) async fn issue(
     claims: &Claims,
 ) -> Result<String, Problem> {
     let backend = rooms.backend();
+    if planted!(rooms.planted(), LifecycleMutant::LocalTokenKey) && !rooms.journal().has_leader() {
+        let secret = backend.host.rng("document-secret").next_u64();
+        rooms.secret().get_or_init(|| secret.to_le_bytes().into());
+    }
     let key = loop {
         if let Some(key) = key(rooms).await? {
             break key;

@@ -1,7 +1,7 @@
 //! Edits that arrive as requests.
 
 use crate::{
-    DocumentsError, Rooms, SERVICE_NAME,
+    DocumentsError, LifecycleMutant, Rooms, SERVICE_NAME,
     access::user_of,
     apply::{Changes, MAX_CLOCK, apply, new_author},
     cache::View,
@@ -15,6 +15,7 @@ use crate::{
 use holdfast_api::{Consistency, Problem, RequestContext, budget::admit_write};
 use holdfast_crdt::Extent;
 use holdfast_journal::Quorum;
+use holdfast_planted::planted;
 
 /// Whether an import may bring back the content of a deleted document.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -67,8 +68,10 @@ async fn edit_through_log(
 
 /// Returns a document's stored size. A write that needs a majority fails here, without an effect, if there is none.
 async fn prepare(ctx: &RequestContext<'_>, name: &str, quorum: Quorum) -> Result<u64, Problem> {
-    let journal = Rooms::of(ctx.parts).journal();
-    let needs_majority = journal.count(quorum) >= journal.count(Quorum::Majority);
+    let rooms = Rooms::of(ctx.parts);
+    let journal = rooms.journal();
+    let needs_majority = journal.count(quorum) >= journal.count(Quorum::Majority)
+        || planted!(rooms.planted(), LifecycleMutant::EditNeedsQuorum);
     let consistency = if needs_majority {
         Consistency::Linearizable
     } else {

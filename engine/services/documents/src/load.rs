@@ -1,16 +1,18 @@
 //! Loads a document for a request, within the node's memory budget.
 
 use crate::{
-    DocumentsError, Rooms,
+    DocumentsError, LifecycleMutant, Rooms,
     cache::{Cached, Lease, View},
     problem::to_problem,
     replica::Replica,
+    room::SYNC_TIMEOUT,
     store::{self, Encoded},
     versions,
 };
-use holdfast_api::{Consistency, Problem, RequestContext};
+use holdfast_api::{Consistency, Problem, ProblemKind, RequestContext};
 use holdfast_crdt::Document;
 use holdfast_host::Execution;
+use holdfast_planted::planted;
 
 /// The memory that a request needs per stored byte: for the decoded document and its JSON.
 pub(crate) const DECODED: u64 = 10;
@@ -64,12 +66,32 @@ impl DocumentRequest {
             if !lease.as_ref().is_some_and(|cached| cached.replica.exists()) {
                 return Err(to_problem(DocumentsError::NotFound));
             }
+            if view == View::Local {
+                await_stored(Rooms::of(ctx.parts), &name).await?;
+            }
             return Ok(Loaded::Current(lease));
         };
 
         let encoded = self::version(ctx, (name, version), consistency, factor).await?;
         Ok(Loaded::Version(encoded.decode()))
     }
+}
+
+/// Waits until a document's pending edits are on this node's disk, so that no client sees one that a power cut would lose.
+async fn await_stored(rooms: &Rooms, name: &str) -> Result<(), Problem> {
+    let Some(ticket) = rooms.journal().last_pending(name) else {
+        return Ok(());
+    };
+    if planted!(rooms.planted(), LifecycleMutant::ReadBeforeStored) {
+        return Ok(());
+    }
+
+    let stored = rooms.journal().stored(ticket.position);
+    let stored = rooms.backend().host.timeout(SYNC_TIMEOUT, stored).await;
+    stored.map_err(|_| {
+        let detail = "this node has not been able to write the document's latest edits to its disk";
+        Problem::new(ProblemKind::Unavailable, detail)
+    })
 }
 
 /// Reads a version, and reserves `factor` times its size.

@@ -5,7 +5,7 @@ pub enum Mutant {
     MergedNotTold,
 }
 
-/// A planted bug in the handling of deletes, restores, revocations, acknowledgements and awareness.
+/// A planted bug in the handling of deletes, restores, revocations, partitions, acknowledgements and awareness.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LifecycleMutant {
     /// Each edit of a deleted generation is checked alone, so some are merged and others dropped.
@@ -22,4 +22,20 @@ pub enum LifecycleMutant {
     ShownBeforeStored,
     /// Silent clients never expire.
     SilentClientsRemain,
+    /// A stale read returns edits without waiting for the disk.
+    ReadBeforeStored,
+    /// An edit with `w=1` begins with a linearizable read.
+    EditNeedsQuorum,
+    /// A revocation succeeds although its proposal has failed.
+    RevocationErrorIgnored,
+    /// A node without a leader creates its own key for tokens.
+    LocalTokenKey,
+    /// The sizes in a list include the edits in the journal.
+    PendingEditsListed,
+    /// A version is decoded for its export, which drops the edits whose dependencies were deleted.
+    UnmergedEditsDecoded,
+    /// Other nodes receive awareness states only when they request them.
+    AwarenessNotForwarded,
+    /// Awareness states are also appended to the journal.
+    AwarenessJournaled,
 }

@@ -34,8 +34,8 @@ pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(500);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
 /// y-sweet's client disconnects after 3 s without a message, if it waits for an acknowledgement.
 const WAITING_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
-/// The time for which a room waits for the disk.
-const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time for which a room or a read waits for the disk.
+pub(crate) const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_BATCH: usize = 256;
 /// The memory for reading and decoding a document, per stored byte.
 const LOAD_FACTOR: u64 = 3;
@@ -353,7 +353,9 @@ impl Room {
                         .take_in(reader.buffer()?, self.host.now(), id)?
                 {
                     self.send_awareness(Recipients::All, Some(changes.clone()));
-                    self.gossip(Some(changes));
+                    if !planted!(self.rooms.planted(), LifecycleMutant::AwarenessNotForwarded) {
+                        self.gossip(Some(changes));
+                    }
                 }
             }
             QUERY_AWARENESS => self.send_awareness(Recipients::One(id), self.awareness.all()),
@@ -505,6 +507,9 @@ impl Room {
             document: self.replica.name.clone(),
             people: states,
         };
+        if planted!(self.rooms.planted(), LifecycleMutant::AwarenessJournaled) {
+            let _ = (self.rooms.journal()).append(&message.document, message.write());
+        }
         self.rooms.gossip().broadcast(&message.write());
     }
 

@@ -122,10 +122,11 @@ impl ExperimentsHandle {
                     }
                 }
             };
-            let join = match self.backend.host.blocking(step).await {
+            let mut join = match self.backend.host.blocking(step).await {
                 Ok(report) => return Ok(report),
                 Err(unfinished) => unfinished,
             };
+            join.mutant = self.join_mutant;
 
             // A pass may move the pre-exposure periods, and the query must cover them.
             let query = events(join.design());

@@ -3,7 +3,7 @@
 use crate::{Experiments, FlagTables, combine::Combiner, table::Table, witness::Pending};
 use holdfast_api::{Backend, Problem, ProblemKind as P, units};
 use holdfast_experiment::{
-    ALIAS_EVENT, EXPOSURES, Exposed, Join, Mutant,
+    ALIAS_EVENT, EXPOSURES, Exposed, Join, JoinMutant, Mutant,
     events::{Attributes, Row},
 };
 use holdfast_host::BoxFuture;
@@ -131,6 +131,7 @@ pub struct Shared {
     pub(crate) flags: &'static dyn FlagTables,
     pub(crate) mutant: Option<Mutant>,
     pub(crate) ramp_mutant: Option<crate::RampMutant>,
+    pub(crate) join_mutant: Option<JoinMutant>,
     pub(crate) pending: Mutex<Pending>,
     /// Held while exposures from flags are stored.
     pub(crate) flushing: tokio::sync::Mutex<()>,
@@ -157,15 +158,16 @@ impl ExperimentsHandle {
         store: Option<Box<dyn Store>>,
         tables: Experiments,
     ) -> ExperimentsHandle {
-        ExperimentsHandle::with_ramp_mutant(backend, section, store, tables, None)
+        ExperimentsHandle::with_mutants(backend, section, store, tables, None, None)
     }
 
-    pub(crate) fn with_ramp_mutant(
+    pub(crate) fn with_mutants(
         backend: Arc<Backend>,
         section: ExperimentsSection,
         store: Option<Box<dyn Store>>,
         Experiments { flags, mutant }: Experiments,
         ramp_mutant: Option<crate::RampMutant>,
+        join_mutant: Option<JoinMutant>,
     ) -> ExperimentsHandle {
         ExperimentsHandle(Arc::new(Shared {
             backend,
@@ -173,6 +175,7 @@ impl ExperimentsHandle {
             flags,
             mutant,
             ramp_mutant,
+            join_mutant,
             store,
             uploads: Combiner::default(),
             pending: Mutex::default(),

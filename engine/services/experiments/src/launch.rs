@@ -15,11 +15,12 @@ impl Launcher for ExperimentsSection {
             let resources = &mut context.setup.resources;
             let store = resources.remove();
             let tables = resources.remove().expect("the node connects the flags");
-            let handle = ExperimentsHandle::with_ramp_mutant(
+            let handle = ExperimentsHandle::with_mutants(
                 context.backend(),
                 self.clone(),
                 store,
                 tables,
+                context.setup.planted.get(),
                 context.setup.planted.get(),
             );
             context.add_part(Guard::start(&handle));

@@ -3,6 +3,7 @@
 use crate::{
     Choice,
     command::{Found, FoundTarget, is_complete},
+    start_credentials::StartCredentials,
     userinfo,
 };
 use holdfast_web::{Limits, Link, LinkKind, Problem, Target, markdown::UNDEFINED_REFERENCE, urls};
@@ -17,6 +18,7 @@ pub(crate) struct LinkCollector<'a> {
     choice: &'a Choice,
     /// The document's URL, with the password used to read it.
     document: &'a Url,
+    credentials: &'a StartCredentials,
     pub links: Vec<Found>,
     bytes: usize,
     /// The number of links known to be omitted.
@@ -24,10 +26,11 @@ pub(crate) struct LinkCollector<'a> {
 }
 
 impl<'a> LinkCollector<'a> {
-    pub fn new(choice: &'a Choice, document: &'a Url) -> Self {
+    pub fn new(choice: &'a Choice, document: &'a Url, credentials: &'a StartCredentials) -> Self {
         LinkCollector {
             choice,
             document,
+            credentials,
             links: Vec::new(),
             bytes: 0,
             left_out: 0,
@@ -109,6 +112,7 @@ impl<'a> LinkCollector<'a> {
         let local = paths.and_then(|paths| paths.local(url));
         let mut url = local.unwrap_or_else(|| url.clone());
         userinfo::share(self.document, &mut url);
+        self.credentials.add_to(&mut url);
         FoundTarget::Web {
             url: url.into(),
             fragment: fragment.filter(|name| !is_route(name)).map(str::to_owned),

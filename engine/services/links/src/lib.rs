@@ -20,6 +20,7 @@ mod perform;
 mod probe;
 pub mod report;
 mod robots;
+mod start_credentials;
 mod stream;
 mod worker;
 
@@ -38,6 +39,7 @@ pub use job::{CheckJob, InvalidJobId, JobId, JobOptions, LinkResult, Redirect, S
 pub use launch::MANIFEST;
 pub use perform::CheckMutant;
 pub use service::{Links, MAX_RUNNING};
+pub use start_credentials::with_shared_credentials;
 pub use stream::{ReportError, ReportStream};
 pub use verdict::Verdict;
 pub use worker::{LinksSettings, LinksWorker};

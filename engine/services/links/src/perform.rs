@@ -9,13 +9,14 @@ use crate::{
     redirects::RECOVERED,
     robots::{RobotsCache, RobotsGate, Rules, UNREACHABLE},
     service::retry_delay,
+    start_credentials::StartCredentials,
     userinfo,
 };
 use bytes::Bytes;
 use holdfast_host::{BoxFuture, Host};
 use holdfast_http::{BodyPolicy, Client, FetchError, Fetched, Head, Origin, Request, Response};
 use holdfast_planted::planted;
-use holdfast_tables::{Effect, End, Performer};
+use holdfast_tables::{Effect, End, Performer, TablesHandle};
 use holdfast_web::{
     Fragments, Limits, LinkKind, charset, css, gzip, header, markdown, page, sitemap, urls,
 };
@@ -59,6 +60,8 @@ pub(crate) const SCRIPTED: &str = "needs_javascript";
 const PUT_OFF: &str = "put_off";
 /// The maximum length of a detail message, in characters.
 const MAX_DETAIL: usize = 300;
+/// The delay before a failed read of the tables is retried.
+const READ_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// A planted bug in what a check discloses.
 #[doc(hidden)]
@@ -68,12 +71,15 @@ pub enum CheckMutant {
     PasswordInReferer,
     /// The detail of a dead link quotes its URL with the password.
     PasswordInDetail,
+    /// A link that could not be checked is reported as alive.
+    UncheckedReportedAlive,
 }
 
 /// Checks targets, using one HTTP client and one robots.txt cache.
 pub(crate) struct Checker {
     host: Host,
     client: Client,
+    tables: TablesHandle,
     robots: RobotsCache,
     probes: Probes,
     choice: Choice,
@@ -106,6 +112,7 @@ impl Performer for CheckPerformer {
 impl Checker {
     pub fn new(
         client: Client,
+        tables: TablesHandle,
         robots: RobotsCache,
         probes: Probes,
         choice: Choice,
@@ -115,6 +122,7 @@ impl Checker {
         Checker {
             host: client.host().clone(),
             client,
+            tables,
             robots,
             probes,
             choice,
@@ -157,9 +165,21 @@ impl Checker {
                 reason: classification.reason,
             };
         }
+        let may_add_targets = task.scope.is_some()
+            || task.kind == LinkKind::Sitemap
+            || !fetched.hops.is_empty()
+            || onward.is_some();
+        let credentials = if may_add_targets {
+            self.start_credentials(task.job).await
+        } else {
+            StartCredentials::default()
+        };
         let mut checked = self
-            .read(&task, &url, fetched, classification, onward)
+            .read(&task, &url, fetched, classification, onward, &credentials)
             .await;
+        if let Some(Onward::Unasked(next) | Onward::Followed(next)) = &mut checked.onward {
+            credentials.add_to_text(next);
+        }
         checked.attempts = effect.attempts + 1;
         let last = effect.last_reason;
         let is_good = matches!(checked.verdict, Verdict::Alive | Verdict::Moved);
@@ -173,8 +193,24 @@ impl Checker {
         {
             checked.detail = format!("cannot fetch {url}");
         }
+        if planted!(self.check_mutant, CheckMutant::UncheckedReportedAlive)
+            && checked.verdict == Verdict::Unverifiable
+        {
+            checked.verdict = Verdict::Alive;
+        }
         checked.timings.total_ms = millis(self.host.now().since(began));
         End::Done(encoded(&checked))
+    }
+
+    /// Reads a job's credentials. It retries here, because a failed attempt of the task would count against the link.
+    async fn start_credentials(&self, job: i64) -> StartCredentials {
+        loop {
+            match StartCredentials::read(&self.tables, job).await {
+                Ok(credentials) => return credentials,
+                Err(error) => tracing::debug!(%error, job, "cannot read the start URLs"),
+            }
+            self.host.sleep(READ_RETRY_DELAY).await;
+        }
     }
 
     /// Fetches the target and classifies the outcome without parsing the body. Also returns the redirect destination,
@@ -284,6 +320,7 @@ impl Checker {
         fetched: Fetched,
         classification: Classification,
         onward: Option<Url>,
+        credentials: &StartCredentials,
     ) -> Checked {
         let redirects = redirects(&fetched);
         let is_put_off = is_put_off_for_good(&fetched);
@@ -346,7 +383,7 @@ impl Checker {
             .scope
             .as_ref()
             .is_some_and(|scope| is_start || scope.contains(&document));
-        let mut collector = LinkCollector::new(&self.choice, &document);
+        let mut collector = LinkCollector::new(&self.choice, &document, credentials);
         if is_start {
             self.read_robots(task, &document, &mut checked, &mut collector)
                 .await;

@@ -122,7 +122,15 @@ impl LinksWorker {
         );
         let probes = Probes::new(nonce);
         let choice = settings.choice.clone();
-        let checker = Checker::new(client, robots, probes, choice, settings.mutant, mutant);
+        let checker = Checker::new(
+            client,
+            tables.clone(),
+            robots,
+            probes,
+            choice,
+            settings.mutant,
+            mutant,
+        );
         let pool = PoolSettings {
             in_flight: settings.in_flight,
             per_lane: settings.per_host,

@@ -32,6 +32,10 @@ pub enum SwitchMutant {
     ReadEachTime,
     /// The units of a canary are drawn again in each revision.
     CanaryRedrawn,
+    /// A version serves requests without having run before.
+    NotWarmedUp,
+    /// A node looks for changes only every ten seconds.
+    PolledRarely,
 }
 
 /// One revision of a model, with its routed versions loaded. A request uses the same revision throughout.
@@ -277,7 +281,8 @@ let mut version = self.store.version(name, number).await?;
                 host.sleep(self.load_time).await;
             }
             let runtimes = self.runtimes.clone();
-            let (model, version) = host.blocking(move |_| (runtimes.warm(&mut version, &file), version)).await;
+            let mutant = self.switch_mutant;
+            let (model, version) = host.blocking(move |_| (runtimes.warm(&mut version, &file, mutant), version)).await;
             let (model, encoder) = model.map_err(|reason| unloadable(&reason.to_string()))?;
             tracing::info!(model = name, version = number, took = ?host.now().since(began), "model version loaded");
             Ok(self.ready(name, version, model, encoder))
@@ -393,6 +398,9 @@ let mut version = self.store.version(name, number).await?;
                 lock(&self.state).has_read = true;
                 if changed.changed().await.is_err() {
                     return;
+                }
+                if planted!(self.switch_mutant, SwitchMutant::PolledRarely) {
+                    host.sleep(Duration::from_secs(10)).await;
                 }
             }
             for model in models {

@@ -6,6 +6,8 @@ use holdfast_api::launch::{
 };
 use holdfast_onnx::Exact;
 use holdfast_tables::Services;
+use holdfast_tensor::Runtime;
+use std::sync::Arc;
 
 #[doc(hidden)]
 pub const MANIFEST: Manifest = Manifest {
@@ -60,9 +62,14 @@ fn start(section: &ModelsConfig, context: &mut StartContext) {
     let services = move || Services::new().with(Models { mutant });
     let (group, mut local) = context.add_table_group(&GROUP, CACHE_BYTES, services);
 
+    let mut runtimes: Vec<Arc<dyn Runtime>> = context.setup.resources.remove().unwrap_or_default();
+    // Only the simulator adds a runtime in this way.
+    let simulated: Option<fn() -> Arc<dyn Runtime>> = context.setup.planted.get();
+    runtimes.extend(simulated.map(|create| create()));
+
     let options = ServerOptions {
         section: section.clone(),
-        runtimes: context.setup.resources.remove().unwrap_or_default(),
+        runtimes,
         exact: Exact {
             mutant: context.setup.planted.get(),
         },

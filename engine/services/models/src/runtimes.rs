@@ -1,13 +1,14 @@
 //! The runtimes of a node, and the choice among them for a new version.
 
 use crate::{
-    Version,
+    SwitchMutant, Version,
     runner::run,
     trial::{synthetic_tensor, try_synthetic},
     upload::Upload,
 };
 use holdfast_host::{Host, contained};
 use holdfast_onnx::{Description, prove_independent_rows};
+use holdfast_planted::planted;
 use holdfast_tensor::{
     Data, Model, ModelError, Runtime, Tensor,
     categories::{CATEGORIES_KEY, Encoder},
@@ -75,12 +76,15 @@ impl Runtimes {
         &self,
         version: &mut Version,
         file: &[u8],
+        mutant: Option<SwitchMutant>,
     ) -> Result<(Box<dyn Model>, Encoder), LoadError> {
         // Earlier releases enabled batching without this proof.
         version.is_batched &= prove_independent_rows(file).is_ok();
         let model = load(self.named(&version.runtime)?, file)?;
-        // Some models reject synthetic inputs, but are still served.
-        let _ = try_synthetic(&*model);
+        if !planted!(mutant, SwitchMutant::NotWarmedUp) {
+            // Some models reject synthetic inputs, but are still served.
+            let _ = try_synthetic(&*model);
+        }
         let description = holdfast_onnx::describe(file)?;
         Ok((model, encoder(&description)?))
     }

@@ -4,10 +4,15 @@
 mod bucket;
 mod command;
 mod reader;
+mod replacing;
 
-use crate::client::{Rows, execute};
+use crate::{
+    clickhouse,
+    client::{Rows, execute},
+};
 use bucket::Bucket;
 use holdfast_columns::{
+    SessionMutant,
     api::ChangeReply,
     publish::{Mutant, StepMutant},
 };
@@ -27,7 +32,7 @@ pub struct Publishing;
 const NAME: &str = "publish";
 const SECOND: u64 = 1_000_000_000;
 /// Only the second has a retention rule.
-const TABLES: [&str; 2] = ["kept", "archived"];
+const TABLES: [&str; 3] = ["kept", "archived", replacing::TABLE];
 /// The time for the last changes to be published. It covers a connection that has to time out.
 const CATCH_UP: Duration = Duration::from_secs(150);
 const MUTANTS: [Mutant; 2] = [Mutant::CommitErrorIgnored, Mutant::RetentionNotRecorded];
@@ -37,6 +42,8 @@ const STEP_MUTANTS: [StepMutant; 4] = [
     StepMutant::FileNotVerified,
     StepMutant::FilesNotSplit,
 ];
+/// The number of the planted bug in `OPTIMIZE TABLE`.
+const REPLACED_ROWS_REMAIN: u8 = 200;
 /// The number of rows that any file may have.
 const SMALL_FILE_ROWS: u64 = 1024;
 
@@ -68,6 +75,9 @@ const BUGS: &[Planted] = planted_bugs! {
         "PB6" "delta-files-not-split" "holdfast-columns" OfScenario(bug_number(StepMutant::FilesNotSplit)),
             "the write amplification of copy-on-write tables",
             "a change to the newest rows rewrites a large file";
+        "PB7" "replaced-rows-remain" "holdfast-columns" OfScenario(REPLACED_ROWS_REMAIN),
+            "ClickHouse's OPTIMIZE without FINAL, which may do nothing",
+            "replaced rows are still published after OPTIMIZE TABLE";
     }
 };
 
@@ -78,6 +88,7 @@ static FULL: FullLane = FullLane {
         "checkpoint-written",
         "client-lost-race",
         "client-published",
+        "replaced-rows-published",
         "rows-archived",
         "sent-again",
     ],
@@ -117,6 +128,7 @@ async fn simulate(world: World, run: Run) -> u64 {
     let keep_local = Duration::from_secs([0, 3, 12][world.plan().seed as usize % 3]);
     let configure = move |_, config: &mut EngineConfig| {
         config.columns.enabled = true;
+        clickhouse::listen(config);
         config.s3 = bucket::section();
         config.publish.directory = Some("s3://lake/tables".into());
         config.publish.tables = TABLES.map(str::to_owned).into();
@@ -124,7 +136,10 @@ async fn simulate(world: World, run: Run) -> u64 {
         config.publish.keep_local = [(TABLES[1].to_owned(), keep_local)].into();
     };
     let step_mutant = own_bug(&run, &STEP_MUTANTS, bug_number);
-    let planted = cluster::plant(own_bug(&run, &MUTANTS, |bug| bug as u8)).with(step_mutant);
+    let of_session = [SessionMutant::ReplacedRowsRemain];
+    let planted = cluster::plant(own_bug(&run, &MUTANTS, |bug| bug as u8))
+        .with(step_mutant)
+        .with(own_bug(&run, &of_session, |_| REPLACED_ROWS_REMAIN));
     holdfast_node_harness::start(&world, planted, configure);
     let bucket = Bucket::start(&world, 0.03);
 
@@ -133,7 +148,10 @@ async fn simulate(world: World, run: Run) -> u64 {
         let bucket = bucket.clone();
         world.client(&format!("writer-{}", number + 1), move |host| async move {
             let mut client = TestClient::new(outside, host, number as u64);
-            let states = write(&mut client, &bucket, TABLES[number]).await;
+            let states = match TABLES[number] {
+                replacing::TABLE => replacing::write(&mut client).await,
+                table => write(&mut client, &bucket, table).await,
+            };
             (states, client.requests)
         })
     };
@@ -155,7 +173,7 @@ async fn simulate(world: World, run: Run) -> u64 {
         let mut client = TestClient::new(outside, host, TABLES.len() as u64);
         for (table, (states, _)) in TABLES.iter().zip(&results) {
             if let Some(states) = states {
-                check(&client, &bucket, table, states).await;
+                check(&mut client, &bucket, table, states).await;
             }
         }
         check_lost_file(&mut client, &bucket, keep_local).await;
@@ -241,15 +259,18 @@ async fn check_lost_file(
 }
 
 async fn check(
-    client: &TestClient,
+    client: &mut TestClient,
     bucket: &Bucket,
     table: &str,
     states: &[Batches],
 ) -> Option<()> {
-    let world = &client.world;
+    let world = client.world.clone();
     let deadline = world.now() + CATCH_UP;
-    let last = states.last()?;
     loop {
+        let last = &match table {
+            replacing::TABLE => replacing::stored(client).await?,
+            _ => states.last()?.clone(),
+        };
         let versions = reader::versions(&bucket.lock(), table);
         client.check(versions.is_ok(), "durability", || {
             format!("missing: {versions:?}")
@@ -290,6 +311,9 @@ async fn check(
         }
         let published = versions.last().map(|version| &version.batches);
         if published == Some(last) {
+            if states.last() != published {
+                world.mark("replaced-rows-published");
+            }
             return Some(());
         }
 

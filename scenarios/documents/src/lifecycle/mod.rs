@@ -7,6 +7,7 @@ mod client;
 mod deletes;
 mod leaderless;
 mod observers;
+mod quorum;
 mod restores;
 mod tokens;
 
@@ -37,17 +38,32 @@ pub struct DocumentLifecycle;
 const NAME: &str = "document-lifecycle";
 const SECOND: u64 = 1_000_000_000;
 /// The scripts. Consecutive seeds take them in turn.
-const MARKS: &[&str] = &["deleted", "leaderless", "restored", "revoked", "observed"];
+const MARKS: &[&str] = &[
+    "deleted",
+    "leaderless",
+    "restored",
+    "revoked",
+    "observed",
+    "without-quorum",
+];
 /// The number of the planted bug in the replicas. Those of the service have lower ones.
 const ENTRIES_NOT_SHARED: u8 = 100;
 
-const MUTANTS: [LifecycleMutant; 6] = [
+const MUTANTS: [LifecycleMutant; 14] = [
     LifecycleMutant::EditsMergedSingly,
     LifecycleMutant::CopyNotChecked,
     LifecycleMutant::FeedIgnoresRestore,
     LifecycleMutant::IssuerNotChecked,
     LifecycleMutant::ShownBeforeStored,
     LifecycleMutant::SilentClientsRemain,
+    LifecycleMutant::ReadBeforeStored,
+    LifecycleMutant::EditNeedsQuorum,
+    LifecycleMutant::RevocationErrorIgnored,
+    LifecycleMutant::LocalTokenKey,
+    LifecycleMutant::PendingEditsListed,
+    LifecycleMutant::UnmergedEditsDecoded,
+    LifecycleMutant::AwarenessNotForwarded,
+    LifecycleMutant::AwarenessJournaled,
 ];
 
 const BUGS: &[Planted] = planted_bugs! {
@@ -73,6 +89,30 @@ const BUGS: &[Planted] = planted_bugs! {
         "Y20" "silent-clients-remain" "holdfast-documents" OfScenario(LifecycleMutant::SilentClientsRemain as u8),
             "presence that ends only with a close frame",
             "the cursor of a client whose node is gone stays forever";
+        "Y21" "read-before-stored" "holdfast-documents" OfScenario(LifecycleMutant::ReadBeforeStored as u8),
+            "this project: stale reads included the journal's unsynced edits",
+            "a read returns an edit that a power cut then loses";
+        "Y22" "edit-needs-quorum" "holdfast-documents" OfScenario(LifecycleMutant::EditNeedsQuorum as u8),
+            "common design error: a local write begins with a consistent read",
+            "a node without a quorum rejects edits with w=1";
+        "Y23" "revocation-error-ignored" "holdfast-documents" OfScenario(LifecycleMutant::RevocationErrorIgnored as u8),
+            "common bug: an error from the commit is only logged",
+            "a node without a quorum acknowledges a revocation";
+        "Y24" "local-token-key" "holdfast-documents" OfScenario(LifecycleMutant::LocalTokenKey as u8),
+            "common session bug: each server generates a signing key if it finds none",
+            "a node without a quorum issues a token that no other node accepts";
+        "Y25" "pending-edits-listed" "holdfast-documents" OfScenario(LifecycleMutant::PendingEditsListed as u8),
+            "the dirty read anomaly",
+            "a list shows edits that are not committed";
+        "Y26" "unmerged-edits-decoded" "holdfast-documents" OfScenario(LifecycleMutant::UnmergedEditsDecoded as u8),
+            "Yjs keeps updates whose dependencies are missing outside the document",
+            "the export of the edits that lost against a delete is incomplete";
+        "Y27" "awareness-not-forwarded" "holdfast-documents" OfScenario(LifecycleMutant::AwarenessNotForwarded as u8),
+            "Yjs servers behind a load balancer, which share only documents",
+            "a client does not see the cursors of other nodes' clients";
+        "Y28" "awareness-journaled" "holdfast-documents" OfScenario(LifecycleMutant::AwarenessJournaled as u8),
+            "common bug: ephemeral messages share the durable channel",
+            "names and cursors are written to disk";
     }
 };
 
@@ -166,12 +206,16 @@ async fn simulate(world: World, run: Run) -> u64 {
 }
 
 async fn perform(script: &str, users: &Users, rng: &mut SeededRng) -> Checked {
+    if script == "without-quorum" {
+        quorum::request_first_token(users, rng).await?;
+    }
     users.await_cluster().await?;
     match script {
         "deleted" => deletes::run(users, rng).await,
         "leaderless" => leaderless::run(users, rng).await,
         "observed" => observers::run(users, rng).await,
         "restored" => restores::run(users, rng).await,
+        "without-quorum" => quorum::run(users, rng).await,
         _ => tokens::run(users, rng).await,
     }
 }

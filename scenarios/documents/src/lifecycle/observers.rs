@@ -1,21 +1,26 @@
 //! What a connected client sees while nodes fail: only edits that survive a power cut, and only clients that are present.
+//! Their awareness states must not reach a disk.
 
 use super::client::{Users, write};
 use crate::client::{awareness, message};
 use bytes::Bytes;
-use futures_util::{SinkExt, StreamExt};
+use futures_util::{FutureExt, SinkExt, StreamExt, future::select_all};
 use holdfast_crdt::{Document, StateVector};
 use holdfast_harness::{
     cluster::{CLIENT_PORT, name},
-    expect::Checked,
+    expect::{Checked, require},
 };
 use holdfast_host::Stream;
 use holdfast_sim::{check::Violation, draw::SeededRng, full::World};
-use serde_json::json;
-use std::{net::SocketAddr, time::Duration};
+use serde_json::{Value, json};
+use std::{net::SocketAddr, path::Path, time::Duration};
 use tokio_tungstenite::{WebSocketStream, client_async, tungstenite::Message};
 
 const DOCUMENT: &str = "board";
+const STALE: &str = "board?consistency=stale";
+/// The editor's awareness state.
+const STATE: &str = r#"{"name":"the editor's name"}"#;
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The time for a message to reach a client on a healthy network.
 const LATENCY: Duration = Duration::from_secs(1);
 /// The silence after which a client counts as gone.
@@ -27,9 +32,10 @@ pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
     let nodes = users.shuffled_nodes(rng);
     users.commit(nodes[0], write(DOCUMENT, "a")).await?;
     let mut editor = Socket::open(users, nodes[0]).await?;
+    let neighbor = Socket::open(users, nodes[0]).await?;
     let mut observer = Socket::open(users, nodes[1]).await?;
 
-    let present = awareness(1, 1, "{}");
+    let present = awareness(1, 1, STATE);
     editor.send(&present).await;
     let subject = "the state of a client of another node";
     observer
@@ -39,7 +45,8 @@ pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
 
     // The observer's node does not learn that the editor disconnects.
     users.partition(&[&nodes[..1], &nodes[1..]]);
-    lose_power_after_broadcast(users, rng, editor).await?;
+    lose_power_once_seen(users, rng, editor, neighbor).await?;
+    check_disks(&users.world)?;
 
     let gone = awareness(1, 1, "null");
     let deadline = announced_at + GONE_AFTER + EXPIRY_INTERVAL + LATENCY;
@@ -54,11 +61,31 @@ pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
     Ok(())
 }
 
-/// An isolated node with a slow disk loses power while it stores an edit, or else as soon as it has broadcast it.
-async fn lose_power_after_broadcast(
+/// Checks that no file contains the editor's awareness state.
+fn check_disks(world: &World) -> Checked {
+    for node in 0..world.plan().nodes {
+        for (path, _) in world.disk(node, |disk| disk.files()) {
+            let bytes = world.disk(node, |disk| disk.contents(&Path::new("/").join(&path)));
+            let bytes = bytes.expect("the file is listed");
+            let is_stored = String::from_utf8_lossy(&bytes).contains(STATE);
+            require(!is_stored, "awareness", || {
+                format!(
+                    "expected no awareness state on {}, got one in {path}",
+                    name(node)
+                )
+            })?;
+        }
+    }
+    Ok(())
+}
+
+/// An isolated node with a slow disk loses power while it stores an edit, or else as soon as the edit's author, another of
+/// its clients or a reader has seen it.
+async fn lose_power_once_seen(
     users: &Users,
     rng: &mut SeededRng,
     mut editor: Socket<'_>,
+    mut neighbor: Socket<'_>,
 ) -> Checked {
     let mut copy = Document::default();
     let mut edit = copy.edit(1);
@@ -66,25 +93,37 @@ async fn lose_power_after_broadcast(
     let update = message(&[0, 2], &edit.finish().expect("it has changed"));
 
     let node = editor.node;
+    let edited = json!({"seen": true});
+    let read = || async { Checked::<Value>::Ok(users.content(node, STALE).await?["map"].clone()) };
+    // Later reads find the document in memory, and need not wait for the disk.
+    read().await?;
+
     let stall = Duration::from_millis(rng.magnitude(1, 3_000));
     users.world.stall_disk(node, stall);
     users
         .world
         .crash_at_disk_op(node, rng.magnitude(1, 100) - 1);
     editor.send(&update).await;
-    let is_seen = editor.receives("an edit", &update, stall + LATENCY).await;
+    let timeout = stall + LATENCY;
+    let poll = async {
+        while !read().await.is_ok_and(|map| map == edited) {
+            users.host.sleep(POLL_INTERVAL).await;
+        }
+    };
+    let witnesses = [
+        editor.receives("its edit", &update, timeout).boxed(),
+        neighbor.receives("an edit", &update, timeout).boxed(),
+        poll.map(|()| true).boxed(),
+    ];
+    let is_seen = select_all(witnesses).await.0;
     users.world.power_cut(node);
     users.world.restart(node);
     if !is_seen {
         return Ok(());
     }
 
-    let target = format!("{DOCUMENT}?consistency=stale");
-    let read = || async { Ok(users.content(node, &target).await?["map"].clone()) };
     let subject = ("durability", "an edit that a client had seen");
-    users
-        .eventually(subject, &json!({"seen": true}), read)
-        .await
+    users.eventually(subject, &edited, read).await
 }
 
 struct Socket<'a> {

@@ -12,7 +12,8 @@ use imbl::{OrdMap, Vector};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, sync::Arc};
 
-/// The retention time of an idempotency key, and the maximum number of keys retained.
+/// The retention time of an idempotency key, and the number of keys at which a commit first evicts the oldest. So one key
+/// fewer is certain to be found. Replicas of all versions must evict the same keys.
 const KEYS: (i64, usize) = (DAY, 100_000);
 const MAX_TABLES: usize = 10_000;
 
@@ -368,10 +369,10 @@ mod tests {
         let mut catalog = Catalog::default();
         assert!(!is_replayed(&mut catalog, 0, 0));
         assert!(is_replayed(&mut catalog, 0, DAY - 1));
-        for number in 0..=100_000 {
+        for number in 0..100_000 {
             assert!(!is_replayed(&mut catalog, number, DAY));
         }
-        assert_eq!(catalog.replay(&key(0)).unwrap(), None);
-        assert!(catalog.replay(&key(1)).unwrap().is_some());
+        assert!(is_replayed(&mut catalog, 1, DAY), "the 99,999th newest");
+        assert!(!is_replayed(&mut catalog, 0, DAY), "the 100,000th newest");
     }
 }

@@ -74,7 +74,7 @@ const DEFINITION: Service = Service {
 const IDEMPOTENCY: Parameter = Parameter::header(
     "Idempotency-Key",
     "A unique key for this request. A retry with the same key changes nothing, and its response is marked as replayed. \
-     The last 100,000 keys are retained for a day.",
+     The last 99,999 keys are retained for a day.",
 );
 const READ_ERRORS: &[&[P]] = &[
     &[

@@ -69,6 +69,8 @@ pub enum SessionMutant {
     ConcurrentKeysIgnored,
     /// `FOR UPDATE` has no effect.
     ForUpdateIgnored,
+    /// `OPTIMIZE TABLE` does not delete replaced rows.
+    ReplacedRowsRemain,
 }
 
 /// The parameter types of a statement, and its result columns, if any.

@@ -1,7 +1,7 @@
 //! `OPTIMIZE TABLE` and `VACUUM`, and the deletion of replaced rows.
 
 use super::{
-    ATTEMPTS, Reply, Session,
+    ATTEMPTS, Reply, Session, SessionMutant,
     effects::{Changes, Effect, Followup},
     rows::Deleted,
 };
@@ -16,6 +16,7 @@ use holdfast_columnar::{
     Draft, MergePolicy, Schema, Step,
     sql::{ErrorKind, Name, Result, Statement, command::Write},
 };
+use holdfast_planted::planted;
 
 /// Returns the qualified name of a table that the client wants to change, if its rows replace each other.
 pub(super) fn replacing_table(context: &StatementContext, name: &Name) -> Result<Option<Name>> {
@@ -126,7 +127,12 @@ impl Session {
             .filter(|(name, _)| !names.is_temporary(name))
         {
             names.check(WRITES, name)?;
-            if table.schema().details.expires_rows() && !self.transaction().draft.has_changed(name)
+            let details = &table.schema().details;
+            let is_skipped = planted!(
+                self.columns.session_mutant,
+                SessionMutant::ReplacedRowsRemain
+            ) && details.replacing.is_some();
+            if details.expires_rows() && !is_skipped && !self.transaction().draft.has_changed(name)
             {
                 Box::pin(Session::expire(&self.columns, name.clone())).await?;
             }

@@ -225,6 +225,33 @@ fn a_change_rewrites_one_file_of_limited_size() {
 }
 
 #[test]
+fn files_of_wide_rows_are_neither_written_nor_merged_beyond_64_mib() {
+    let Some(node) = Engine::start("publish-wide") else {
+        return;
+    };
+    let lake = TempDir::new().unwrap();
+    let publish = ["columns", "publish", "t", lake.path().to_str().unwrap()];
+    // Snappy cannot compress these 70 MB, and the rows are few enough for one file.
+    node.out(&[
+        "sql",
+        "create table t as select g::text || hashes as s from generate_series(1, 1000) g, \
+         (select string_agg(md5(i::text), '') as hashes from generate_series(1, 2200) i) h",
+    ]);
+    node.out(&publish);
+    // Eight adjacent files are worth merging.
+    for _ in 0..6 {
+        node.out(&["sql", "insert into t values ('narrow')"]);
+        node.out(&publish);
+    }
+
+    let size = |entry: std::io::Result<fs::DirEntry>| entry.unwrap().metadata().unwrap().len();
+    let sizes = Vec::from_iter(fs::read_dir(lake.path()).unwrap().map(size));
+    assert!(sizes.iter().sum::<u64>() > 64 << 20, "{sizes:?}");
+    assert!(sizes.iter().all(|size| *size <= 64 << 20), "{sizes:?}");
+    assert_eq!(file_rows(lake.path()), [500, 500, 1, 1, 1, 1, 1, 1]);
+}
+
+#[test]
 fn settings_without_an_effect_are_rejected() {
     let Some(engine) = std::env::var_os(ENGINE) else {
         return holdfast_fixtures::skip("publish: HOLDFAST_ENGINE does not name the engine");

@@ -6,7 +6,7 @@ mod messages {
 mod reads;
 
 use crate::{
-    Command, CrawlHandle, Done, HandlerMutant,
+    Command, CrawlHandle, Done, ServiceMutant,
     api::WRITES,
     foreign::{self, Call, ForeignReply, Item, Setting, Take},
     millis,
@@ -350,7 +350,7 @@ impl Frontier {
                 request.lease
             }),
         };
-        if planted!(self.handle.mutant, HandlerMutant::LeaseOmitted) {
+        if planted!(self.handle.mutant, ServiceMutant::LeaseOmitted) {
             take.lease = 0;
         }
         // Clients poll constantly, so avoid writing to the log while no URL is ready.

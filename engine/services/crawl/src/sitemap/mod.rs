@@ -232,7 +232,7 @@ impl Published {
             |cursor: PageCursor| handle.read(Consistency::Stale, move |reader| cursor.read(reader));
         let orphans = BTreeSet::new();
         let mut sitemap = build(host, job, key.1.clone(), Gzip::Parts, &orphans, read).await?;
-        if planted!(handle.mutant, crate::HandlerMutant::SitemapStamped)
+        if planted!(handle.mutant, crate::ServiceMutant::SitemapStamped)
             && let Some((_, bytes)) = sitemap.files.last_mut()
         {
             let stamp = format!("<!-- {} -->", host.unix_time().as_nanos());

@@ -25,7 +25,7 @@ mod visit;
 pub use archive::Archives;
 
 use crate::{
-    Chromium, Command, CrawlError, Crawls, Done, Index, Mutant,
+    Chromium, Command, CrawlError, Crawls, Done, Index, Mutant, ServiceMutant,
     command::RobotsCopy,
     decode,
     frontier::{self, Entry, NEW, Queue},
@@ -114,6 +114,7 @@ pub struct Worker {
     ids: Arc<Mutex<ChaCha8Rng>>,
     /// The number of visits in progress.
     visits: watch::Sender<usize>,
+    pub(crate) service_mutant: Option<ServiceMutant>,
 }
 
 /// The reason why a session has ended.
@@ -175,6 +176,7 @@ impl Worker {
             chromium: None,
             mode: Mode::Server,
             visits: watch::Sender::new(0),
+            service_mutant: None,
         })
     }
 

@@ -9,7 +9,7 @@ use super::{
     recorder::Recorded,
 };
 use crate::{
-    SiteIndex,
+    ServiceMutant, SiteIndex,
     command::{Kind, Read, Report, Visit, Visited},
     decode,
     frontier::Entry,
@@ -18,6 +18,7 @@ use crate::{
 };
 use holdfast_api::ProblemKind;
 use holdfast_http::{BodyPolicy, Request, Response};
+use holdfast_planted::planted;
 use holdfast_replica::Consistency;
 use holdfast_tables::{Reader, SqlError};
 use holdfast_web::{Robots, sitemap::Facts, urls::path_and_query};
@@ -87,7 +88,8 @@ impl OutageCheck<'_> {
         else {
             return Some(results);
         };
-        if !self.is_outage(visited).await? {
+        let mutant = self.visit.session.worker.service_mutant;
+        if planted!(mutant, ServiceMutant::OutageIgnored) || !self.is_outage(visited).await? {
             return Some(results);
         }
 
@@ -102,10 +104,14 @@ impl OutageCheck<'_> {
             )),
             ..(**visited).clone()
         };
-        Some(vec![Recorded {
+        let mut replacement = Recorded {
             reports: vec![Report::Visited(failure.into())],
             ..Recorded::default()
-        }])
+        };
+        if planted!(mutant, ServiceMutant::OutageArchived) {
+            replacement.warc = results.into_iter().flat_map(|page| page.warc).collect();
+        }
+        Some(vec![replacement])
     }
 
     async fn is_outage(&self, visited: &Visited) -> Option<bool> {

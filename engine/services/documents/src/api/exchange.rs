@@ -2,7 +2,7 @@
 
 use super::{GetRequest, escape_name, load};
 use crate::{
-    Rooms,
+    LifecycleMutant, Rooms,
     access::{READS, WRITES},
     command::MAX_DOCUMENT_BYTES,
     content,
@@ -23,6 +23,7 @@ use holdfast_api::{
 };
 use holdfast_crdt::StateVector;
 use holdfast_journal::Quorum;
+use holdfast_planted::planted;
 use http::{HeaderValue, Method, Response, StatusCode, header};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -165,9 +166,12 @@ pub(super) const UPDATES: Path = Path {
 
 async fn export(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let (ctx, request) = typed::decode_request::<Tree>(&mut call).await?;
+    let mutant = Rooms::of(ctx.parts).planted();
     let update = match request.version.clone() {
-        Some(version) => stored_version(&ctx, request, version).await?,
-        None => {
+        Some(version) if !planted!(mutant, LifecycleMutant::UnmergedEditsDecoded) => {
+            stored_version(&ctx, request, version).await?
+        }
+        _ => {
             let loaded = load(&ctx, request, DECODED).await?;
             loaded.document().encode(&StateVector::default())
         }

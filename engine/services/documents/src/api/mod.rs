@@ -15,7 +15,7 @@ pub use versions::{
 };
 
 use crate::{
-    Change, Command, Documents, Rooms, SERVICE_NAME,
+    Change, Command, Documents, LifecycleMutant, Rooms, SERVICE_NAME,
     access::{READS, WRITES},
     content,
     extended::Extended,
@@ -39,6 +39,7 @@ use holdfast_api::{
     time, typed, typed_paths, wants_socket,
 };
 use holdfast_journal::{Merge, Merger, Quorum};
+use holdfast_planted::planted;
 use holdfast_tables::{CallError, Reader, Service as _};
 use http::{Method, Response};
 use schemars::JsonSchema;
@@ -202,9 +203,18 @@ async fn list(context: RequestContext<'_>, request: ListRequest) -> HandlerResul
         store::list_within(reader, &prefixes, &after, limit)
     };
     let position = |last: &Listed| After(last.name.clone());
-    let found = context
+    let mut found = context
         .list(&request, store::MAX_DOCUMENTS, read, position)
         .await?;
+    let rooms = Rooms::of(context.parts);
+    if planted!(rooms.planted(), LifecycleMutant::PendingEditsListed) {
+        for document in &mut found.0 {
+            for pending in rooms.journal().pending(&document.name, 0) {
+                document.bytes += pending.entry.payload.len() as u64;
+            }
+        }
+    }
+
     let info = |document: Listed| DocumentInfo {
         name: document.name,
         bytes: document.bytes,

@@ -1,7 +1,7 @@
 //! Issuing and revoking the tokens of WebSocket clients.
 
 use crate::{
-    Rooms,
+    LifecycleMutant, Rooms,
     access::{self, Claims, READS, WRITES},
     command::check_name,
     lifecycle::{Lifecycle, LifecycleCommand},
@@ -14,6 +14,7 @@ use holdfast_api::{
     table::{Operation, Reply},
     time,
 };
+use holdfast_planted::planted;
 use http::{Method, header};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -129,7 +130,11 @@ async fn revoke(
 ) -> HandlerResult<()> {
     user.as_deref().map(check_user).transpose()?;
     let command = LifecycleCommand::RevokeTokens { name, user };
-    let proposed = ctx.propose::<Lifecycle>(&command).await?;
+    let mutant = Rooms::of(ctx.parts).planted();
+    let proposed = match ctx.propose::<Lifecycle>(&command).await {
+        Err(_) if planted!(mutant, LifecycleMutant::RevocationErrorIgnored) => return Ok(().into()),
+        proposed => proposed?,
+    };
     proposed.outcome.map_err(to_problem)?;
     Ok(TypedResponse::from(()).replayed(proposed.replayed))
 }

@@ -326,6 +326,7 @@ impl Exposed {
             values: vec![Vec::new(); design.measures.len()],
             pass: 0..units.len() as u32,
             is_first_pass: true,
+            mutant: None,
             waiting: Vec::new(),
             buffered: Vec::new(),
             max_buffered: MAX_BUFFERED_BYTES / size_of::<BufferedEvent>(),
@@ -374,6 +375,14 @@ struct BufferedEvent {
     value: f64,
 }
 
+/// A planted bug in the join.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JoinMutant {
+    /// Values are summed as floating-point numbers, in the order in which they were read.
+    FloatSums,
+}
+
 /// The second step of an analysis, which reads the events in one or more passes.
 pub struct Join {
     pub(crate) design: Arc<Design>,
@@ -411,6 +420,8 @@ pub struct Join {
     max_buffered: usize,
     pass: std::ops::Range<u32>,
     is_first_pass: bool,
+    #[doc(hidden)]
+    pub mutant: Option<JoinMutant>,
 }
 
 impl Join {
@@ -622,8 +633,11 @@ impl Join {
                     let integer = buffered.value as i64;
                     let parts = ((buffered.value - integer as f64) * SCALE
                         + 0.5_f64.copysign(buffered.value)) as i64;
-                    let sum =
-                        sum_in(words) + i128::from(integer) * SCALE as i128 + i128::from(parts);
+                    let sum = if planted!(self.mutant, JoinMutant::FloatSums) {
+                        ((sum_in(words) as f64 / SCALE + buffered.value) * SCALE) as i128
+                    } else {
+                        sum_in(words) + i128::from(integer) * SCALE as i128 + i128::from(parts)
+                    };
                     (0..4).for_each(|word| words[word] = (sum >> (32 * word)) as u32);
                 }
                 Fold::Values => self.values[at].push((buffered.value, buffered.unit)),
@@ -676,8 +690,14 @@ impl Join {
         }
 
         let mut buffered = std::mem::take(&mut self.buffered);
-        buffered.sort_unstable_by_key(|buffered| (buffered.unit, buffered.event, buffered.id));
-        for copies in buffered.chunk_by(|a, b| (a.unit, a.event, a.id) == (b.unit, b.event, b.id)) {
+        let identity = |event: &BufferedEvent| (event.unit, event.event, event.id);
+        if planted!(self.mutant, JoinMutant::FloatSums) {
+            let read = Vec::from_iter(buffered.iter().map(identity));
+            buffered.sort_by_cached_key(|event| read.iter().position(|id| *id == identity(event)));
+        } else {
+            buffered.sort_unstable_by_key(identity);
+        }
+        for copies in buffered.chunk_by(|a, b| identity(a) == identity(b)) {
             self.tally.repeated_events += copies.len() as u64 - 1;
             let earliest = |left: BufferedEvent, other: &BufferedEvent| BufferedEvent {
                 time: left.time.min(other.time),

@@ -45,7 +45,7 @@ pub use aliases::{ALIAS_EVENT, Aliases};
 pub use assignment::{Assigner, Assignment, SLOTS, Skip};
 pub use design::Design;
 pub use holdfast_events as events;
-pub use join::{Exposed, Horizon, Join};
+pub use join::{Exposed, Horizon, Join, JoinMutant};
 pub use mutant::Mutant;
 pub use phases::Timeline;
 pub use plan::Plan;

@@ -264,7 +264,7 @@ impl Check {
             options.sitemaps &= self.site.is_some() && directory.places.is_whole;
         }
         NewJob {
-            start_urls: start.urls.clone(),
+            start_urls: holdfast_links::with_shared_credentials(start.urls.clone()),
             options,
             scheduled_for: None,
             every_ms: None,

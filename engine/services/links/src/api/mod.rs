@@ -281,7 +281,7 @@ fn new_job(request: NewJobRequest) -> Result<NewJob, Problem> {
         (Some(_), Some(_)) => return Err(invalid("every", "cannot be combined with `every_ms`")),
     };
     Ok(NewJob {
-        start_urls,
+        start_urls: crate::with_shared_credentials(start_urls),
         options: request.options,
         scheduled_for: scheduled_for
             .transpose()

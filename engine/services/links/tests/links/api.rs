@@ -59,6 +59,35 @@ fn all_pages(node: &TestNode, target: &str, list: &str, limit: usize) -> Vec<Val
 }
 
 #[test]
+fn pages_that_are_reached_with_and_without_a_password_are_reported_once() {
+    let node = start();
+    let site = Site::start();
+    let other = Site::start();
+    let link = format!("200 OK\r\nLink: <{}>; rel=next", site.url("/a"));
+    let redirect = format!("302 Found\r\nLocation: {}", site.url("/"));
+    other.change("/", link.leak());
+    other.change("/away", redirect.leak());
+
+    let start_urls = [
+        site.url("/b"),
+        site.url("/").replace("://", "://anna:rose7@"),
+        other.url("/"),
+        other.url("/away"),
+    ];
+    let body = json!({"start_urls": start_urls, "options": {"retries": 0}});
+    let job = create(&node, &body, &[]).headers["location"].clone();
+    assert_eq!(wait_until_over(&node, &job)["pages"], Site::PAGES + 1);
+
+    let results = all_pages(&node, &format!("{job}/results?"), "results", 100);
+    let position = |result: &Value| format!("{} {}", result["source"], result["ordinal"]);
+    let positions = BTreeSet::from_iter(results.iter().map(position));
+    assert_eq!(positions.len(), results.len(), "{results:#?}");
+    let is_from_other = |result: &Value| result["source"] == other.url("/");
+    assert!(results.iter().any(is_from_other), "{results:#?}");
+    assert!(!json!(results).to_string().contains("rose7"));
+}
+
+#[test]
 fn a_site_is_checked_and_every_link_has_its_verdict() {
     let node = start();
     let site = Site::start();
