@@ -74,6 +74,6 @@ pub const BUGS: &[Planted] = planted_bugs! {
             "the result of a dead link shows a start URL's password";
         "L11" "unchecked-reported-alive" "holdfast-links" OfScenario(CheckMutant::UncheckedReportedAlive as u8),
             "common link checker bug: whatever is not broken counts as working",
-            "a link that robots.txt disallows is reported as alive";
+            "a link that could not be checked is reported as alive";
     }
 };

@@ -406,9 +406,11 @@ async fn infer(
     None
 }
 
-/// Returns the number of the current process of a client's node.
+/// Returns a number that grows whenever a client's node loses its loaded models: in a new process, or when a repair starts the
+/// service again.
 fn incarnation(client: &TestClient, node: usize) -> u32 {
-    client.world.incarnation(healthy_nodes(&client.world)[node])
+    let node = healthy_nodes(&client.world)[node];
+    client.world.incarnation(node) + client.world.tasks_started(node, "models") as u32
 }
 
 /// Sends requests to one node at once, and checks the replies. Returns the lowest revision among them, if there are any.

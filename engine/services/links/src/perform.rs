@@ -63,7 +63,7 @@ const MAX_DETAIL: usize = 300;
 /// The delay before a failed read of the tables is retried.
 const READ_RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// A planted bug in what a check discloses.
+/// A planted bug in what a check discloses or reports.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CheckMutant {

@@ -11,7 +11,7 @@ use holdfast_harness::{
     expect::{Checked, require},
 };
 use holdfast_host::Stream;
-use holdfast_sim::{check::Violation, draw::SeededRng, full::World};
+use holdfast_sim::{check::Violation, disk::DiskFault, draw::SeededRng, full::World};
 use serde_json::{Value, json};
 use std::{net::SocketAddr, path::Path, time::Duration};
 use tokio_tungstenite::{WebSocketStream, client_async, tungstenite::Message};
@@ -35,12 +35,15 @@ pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
     let neighbor = Socket::open(users, nodes[0]).await?;
     let mut observer = Socket::open(users, nodes[1]).await?;
 
-    let present = awareness(1, 1, STATE);
-    editor.send(&present).await;
-    let subject = "the state of a client of another node";
-    observer
-        .expect_awareness(subject, &present, LATENCY)
-        .await?;
+    // The first state may also arrive as the response to the request of a room that has just opened.
+    for clock in 1..=2 {
+        let present = awareness(1, clock, STATE);
+        editor.send(&present).await;
+        let subject = "the state of a client of another node";
+        observer
+            .expect_awareness(subject, &present, LATENCY)
+            .await?;
+    }
     let announced_at = users.world.now();
 
     // The observer's node does not learn that the editor disconnects.
@@ -48,7 +51,7 @@ pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
     lose_power_once_seen(users, rng, editor, neighbor).await?;
     check_disks(&users.world)?;
 
-    let gone = awareness(1, 1, "null");
+    let gone = awareness(1, 2, "null");
     let deadline = announced_at + GONE_AFTER + EXPIRY_INTERVAL + LATENCY;
     let subject = "the departure of a silent client";
     let timeout = deadline.saturating_sub(users.world.now());
@@ -79,7 +82,7 @@ fn check_disks(world: &World) -> Checked {
     Ok(())
 }
 
-/// An isolated node with a slow disk loses power while it stores an edit, or else as soon as the edit's author, another of
+/// An isolated node with a slow or failing disk loses power while it stores an edit, or else as soon as the edit's author, another of
 /// its clients or a reader has seen it.
 async fn lose_power_once_seen(
     users: &Users,
@@ -95,11 +98,14 @@ async fn lose_power_once_seen(
     let node = editor.node;
     let edited = json!({"seen": true});
     let read = || async { Checked::<Value>::Ok(users.content(node, STALE).await?["map"].clone()) };
-    // Later reads find the document in memory, and need not wait for the disk.
-    read().await?;
 
     let stall = Duration::from_millis(rng.magnitude(1, 3_000));
-    users.world.stall_disk(node, stall);
+    if rng.chance(0.5) {
+        users.world.stall_disk(node, stall);
+    } else {
+        // Unlike a stall, this does not delay reads.
+        users.world.disk(node, |disk| disk.inject(DiskFault::Write));
+    }
     users
         .world
         .crash_at_disk_op(node, rng.magnitude(1, 100) - 1);
