@@ -32,7 +32,7 @@ pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
     let nodes = users.shuffled_nodes(rng);
     users.commit(nodes[0], write(DOCUMENT, "a")).await?;
     let mut editor = Socket::open(users, nodes[0]).await?;
-    let neighbor = Socket::open(users, nodes[0]).await?;
+    let neighbour = Socket::open(users, nodes[0]).await?;
     let mut observer = Socket::open(users, nodes[1]).await?;
 
     // The first state may also arrive as the response to the request of a room that has just opened.
@@ -48,7 +48,7 @@ pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
 
     // The observer's node does not learn that the editor disconnects.
     users.partition(&[&nodes[..1], &nodes[1..]]);
-    lose_power_once_seen(users, rng, editor, neighbor).await?;
+    lose_power_once_seen(users, rng, editor, neighbour).await?;
     check_disks(&users.world)?;
 
     let gone = awareness(1, 2, "null");
@@ -88,7 +88,7 @@ async fn lose_power_once_seen(
     users: &Users,
     rng: &mut SeededRng,
     mut editor: Socket<'_>,
-    mut neighbor: Socket<'_>,
+    mut neighbour: Socket<'_>,
 ) -> Checked {
     let mut copy = Document::default();
     let mut edit = copy.edit(1);
@@ -118,7 +118,7 @@ async fn lose_power_once_seen(
     };
     let witnesses = [
         editor.receives("its edit", &update, timeout).boxed(),
-        neighbor.receives("an edit", &update, timeout).boxed(),
+        neighbour.receives("an edit", &update, timeout).boxed(),
         poll.map(|()| true).boxed(),
     ];
     let is_seen = select_all(witnesses).await.0;
