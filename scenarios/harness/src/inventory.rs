@@ -5,7 +5,7 @@ use holdfast_api::table::Service;
 use holdfast_record::coverage::Inventory;
 
 /// The kinds of fault and operator action, under the names by which records count them.
-const FAULTS: [&str; 45] = [
+const FAULTS: [&str; 47] = [
     "ambush",
     "backup",
     "bit_flip",
@@ -33,6 +33,7 @@ const FAULTS: [&str; 45] = [
     "packet_duplicated",
     "packet_held",
     "packet_lost",
+    "partial_message",
     "partition",
     "pause",
     "power_cut",
@@ -48,6 +49,7 @@ const FAULTS: [&str; 45] = [
     "sync_error",
     "transfer_leadership",
     "trigger",
+    "unreachable_report",
     "upgrade",
     "write_error",
     "zeroed_page",

@@ -39,9 +39,7 @@ struct Evidence {
 struct Form {
     quote: String,
     planned: Option<String>,
-    #[serde(default)]
     observed: Vec<String>,
-    gap: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -258,7 +256,7 @@ fn the_table_of_kinds_is_quoted_in_full() {
     let mut text = String::from_iter(cells.map(|row| format!("{};", row[1].trim())));
     for form in evidence().form {
         assert!(text.contains(&form.quote), "not found: {}", form.quote);
-        assert_eq!(form.observed.is_empty(), form.gap.is_some());
+        assert!(!form.observed.is_empty(), "{}", form.quote);
         text = text.replacen(&form.quote, "", 1);
     }
     let words = text.split([' ', ',', ';', '.']);

@@ -117,8 +117,16 @@ const CHAINS: &[&[Step]] = &[
     ],
 ];
 
+/// The origin of an action, for the timeline.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Cause {
+    trigger: Trigger,
+    is_random_chain: bool,
+}
+
 #[derive(Clone, Debug)]
 struct Chain {
+    is_random: bool,
     steps: Vec<Step>,
     next: usize,
     /// The time of the last step, or the time from which the first one is armed.
@@ -147,12 +155,16 @@ impl Chains {
         let random = [random_step(), random_step()];
         let enabled = CHAINS.iter().copied().filter(|_| rng.chance(SHARE));
         let chain = |steps: &[Step]| Chain {
+            is_random: false,
             steps: steps.to_vec(),
             next: 0,
             since: 0,
         };
         self.armed = enabled.map(chain).collect();
-        self.armed.push(chain(&random));
+        self.armed.push(Chain {
+            is_random: true,
+            ..chain(&random)
+        });
     }
 
     /// Decides what happens to a message that has reached its node.
@@ -195,8 +207,19 @@ impl<W: Workload> Cluster<W> {
             if awaited != trigger || now < chain.since {
                 continue;
             }
+            let cause = Cause {
+                trigger,
+                is_random_chain: chain.is_random,
+            };
             for &action in actions {
-                self.heap.push(now, Event::Chain { node, action });
+                self.heap.push(
+                    now,
+                    Event::Chain {
+                        node,
+                        action,
+                        cause,
+                    },
+                );
             }
             chain.next = (chain.next + 1) % chain.steps.len();
             chain.since = now;
@@ -207,7 +230,7 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Performs an action that `node` has triggered.
-    pub(super) fn act(&mut self, node: u32, action: Action) {
+    pub(super) fn act(&mut self, node: u32, action: Action, cause: Cause) {
         let at = self.now;
         let mut rng = self.chain_rng(1 + action as u64);
         let timeout = self.setup.settings.raft.election_timeout;
@@ -247,13 +270,21 @@ impl<W: Workload> Cluster<W> {
         }
 
         self.count_fault("chain");
+        let Cause {
+            trigger,
+            is_random_chain,
+        } = cause;
+        let kind = if is_random_chain { "random" } else { "fixed" };
         self.trace.timeline(|t| {
             t.push(TimelineEvent::Fault {
                 at,
                 until: Some(until),
                 lanes: vec![node],
                 fault: "chain".into(),
-                detail: format!("node {} triggers {action:?}", node + 1),
+                detail: format!(
+                    "in a {kind} chain, {trigger:?} on node {} triggers {action:?}",
+                    node + 1
+                ),
             });
         });
     }

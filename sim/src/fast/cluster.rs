@@ -1,7 +1,7 @@
 //! The state of a simulated cluster, its event loop and its clients.
 
 use super::{
-    chains::{Action, Chains},
+    chains::{Action, Cause, Chains},
     client::{Client, ClientOptions, ClientState, Next, Pending, Reply},
     faults::ActiveFault,
     node::Node,
@@ -112,7 +112,11 @@ pub(super) enum Event<W: Workload> {
     /// An isolated candidate is reconnected.
     Reconnect { node: u32 },
     /// A fault chain acts on a state that a node has reached.
-    Chain { node: u32, action: Action },
+    Chain {
+        node: u32,
+        action: Action,
+        cause: Cause,
+    },
     /// A step of the plan.
     Fault(Step),
     /// The plan's fork begins.
@@ -436,7 +440,11 @@ impl<W: Workload> Cluster<W> {
             Event::Assassinate { node, incarnation } => self.assassinate(node, incarnation),
             Event::Fault(step) => self.fault_step(step),
             Event::Reconnect { node } => self.reconnect(node),
-            Event::Chain { node, action } => self.act(node, action),
+            Event::Chain {
+                node,
+                action,
+                cause,
+            } => self.act(node, action, cause),
             Event::Fork => self.fork(),
             Event::Heal => self.heal(),
             Event::Quiesce => self.quiescing = true,

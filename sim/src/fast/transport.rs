@@ -20,13 +20,13 @@ impl<W: Workload> Cluster<W> {
     pub(super) fn report_arrival(&mut self, from: u32, to: u32, bytes: usize) {
         if self.nodes[to as usize].running.is_none() {
             let peer = u64::from(to) + 1;
-            self.report(from, |running, now| {
+            self.report(from, "unreachable_report", |running, now| {
                 running.replica.handle_unreachable(now, peer);
             });
         } else if bytes >= LONG_MESSAGE_BYTES {
             for (node, other) in [(to, from), (from, to)] {
                 let peer = u64::from(other) + 1;
-                self.report(node, |running, now| {
+                self.report(node, "partial_message", |running, now| {
                     running.monitor.contact(now, peer);
                     running.replica.handle_partial(now, peer);
                 });
@@ -34,12 +34,18 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    fn report(&mut self, node: u32, handle: impl FnOnce(&mut Running<W>, Nanos)) {
+    fn report(
+        &mut self,
+        node: u32,
+        kind: &'static str,
+        handle: impl FnOnce(&mut Running<W>, Nanos),
+    ) {
         let machine = &mut self.nodes[node as usize];
         if let Some(running) = &mut machine.running
             && self.now >= machine.paused_until
         {
             handle(running, machine.clock.monotonic(self.now).as_nanos());
+            self.count_fault(kind);
             self.drain(node);
         }
     }
