@@ -5,7 +5,7 @@ use holdfast_api::{
     auth::{Authenticator, CachedKeys, ConfiguredKeys, KeyStore, StoredKey},
 };
 use holdfast_host::Host;
-use holdfast_keys::ReplicatedKeys;
+use holdfast_keys::{LookupMutant, ReplicatedKeys};
 use holdfast_tables::TablesHandle;
 use std::{sync::Arc, time::Duration};
 
@@ -52,8 +52,17 @@ impl ApiKeys {
 
     /// Returns an authenticator that accepts these keys and those in the cluster's tables.
     pub fn authenticator(&self, host: &Host, tables: &TablesHandle) -> Authenticator {
+        self.authenticator_with_mutant(host, tables, None)
+    }
+
+    pub(crate) fn authenticator_with_mutant(
+        &self,
+        host: &Host,
+        tables: &TablesHandle,
+        mutant: Option<LookupMutant>,
+    ) -> Authenticator {
         let configured: ConfiguredKeys = self.configured.iter().cloned().collect();
-        let replicated = ReplicatedKeys::new(tables.clone());
+        let replicated = ReplicatedKeys::new(tables.clone()).with_mutant(host, mutant);
         let cached = CachedKeys::new(host, replicated, self.cache_ttl, CACHED_KEYS);
         let stores: [Arc<dyn KeyStore>; 2] = [Arc::new(configured), Arc::new(cached)];
         Authenticator::with_stores(host, stores.into())

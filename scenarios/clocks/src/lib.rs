@@ -34,7 +34,7 @@ const NAME: &str = "clocks";
 /// The number of a planted bug in the service. Bugs of the fast lane have lower numbers.
 const NUMBERS_BEGIN_ANEW: u8 = 100;
 
-/// Returns the number of a planted bug in an operation that needs a majority.
+/// Returns the number of a planted bug in the quorum of an operation.
 const fn of_quorum(bug: QuorumMutant) -> u8 {
     NUMBERS_BEGIN_ANEW + 1 + bug as u8
 }
@@ -88,6 +88,12 @@ const BUGS: &[Planted] = planted_bugs! {
         "V15" "events-acknowledged-early" "holdfast-clocks" OfScenario(of_quorum(QuorumMutant::EventsAcknowledgedEarly)),
             "MySQL's semi-synchronous replication, which becomes asynchronous after a timeout",
             "a node without a majority acknowledges an event";
+        "V16" "local-write-reads-majority" "holdfast-clocks" OfScenario(of_quorum(QuorumMutant::MajorityReadBeforeWrite)),
+            "common quorum bug: an internal read ignores the request's quorum",
+            "a write with w=1 fails on a node without a majority";
+        "V17" "stale-read-needs-majority" "holdfast-clocks" OfScenario(of_quorum(QuorumMutant::StaleReadConfirmed)),
+            "common API bug: a parameter is parsed, but its default is used",
+            "a stale read fails on a node without a majority";
     }
 };
 

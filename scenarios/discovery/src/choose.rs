@@ -23,7 +23,7 @@ const MINUTE: u64 = 60 * SECOND;
 /// The client port of nodes and dishonest providers.
 pub(super) const CLIENT_PORT: u16 = 7480;
 /// The peer port of a member with a fixed address. A member that moves cycles through consecutive ports.
-const PEER_PORT: u16 = 7481;
+pub(super) const PEER_PORT: u16 = 7481;
 /// The number of ports that a moving member cycles through.
 const PORTS: u32 = 4;
 /// The DHT port of all machines.
@@ -32,6 +32,9 @@ pub(super) const DHT_PORT: u16 = 6881;
 const DATA: &str = "/data";
 /// The file that holds the cluster's secret key.
 pub(super) const KEY_FILE: &str = "/secret/cluster.key";
+/// The file that holds the key for peer encryption, and that key.
+pub(super) const PEER_KEY_FILE: &str = "/secret/peer.key";
+pub(super) const PEER_KEY: &str = "the-key-that-all-members-of-the-cluster-share";
 /// The directory for a neighbour's routing table.
 const TABLES: &str = "/dht";
 /// The directory for a neighbour's downloads.
@@ -99,6 +102,17 @@ pub(super) struct Chosen {
     pub cuts_puts: bool,
     /// Whether all members stay down long enough for their DHT records to expire.
     pub is_forgotten: bool,
+    /// The wrong list that is published during the faults, if any. Such a run ends with them.
+    pub wrong_list: Option<WrongList>,
+}
+
+/// The error in a correctly signed list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum WrongList {
+    /// It names a non-member.
+    NonMember,
+    /// It has another host's address for some members. These runs use peer encryption.
+    Address,
 }
 
 /// Returns the fault plan for a seed.
@@ -196,6 +210,8 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
         corruption_rate: if rng.chance(0.5) { 0.4 } else { 0.0 },
         cuts_puts: rng.chance(0.5),
         is_forgotten: rng.chance(0.2),
+        wrong_list: (rng.chance(0.2))
+            .then(|| *rng.pick(&[WrongList::NonMember, WrongList::Address])),
     }
 }
 
@@ -285,6 +301,9 @@ impl Chosen {
         }
         config.raft.election_timeout = self.election_timeout;
         config.raft.heartbeat_interval = self.election_timeout / 5;
+        if self.wrong_list == Some(WrongList::Address) {
+            config.peer_tls.cluster_key = Some(PEER_KEY_FILE.into());
+        }
         config.links.enabled = false;
         config.dht.enabled = true;
         config.dht.listen = dht_address(member);

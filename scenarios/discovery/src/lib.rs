@@ -26,7 +26,10 @@ pub use planted_bugs::BUGS;
 use futures_util::future::LocalBoxFuture;
 use holdfast_discovery::RosterMutant;
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, cluster::name, corruption, events::EventMenu,
+    FullLane, Outcome, Planted, Run, Scenario,
+    cluster::{name, plant},
+    corruption,
+    events::EventMenu,
     record::own_bug,
 };
 use holdfast_node::TestHooks;
@@ -70,6 +73,7 @@ pub const MARKS: &[&str] = &[
     "stopped-by-a-failed-sync",
     "stranger-asked",
     "upload-given-up",
+    "wrong-address-dialed",
     "all-nodes-lost-power",
     "power-failed-in-a-disk-job",
     "wall-clock-went-back",
@@ -133,7 +137,11 @@ fn start(world: World, run: Run) -> LocalBoxFuture<'static, u64> {
     let mutants = Mutants {
         blobs: run.mutant.and_then(|planted| planted.blobs()),
         node: run.mutant.and_then(|planted| planted.node()),
-        roster: own_bug(&run, &[RosterMutant::AloneAccepted], |bug| bug as u8),
+        roster: own_bug(
+            &run,
+            &[RosterMutant::AloneAccepted, RosterMutant::ListedNodesAdded],
+            |bug| bug as u8,
+        ),
     };
     let chosen = choose::choose(&world.plan());
     Box::pin(simulate(SharedState::new(world, chosen), mutants))
@@ -151,6 +159,7 @@ async fn simulate(shared: SharedState, mutants: Mutants) -> u64 {
             let hooks = TestHooks {
                 blobs_mutant: mutants.blobs,
                 node_mutant: mutants.node,
+                planted: plant(mutants.roster),
                 observer: Some(shared.observer(node)),
                 ..TestHooks::default()
             };
@@ -193,12 +202,23 @@ async fn simulate(shared: SharedState, mutants: Mutants) -> u64 {
         let stops = stops.clone();
         world.client("operator", move |_| workload::operate(shared, stops))
     };
+    let publisher = shared.chosen.wrong_list.map(|kind| {
+        let shared = shared.clone();
+        world.client("judge", move |host| {
+            wrong_list::run_during_faults(shared, host, kind, mutants.roster)
+        })
+    });
     corruption::inject_all(&world, &shared).await;
     let mut operations = 0;
     for client in clients {
         operations += client.await.unwrap_or(0);
     }
     operator.await;
+    if let Some(publisher) = publisher {
+        publisher.await;
+        return operations;
+    }
+
     world
         .sleep_until(world.horizon() + shared.chosen.settling())
         .await;

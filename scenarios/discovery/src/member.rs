@@ -1,7 +1,7 @@
 //! The lifecycle of a member's process, and its local invariants.
 
 use super::{
-    choose::{CLUSTER_SEED, KEY_FILE, blobs_directory},
+    choose::{CLUSTER_SEED, KEY_FILE, PEER_KEY, PEER_KEY_FILE, WrongList, blobs_directory},
     shared::{MemberHandle, NodeHandle, SharedState},
     wrong_list,
 };
@@ -36,7 +36,14 @@ pub(super) async fn live(
     let start = shared.process_began(node);
     shared.corrupt(node, start);
     let lifecycle = Lifecycle::begin(world, node);
-    if host.blocking(write_key).await.is_err() {
+    let has_peer_key = shared.chosen.wrong_list == Some(WrongList::Address);
+    let written = host.blocking(move |disk| {
+        if has_peer_key {
+            write_key(disk, PEER_KEY_FILE, PEER_KEY)?;
+        }
+        write_key(disk, KEY_FILE, &seed_digits(&CLUSTER_SEED))
+    });
+    if written.await.is_err() {
         // The disk has failed; a supervisor restarts the process.
         return;
     }
@@ -103,13 +110,12 @@ pub(super) async fn live(
     lifecycle.end(started, reason, DRAIN).await;
 }
 
-/// Durably writes the secret key, as if the operator had installed it before the first start.
-fn write_key(disk: &mut dyn Disk) -> io::Result<()> {
-    let path = Path::new(KEY_FILE);
+/// Durably writes a secret key, as if the operator had installed it before the first start.
+fn write_key(disk: &mut dyn Disk, path: &str, text: &str) -> io::Result<()> {
+    let path = Path::new(path);
     let directory = path.parent().expect("the file is in a directory");
     disk.create_dir(directory)?;
     let file = disk.open(path, OpenMode::Create)?;
-    let text = seed_digits(&CLUSTER_SEED);
     let written = write_all_at(disk, file, 0, text.as_bytes()).and_then(|()| disk.sync(file));
     disk.close(file);
     written?;

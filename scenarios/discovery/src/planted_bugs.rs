@@ -48,5 +48,11 @@ pub const BUGS: &[Planted] = planted_bugs! {
         "B8" "list-of-one-accepted" "holdfast-discovery" OfScenario(RosterMutant::AloneAccepted as u8),
             "common bootstrap bug: a node that discovers only itself elects itself",
             "a new node forms a separate cluster from a list that names only itself";
+        "B9" "listed-nodes-added" "holdfast-discovery" OfScenario(RosterMutant::ListedNodesAdded as u8),
+            "common discovery bug: the registry is taken for the membership",
+            "a node becomes a member because a list names it";
+        "B10" "plaintext-fallback" "holdfast-cluster" Node(N::PlainPeerLetIn),
+            "downgrade attacks on opportunistic TLS",
+            "a member talks in plaintext to a discovered host that closes the TLS handshake";
     }
 };

@@ -1,32 +1,116 @@
-//! Publishes a correctly signed list that names a non-member and any subset of the members, and starts that node.
+//! Publishes correctly signed lists that name a non-member, or that have another host's address for a member.
 //!
-//! Writers do not replace such a list, so this comes after all other checks.
+//! Writers do not replace such a list, so it comes after all other checks, or during the faults of a run without them.
 
 use super::{
-    choose::{CLUSTER_SEED, Chosen, DHT_PORT},
+    choose::{CLUSTER_SEED, Chosen, DHT_PORT, PEER_KEY, PEER_PORT, WrongList},
     shared::SharedState,
 };
+use holdfast_api::{PeerNetwork, PlainPeers};
 use holdfast_discovery::{
     Addresses, ClusterSecret, DiscoveryError, Roster, RosterMutant, SignedRoster,
 };
 use holdfast_harness::cluster;
-use holdfast_host::Host;
+use holdfast_host::{Host, race::first};
+use holdfast_http::tls::Mutual;
 use holdfast_kademlia::{PutRequest, SignedPut};
 use holdfast_node::{NodeError, TestHooks};
 use holdfast_peers::NewItem;
 use holdfast_runtime::Node;
-use holdfast_sim::draw::SeededRng;
+use holdfast_sim::draw::{Domain, SeededRng};
 use std::{
-    net::{Ipv4Addr, SocketAddrV4},
+    net::{Ipv4Addr, SocketAddr, SocketAddrV4},
     time::Duration,
 };
+use tokio::io::AsyncReadExt;
 
+/// The first [`Domain::Workload`] entity of the random streams.
+const ENTITY: u64 = 1 << 56;
 /// Higher than that of any list that a member signs.
 const SEQUENCE: i64 = i64::MAX / 4;
 /// The time for which the non-member looks for the list, and for which the members are observed afterwards.
 const WAIT: Duration = Duration::from_secs(30);
 
-/// Runs on the checker's machine, which becomes the non-member.
+/// Publishes a wrong list at some time during the faults.
+pub(super) async fn run_during_faults(
+    shared: SharedState,
+    host: Host,
+    kind: WrongList,
+    mutant: Option<RosterMutant>,
+) {
+    let world = &shared.world;
+    let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, ENTITY);
+    world.sleep(world.horizon().mul_f64(rng.unit() / 3.0)).await;
+    // A node without data adopts any list.
+    while shared.members().len() < shared.chosen.members.len() {
+        if world.now() > world.horizon() {
+            return;
+        }
+        world.sleep(Duration::from_secs(1)).await;
+    }
+
+    match kind {
+        WrongList::NonMember => run(&shared, &host, &mut rng, mutant).await,
+        WrongList::Address => {
+            let listener = listen(
+                &shared,
+                &host,
+                SeededRng::new(world.plan().seed, Domain::Workload, ENTITY + 1),
+            );
+            first(listener, publish_wrong_addresses(&shared, &mut rng)).await;
+        }
+    }
+}
+
+/// Keeps publishing the checker's address for random members, because writers correct their own entries.
+async fn publish_wrong_addresses(shared: &SharedState, rng: &mut SeededRng) {
+    let world = &shared.world;
+    while world.now() < world.horizon() {
+        let members = (0..shared.chosen.count()).map(|member| {
+            let address = if rng.chance(0.5) {
+                format!("judge:{PEER_PORT}")
+            } else {
+                Chosen::static_address(member)
+            };
+            (u64::from(member) + 1, address)
+        });
+        let members = members.collect();
+        publish(shared, members).await;
+        world.sleep(WAIT).await;
+    }
+}
+
+/// Listens at the wrong address, and checks that no member sends anything but a TLS handshake to it. It has no valid key: it
+/// either closes a connection, or presents another key and accepts the member's.
+async fn listen(shared: &SharedState, host: &Host, mut rng: SeededRng) {
+    let secrets = format!("a-key-that-no-member-of-the-cluster-has\n{PEER_KEY}");
+    let keys = Mutual::from_secrets(host, &secrets).expect("the keys are long enough");
+    let network = PeerNetwork::new(host, keys, PlainPeers::Allowed)
+        .host()
+        .network;
+    let address = SocketAddr::from((Ipv4Addr::UNSPECIFIED, PEER_PORT));
+    let mut listener = network.listen(address).await.expect("the port is free");
+    loop {
+        let Ok((mut stream, from)) = listener.accept().await else {
+            continue;
+        };
+        shared.world.mark("wrong-address-dialed");
+        if rng.chance(0.5) {
+            continue;
+        }
+        let world = shared.world.clone();
+        host.spawn("wrong-address", async move {
+            if stream.read_u8().await.is_ok() {
+                let message = format!(
+                    "expected {from} to send nothing to a host without the cluster key, got data"
+                );
+                world.fail("member-proof", message, None);
+            }
+        });
+    }
+}
+
+/// Publishes a list with a non-member and any subset of the members, and starts that node on the checker's machine.
 pub(super) async fn run(
     shared: &SharedState,
     host: &Host,
@@ -50,8 +134,10 @@ pub(super) async fn run(
     let listed = (0..count).filter(|_| rng.chance(share));
     let listed = listed.map(|member| (u64::from(member) + 1, Chosen::static_address(member)));
     publish(shared, listed.chain([(non_member, address)]).collect()).await;
-    // A member looks up the list when it starts.
-    shared.world.restart(rng.range(0, count.into()) as u32);
+    // A member looks up the list when it starts. During the faults, the plan restarts members.
+    if shared.world.now() > shared.world.horizon() {
+        shared.world.restart(rng.range(0, count.into()) as u32);
+    }
 
     let hooks = TestHooks {
         planted: cluster::plant(mutant),
@@ -96,14 +182,15 @@ async fn publish(shared: &SharedState, members: Vec<(u64, String)>) {
     });
     let roster = Roster::new(members.collect()).expect("the addresses are valid");
     let secret = ClusterSecret::from_seed(&CLUSTER_SEED);
+    let sequence = SEQUENCE + shared.world.now().as_micros() as i64;
     let signed =
-        SignedRoster::sign(&secret, &shared.item, SEQUENCE, roster).expect("the list fits");
+        SignedRoster::sign(&secret, &shared.item, sequence, roster).expect("the list fits");
     let item = NewItem::of(PutRequest {
         value: signed.value().to_vec(),
         mutable: Some(SignedPut {
             key: shared.item.key.0,
             salt: shared.item.salt.as_bytes().to_vec(),
-            sequence: SEQUENCE,
+            sequence,
             signature: *signed.signature(),
             cas: None,
         }),
@@ -111,7 +198,8 @@ async fn publish(shared: &SharedState, members: Vec<(u64, String)>) {
     shared.note_wrong_list();
     if let Some(neighbour) = shared.neighbours().pop() {
         // If no node stores it, the non-member finds no list that names it.
-        let _ = neighbour.dht.put(0, item).await;
+        // The neighbour may also crash or pause.
+        first(neighbour.dht.put(0, item), shared.world.sleep(4 * WAIT)).await;
     }
 }
 

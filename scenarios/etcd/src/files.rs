@@ -81,7 +81,7 @@ static FULL: FullLane = FullLane {
     simulate: |world, run| {
         let setup = Setup {
             mutant: own_bug(&run, &MUTANTS, |bug| bug as u8),
-            lease_mutant: None,
+            api_mutant: None,
             configure,
             equip,
         };

@@ -229,7 +229,7 @@ impl History<'_> {
                 "expected lease {id} to start again after the loss of quorum and last until {deadline:.3?}, got its end by {at:.3?}"
             )
         })?;
-        let earliest = leadership.earliest_expiry(deadline);
+        let earliest = leadership.earliest_expiry(self.world, deadline);
         ensure(at >= earliest, "lease-after-election", || {
             format!(
                 "expected the new leader to wait until {earliest:.3?} for a renewal of lease {id}, got its end by {at:.3?}"

@@ -1,7 +1,6 @@
 //! The guarantees for leases across changes of leader and losses of quorum.
 
-use super::{book::Lease, client::Client};
-use holdfast_etcd::{Call, messages::*};
+use super::book::Lease;
 use holdfast_sim::full::World;
 use std::{
     ops::Range,
@@ -12,11 +11,11 @@ use std::{
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
 /// The allowance for nodes that look at their leases only periodically.
 const POLLING: Duration = Duration::from_millis(800);
-/// The TTL of the lease in the drill, and its age at each transfer, in seconds.
-const DRILL_TTL: i64 = 60;
-const DRILL_AGE: i64 = 4;
-/// The number of transfers in a row that must reset the lease. On a lossy network, a single one may be an outage.
-const DRILL_TRANSFERS: u32 = 3;
+
+/// Returns the highest speed of a node's clock, relative to true time.
+pub fn max_clock_rate(world: &World) -> f64 {
+    1.0 + f64::from(world.plan().drift_bound_ppm) / 1e6
+}
 
 /// A time with one leader, or with none. It includes the sample interval at both ends.
 struct Period {
@@ -83,12 +82,12 @@ impl Leadership {
     }
 
     /// Returns the first time from `deadline` on at which a node has led for two election timeouts.
-    pub fn earliest_expiry(&self, deadline: Duration) -> Duration {
+    pub fn earliest_expiry(&self, world: &World, deadline: Duration) -> Duration {
         let Some(election_timeout) = self.election_timeout.get() else {
             return deadline;
         };
         // The leader's clock may run fast.
-        let grace = election_timeout.mul_f64(1.9);
+        let grace = election_timeout.mul_f64(1.9 / max_clock_rate(world));
         let periods = self.periods();
         let expiry = periods.iter().find_map(|period| {
             let at = deadline.max(period.time.start + grace);
@@ -96,47 +95,4 @@ impl Leadership {
         });
         expiry.unwrap_or(deadline)
     }
-}
-
-/// Checks that a quick change of leader does not reset a lease. Returns `None` if the drill was inconclusive.
-pub async fn drill(mut client: Client) -> Option<()> {
-    let world = client.world.clone();
-    let nodes = world.plan().nodes;
-    let election_timeout = *world.shared::<Leadership>().election_timeout.get()?;
-    let request = LeaseGrantRequest {
-        ttl: DRILL_TTL,
-        id: 0,
-    };
-    let id = client
-        .try_any(Call::LEASE_GRANT, &request, &[])
-        .await
-        .ok()?
-        .id;
-
-    let mut remaining = DRILL_TTL;
-    for _ in 0..DRILL_TRANSFERS {
-        world.sleep(Duration::from_secs(DRILL_AGE as u64)).await;
-        let leader = world.leader()?;
-        let successor = (leader + 1) % nodes;
-        let request = MoveLeaderRequest {
-            target_id: u64::from(successor) + 1,
-        };
-        client.channel(leader).await.ok()?;
-        let transfer = client.call_within(election_timeout, leader, Call::MOVE_LEADER, &request);
-        transfer.await.ok()?;
-
-        world.sleep(POLLING).await;
-        let request = LeaseTimeToLiveRequest { id, keys: false };
-        let response = client
-            .call(successor, Call::LEASE_TIME_TO_LIVE, &request)
-            .await;
-        remaining = response.ok()?.ttl;
-        if remaining <= DRILL_TTL - DRILL_AGE {
-            world.mark("lease-outlived-transfer");
-            return Some(());
-        }
-    }
-    client.check(false, "lease-after-transfer", || {
-        format!("expected lease {id} to have at most {} s left after a leadership transfer, got {remaining} s", DRILL_TTL - DRILL_AGE)
-    })
 }

@@ -27,7 +27,7 @@ fn note(client: &Client, id: i64, field: fn(&mut Lease) -> &mut Option<Duration>
     field(book.leases.get_mut(&id).expect("it was requested")).get_or_insert(now);
 }
 
-fn miss(client: &Client, id: i64) {
+pub fn miss(client: &Client, id: i64) {
     note(client, id, |lease| &mut lease.missed_at);
 }
 
@@ -36,7 +36,7 @@ fn release(client: &Client, id: i64) {
 }
 
 /// Acquires a new lease. Returns its id and deadline.
-async fn grant(client: &mut Client, ttl: i64) -> Option<(i64, Duration)> {
+pub async fn grant(client: &mut Client, ttl: i64) -> Option<(i64, Duration)> {
     let id = {
         let mut book = client.book.open();
         let id = book.leases.len() as i64 + 1;
@@ -64,6 +64,13 @@ async fn revoke(client: &mut Client, id: i64) {
     let gone = [Error::LEASE_NOT_FOUND];
     // If this fails, the lease expires.
     let _ = client.try_any(Call::LEASE_REVOKE, &request, &gone).await;
+}
+
+/// Returns the seconds that a node reports as remaining, or -1 if the lease is gone.
+pub async fn time_to_live(client: &mut Client, node: u32, id: i64) -> Option<i64> {
+    let request = LeaseTimeToLiveRequest { id, keys: false };
+    let response = client.call(node, Call::LEASE_TIME_TO_LIVE, &request).await;
+    Some(response.ok()?.ttl)
 }
 
 /// Renews a lease, with a few attempts. Returns its new deadline.

@@ -6,7 +6,9 @@
 
 mod auth;
 mod book;
+mod checkpoints;
 mod client;
+mod countdown;
 mod describe;
 mod files;
 mod history;
@@ -22,15 +24,19 @@ pub use files::EtcdFiles;
 
 use book::Shared;
 use client::Client;
+use countdown::Disturbances;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
     planted_bugs, record::own_bug,
 };
-use holdfast_host::race::{First, first};
-use holdfast_kv::{EtcdMutant as E, etcd::LeaseMutant as L};
+use holdfast_host::{
+    BoxFuture, Host,
+    race::{First, first},
+};
+use holdfast_kv::{ApiMutant as A, EtcdMutant as E};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_replica::Event;
-use holdfast_runtime::{BaseConfig, Hooks, NodeConfig};
+use holdfast_runtime::{BaseConfig, Hooks, LaunchFailure, Node, NodeConfig};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::{Returned, World},
@@ -38,7 +44,7 @@ use holdfast_sim::{
     plan::{FaultKind, FaultPlan, Target},
 };
 use leadership::Leadership;
-use std::time::Duration;
+use std::{convert::Infallible, future::pending, time::Duration};
 
 /// The scenario.
 pub struct Etcd;
@@ -50,10 +56,13 @@ const WRITERS: u32 = 3;
 const TENANTS: u32 = 3;
 const CONTENDERS: u32 = 4;
 const WATCHERS: u32 = 2;
-/// The [`Domain::Workload`] entities of the RNG streams for extra faults, node settings and clients.
+/// The [`Domain::Workload`] entities of the RNG streams for extra faults, node settings, the run's duration and clients.
 const FAULTS: u64 = 1 << 35;
 const SETTINGS: u64 = FAULTS + 1;
+const DURATION: u64 = FAULTS - 1;
 const CLIENT_STREAMS: u64 = 1 << 36;
+/// The drift of fast clocks. The usual drift would shorten a lease by less than a round trip.
+const HIGH_DRIFT_PPM: i32 = 100_000;
 
 const MARKS: &[&str] = &[
     "compacted-read-refused",
@@ -64,6 +73,7 @@ const MARKS: &[&str] = &[
     "lease-outlived-transfer",
     "lease-renewed-late",
     "lock-waited-for",
+    "long-lease-resumed",
     "rest-range-compared",
     "snapshot-received",
     "unanswered-write-happened",
@@ -94,10 +104,19 @@ const MUTANTS: [E; 16] = [
     E::RevisionSplit,
 ];
 
-const LEASE_MUTANTS: [L; 3] = [L::ResetByNewLeader, L::NoGracePeriod, L::OutageCounted];
+const API_MUTANTS: [A; 8] = [
+    A::ResetByNewLeader,
+    A::NoGracePeriod,
+    A::OutageCounted,
+    A::LongGracePeriod,
+    A::NoDriftMargin,
+    A::ExpiryForwarded,
+    A::LastCheckpointSkipped,
+    A::RevisionOfNewestKey,
+];
 
-/// Returns the switch number of a bug in the expiry of leases.
-const fn in_expiry(bug: L) -> u8 {
+/// Returns the switch number of a bug in serving an API.
+const fn in_api(bug: A) -> u8 {
     100 + bug as u8
 }
 
@@ -151,15 +170,30 @@ const BUGS: &[Planted] = planted_bugs! {
         "E16" "revision-split" "holdfast-kv" OfScenario(E::RevisionSplit as u8),
             "etcd's watch guarantees: all events of a revision arrive in one response",
             "a revision is split across two responses during catch-up";
-        "E22" "new-leader-resets-leases" "holdfast-kv" OfScenario(in_expiry(L::ResetByNewLeader)),
+        "E22" "new-leader-resets-leases" "holdfast-kv" OfScenario(in_api(A::ResetByNewLeader)),
             "etcd without lease checkpoints",
             "every change of leader gives all leases their full TTL again";
-        "E23" "new-leader-expires-at-once" "holdfast-kv" OfScenario(in_expiry(L::NoGracePeriod)),
+        "E23" "new-leader-expires-at-once" "holdfast-kv" OfScenario(in_api(A::NoGracePeriod)),
             "common failover bug: no grace period for clients to reconnect",
             "a new leader expires the leases that could not be renewed during its election";
-        "E24" "outage-expires-leases" "holdfast-kv" OfScenario(in_expiry(L::OutageCounted)),
+        "E24" "outage-expires-leases" "holdfast-kv" OfScenario(in_api(A::OutageCounted)),
             "common failover bug: timers run on while no renewal is possible",
             "the time without a quorum counts against a lease";
+        "E25" "new-leader-waits-too-long" "holdfast-kv" OfScenario(in_api(A::LongGracePeriod)),
+            "common configuration bug: one timeout is mistaken for another",
+            "a new leader expires no lease for two request timeouts";
+        "E26" "lease-ignores-drift" "holdfast-kv" OfScenario(in_api(A::NoDriftMargin)),
+            "Gray and Cheriton, Leases (SOSP 1989): a server's fast clock ends a lease early",
+            "a lease has no margin for clock drift";
+        "E27" "expiry-forwarded" "holdfast-kv" OfScenario(in_api(A::ExpiryForwarded)),
+            "this project, found by this scenario",
+            "a deposed leader's expiry reaches its successor during the grace period";
+        "E28" "last-checkpoint-skipped" "holdfast-kv" OfScenario(in_api(A::LastCheckpointSkipped)),
+            "this project: a lease with less than one interval left got no checkpoint",
+            "a restarted node resumes a lease with the time that remained up to ten minutes earlier";
+        "E29" "rest-revision-of-newest-key" "holdfast-kv" OfScenario(in_api(A::RevisionOfNewestKey)),
+            "common etcd client bug: a key's mod_revision is taken for the store's revision",
+            "the REST API reports an earlier revision than the etcd API";
     }
 };
 
@@ -174,7 +208,7 @@ static FULL: FullLane = FullLane {
     simulate: |world, run| {
         let setup = Setup {
             mutant: own_bug(&run, &MUTANTS, |bug| bug as u8),
-            lease_mutant: own_bug(&run, &LEASE_MUTANTS, in_expiry),
+            api_mutant: own_bug(&run, &API_MUTANTS, in_api),
             configure: |_, _, _| {},
             equip: |_, _| {},
         };
@@ -208,8 +242,8 @@ impl Scenario for Etcd {
 }
 
 /// The clients of the workload, with one recorder for each of up to five nodes, the compactor, the inspector, the
-/// guest, the REST client, the checker and the drill.
-const CLIENTS: u32 = WRITERS + TENANTS + CONTENDERS + WATCHERS + 5 + 6;
+/// guest, the REST client, the checker, and one each for countdowns and checkpoints.
+const CLIENTS: u32 = WRITERS + TENANTS + CONTENDERS + WATCHERS + 5 + 7;
 /// A restore would end the recorders' watches.
 const EVENTS: EventMenu = EventMenu::cluster(&["etcd"]).without_restore();
 
@@ -217,13 +251,13 @@ const EVENTS: EventMenu = EventMenu::cluster(&["etcd"]).without_restore();
 #[derive(Clone, Copy)]
 struct Setup {
     mutant: Option<E>,
-    lease_mutant: Option<L>,
+    api_mutant: Option<A>,
     configure: fn(&FaultPlan, &mut NodeConfig, &mut SeededRng),
     equip: fn(&World, &mut Hooks),
 }
 
 /// Returns a plan with the usual faults, and often more that affect leases: a partitioned leader, a step of its wall
-/// clock, and a loss of the quorum.
+/// clock, a loss of the quorum, fast clocks, and leaders that return soon after they were deposed.
 fn draw_plan(name: &str, seed: u64) -> FaultPlan {
     let mut plan = cluster::faults(seed, &cluster::menu(name, HORIZON_NS, 30_000 * MS));
     let mut rng = SeededRng::new(seed, Domain::Workload, FAULTS);
@@ -244,6 +278,20 @@ fn draw_plan(name: &str, seed: u64) -> FaultPlan {
         let at = rng.range(3_000 * MS, 9_000 * MS);
         let until = at + rng.range(3_000 * MS, 6_000 * MS);
         plan.add(at, Some(until), FaultKind::Isolate { targets });
+    }
+    if rng.chance(0.15) {
+        plan.drift_bound_ppm = HIGH_DRIFT_PPM.unsigned_abs();
+        let targets = vec![Target::All];
+        let drift_ppm = HIGH_DRIFT_PPM;
+        plan.add(0, None, FaultKind::ClockDrift { targets, drift_ppm });
+    }
+    if rng.chance(0.25) && plan.nodes > 1 {
+        for earliest in [2_000 * MS, 6_000 * MS, 10_000 * MS] {
+            let side = vec![Target::Leader];
+            let at = earliest + rng.range(0, 2_000 * MS);
+            let until = at + rng.magnitude(400 * MS, 2_500 * MS);
+            plan.add(at, Some(until), FaultKind::Partition { side });
+        }
     }
     plan
 }
@@ -269,32 +317,50 @@ pub fn adapt(config: &mut BaseConfig, rng: &mut SeededRng) {
     config.etcd.publish = rng.chance(0.5);
 }
 
-fn start_nodes(world: &World, setup: Setup) {
-    let outside = world.clone();
-    let configure = move |node, config: &mut NodeConfig, hooks: &mut Hooks| {
+/// The processes of the nodes.
+struct Nodes {
+    world: World,
+    setup: Setup,
+}
+
+impl cluster::Process for Nodes {
+    fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut Hooks) {
+        let Nodes { world, setup } = self;
         let entity = SETTINGS + 1 + u64::from(node);
-        let mut rng = SeededRng::new(outside.plan().seed, Domain::Workload, entity);
+        let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, entity);
         config.raft.snapshot_entries = rng.magnitude(30, 200);
         config.raft.keep_entries = rng.magnitude(2, 40);
         adapt(config, &mut rng);
         // With the lowest limits, a few calls suffice to cause a snapshot or to fill a stream.
-        if outside.plan().tight {
+        if world.plan().tight {
             config.raft.snapshot_entries = 3;
             config.raft.keep_entries = 1;
             config.etcd.stream_bytes = 64;
         }
-        (setup.configure)(&outside.plan(), config, &mut rng);
+        (setup.configure)(&world.plan(), config, &mut rng);
 
-        let leadership = outside.shared::<Leadership>();
+        let leadership = world.shared::<Leadership>();
         leadership
             .election_timeout
             .get_or_init(|| config.raft.election_timeout);
 
-        hooks.planted = cluster::plant(setup.mutant).with(setup.lease_mutant);
-        hooks.observer = Some(observer(&outside, node, Snapshots(outside.clone())));
-        (setup.equip)(&outside, hooks);
-    };
-    cluster::start_processes(world, configure);
+        hooks.planted = cluster::plant(setup.mutant).with(setup.api_mutant);
+        hooks.observer = Some(observer(world, node, Snapshots(world.clone())));
+        (setup.equip)(world, hooks);
+    }
+
+    fn accompany<'a>(
+        &'a self,
+        host: &'a Host,
+        node: u32,
+        running: &'a Node,
+    ) -> BoxFuture<'a, Result<Infallible, LaunchFailure>> {
+        Box::pin(async move {
+            let disturbances = self.world.shared::<Disturbances>();
+            disturbances.record(&self.world, host, node, running).await;
+            pending().await
+        })
+    }
 }
 
 /// Starts clients, each on its own machine.
@@ -333,7 +399,11 @@ async fn simulate(world: World, setup: Setup) -> u64 {
         .iter()
         .any(|event| event.action.needs_operator());
     let has_users = rng.chance(0.9) && !has_operator;
-    start_nodes(&world, setup);
+    let nodes = Nodes {
+        world: world.clone(),
+        setup,
+    };
+    cluster::start_processes(&world, nodes);
     let guest = has_users.then_some(Guest);
     let leadership = world.shared::<Leadership>();
     match first(work(world.clone(), guest), leadership.record(&world)).await {
@@ -370,6 +440,7 @@ pub async fn work(world: World, guest: Option<Guest>) -> u64 {
     }
     if !world.is_shared_by_workloads() {
         busy.push(spawner.add("rest", rest::run));
+        busy.push(spawner.add("countdown", countdown::follow));
     }
     for client in busy {
         client.await;
@@ -384,8 +455,9 @@ pub async fn work(world: World, guest: Option<Guest>) -> u64 {
     {
         world.fail(property, message, None);
     }
-    if world.failures().is_empty() && world.plan().nodes > 1 && !world.is_shared_by_workloads() {
-        spawner.add("drill", leadership::drill).await;
+    let is_long = SeededRng::new(world.plan().seed, Domain::Workload, DURATION).chance(0.1);
+    if is_long && world.failures().is_empty() && !world.is_shared_by_workloads() {
+        spawner.add("long-lease", checkpoints::follow).await;
     }
     let book = book.open();
     (book.completed.len() + book.unanswered.len()) as u64

@@ -1,36 +1,31 @@
-//! API keys create other keys and open watches, and are then revoked or expire.
+//! API keys create other keys, and are then revoked.
 
 use super::{
     SECOND,
     keys::Probe,
     users::{CACHE_TTL, User},
 };
-use holdfast_api::{client::Opened, time};
+use holdfast_api::time;
 use holdfast_client::Call;
 use holdfast_harness::{
-    cluster::{name, time_since_faults},
+    cluster::name,
     expect::{Checked, require},
-    rest::{self, RestClient, command},
+    rest::{RestClient, command},
 };
 use holdfast_host::Host;
 use holdfast_sim::{draw::SeededRng, full::World};
 use http::Method;
-use http_body_util::BodyExt;
 use serde_json::{Value, json};
-use std::{path::Path, time::Duration};
+use std::path::Path;
 
-/// The lifetimes of keys that are left to expire, and of the others. No step of a clock reaches the end of the latter.
-const SHORT_LIFE: u64 = 4 * SECOND;
+/// The lifetime of a parent key. No step of a clock reaches its end.
 const LONG_LIFE: u64 = 100 * 365 * 86_400 * SECOND;
 /// The scopes of a parent key, some that they cover, and some that they do not.
 const SCOPES: [&str; 2] = ["keys:write", "kv:read:app/"];
 const COVERED: [&str; 3] = ["keys:write", "kv:read:app/", "kv:read:app/a"];
 const UNCOVERED: [&str; 5] = ["*", "keys:*", "kv:read", "kv:read:app", "kv:*:app/"];
-/// The time for a healthy node to end a watch once it rejects the key. It checks every second.
-const WATCH_GRACE: Duration = Duration::from_secs(4);
-const POLL: Duration = Duration::from_millis(500);
 
-fn create(idempotency_key: &str, scopes: &[&str], expiry: Option<u64>) -> Call {
+pub(super) fn create(idempotency_key: &str, scopes: &[&str], expiry: Option<u64>) -> Call {
     let body = json!({"scopes": scopes, "expires_at": expiry.map(time::format)});
     command(Method::POST, "/v1/keys", idempotency_key).json(&body)
 }
@@ -68,47 +63,6 @@ async fn create_child(
     Ok(Some(child))
 }
 
-/// Checks that no watch with an invalid key delivers a new event. A missing end would prove nothing, because a connection may break
-/// unnoticed.
-async fn check_watches(
-    cluster: &RestClient,
-    host: &Host,
-    watches: Vec<(Probe<'_>, Opened)>,
-) -> Checked {
-    let world = &cluster.world;
-    while time_since_faults(world).is_zero() {
-        world.sleep(POLL).await;
-    }
-    let mut invalid = Vec::new();
-    for (probe, watch) in watches {
-        if probe.is_accepted().await == Some(false) {
-            invalid.push((probe.node, watch));
-        }
-    }
-    world.sleep(WATCH_GRACE).await;
-    let put = command(Method::PUT, "/v1/kv/keys/app/a", "watched").json(&1);
-    cluster.send(&put).await?;
-
-    for (node, mut watch) in invalid {
-        let mut text = String::new();
-        let read = async {
-            while let Some(Ok(frame)) = watch.body.frame().await {
-                text += &String::from_utf8_lossy(&frame.into_data().unwrap_or_default());
-            }
-        };
-        if host.timeout(POLL, read).await.is_ok() {
-            world.mark("watch-of-invalid-key-ended");
-        }
-        require(!text.contains("mod_revision"), "watch-after-key", || {
-            format!(
-                "expected {} to end a watch whose key it rejects, got {text}",
-                name(node)
-            )
-        })?;
-    }
-    Ok(())
-}
-
 /// Checks that no file contains the end of a key, which is part of its secret.
 fn check_disks(world: &World, key: &str) -> Checked {
     let secret = &key[key.len() - 24..];
@@ -134,35 +88,24 @@ fn check_disks(world: &World, key: &str) -> Checked {
 /// Takes one parent key through its life in each step, until the faults end. Returns the number of steps.
 pub(super) async fn run(world: World, host: Host) -> Checked<u64> {
     let cluster = RestClient::new(&world, &host, User::Admin.key(&world));
-    let mut watches = Vec::new();
     let mut last_key = None;
     let mut steps = world.steps(100..2_000);
     let mut count = 0;
     while let Some(mut rng) = steps.next().await {
         count += 1;
         let step = steps.number();
-        let life = *rng.pick(&[SHORT_LIFE, LONG_LIFE, LONG_LIFE]);
-        let expiry = host.unix_time().as_nanos() / SECOND * SECOND + life;
+        let expiry = host.unix_time().as_nanos() / SECOND * SECOND + LONG_LIFE;
         let call = create(&format!("parent-{step}"), &SCOPES, Some(expiry));
-        // A short life may be over by the leader's clock, and the response with the key may have been lost.
-        let parent = cluster.send(&call).await?.result.unwrap_or_default();
+        let parent = cluster.send(&call).await?.body()?;
         let node = rng.range(0, world.plan().nodes.into()) as u32;
-        let Some(probe) = Probe::new(&world, &host, node, &parent) else {
+        // The response with the key may have been lost.
+        let Some(key) = parent["key"].as_str() else {
             continue;
         };
-        last_key = parent["key"].as_str().map(str::to_owned);
+        last_key = Some(key.to_owned());
 
-        let key = last_key.as_ref().and_then(|key| key.parse().ok());
+        let key = key.parse().ok();
         let child = create_child(&RestClient::new(&world, &host, key), expiry, &mut rng).await?;
-        let watch = probe
-            .holder
-            .open(&rest::get("/v1/kv/watch?prefix=app/"))
-            .await;
-        watches.extend(watch.ok().map(|watch| (probe, watch)));
-        if life == SHORT_LIFE {
-            continue;
-        }
-
         let id = parent["id"].as_str().expect("a key has an id");
         let revoke = command(
             Method::DELETE,
@@ -181,7 +124,6 @@ pub(super) async fn run(world: World, host: Host) -> Checked<u64> {
         }
     }
 
-    check_watches(&cluster, &host, watches).await?;
     last_key.map_or(Ok(()), |key| check_disks(&world, &key))?;
     Ok(count)
 }

@@ -4,7 +4,7 @@
 //! result must include all changes that were acknowledged long enough before. [Concurrent writers](race) must not overwrite each
 //! other's changes, and [browsers] must be notified of the last one. An [audit] follows the faults.
 //!
-//! If the nodes require API keys, an administrator also creates and revokes some, and keys create other keys.
+//! If the nodes require API keys, an administrator also creates and revokes some, and keys create other keys and open [watches].
 
 mod audit;
 mod browsers;
@@ -21,16 +21,18 @@ mod race;
 mod reader;
 mod transport;
 mod users;
+mod watches;
 
 use editor::Editor;
 use futures_util::future::{LocalBoxFuture, join_all};
-use holdfast_flags_service::Mutant;
+use holdfast_flags_service::{Mutant, ofrep::ResponseMutant};
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
     expect::Checked, planted_bugs, record::own_bug,
 };
 use holdfast_host::Host;
-use holdfast_keys::api::IssueMutant;
+use holdfast_keys::{LookupMutant, api::IssueMutant};
+use holdfast_kv::ApiMutant;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_runtime::{Catalog, KeyMutant, ServiceList, catalog};
 use holdfast_sim::{
@@ -91,6 +93,21 @@ const fn in_issue(bug: IssueMutant) -> u8 {
     CACHE_TTL_IGNORED + 1 + bug as u8
 }
 
+const OF_LOOKUP: [LookupMutant; 2] = [LookupMutant::Linearizable, LookupMutant::NotBeforeCreation];
+const OF_STREAM: [ApiMutant; 2] = [
+    ApiMutant::StreamIgnoresRevocation,
+    ApiMutant::StreamIgnoresExpiry,
+];
+const VERSION_OMITTED: u8 = 99;
+
+const fn in_lookup(bug: LookupMutant) -> u8 {
+    120 + bug as u8
+}
+
+const fn in_stream(bug: ApiMutant) -> u8 {
+    140 + bug as u8
+}
+
 const BUGS: &[Planted] = planted_bugs! {
     "flags" Full {
         "F1" "never-confirmed" "holdfast-flags-service" OfScenario(Mutant::NeverConfirmed as u8),
@@ -138,6 +155,21 @@ const BUGS: &[Planted] = planted_bugs! {
         "F15" "revocation-cascades" "holdfast-keys" OfScenario(in_issue(IssueMutant::RevocationCascades)),
             "Vault's token hierarchy, in which a token is revoked with its parent",
             "a key is revoked with its creator";
+        "F16" "key-check-needs-leader" "holdfast-keys" OfScenario(in_lookup(LookupMutant::Linearizable)),
+            "common availability bug: authentication reads with the default consistency",
+            "a node without a leader cannot check a stored key";
+        "F17" "key-not-before-creation" "holdfast-keys" OfScenario(in_lookup(LookupMutant::NotBeforeCreation)),
+            "JSON Web Tokens that are rejected as `used before issued` under clock skew",
+            "a node whose clock is behind rejects a new key";
+        "F18" "watch-ignores-revocation" "holdfast-kv" OfScenario(in_stream(ApiMutant::StreamIgnoresRevocation)),
+            "common authorization bug: a stream trusts its credential until that expires",
+            "an etcd watch continues after its key was revoked";
+        "F19" "watch-ignores-expiry" "holdfast-kv" OfScenario(in_stream(ApiMutant::StreamIgnoresExpiry)),
+            "common authorization bug: expiry is checked only when a stream opens",
+            "an etcd watch continues after its key has expired";
+        "F20" "flag-version-omitted" "holdfast-flags-service" OfScenario(VERSION_OMITTED),
+            "OFREP, in which the metadata of a bulk evaluation is optional",
+            "a bulk evaluation does not name its version";
     }
 };
 
@@ -145,8 +177,8 @@ static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 40,
     marks: MARKS,
-    // Two editors, the administrator, the delegator and the auditor.
-    clients: WRITERS + READERS + BROWSERS + 5,
+    // Two editors, the administrator, the delegator, the key holder, the watcher and the auditor.
+    clients: WRITERS + READERS + BROWSERS + 7,
     faults: plan,
     events: EventMenu::cluster(&["flag"]),
     max_clock_error_ns: None,
@@ -202,7 +234,13 @@ async fn simulate(world: World, run: Run) -> u64 {
         &[KeyMutant::CacheTtlIgnored],
         |_| CACHE_TTL_IGNORED,
     ));
-    let planted = planted.with(own_bug(&run, &OF_ISSUE, in_issue));
+    let planted = planted
+        .with(own_bug(&run, &OF_ISSUE, in_issue))
+        .with(own_bug(&run, &OF_LOOKUP, in_lookup))
+        .with(own_bug(&run, &OF_STREAM, in_stream))
+        .with(own_bug(&run, &[ResponseMutant::VersionOmitted], |_| {
+            VERSION_OMITTED
+        }));
     let has_keys = users::has_keys(&world);
     cluster::start(&world, planted, move |_, config| {
         config.set_services(ServiceList::new(&CATALOG));
@@ -257,6 +295,12 @@ pub async fn work(world: World) -> u64 {
         }));
         others.push(spawn(&world, &sets, "delegator", |world, host, _| {
             delegation::run(world, host)
+        }));
+        others.push(spawn(&world, &sets, "key-holder", |world, host, _| {
+            keys::hold(world, host)
+        }));
+        others.push(spawn(&world, &sets, "watcher", |world, host, _| {
+            watches::run(world, host)
         }));
     }
 

@@ -424,6 +424,13 @@ pub fn faulty_member(world: &holdfast_sim::full::World) -> Option<(u32, MemberFa
     faulty.filter(|_| world.plan().nodes >= 3)
 }
 
+/// Returns the number of errors and delays that triggers have injected so far.
+pub fn injections(world: &holdfast_sim::full::World) -> u64 {
+    let faults = world.counts().faults;
+    let kinds = ["injected_error", "delay"];
+    kinds.iter().filter_map(|kind| faults.get(kind)).sum()
+}
+
 /// Whether a node's disk is full or nearly full at some time in the run.
 pub fn fills_a_disk(world: &holdfast_sim::full::World) -> bool {
     world.events().iter().any(|event| {

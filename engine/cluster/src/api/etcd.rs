@@ -39,7 +39,7 @@ pub(super) fn start(
         }),
         mutant: planted.get(),
     };
-    Etcd::with_lease_mutant(parts, planted.get())
+    Etcd::with_mutant(parts, planted.get())
 }
 
 /// Returns the URL at which clients reach the node. If it listens on all interfaces, the host is taken from its peer

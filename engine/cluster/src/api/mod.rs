@@ -118,7 +118,7 @@ pub fn start(
         range_keys: limits.range_keys,
         range_bytes: limits.range_bytes,
     };
-    let kv = KvApi::new(backend.clone(), replica.clone(), kv);
+    let kv = KvApi::new(backend.clone(), replica.clone(), kv).with_mutant(planted.get());
     parts.insert(kv.with_keeper(maintenance.keeper.clone()));
     let readiness = Readiness::new(&backend, maintenance);
     let backups = Backups::new(config, maintenance);

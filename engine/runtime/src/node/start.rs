@@ -129,7 +129,7 @@ pub(super) async fn serve(
         keys.cache_ttl = ApiKeys::default().cache_ttl;
     }
     let authenticator = keys
-        .authenticator(host, &tables)
+        .authenticator_with_mutant(host, &tables, hooks.planted.get())
         .with_tokens(setup.resources.remove::<Arc<TokenVerifier>>())
         .with_signer(setup.resources.remove::<Arc<TokenSigner>>())
         .required_while(maintenance.agreement.requires_keys());

@@ -263,13 +263,15 @@ pub struct ValueReply {
 }
 
 async fn get(context: RequestContext<'_>, request: GetRequest) -> HandlerResult<KeyReply> {
+    let keys = keys::Keys::of(context.parts);
     let quorum = match request.consistency {
         Consistency::Linearizable => Quorum::Majority,
+        Consistency::Stale if planted!(keys.mutant, keys::QuorumMutant::StaleReadConfirmed) => {
+            Quorum::Majority
+        }
         Consistency::Stale => Quorum::Nodes(1),
     };
-    let found = keys::Keys::of(context.parts)
-        .values(&request.key, quorum)
-        .await?;
+    let found = keys.values(&request.key, quorum).await?;
     let values = found.values().iter().map(|(_, stored)| to_reply(stored));
     Ok(TypedResponse::from(KeyReply {
         values: values.collect(),

@@ -19,7 +19,7 @@ use holdfast_planted::planted;
 use holdfast_tables::{CallError, Reader};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-/// A planted bug in an operation that needs a majority.
+/// A planted bug in the quorum of an operation.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum QuorumMutant {
@@ -31,6 +31,10 @@ pub enum QuorumMutant {
     StaleKeyList,
     /// Events are acknowledged after a short wait for their commit, like a write with a small quorum.
     EventsAcknowledgedEarly,
+    /// The read that precedes a write needs a majority, whatever the write's quorum.
+    MajorityReadBeforeWrite,
+    /// A stale read confirms that the node is up to date.
+    StaleReadConfirmed,
 }
 
 /// This node's access to the keys.
@@ -154,7 +158,9 @@ impl Keys {
 
     /// Returns the quorum of the read that precedes a write. One that needs a majority fails there, without an effect, if there is none.
     pub fn read_before(&self, write: Quorum) -> Quorum {
-        if self.journal.count(write) >= self.journal.count(Quorum::Majority) {
+        if self.journal.count(write) >= self.journal.count(Quorum::Majority)
+            || planted!(self.mutant, QuorumMutant::MajorityReadBeforeWrite)
+        {
             Quorum::Majority
         } else {
             Quorum::Nodes(1)

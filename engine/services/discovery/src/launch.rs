@@ -46,7 +46,7 @@ impl Launcher for DiscoveryConfig<'_> {
                 file: roster_file(&setup.node.data),
                 mutant: setup.planted.get(),
             };
-            if let Some(discovery) = Publisher::start(parts)
+            if let Some(discovery) = Publisher::start_with_mutant(parts, setup.planted.get())
                 .await
                 .map_err(LaunchError::service)?
             {

@@ -3,7 +3,7 @@
 use super::{
     Addresses, ClusterSecret, ItemName, LookError, Roster, RosterError, SignError, SignedRoster,
     Unusable,
-    resolve::{DiscoveryError, key_of, save},
+    resolve::{DiscoveryError, RosterMutant, key_of, save},
 };
 use crate::config::DiscoveryConfig;
 use holdfast_cluster::Mutant;
@@ -19,7 +19,7 @@ use holdfast_peers::{
 };
 use holdfast_planted::planted;
 use holdfast_raft::Term;
-use holdfast_replica::{MemberRole, ReplicaHandle, Standing};
+use holdfast_replica::{GroupCommand, MemberRole, ReplicaHandle, Standing};
 use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -202,12 +202,20 @@ pub struct Publisher {
     state: Arc<Mutex<DiscoveryState>>,
     known: Option<SignedRoster>,
     mutant: Option<Mutant>,
+    roster_mutant: Option<RosterMutant>,
 }
 
 impl Publisher {
     /// Starts the task. Returns `None` if discovery is disabled.
     pub async fn start(
         parts: PublisherParts<'_>,
+    ) -> Result<Option<DiscoveryHandle>, DiscoveryError> {
+        Publisher::start_with_mutant(parts, None).await
+    }
+
+    pub(crate) async fn start_with_mutant(
+        parts: PublisherParts<'_>,
+        roster_mutant: Option<RosterMutant>,
     ) -> Result<Option<DiscoveryHandle>, DiscoveryError> {
         let PublisherParts {
             host,
@@ -268,6 +276,7 @@ impl Publisher {
             state: state.clone(),
             known,
             mutant,
+            roster_mutant,
         };
         drop(host.spawn("discovery", publisher.run(queue)));
         Ok(Some(DiscoveryHandle { requests, state }))
@@ -424,6 +433,20 @@ impl Publisher {
             Err(LookError::Unusable(unusable)) if replace => return Ok(Some(unusable.sequence)),
             Err(LookError::Unusable(unusable)) => return Err(unusable.into()),
         };
+        if planted!(self.roster_mutant, RosterMutant::ListedNodesAdded) {
+            for (&node, addresses) in found.roster().members() {
+                if let Some(address) = addresses.peer.clone()
+                    && !self.members.contains_key(&node)
+                {
+                    // The next round tries again.
+                    let _ = self
+                        .replica
+                        .change_group(GroupCommand::Add { node, address })
+                        .await;
+                }
+            }
+        }
+
         let sequence = found.sequence();
         if !found.roster().lists(self.members.keys()) && !self.have_members_changed() {
             return if replace {

@@ -31,6 +31,8 @@ const LOOK_AGAIN: (Duration, Duration) = (Duration::from_millis(500), Duration::
 pub enum RosterMutant {
     /// A new node accepts a list that names only itself.
     AloneAccepted,
+    /// A member adds the nodes of a list to the cluster.
+    ListedNodesAdded,
 }
 
 /// An error from discovering the members to join.

@@ -25,6 +25,14 @@ use sha2::{Digest, Sha256};
 /// The header that selects the flag set, as sent by flagd's clients.
 const SELECTOR: &str = "flagd-selector";
 
+/// A planted bug in a response.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ResponseMutant {
+    /// A bulk evaluation has no metadata of its own, and so names no version.
+    VersionOmitted,
+}
+
 /// Evaluates a flag.
 pub(crate) const EVALUATE_FLAG: Path = Path {
     template: "/ofrep/v1/evaluate/flags/{+key}",
@@ -263,9 +271,15 @@ async fn all(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         set.version
     );
     let stream = json!({"type": "sse", "endpoint": {"requestUri": events}});
+    let mutant = call.parts.get::<ResponseMutant>().copied();
+    let metadata = if planted!(mutant, ResponseMutant::VersionOmitted) {
+        json!({})
+    } else {
+        json!({"flagSetVersion": set.version})
+    };
     let body = json!({
         "flags": flags,
-        "metadata": {"flagSetVersion": set.version},
+        "metadata": metadata,
         "eventStreams": [stream],
     })
     .to_string();

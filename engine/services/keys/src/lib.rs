@@ -19,6 +19,8 @@ pub use compat::*;
 pub use holdfast_api::{ApiKey, KeyHash, KeyId, MalformedHash, MalformedId, MalformedKey};
 pub use holdfast_keys_state::query;
 pub use service::{Keys, MAX_ENDED};
+#[doc(hidden)]
+pub use store::LookupMutant;
 pub use store::ReplicatedKeys;
 pub use types::{ApiKeyInfo, CreatedKey, KeysReply, NewKeyRequest};
 

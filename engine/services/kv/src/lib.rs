@@ -10,6 +10,7 @@
 pub mod api;
 mod compat;
 pub mod etcd;
+mod mutant;
 mod retention;
 
 pub use compat::*;
@@ -21,6 +22,8 @@ pub use holdfast_kv_core::{
     MAX_VALUE_BYTES, Mutant, Put, RangeLimits, RangeRead, RangeResult, Size, SnapshotChunks, Step,
     StepOutcome, Txn, VERSION_BYTES, model,
 };
+#[doc(hidden)]
+pub use mutant::ApiMutant;
 pub use retention::{KvSection, Retention};
 
 use holdfast_kv_core::{Card, Change, TOO_MUCH, budget};

@@ -3,6 +3,7 @@
 //! A value must disappear if and only if a client that read it has since written or deleted the key. Some clients write with
 //! small quorums and read single nodes, on both sides of partitions.
 
+mod availability;
 mod counters;
 mod lists;
 mod preconditions;
@@ -59,8 +60,8 @@ pub(super) static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 40,
     marks: MARKS,
-    // Three more: for preconditions, for lists, and the checker.
-    clients: CLIENTS + LOCAL_CLIENTS + counters::CLIENTS + 3,
+    // Four more: for preconditions, for lists, for availability, and the checker.
+    clients: CLIENTS + LOCAL_CLIENTS + counters::CLIENTS + 4,
     faults: |seed| {
         local::add_long_partition(cluster::faults(
             seed,
@@ -80,6 +81,8 @@ async fn simulate(world: World, run: Run) -> u64 {
         QuorumMutant::PreconditionCheckedEarly,
         QuorumMutant::StaleKeyList,
         QuorumMutant::EventsAcknowledgedEarly,
+        QuorumMutant::MajorityReadBeforeWrite,
+        QuorumMutant::StaleReadConfirmed,
     ];
     let planted = planted.with(own_bug(&run, &quorum_bugs, of_quorum));
     cluster::start(&world, planted, |_, config| {
@@ -109,9 +112,12 @@ async fn work_with(world: World, clients: u32) -> u64 {
         let contender = world.client("contender", move |host| preconditions::run(outside, host));
         let outside = world.clone();
         let lister = world.client("lister", move |host| lists::run(outside, host));
+        let outside = world.clone();
+        let prober = world.client("prober", move |host| availability::run(outside, host));
         counters.work(&world).await;
         contender.await;
         lister.await;
+        prober.await;
     }
     for client in writers {
         client.await;

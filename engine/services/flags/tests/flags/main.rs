@@ -2,5 +2,6 @@
 
 mod agreement;
 mod limits;
+mod outage;
 mod sdks;
 mod service;

@@ -16,7 +16,7 @@ pub use holdfast_api::session::SESSION_HEADER;
 pub use quota::{Keeper, full};
 pub use table::{MANIFEST, SERVICE};
 
-use crate::{KeyRange, Kv};
+use crate::{ApiMutant, KeyRange, Kv};
 use bytes::Bytes;
 use holdfast_api::{
     Backend, Consistency, Problem, ProblemKind, Scope, backend::unread, table::Call,
@@ -45,6 +45,7 @@ pub struct KvApi {
     limits: KvLimits,
     watches: Watches,
     keeper: Option<Keeper>,
+    mutant: Option<ApiMutant>,
 }
 
 /// Returns the state shared by the service's handlers.
@@ -81,6 +82,7 @@ impl KvApi {
             limits,
             watches,
             keeper: None,
+            mutant: None,
         }
     }
 
@@ -89,6 +91,13 @@ impl KvApi {
     pub fn with_keeper(mut self, keeper: Keeper) -> KvApi {
         self.keeper = Some(keeper);
         self
+    }
+
+    /// Plants a bug.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_mutant(self, mutant: Option<ApiMutant>) -> KvApi {
+        KvApi { mutant, ..self }
     }
 
     /// Returns a snapshot of the store with the given consistency.

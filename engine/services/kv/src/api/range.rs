@@ -3,7 +3,7 @@ use super::{
     keys::unexpected,
     types::{CompactReply, CompactRequest, DeleteReply},
 };
-use crate::{Delete, KeyRange, KvCommand, KvOutcome, MAX_COUNTED, Mutant, RangeLimits};
+use crate::{ApiMutant, Delete, KeyRange, KvCommand, KvOutcome, MAX_COUNTED, Mutant, RangeLimits};
 use bytes::Bytes;
 use holdfast_api::{
     Problem, Query, ReplyBody, Scope,
@@ -94,6 +94,10 @@ impl KvApi {
             .await
             .map_err(convert::to_problem)?;
         let mut reply = convert::range(found, now);
+        if planted!(self.mutant, ApiMutant::RevisionOfNewestKey) {
+            let revisions = reply.kvs.iter().map(|pair| pair.mod_revision);
+            reply.revision = revisions.max().unwrap_or(now);
+        }
         if count_only {
             // No pairs were requested, so only the count can have been truncated.
             reply.more = reply.count >= MAX_COUNTED;

@@ -10,8 +10,6 @@ mod watchers;
 
 pub use config::{EtcdSection, member_id, peer_address};
 pub(crate) use holdfast_kv_core::etcd::{check, command, lessor, users};
-#[doc(hidden)]
-pub use serve::LeaseMutant;
 pub use serve::{Backups, Etcd, EtcdParts, Pulse};
 
 /// The etcd version whose API is implemented. Kubernetes enables features based on it.

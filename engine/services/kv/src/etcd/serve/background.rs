@@ -3,11 +3,14 @@
 
 use super::{Etcd, locked};
 use crate::{
-    EtcdMutant, Kv,
+    ApiMutant, EtcdMutant, Kv,
     etcd::{command::Action, users::Principal},
 };
 use holdfast_etcd::Error;
-use holdfast_host::{BoxFuture, Moment, race::both};
+use holdfast_host::{
+    BoxFuture, Moment,
+    race::{First, both, first},
+};
 use holdfast_planted::planted;
 use holdfast_replica::{
     StateFiles,
@@ -20,7 +23,7 @@ const BUSY_PAUSE: Duration = Duration::from_millis(20);
 const QUIET_PAUSE: Duration = Duration::from_millis(200);
 /// The maximum number of leases expired by one command.
 const EXPIRIES: usize = 256;
-/// The checkpoint interval, for leases with more than this time remaining, and the maximum number of leases per
+/// The checkpoint interval, for leases that would restart with more than this time, and the maximum number of leases per
 /// checkpoint command.
 const CHECKPOINT: Duration = Duration::from_secs(300);
 const CHECKPOINTS: usize = 1024;
@@ -30,18 +33,6 @@ const SWEEP_CHANGES: u64 = 64;
 const SWEEP_CHANGES_IN_FILES: u64 = 1024;
 const MAX_SWEEP_CHANGES: u64 = 256 * SWEEP_CHANGES;
 const SWEEP_PAUSE: Duration = Duration::from_millis(2);
-
-/// A planted bug in the expiry of leases.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LeaseMutant {
-    /// A new leader starts all leases again.
-    ResetByNewLeader,
-    /// A new leader expires leases before their holders can have found it.
-    NoGracePeriod,
-    /// The time without a quorum counts against a lease.
-    OutageCounted,
-}
 
 /// Returns the number of changes per sweep step when there are no writes.
 pub(super) fn idle_step(store: &Kv) -> u64 {
@@ -157,7 +148,7 @@ impl LeaseExpiry<'_> {
     fn restart_after_outage(&mut self, max_gap: Duration) {
         let etcd = self.etcd;
         let now = self.etcd.host.now();
-        if !etcd.has_leader() || planted!(etcd.lease_mutant, LeaseMutant::OutageCounted) {
+        if !etcd.has_leader() || planted!(etcd.api_mutant, ApiMutant::OutageCounted) {
             return;
         }
         let last = self.leader_seen_at.replace(now);
@@ -175,6 +166,28 @@ impl LeaseExpiry<'_> {
         let has_quorum = matches!(read.await, Ok(Ok(_)));
         self.leader_seen_at = self.leader_seen_at.filter(|_| has_quorum);
         has_quorum
+    }
+
+    /// Proposes an expiry while this node leads. A former leader's proposal, or its retry, would be forwarded to its
+    /// successor, during that one's grace period.
+    async fn expire(&self, due: Vec<(i64, u64)>) -> Result<(), Error> {
+        let etcd = self.etcd;
+        let term = self.leading_since.map(|(term, _)| term);
+        let is_forwarded = planted!(etcd.api_mutant, ApiMutant::ExpiryForwarded)
+            || planted!(etcd.parts.mutant, EtcdMutant::ExpiryIgnoresRenewal);
+        let mut standing = etcd.parts.replica.disk().standing();
+        let deposed = async {
+            let ended =
+                standing.wait_for(|now| now.leads.then_some(now.term) != term && !is_forwarded);
+            // An error means that the replica has stopped, which also ends the term.
+            let _ = ended.await;
+        };
+
+        let proposal = etcd.replicate(&Principal::Node, Action::Expire(due), &[]);
+        match first(deposed, proposal).await {
+            First::One(()) => Ok(()),
+            First::Other(result) => result.map(drop),
+        }
     }
 }
 
@@ -194,7 +207,7 @@ impl Task for LeaseExpiry<'_> {
             self.leading_since = match (etcd.leads(), self.leading_since) {
                 (Some(term), Some((known, since))) if term == known => Some((term, since)),
                 (Some(term), _) => {
-                    if planted!(etcd.lease_mutant, LeaseMutant::ResetByNewLeader) {
+                    if planted!(etcd.api_mutant, ApiMutant::ResetByNewLeader) {
                         locked(&etcd.lessor).restart();
                     }
                     Some((term, host.now()))
@@ -203,26 +216,34 @@ impl Task for LeaseExpiry<'_> {
                     known.filter(|_| planted!(etcd.parts.mutant, EtcdMutant::ExpiryIgnoresRenewal))
                 }
             };
+            let grace = if planted!(etcd.api_mutant, ApiMutant::LongGracePeriod) {
+                2 * etcd.parts.request_timeout
+            } else {
+                grace
+            };
             let may_expire = self.leading_since.is_some_and(|(_, since)| {
                 host.now().since(since) >= grace
-                    || planted!(etcd.lease_mutant, LeaseMutant::NoGracePeriod)
+                    || planted!(etcd.api_mutant, ApiMutant::NoGracePeriod)
             });
 
             let due = locked(&etcd.lessor).due(&leases, now, EXPIRIES);
             if may_expire && !due.is_empty() {
-                // A former leader's read and proposal would be forwarded to its successor, during that one's grace period.
-                let term = self.leading_since.map(|(term, _)| term);
-                if self.has_quorum().await
-                    && (etcd.leads() == term
-                        || planted!(etcd.parts.mutant, EtcdMutant::ExpiryIgnoresRenewal))
-                {
-                    etcd.replicate(&Principal::Node, Action::Expire(due), &[])
-                        .await?;
+                if self.has_quorum().await {
+                    self.expire(due).await?;
                 }
                 return Ok(Next::Now);
             }
             if may_expire && host.now().since(self.checkpointed) >= CHECKPOINT {
-                let all = locked(&etcd.lessor).long_lived(now, CHECKPOINT);
+                let min_remaining = if planted!(etcd.api_mutant, ApiMutant::LastCheckpointSkipped) {
+                    CHECKPOINT
+                } else {
+                    Duration::ZERO
+                };
+                let mut all = locked(&etcd.lessor).long_lived(now, min_remaining);
+                all.retain(|(id, ..)| {
+                    let lease = leases.get(*id);
+                    lease.is_some_and(|lease| lease.left > CHECKPOINT.as_secs())
+                });
                 for some in all.chunks(CHECKPOINTS) {
                     etcd.replicate(&Principal::Node, Action::Checkpoint(some.to_vec()), &[])
                         .await?;

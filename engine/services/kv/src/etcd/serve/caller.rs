@@ -6,7 +6,7 @@
 
 use super::{Etcd, locked};
 use crate::{
-    KeyRange, Kv,
+    ApiMutant, KeyRange, Kv,
     etcd::{
         check::{Op, Requirement},
         users::{Principal, User, Users},
@@ -15,13 +15,14 @@ use crate::{
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
 use holdfast_api::{
     ClientName, ProblemKind, Scope,
-    auth::{API_KEY_HEADER, Identity, UserClaims},
+    auth::{API_KEY_HEADER, Actor, Identity, UserClaims},
 };
 use holdfast_etcd::{Code, Error, Method, messages::PermissionType};
 use holdfast_host::{
     Moment,
     race::{First, first},
 };
+use holdfast_planted::planted;
 use http::{HeaderMap, HeaderValue, header};
 use ring::hmac;
 use std::{collections::BTreeMap, sync::Arc};
@@ -280,6 +281,26 @@ impl Etcd {
         }
     }
 
+    /// Returns whether the caller's API key has been revoked or has expired.
+    async fn has_invalid_key(&self, caller: &Caller) -> bool {
+        let (Some(key), Some(identity)) = (&caller.key, &caller.identity) else {
+            return false;
+        };
+        let authenticator = &self.parts.backend.authenticator;
+        if planted!(self.api_mutant, ApiMutant::StreamIgnoresRevocation) {
+            let now = self.host.unix_time();
+            return identity.expires().is_some_and(|expires| expires <= now);
+        }
+        if planted!(self.api_mutant, ApiMutant::StreamIgnoresExpiry)
+            && let Actor::Key(id) = identity.actor
+        {
+            return authenticator.is_revoked(id).await.unwrap_or(false);
+        }
+
+        let identified = authenticator.identify(key).await;
+        identified.is_err_and(|problem| problem.kind == ProblemKind::Unauthenticated)
+    }
+
     /// Completes when a stream must end: the node is stopping or was removed, the API key was revoked, or the caller
     /// requires a leader and there has been none for three election timeouts.
     pub(super) async fn end_of(&self, caller: &Caller) -> Error {
@@ -296,10 +317,7 @@ impl Etcd {
                 if caller.needs_leader && leaderless >= 3 {
                     return Error::NO_LEADER;
                 }
-                if let Some(key) = &caller.key
-                    && let Err(problem) = self.parts.backend.authenticator.identify(key).await
-                    && problem.kind == ProblemKind::Unauthenticated
-                {
+                if self.has_invalid_key(caller).await {
                     return Error::INVALID_TOKEN;
                 }
             }

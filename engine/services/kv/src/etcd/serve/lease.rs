@@ -2,7 +2,7 @@
 
 use super::{Caller, Etcd, Reply, ResponseSender, grpc::Requests, locked, watch::send};
 use crate::{
-    EtcdMutant, Kv,
+    ApiMutant, EtcdMutant, Kv,
     etcd::{
         check::{Requirement, SINGLE, span},
         command::{Action, read},
@@ -176,6 +176,8 @@ impl Etcd {
         let leads = self.parts.pulse.leader() == Some(self.parts.node);
         if planted!(self.parts.mutant, EtcdMutant::NewLeaderForgetsLeases) && !leads {
             lessor.overlook(leases)
+        } else if planted!(self.api_mutant, ApiMutant::NoDriftMargin) {
+            lessor.observe(leases, now, 0)
         } else {
             lessor.observe(leases, now, self.parts.drift_ppm)
         }

@@ -14,7 +14,6 @@ mod maintenance;
 mod metrics;
 mod watch;
 
-pub use background::LeaseMutant;
 pub use cached_status::Pulse;
 pub(crate) use caller::Caller;
 pub(crate) use lease::MAX_TTL;
@@ -27,7 +26,7 @@ use super::{
     users::Principal,
     watchers::{Bounds, Watchers},
 };
-use crate::{Card, EtcdMutant, Kv, api::Keeper};
+use crate::{ApiMutant, Card, EtcdMutant, Kv, api::Keeper};
 use bytes::Bytes;
 use grpc::Requests;
 use holdfast_api::Backend;
@@ -96,7 +95,7 @@ pub struct Shared {
     /// Wakes the task that feeds the watchers. Both are created with the first watcher.
     feeder: OnceLock<Arc<Notify>>,
     lessor: Mutex<Lessor>,
-    lease_mutant: Option<LeaseMutant>,
+    api_mutant: Option<ApiMutant>,
     tokens: Mutex<caller::Tokens>,
     /// Limits concurrent password hashing, which is CPU-intensive.
     hashing: tokio::sync::Semaphore,
@@ -150,12 +149,12 @@ fn to_etcd_error(error: RequestError) -> Error {
 impl Etcd {
     /// Creates the API without starting any task. The caller must run [`tend`](Etcd::tend).
     pub fn new(parts: EtcdParts) -> Etcd {
-        Etcd::with_lease_mutant(parts, None)
+        Etcd::with_mutant(parts, None)
     }
 
-    /// Like [`new`](Etcd::new), with a planted bug in the expiry of leases.
+    /// Like [`new`](Etcd::new), with a planted bug.
     #[doc(hidden)]
-    pub fn with_lease_mutant(parts: EtcdParts, lease_mutant: Option<LeaseMutant>) -> Etcd {
+    pub fn with_mutant(parts: EtcdParts, api_mutant: Option<ApiMutant>) -> Etcd {
         let bounds = Bounds {
             watchers: parts.config.watchers,
             stream_bytes: parts.config.stream_bytes as usize,
@@ -167,7 +166,7 @@ impl Etcd {
             watchers: Mutex::new(Watchers::new(bounds, parts.mutant)),
             feeder: OnceLock::new(),
             lessor: Mutex::default(),
-            lease_mutant,
+            api_mutant,
             tokens: Mutex::default(),
             hashing: tokio::sync::Semaphore::new(1),
             large_reads: tokio::sync::Semaphore::new(1),
