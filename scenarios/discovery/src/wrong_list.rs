@@ -62,20 +62,20 @@ pub(super) async fn run_during_faults(
     }
 }
 
-/// Keeps publishing the checker's address for random members, because writers correct their own entries.
+/// Keeps publishing the checker's address for a random member, because writers correct their own entries.
 async fn publish_wrong_addresses(shared: &SharedState, rng: &mut SeededRng) {
     let world = &shared.world;
     while world.now() < world.horizon() {
+        let moved = rng.range(0, shared.chosen.count().into()) as u32;
         let members = (0..shared.chosen.count()).map(|member| {
-            let address = if rng.chance(0.5) {
+            let address = if member == moved {
                 format!("judge:{PEER_PORT}")
             } else {
                 Chosen::static_address(member)
             };
             (u64::from(member) + 1, address)
         });
-        let members = members.collect();
-        publish(shared, members).await;
+        publish(shared, members.collect()).await;
         world.sleep(WAIT).await;
     }
 }

@@ -33,6 +33,8 @@ pub struct Book {
     pub compacted: i64,
     pub completed: Vec<Completion>,
     pub unanswered: Vec<Invocation>,
+    /// The revision of each completed write, with the time at which it was sent.
+    pub writes: Vec<(i64, Duration)>,
     /// The responses to REST range requests, each with the highest observed revision when it was sent.
     pub rest_ranges: Vec<(i64, serde_json::Value)>,
     pub watches: Vec<Watch>,

@@ -322,10 +322,15 @@ impl Client {
                 compacted,
             }
         };
+        let sent = self.world.now();
         match self.send(node, &invocation.txn).await {
             Ok(response) => {
                 let revision = revision_of(&response.header);
                 self.saw(revision);
+                let mut steps = invocation.txn.success.iter();
+                if steps.any(|step| step.request_put.is_some()) {
+                    self.book.open().writes.push((revision, sent));
+                }
                 self.book.open().completed.push(Completion {
                     invocation,
                     node,

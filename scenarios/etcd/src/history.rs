@@ -15,7 +15,7 @@ use super::{
 };
 use holdfast_etcd::messages::*;
 use holdfast_sim::full::World;
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, ops::Range, time::Duration};
 
 /// The result of a check. An error has the violated property and a description.
 type Verdict = Result<(), (&'static str, String)>;
@@ -66,7 +66,7 @@ pub fn check(world: &World, book: &Book) -> Verdict {
     missed.try_for_each(|(id, lease)| {
         lease
             .missed_at
-            .map_or(Ok(()), |at| history.check_end(*id, at))
+            .map_or(Ok(()), |at| history.check_end(*id, Duration::ZERO..at))
     })
 }
 
@@ -199,14 +199,16 @@ impl History<'_> {
                 event_difference(&right, received)
             )
         })?;
-        self.check_end(
-            id,
-            self.book.revisions[(revision - EMPTY - 1) as usize].seen_at,
-        )
+
+        let earlier_writes = self.book.writes.iter().filter(|(at, _)| *at < revision);
+        let after = earlier_writes.map(|(_, sent)| *sent).max();
+        let seen_at = self.book.revisions[(revision - EMPTY - 1) as usize].seen_at;
+        self.check_end(id, after.unwrap_or_default()..seen_at)
     }
 
-    /// Checks that a lease that was gone at `at` had expired or been released.
-    fn check_end(&self, id: i64, at: Duration) -> Verdict {
+    /// Checks that a lease that ended during `time` had expired or been released.
+    fn check_end(&self, id: i64, time: Range<Duration>) -> Verdict {
+        let at = time.end;
         let lease = &self.book.leases[&id];
         if lease.released_at.is_some_and(|released| released <= at) {
             return Ok(());
@@ -229,7 +231,8 @@ impl History<'_> {
                 "expected lease {id} to start again after the loss of quorum and last until {deadline:.3?}, got its end by {at:.3?}"
             )
         })?;
-        let earliest = leadership.earliest_expiry(self.world, deadline);
+        // An expiry that follows a write in the log cannot come from an earlier leader than that write.
+        let earliest = leadership.earliest_expiry(self.world, deadline.max(time.start));
         ensure(at >= earliest, "lease-after-election", || {
             format!(
                 "expected the new leader to wait until {earliest:.3?} for a renewal of lease {id}, got its end by {at:.3?}"

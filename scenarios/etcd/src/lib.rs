@@ -43,6 +43,7 @@ use holdfast_sim::{
     harness::{Onlooker, observer},
     plan::{FaultKind, FaultPlan, Target},
 };
+use holdfast_worker::settings::choose;
 use leadership::Leadership;
 use std::{convert::Infallible, future::pending, time::Duration};
 
@@ -285,12 +286,16 @@ fn draw_plan(name: &str, seed: u64) -> FaultPlan {
         let drift_ppm = HIGH_DRIFT_PPM;
         plan.add(0, None, FaultKind::ClockDrift { targets, drift_ppm });
     }
-    if rng.chance(0.25) && plan.nodes > 1 {
-        for earliest in [2_000 * MS, 6_000 * MS, 10_000 * MS] {
+    // With lease reads, a leader that has just been cut off still proposes expiries.
+    let raft = choose(&plan, None).settings.raft;
+    if raft.lease_reads && rng.chance(0.4) && plan.nodes > 1 {
+        let timeout = raft.election_timeout;
+        let mut at = rng.range(2_000 * MS, 4_000 * MS);
+        while at + 3 * timeout < HORIZON_NS {
             let side = vec![Target::Leader];
-            let at = earliest + rng.range(0, 2_000 * MS);
-            let until = at + rng.magnitude(400 * MS, 2_500 * MS);
+            let until = at + rng.range(timeout * 3 / 2, timeout * 5 / 2);
             plan.add(at, Some(until), FaultKind::Partition { side });
+            at = until + 3 * timeout + rng.range(500 * MS, 1_500 * MS);
         }
     }
     plan
