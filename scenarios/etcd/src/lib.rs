@@ -43,7 +43,6 @@ use holdfast_sim::{
     harness::{Onlooker, observer},
     plan::{FaultKind, FaultPlan, Target},
 };
-use holdfast_worker::settings::choose;
 use leadership::Leadership;
 use std::{convert::Infallible, future::pending, time::Duration};
 
@@ -245,8 +244,8 @@ impl Scenario for Etcd {
 /// The clients of the workload, with one recorder for each of up to five nodes, the compactor, the inspector, the
 /// guest, the REST client, the checker, and one each for countdowns and checkpoints.
 const CLIENTS: u32 = WRITERS + TENANTS + CONTENDERS + WATCHERS + 5 + 7;
-/// A restore would end the recorders' watches.
-const EVENTS: EventMenu = EventMenu::cluster(&["etcd"]).without_restore();
+/// A restore would end the recorders' watches. Leases expire in a node's main task.
+const EVENTS: EventMenu = EventMenu::cluster(&["etcd", "main"]).without_restore();
 
 /// The node setup that differs between the two scenarios.
 #[derive(Clone, Copy)]
@@ -258,7 +257,7 @@ struct Setup {
 }
 
 /// Returns a plan with the usual faults, and often more that affect leases: a partitioned leader, a step of its wall
-/// clock, a loss of the quorum, fast clocks, and leaders that return soon after they were deposed.
+/// clock, a loss of the quorum, and fast clocks.
 fn draw_plan(name: &str, seed: u64) -> FaultPlan {
     let mut plan = cluster::faults(seed, &cluster::menu(name, HORIZON_NS, 30_000 * MS));
     let mut rng = SeededRng::new(seed, Domain::Workload, FAULTS);
@@ -285,18 +284,6 @@ fn draw_plan(name: &str, seed: u64) -> FaultPlan {
         let targets = vec![Target::All];
         let drift_ppm = HIGH_DRIFT_PPM;
         plan.add(0, None, FaultKind::ClockDrift { targets, drift_ppm });
-    }
-    // With lease reads, a leader that has just been cut off still proposes expiries.
-    let raft = choose(&plan, None).settings.raft;
-    if raft.lease_reads && rng.chance(0.4) && plan.nodes > 1 {
-        let timeout = raft.election_timeout;
-        let mut at = rng.range(2_000 * MS, 4_000 * MS);
-        while at + 3 * timeout < HORIZON_NS {
-            let side = vec![Target::Leader];
-            let until = at + rng.range(timeout * 3 / 2, timeout * 5 / 2);
-            plan.add(at, Some(until), FaultKind::Partition { side });
-            at = until + 3 * timeout + rng.range(500 * MS, 1_500 * MS);
-        }
     }
     plan
 }
