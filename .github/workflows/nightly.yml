@@ -73,6 +73,14 @@ jobs:
       - uses: taiki-e/install-action@nextest
       - run: PROPTEST_RNG_SEED=$GITHUB_RUN_ID cargo xtask test --all --apt
 
+  testbed:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - run: cargo xtask conformance testbed
+
   upgrade:
     runs-on: ubuntu-24.04
     timeout-minutes: 90

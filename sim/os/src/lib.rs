@@ -1,12 +1,13 @@
 //! The operating system that a simulated machine's code sees. It is a part of `holdfast-testing`, and has no stable interface.
 //!
-//! A process has real threads, but only one thread of a run has the *turn* at any time. A thread passes it on when it
+//! A process has threads, but only one thread of a run has the *turn* at any time. A thread passes it on when it
 //! waits or wakes another, and the seed picks the successor. When all threads of the process wait, the turn returns to
 //! the simulator, which advances time. A killed process never gets the turn again, so it runs no destructor.
 //!
 //! | Module | Job | `unsafe` |
 //! |---|---|---|
-//! | `scheduler`, `turn` | Decide which thread runs | One real `futex` call |
+//! | `scheduler` | Decides which thread runs | Calls `turn` |
+//! | `turn` | Switches between threads | Yes |
 //! | `trap` | Diverts system calls with a seccomp filter | Yes |
 //! | `overrides` | Replaces the functions of libc that a filter cannot serve | Yes |
 //! | `syscalls` | Decodes each call, or rejects it by name | Only `Call`, which follows pointers |
@@ -34,6 +35,7 @@ mod scheduler;
 mod syscalls;
 mod trap;
 mod turn;
+mod watchdog;
 
 #[doc(hidden)]
 pub use {
@@ -44,10 +46,8 @@ pub use {
 
 /// Ends a run that cannot continue. The parent process reports the message.
 fn abort_run(message: &str) -> ! {
-    scheduler::unscheduled(|| {
-        eprintln!("{message}");
-        std::process::exit(1)
-    })
+    scheduler::unscheduled(|| eprintln!("{message}"));
+    overrides::exit_at_once()
 }
 
 /// Locks a mutex that only the holder of the turn uses.

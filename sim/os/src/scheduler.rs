@@ -1,4 +1,5 @@
 //! Decides which thread runs.
+#![allow(unsafe_code, reason = "this module knows which thread has the turn")]
 
 use crate::{Machine, abort_run, lock, overrides::Clocks, turn::Turn};
 use holdfast_host::Moment;
@@ -25,6 +26,8 @@ const MAX_SPINS: u64 = 1_000_000;
 static THREADS: Mutex<Vec<Entry>> = Mutex::new(Vec::new());
 /// The turn of the thread that runs the world and the Holdfast nodes.
 static SIMULATOR: Turn = Turn::new();
+/// The process whose threads have the turn.
+static RUNNING: Mutex<Option<&Process>> = Mutex::new(None);
 
 /// The part that a real thread plays.
 #[derive(Clone, Copy)]
@@ -60,6 +63,11 @@ pub(crate) fn current_thread() -> Option<&'static Thread> {
 /// Returns the process to which this thread belongs.
 pub fn current_process() -> Option<&'static Process> {
     current_thread().map(|thread| thread.process)
+}
+
+/// Returns the process that has the turn. Any thread may ask.
+pub(crate) fn running_process() -> Option<&'static Process> {
+    *lock(&RUNNING)
 }
 
 /// One incarnation of a machine's program. It is leaked, like the threads that it leaves behind when it is killed.
@@ -148,8 +156,14 @@ impl Process {
             }
         }
         lock(&self.waker).take();
-        self.pass_turn();
-        SIMULATOR.take_or_abort(&self.machine.name);
+        assert!(
+            matches!(ROLE.get(), Role::Simulator),
+            "only the simulator runs processes"
+        );
+        *lock(&RUNNING) = Some(self);
+        // SAFETY: the simulator has the turn.
+        unsafe { SIMULATOR.pass_to(self.next_turn()) };
+        *lock(&RUNNING) = None;
         *lock(&self.waker) = Some(waker.clone());
 
         let threads = lock(&THREADS);
@@ -187,7 +201,7 @@ impl Process {
         }
     }
 
-    /// Adds a thread that can run. It must [take](Turn::take) its turn first.
+    /// Adds a thread that can run. It must be [lent](Turn::lend) before the turn passes on.
     pub(crate) fn add_thread(&'static self) -> &'static Thread {
         let thread = Box::leak(Box::new(Thread {
             process: self,
@@ -203,8 +217,8 @@ impl Process {
         ptr::eq(entry.thread.process, self)
     }
 
-    /// Gives the turn to one of the threads that can run, or else to the simulator.
-    fn pass_turn(&self) {
+    /// Picks one of the threads that can run, or else the simulator.
+    fn next_turn(&self) -> &'static Turn {
         let threads = lock(&THREADS);
         let mut ready = threads
             .iter()
@@ -213,8 +227,7 @@ impl Process {
             0 => None,
             count => ready.nth(self.draw(count)).map(|entry| entry.thread),
         };
-        drop(threads);
-        next.map_or(&SIMULATOR, |thread| &thread.turn).give();
+        next.map_or(&SIMULATOR, |thread| &thread.turn)
     }
 }
 
@@ -269,8 +282,13 @@ impl Thread {
 
     /// Lets the seed choose again which thread of the process runs.
     pub fn switch(&self) {
-        self.process.pass_turn();
-        self.turn.take();
+        assert!(self.is_current(), "only the running thread passes the turn");
+        // SAFETY: this thread has the turn.
+        unsafe { self.turn.pass_to(self.process.next_turn()) };
+    }
+
+    fn is_current(&self) -> bool {
+        current_thread().is_some_and(|thread| ptr::eq(thread, self))
     }
 
     /// Removes a thread that has not started, or that has run all its destructors.
@@ -279,11 +297,13 @@ impl Thread {
     }
 
     /// Passes the turn on for the last time.
-    pub fn exit(&self) {
+    pub fn exit(&'static self) {
+        assert!(self.is_current(), "a thread ends only itself");
         self.remove();
         wake(self.address(), usize::MAX);
         ROLE.set(Role::Outside);
-        self.process.pass_turn();
+        // SAFETY: this thread has the turn, and can no longer be picked.
+        unsafe { self.turn.exit_to(self.process.next_turn()) };
     }
 }
 

@@ -11,6 +11,7 @@ use crate::{
     kernel::FIRST_DESCRIPTOR,
     overrides,
     syscalls::{self, Call},
+    watchdog,
 };
 use libc::{
     BPF_ABS, BPF_ALU, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_JSET, BPF_LD, BPF_RET, BPF_SUB, c_int, c_long,
@@ -73,7 +74,7 @@ const TRAP: sock_filter = statement(BPF_RET, libc::SECCOMP_RET_TRAP);
 /// Diverts the system calls of this thread, and of the threads that it will start. This cannot be undone.
 pub fn install() {
     holdfast_sim::full::intercept_syscalls(on_syscall_function);
-    stay_on_this_processor();
+    watchdog::start();
 
     let mut instructions = filter();
     let program = libc::sock_fprog {
@@ -111,18 +112,6 @@ pub fn disable_address_randomization() {
     const QUERY: libc::c_ulong = 0xffff_ffff;
     // SAFETY: the calls take no pointers.
     unsafe { libc::personality((libc::personality(QUERY) | libc::ADDR_NO_RANDOMIZE) as _) };
-}
-
-/// Only one thread runs at a time, and passing the turn to another processor costs several times as much.
-fn stay_on_this_processor() {
-    // SAFETY: zeros are an empty set, and `CPU_SET` checks its index. A failure only makes the run slower.
-    unsafe {
-        let mut processors: libc::cpu_set_t = mem::zeroed();
-        if let processor @ 0..libc::CPU_SETSIZE = libc::sched_getcpu() {
-            libc::CPU_SET(processor as usize, &mut processors);
-            libc::sched_setaffinity(0, size_of_val(&processors), &processors);
-        }
-    }
 }
 
 fn filter() -> Vec<sock_filter> {

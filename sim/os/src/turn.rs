@@ -1,87 +1,199 @@
-//! The permission to run, which threads pass to each other.
+//! Passes the turn from one thread to another without the kernel's scheduler, whose switches would take half of a run.
+//!
+//! libc creates each thread as usual, with a stack and thread-local storage. The new thread *lends* both to the simulator's
+//! kernel thread, and parks on a small stack of its own. To pass the turn is then to swap the registers and the pointer to
+//! thread-local storage. An exiting thread takes them back, so that libc can free them as usual.
+#![allow(unsafe_code, reason = "switches stacks and thread-local storage")]
 
-use crate::{
-    abort_run,
-    overrides::{cpu_time, original_syscall},
-};
-use libc::{FUTEX_PRIVATE_FLAG, FUTEX_WAIT, FUTEX_WAKE, c_int, c_long, timespec};
+use crate::overrides::original_syscall;
+use libc::{FUTEX_WAIT, FUTEX_WAKE, c_int, ucontext_t};
 use std::{
-    io, ptr,
-    sync::atomic::{AtomicU32, Ordering},
-    time::Duration,
+    arch::asm,
+    cell::{Cell, UnsafeCell},
+    mem::MaybeUninit,
+    ptr,
+    sync::atomic::{
+        AtomicPtr, AtomicU32, AtomicUsize,
+        Ordering::{Acquire, Relaxed, Release},
+    },
 };
 
-const EMPTY: u32 = 0;
-const GRANTED: u32 = 1;
-/// The owner waits in the kernel.
-const AWAITED: u32 = 2;
+const STARTING: u32 = 0;
+const LENT: u32 = 1;
+const RETURNED: u32 = 2;
 
-/// The real time between two checks for progress.
-const CHECK_INTERVAL: timespec = timespec {
-    tv_sec: 5,
-    tv_nsec: 0,
-};
-/// A run that uses less CPU time between two checks has not made progress.
-const MIN_PROGRESS: Duration = Duration::from_millis(1);
+const PARKING_STACK_BYTES: usize = 32 << 10;
 
-/// The turn of one thread.
-pub(crate) struct Turn(AtomicU32);
+/// The thread that has just passed the turn for the last time. Its registers are saved only once its successor runs, which
+/// therefore releases it.
+static EXITING: AtomicPtr<Turn> = AtomicPtr::new(ptr::null_mut());
+
+thread_local! {
+    /// The argument of [`park`].
+    static PARKING: Cell<Option<&'static Turn>> = const { Cell::new(None) };
+}
+
+/// The state of one thread while another has the turn.
+pub(crate) struct Turn {
+    registers: UnsafeCell<MaybeUninit<ucontext_t>>,
+    thread_pointer: AtomicUsize,
+    /// The futex through which the two kernel threads hand the stack over.
+    state: AtomicU32,
+}
+
+// SAFETY: the registers are used only by the kernel thread that `state` names, and only while it holds the turn.
+unsafe impl Sync for Turn {}
 
 impl Turn {
     pub const fn new() -> Turn {
-        Turn(AtomicU32::new(EMPTY))
-    }
-
-    /// Lets the owner run. The caller must not touch shared state until it has taken its own turn again.
-    pub fn give(&self) {
-        if self.0.swap(GRANTED, Ordering::Release) == AWAITED {
-            self.futex(FUTEX_WAKE, 1, None);
+        Turn {
+            registers: UnsafeCell::new(MaybeUninit::zeroed()),
+            thread_pointer: AtomicUsize::new(0),
+            state: AtomicU32::new(STARTING),
         }
     }
 
-    /// Waits for the turn.
-    pub fn take(&self) {
-        self.take_within(None);
-    }
+    /// Lends a new thread to the simulator, and returns at its first turn. The result must be kept until the thread ends.
+    ///
+    /// # Safety
+    /// Only the thread that this belongs to may call it, and only once.
+    pub unsafe fn lend(&'static self) -> ParkingStack {
+        let mut stack = Box::new_uninit_slice(PARKING_STACK_BYTES);
+        self.thread_pointer.store(thread_pointer(), Relaxed);
+        PARKING.set(Some(self));
 
-    /// Like [`take`](Self::take), but ends the run if the thread that has the turn is blocked in the real kernel.
-    pub fn take_or_abort(&self, machine: &str) {
-        let mut previous = None;
-        // One idle interval may be a suspension of the whole test.
-        let mut idle_intervals = 0;
-        while !self.take_within(Some(&CHECK_INTERVAL)) {
-            let used = cpu_time();
-            let is_idle = previous.is_some_and(|previous| used - previous < MIN_PROGRESS);
-            idle_intervals = if is_idle { idle_intervals + 1 } else { 0 };
-            previous = Some(used);
-            if idle_intervals == 2 {
-                abort_run(&format!(
-                    "{machine} is blocked in a call that is not simulated, such as a read from standard input or a C library's lock"
-                ));
-            }
-        }
-    }
-
-    /// Returns false after the timeout.
-    fn take_within(&self, timeout: Option<&timespec>) -> bool {
-        while self.0.swap(AWAITED, Ordering::Acquire) != GRANTED {
-            let result = self.futex(FUTEX_WAIT, AWAITED, timeout);
-            if result < 0 && io::Error::last_os_error().kind() == io::ErrorKind::TimedOut {
-                return false;
-            }
-        }
-        // No other thread runs now, so none can give the turn meanwhile.
-        self.0.store(EMPTY, Ordering::Relaxed);
-        true
-    }
-
-    fn futex(&self, operation: c_int, value: u32, timeout: Option<&timespec>) -> c_long {
-        let operation = operation | FUTEX_PRIVATE_FLAG;
-        let timeout = timeout.map_or(ptr::null(), ptr::from_ref);
-        #[allow(unsafe_code, reason = "the standard library's waits are simulated")]
-        // SAFETY: both pointers are valid during the call.
+        let mut parking = MaybeUninit::<ucontext_t>::zeroed();
+        let parking = parking.as_mut_ptr();
+        // SAFETY: `getcontext` initialises the context, whose stack the caller keeps. A signal handler must not run on the
+        // parked thread, because its thread-local storage is in use.
         unsafe {
-            original_syscall()(libc::SYS_futex, self.0.as_ptr(), operation, value, timeout)
+            libc::getcontext(parking);
+            (*parking).uc_stack.ss_sp = stack.as_mut_ptr().cast();
+            (*parking).uc_stack.ss_size = stack.len();
+            libc::sigfillset(&raw mut (*parking).uc_sigmask);
+            libc::makecontext(parking, park, 0);
+            libc::swapcontext(self.registers(), parking);
         }
+        release_exiting();
+        ParkingStack { _memory: stack }
+    }
+
+    /// Waits until a new thread has been [lent](Self::lend).
+    pub fn await_lending(&self) {
+        self.wait_while(STARTING);
+    }
+
+    /// Lets the thread of `next` run, and returns when this one has the turn again.
+    ///
+    /// # Safety
+    /// This must belong to the thread that has the turn, and `next` to the simulator or a lent thread that has not exited.
+    pub unsafe fn pass_to(&self, next: &Turn) {
+        if !ptr::eq(self, next) {
+            // SAFETY: the caller guarantees it.
+            unsafe { self.switch_to(next) };
+            release_exiting();
+        }
+    }
+
+    /// Lets the thread of `next` run, and returns on this thread's own kernel thread, concurrently with that.
+    ///
+    /// # Safety
+    /// As for [`pass_to`](Self::pass_to). This must have been lent, and `next` must be another.
+    pub unsafe fn exit_to(&'static self, next: &Turn) {
+        EXITING.store(ptr::from_ref(self).cast_mut(), Relaxed);
+        // SAFETY: the caller guarantees it.
+        unsafe { self.switch_to(next) };
+    }
+
+    /// The compiler may keep thread-local addresses across this call: a thread always resumes with its own storage.
+    unsafe fn switch_to(&self, next: &Turn) {
+        self.thread_pointer.store(thread_pointer(), Relaxed);
+        // SAFETY: `next` is suspended, so its registers are saved. Nothing uses thread-local storage between the two calls.
+        unsafe {
+            set_thread_pointer(next.thread_pointer.load(Relaxed));
+            libc::swapcontext(self.registers(), next.registers());
+        }
+    }
+
+    fn registers(&self) -> *mut ucontext_t {
+        self.registers.get().cast()
+    }
+
+    fn set_state(&self, state: u32) {
+        self.state.store(state, Release);
+        self.futex(FUTEX_WAKE, 1);
+    }
+
+    /// The call fails, and so writes `errno`, only if the state has changed. A parked thread has its storage back by then.
+    fn wait_while(&self, state: u32) {
+        while self.state.load(Acquire) == state {
+            self.futex(FUTEX_WAIT, state);
+        }
+    }
+
+    /// The standard library's waits are simulated.
+    fn futex(&self, operation: c_int, value: u32) {
+        let operation = operation | libc::FUTEX_PRIVATE_FLAG;
+        let no_timeout = ptr::null::<libc::timespec>();
+        // SAFETY: the pointer is valid during the call.
+        unsafe {
+            original_syscall()(
+                libc::SYS_futex,
+                self.state.as_ptr(),
+                operation,
+                value,
+                no_timeout,
+            )
+        };
+    }
+}
+
+/// The stack on which a lent thread's kernel thread waits.
+pub(crate) struct ParkingStack {
+    _memory: Box<[MaybeUninit<u8>]>,
+}
+
+/// Runs on the parking stack until the thread has passed the turn for the last time, and then resumes it.
+extern "C" fn park() {
+    let turn = PARKING.get().expect("`lend` has set it");
+    turn.set_state(LENT);
+    turn.wait_while(LENT);
+    // SAFETY: `exit_to` has saved the registers, and no other thread will load them.
+    unsafe { libc::setcontext(turn.registers()) };
+}
+
+fn release_exiting() {
+    // SAFETY: the pointer is null, or from a static reference.
+    if let Some(turn) = unsafe { EXITING.swap(ptr::null_mut(), Relaxed).as_ref() } {
+        turn.set_state(RETURNED);
+    }
+}
+
+fn thread_pointer() -> usize {
+    let pointer;
+    // SAFETY: this only reads the pointer, where the architecture's ABI keeps it.
+    unsafe {
+        #[cfg(target_arch = "x86_64")]
+        asm!("mov {}, fs:0", out(reg) pointer, options(nostack, readonly));
+        #[cfg(target_arch = "aarch64")]
+        asm!("mrs {}, tpidr_el0", out(reg) pointer, options(nostack, readonly));
+    }
+    pointer
+}
+
+/// Makes the kernel thread use another thread's thread-local storage.
+///
+/// # Safety
+/// The caller must switch to that thread's stack next.
+unsafe fn set_thread_pointer(pointer: usize) {
+    // SAFETY: the caller guarantees it.
+    unsafe {
+        #[cfg(target_arch = "x86_64")]
+        {
+            const ARCH_SET_FS: c_int = 0x1002;
+            original_syscall()(libc::SYS_arch_prctl, ARCH_SET_FS, pointer);
+        }
+        #[cfg(target_arch = "aarch64")]
+        asm!("msr tpidr_el0, {}", in(reg) pointer, options(nostack));
     }
 }

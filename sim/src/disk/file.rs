@@ -47,6 +47,10 @@ pub(super) struct File {
     durable_len: u64,
     /// The minimum length since the last sync.
     least_len: u64,
+    /// The lengths that atomic resizes have set since the last sync.
+    atomic_lengths: Vec<u64>,
+    /// Whether a write has extended the file since the last sync.
+    has_grown: bool,
     /// Pages with dirty sectors, in the order in which they were dirtied.
     dirty: Vec<u32>,
     /// Whether a sync has failed. Clean sectors may then differ from their durable copies.
@@ -194,6 +198,7 @@ impl File {
             at += count;
             rest = &rest[count..];
         }
+        self.has_grown |= end > self.len;
         self.len = self.len.max(end);
         Ok(())
     }
@@ -235,6 +240,20 @@ impl File {
         Ok(())
     }
 
+    /// Makes the last [`set_len`](Self::set_len) atomic: unless writes extend the file too, a power cut leaves a length that
+    /// it has had.
+    pub(super) fn make_resize_atomic(&mut self) {
+        self.atomic_lengths.push(self.len);
+    }
+
+    /// Records that the current length is durable.
+    fn settle_length(&mut self) {
+        self.durable_len = self.len;
+        self.least_len = self.len;
+        self.atomic_lengths.clear();
+        self.has_grown = false;
+    }
+
     /// Returns the number of sectors that a sync would write.
     pub(super) fn dirty_sectors(&self) -> u32 {
         let count = |page: &u32| self.slots[*page as usize].dirty.count_ones();
@@ -257,8 +276,7 @@ impl File {
             slot.dirty = 0;
         }
         self.slots.truncate(pages(self.len));
-        self.durable_len = self.len;
-        self.least_len = self.len;
+        self.settle_length();
         if self.deceived {
             // Sectors rewritten since the failed sync are now durable.
             self.deceived = !self.is_durable();
@@ -314,11 +332,16 @@ impl File {
         }
         let min = self.least_len.min(self.durable_len);
         let max = self.len.max(self.durable_len);
-        let len = cut.length(inode, self.durable_len, self.len, min, max);
+        let mut len = cut.length(inode, self.durable_len, self.len, min, max);
+        if !self.has_grown && len != self.durable_len {
+            let lengths = self.atomic_lengths.iter().copied();
+            len = lengths
+                .min_by_key(|other| other.abs_diff(len))
+                .unwrap_or(len);
+        }
         counts.lengths_lost += u64::from(len != self.len);
         self.len = len;
-        self.durable_len = len;
-        self.least_len = len;
+        self.settle_length();
         self.deceived = false;
         self.slots.truncate(pages(len));
         for slot in &mut self.slots {

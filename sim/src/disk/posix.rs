@@ -20,7 +20,7 @@ pub struct Metadata {
     pub len: Option<u64>,
 }
 
-/// Lookups take no time and cannot fail, as if they were cached.
+/// These take no time, and suffer no faults.
 #[doc(hidden)]
 impl SimDisk {
     pub fn metadata(&self, path: &Path) -> io::Result<Metadata> {
@@ -34,6 +34,13 @@ impl SimDisk {
     /// Returns the names in a directory, in byte order.
     pub fn cached_names(&self, path: &Path) -> io::Result<Vec<String>> {
         Ok(self.names.list(self.names.directory(path)?))
+    }
+
+    /// Makes a file's last `set_len` atomic, as `ftruncate` is on journaling file systems. The trait promises less.
+    pub fn make_resize_atomic(&mut self, file: FileId) -> io::Result<()> {
+        let inode = self.handle(file)?.inode;
+        self.inode(inode).file.make_resize_atomic();
+        Ok(())
     }
 
     /// Adds a directory and its parents as if they had always existed.

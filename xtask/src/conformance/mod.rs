@@ -2,6 +2,7 @@
 
 mod scripts;
 mod search;
+pub(crate) mod testbed;
 mod upgrade;
 
 use crate::{Verdict, XtaskError, test};
@@ -23,6 +24,8 @@ enum Suite {
     #[command(visible_alias = "kv")]
     Etcd,
     Search(search::Arguments),
+    /// Run unmodified crates from crates.io in the simulator, and compare its speed with turmoil's
+    Testbed,
     Upgrade(upgrade::Arguments),
     #[command(flatten)]
     Script(scripts::Suite),
@@ -41,6 +44,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
             test::run(root, &tests)
         }
         Suite::Search(arguments) => search::run(root, arguments),
+        Suite::Testbed => testbed::run(root),
         Suite::Upgrade(arguments) => upgrade::run(root, arguments),
         Suite::Script(suite) => scripts::run(root, suite),
     }

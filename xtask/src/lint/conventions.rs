@@ -28,6 +28,9 @@ const IGNORED: [&str; 2] = ["target", "holdfast-data"];
 const SOURCE_DIRECTORIES: [&str; 6] =
     ["engine", "fixtures", "reports", "scenarios", "sim", "xtask"];
 
+/// The workspaces of their own, with their own lock files.
+const OTHER_WORKSPACES: [&str; 3] = ["fixtures/etcd-client", "sim/testbed", "xtask/proto"];
+
 /// Checks the workspace at `root`.
 pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     let mut findings = top(root)?;
@@ -42,8 +45,7 @@ pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
             }
         }
         for file in files(root, Path::new(directory), &["Cargo.toml"])? {
-            // These are workspaces of their own, with their own lock files.
-            if !file.starts_with("fixtures/etcd-client") && !file.starts_with("xtask/proto") {
+            if !OTHER_WORKSPACES.iter().any(|path| file.starts_with(path)) {
                 findings.extend(manifest(&file, &read(root, &file)?));
             }
         }

@@ -15,7 +15,7 @@ mod terms;
 pub(crate) mod tests;
 pub mod tokens;
 
-use crate::{Output, Verdict, XtaskError, cargo};
+use crate::{Output, Verdict, XtaskError, cargo, conformance::testbed};
 use serde::Serialize;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -46,7 +46,7 @@ pub struct Arguments {
     /// Skip clippy and third-party linters
     #[arg(long)]
     pub quick: bool,
-    /// Fail if a third-party linter cannot be installed, instead of skipping it
+    /// Fail if a third-party linter cannot be installed, instead of skipping it, and also run clippy on sim/testbed
     #[arg(long, conflicts_with = "quick")]
     pub strict: bool,
     /// Lint by building with Clippy as the compiler, and check the code size of each library. This is fast after tests that
@@ -172,6 +172,15 @@ fn cargo_checks(arguments: &Arguments) -> Vec<(&'static str, String)> {
     }
 
     checks.push(("fmt", format!("{GENERATOR} --check")));
+    let testbed = format!("--manifest-path {}/Cargo.toml", testbed::DIRECTORY);
+    checks.push(("fmt", format!("{testbed} --check")));
+    // Its dependencies take minutes to check.
+    if arguments.strict {
+        checks.push((
+            "clippy",
+            format!("--locked {testbed} --all-targets -- -D warnings"),
+        ));
+    }
     if arguments.build {
         // With Clippy as the compiler, running the generator lints it too.
         checks.extend(SELECTIONS.map(|selection| ("build", selection.to_owned())));

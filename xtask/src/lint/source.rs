@@ -99,9 +99,11 @@ const EXEMPTIONS: &[(&str, &str)] = &[
     ("sim/hunt/src/watched.rs", "*"),
     ("sim/hunt/src/bin", "*"),
     // Runs users' code on threads with a simulated clock, and searches for a failing seed around it.
-    ("sim/testing/src/os", "*"),
+    ("sim/os", "*"),
     ("sim/testing/src/runtime.rs", "*"),
     ("sim/testing/src/simulation.rs", "*"),
+    // Ordinary tokio programs, as users write them.
+    ("sim/testbed", "*"),
     // Replaces the system call that reads entropy from the kernel.
     ("sim/src/full/entropy.rs", "getrandom"),
     // Reads a plan for `--replay`, before anything is simulated.
@@ -114,7 +116,6 @@ const EXEMPTIONS: &[(&str, &str)] = &[
     ("scenarios/simulator/src/command", "*"),
     // Build scripts write files.
     ("scenarios/released/build.rs", "std::fs"),
-    ("sim/testing/build.rs", "std::fs"),
     // Runs real processes.
     ("scenarios/src/bin", "*"),
     // Reads its own peak memory usage after the simulation.

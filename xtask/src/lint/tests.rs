@@ -54,10 +54,11 @@ pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     }
 
     for file in files(root, Path::new(""), &[".rs"])? {
-        if !root
-            .join(&file)
-            .canonicalize()
-            .is_ok_and(|path| tested.contains(&path))
+        if !file.starts_with(crate::conformance::testbed::DIRECTORY)
+            && !root
+                .join(&file)
+                .canonicalize()
+                .is_ok_and(|path| tested.contains(&path))
             && let Some(line) = first_test(&read(root, &file)?)
         {
             let instead = "declare its module, and remove `test = false` from its target";

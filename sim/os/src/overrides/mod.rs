@@ -22,9 +22,11 @@ macro_rules! original {
 mod clocks;
 mod names;
 mod processes;
+mod shortcuts;
 mod threads;
 
 pub(crate) use clocks::{Clocks, cpu_time, to_duration};
+pub(crate) use processes::exit_at_once;
 pub(crate) use threads::futex;
 
 type Syscall = unsafe extern "C" fn(c_long, ...) -> c_long;

@@ -1,6 +1,6 @@
-//! Process ids, and child processes.
+//! Process ids, exits and child processes.
 
-use crate::{scheduler::current_process, syscalls::CHILD_PROCESSES};
+use crate::{abort_run, scheduler::current_process, syscalls::CHILD_PROCESSES};
 use libc::{c_int, c_void, pid_t};
 
 /// The id before that of a machine's first process.
@@ -15,6 +15,25 @@ unsafe extern "C" fn getpid() -> pid_t {
         // SAFETY: the function has no arguments.
         None => unsafe { original!(getpid as unsafe extern "C" fn() -> pid_t)() },
     }
+}
+
+/// The standard library lets only one thread ever exit, so this cannot end a machine's process alone.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn exit(status: c_int) -> ! {
+    if let Some(process) = current_process() {
+        abort_run(&format!(
+            "`exit({status})` on {} is not simulated: return from the machine's future instead",
+            process.machine.name
+        ));
+    }
+    // SAFETY: the argument is forwarded unchanged.
+    unsafe { original!(exit as unsafe extern "C" fn(c_int) -> !)(status) }
+}
+
+/// Fails the real process without running any destructor, which could pass the turn.
+pub(crate) fn exit_at_once() -> ! {
+    // SAFETY: the call takes no pointers.
+    unsafe { libc::_exit(1) }
 }
 
 type Pointer = *const c_void;

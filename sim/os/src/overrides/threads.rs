@@ -1,7 +1,10 @@
 //! The calls with which threads start, wait and end.
 
 use super::{clocks::to_duration, fail_with};
-use crate::scheduler::{ROLE, Role, Thread, Wait, current_thread, wake};
+use crate::{
+    scheduler::{ROLE, Role, Thread, Wait, current_thread, wake},
+    turn::ParkingStack,
+};
 use holdfast_sim::full::ProcessContext;
 use libc::{c_int, c_long, c_void, pthread_attr_t, pthread_t, timespec};
 use std::{
@@ -117,6 +120,7 @@ unsafe extern "C" fn pthread_create(
 
     // SAFETY: a successful call has written the handle.
     thread.handle.store(unsafe { *handle }, Relaxed);
+    thread.turn.await_lending();
     if let Some(parent) = current_thread() {
         parent.switch();
     }
@@ -124,11 +128,14 @@ unsafe extern "C" fn pthread_create(
 }
 
 /// Ends a thread's last turn.
-struct Exit(&'static Thread);
+struct Exit {
+    thread: &'static Thread,
+    _stack: ParkingStack,
+}
 
 impl Drop for Exit {
     fn drop(&mut self) {
-        self.0.exit();
+        self.thread.exit();
     }
 }
 
@@ -146,9 +153,15 @@ unsafe extern "C" fn run_thread(launch: *mut c_void) -> *mut c_void {
     let launch = unsafe { Box::from_raw(launch.cast::<Launch>()) };
     let thread = launch.thread;
     let process = launch.thread.process;
-    thread.turn.take();
+    // SAFETY: this is the new thread, which its creator awaits.
+    let stack = unsafe { thread.turn.lend() };
     ROLE.set(Role::Thread(thread));
-    EXIT.with(|exit| _ = exit.set(Exit(thread)));
+    EXIT.with(|exit| {
+        _ = exit.set(Exit {
+            thread,
+            _stack: stack,
+        })
+    });
 
     let seed = process.draw(usize::MAX) as u64;
     process.context.enter(seed, || {

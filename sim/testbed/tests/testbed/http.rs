@@ -170,7 +170,10 @@ fn a_tonic_channel_recovers_from_any_fault(sim: &mut Sim) {
     });
     sim.client("client", async {
         let endpoint = tonic::transport::Endpoint::from_static("http://server:50051");
+        // The timeout ends with the headers. Without keepalive, a client waits for ever for the body from a server that has lost power.
         let channel = endpoint
+            .tcp_keepalive(Some(5_000 * MS))
+            .tcp_keepalive_interval(Some(1_000 * MS))
             .connect_timeout(1_000 * MS)
             .timeout(500 * MS)
             .connect_lazy();

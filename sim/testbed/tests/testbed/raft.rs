@@ -90,8 +90,6 @@ impl RaftNetwork<TypeConfig> for Http {
 struct Node {
     raft: openraft::Raft<TypeConfig>,
     store: Arc<MemStore>,
-    /// Whether a read first confirms that this node leads. Without that, it may be stale.
-    confirms_reads: bool,
 }
 
 type Response<T> = Result<Json<T>, StatusCode>;
@@ -109,10 +107,12 @@ async fn write(State(node): State<Node>, Json(value): Json<u64>) -> Response<()>
     respond(node.raft.client_write(request).await.map(drop))
 }
 
-async fn read(State(node): State<Node>) -> Response<Option<u64>> {
-    if node.confirms_reads {
-        _ = respond(node.raft.ensure_linearizable().await)?;
-    }
+async fn read(node: State<Node>) -> Response<Option<u64>> {
+    _ = respond(node.raft.ensure_linearizable().await)?;
+    read_locally(node).await
+}
+
+async fn read_locally(node: State<Node>) -> Response<Option<u64>> {
     let state = node.store.get_state_machine().await;
     Ok(Json(
         state
@@ -122,7 +122,7 @@ async fn read(State(node): State<Node>) -> Response<Option<u64>> {
     ))
 }
 
-async fn serve(id: u64, store: Arc<MemStore>, confirms_reads: bool) {
+async fn serve(id: u64, store: Arc<MemStore>) {
     let config = Arc::new(Config::default().validate().unwrap());
     let (log, state_machine) = Adaptor::new(store.clone());
     let raft = openraft::Raft::new(id, config, Http::new(), log, state_machine)
@@ -141,18 +141,15 @@ async fn serve(id: u64, store: Arc<MemStore>, confirms_reads: bool) {
         .route("/snapshot", post(install))
         .route("/write", post(write))
         .route("/read", post(read))
-        .with_state(Node {
-            raft,
-            store,
-            confirms_reads,
-        });
+        .route("/read-locally", post(read_locally))
+        .with_state(Node { raft, store });
     axum::serve(TcpListener::bind("0.0.0.0:80").await.unwrap(), routes)
         .await
         .unwrap();
 }
 
 /// Reads and writes at random nodes while the faults last. Then the cluster must serve again.
-async fn run_client(id: u64, register: Register<u64>) {
+async fn run_client(id: u64, register: Register<u64>, read: &str) {
     let http = Http::new();
     let mut steps = steps(Duration::from_millis(40));
     while let Some(step) = steps.next().await {
@@ -160,12 +157,12 @@ async fn run_client(id: u64, register: Register<u64>) {
         let value = step * 10 + id;
         match random(2) {
             0 => _ = register.write(value, node.call::<()>("write", value)).await,
-            _ => _ = register.read(node.call("read", ())).await,
+            _ => _ = register.read(node.call(read, ())).await,
         }
     }
 
     while register
-        .read(http.to(random(NODES)).call("read", ()))
+        .read(http.to(random(NODES)).call(read, ()))
         .await
         .is_err()
     {
@@ -174,27 +171,28 @@ async fn run_client(id: u64, register: Register<u64>) {
     register.assert_linearizable();
 }
 
-fn add_cluster(sim: &mut Sim, confirms_reads: bool) {
+fn add_cluster(sim: &mut Sim, read: &'static str) {
     for id in 0..NODES {
         // The store is created outside the machine, so it survives crashes as a perfect disk would.
         let store = Arc::new(MemStore::new());
-        sim.machine(&format!("raft-{id}"), move || {
-            serve(id, store.clone(), confirms_reads)
-        });
+        sim.machine(&format!("raft-{id}"), move || serve(id, store.clone()));
     }
     let register = Register::default();
     for id in 0..3 {
-        sim.client(&format!("client-{id}"), run_client(id, register.clone()));
+        sim.client(
+            &format!("client-{id}"),
+            run_client(id, register.clone(), read),
+        );
     }
 }
 
 #[holdfast_testing::test(seeds = 30)]
 fn openraft_is_linearizable(sim: &mut Sim) {
-    add_cluster(sim, true);
+    add_cluster(sim, "read");
 }
 
 #[holdfast_testing::test(seeds = 30, shrink_seconds = 0)]
 #[should_panic(expected = "not linearizable")]
-fn a_node_that_does_not_confirm_reads_serves_stale_values(sim: &mut Sim) {
-    add_cluster(sim, false);
+fn local_reads_are_stale(sim: &mut Sim) {
+    add_cluster(sim, "read-locally");
 }

@@ -8,19 +8,17 @@ use std::{
 };
 use tokio::time::sleep;
 
-const SEEDS: u64 = 50;
-const CUTS_PER_SEED: u64 = 20;
-const KEYS: u64 = 100;
+const SEEDS: u64 = 600;
+const CUTS_PER_SEED: u64 = 5;
+const KEYS: u64 = 8;
 const MS: Duration = Duration::from_millis(1);
 
 /// The number of the last commit that has returned. Commit `n` sets the key `n % KEYS` to `value(n)`.
 static ACKNOWLEDGED: AtomicU64 = AtomicU64::new(0);
 
-/// Returns between 8 bytes and 64 KiB.
+/// Returns between 8 bytes and 1 MiB, so that the file also grows and shrinks.
 fn value(commit: u64) -> Vec<u8> {
-    commit
-        .to_le_bytes()
-        .repeat(1 + (commit * 2_654_435_761 % 8192) as usize)
+    commit.to_le_bytes().repeat(1 << (commit * 7 % 18))
 }
 
 /// Cuts the power at random moments, each time after the store has recovered and committed again.
@@ -100,7 +98,7 @@ workload!(current, redb);
 workload!(old, redb_old);
 
 #[holdfast_testing::test(seeds = SEEDS, seconds = 600, faults = [], garbled_writes = false)]
-fn redb_survives_a_thousand_power_cuts(sim: &mut Sim) {
+fn redb_survives_power_cuts(sim: &mut Sim) {
     current(sim);
 }
 

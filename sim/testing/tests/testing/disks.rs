@@ -141,6 +141,24 @@ fn garbling_can_be_turned_off(sim: &mut Sim) {
     overwrite_page(sim, expect_only_written_bytes);
 }
 
+#[holdfast_testing::test(nodes = 0, seeds = 30, faults = [Recipe::PowerCut])]
+fn a_power_cut_leaves_a_length_that_was_set(sim: &mut Sim) {
+    sim.machine("store", || async {
+        let file = File::options()
+            .append(true)
+            .create(true)
+            .open("/sparse")
+            .unwrap();
+        File::open("/").unwrap().sync_all().unwrap();
+        assert_eq!(file.metadata().unwrap().len() % 1_000, 0);
+        for len in [9_000, 2_000, 5_000].into_iter().cycle() {
+            file.set_len(len).unwrap();
+            sleep(100 * MS).await;
+        }
+    });
+    sim.client("test", faults_ended());
+}
+
 #[holdfast_testing::test(nodes = 0, seeds = 1, faults = [])]
 fn each_machine_has_its_own_files_and_a_crash_releases_its_locks(sim: &mut Sim) {
     static LOCKS: AtomicU64 = AtomicU64::new(0);

@@ -5,9 +5,7 @@ use axum::http::Method;
 use holdfast_testing::{
     Recipe, Sim,
     client::{Call, Client, Effect},
-    cluster, faults_ended,
-    net::{TcpListener, TcpStream},
-    note,
+    cluster, faults_ended, note,
 };
 use serde_json::{Value, json};
 use std::{
@@ -18,6 +16,7 @@ use std::{
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
+    net::{TcpListener, TcpStream},
     time::sleep,
 };
 

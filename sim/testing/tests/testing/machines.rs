@@ -282,6 +282,48 @@ fn map(file: &File) {
     };
 }
 
+fn recurse(depth: u64) -> u64 {
+    let frame = std::hint::black_box([depth; 1000]);
+    if depth == u64::MAX {
+        0
+    } else {
+        recurse(depth + 1) + frame[0]
+    }
+}
+
+/// Threads take turns on one kernel thread, and exit on their own.
+#[holdfast_testing::test(nodes = 0, seeds = 5, faults = [])]
+fn each_thread_has_its_own_storage_and_identity(sim: &mut Sim) {
+    static DROPS: AtomicUsize = AtomicUsize::new(0);
+    struct Local(std::cell::Cell<usize>);
+    impl Drop for Local {
+        fn drop(&mut self) {
+            thread::sleep(MS);
+            DROPS.fetch_add(self.0.get(), SeqCst);
+        }
+    }
+    thread_local!(static LOCAL: Local = const { Local(std::cell::Cell::new(0)) });
+
+    sim.machine("idle", std::future::pending);
+    sim.client("test", async {
+        let count = || {
+            let id = thread::current().id();
+            for expected in 0..10 {
+                assert_eq!(LOCAL.with(|local| local.0.replace(expected + 1)), expected);
+                thread::yield_now();
+                assert_eq!(thread::current().id(), id);
+            }
+        };
+        for _ in 0..20 {
+            let threads = [(); 10].map(|()| thread::spawn(count));
+            threads
+                .into_iter()
+                .for_each(|thread| thread.join().unwrap());
+        }
+        assert_eq!(DROPS.load(SeqCst), 2_000);
+    });
+}
+
 /// Declares tests whose client must fail with a message.
 macro_rules! rejected {
     ($($name:ident: $body:expr => $message:literal;)*) => {$(
@@ -304,5 +346,7 @@ rejected! {
     a_symbolic_link_is_rejected: std::os::unix::fs::symlink("/a", "/b") => "`symlinkat`: this system call is not simulated";
     a_raw_system_call_is_rejected: rustix::fs::statfs("/") => "`statfs`: this system call is not simulated";
     std_fs_within_a_disk_job_is_rejected: host().blocking(|_| std::fs::write("/file", "")).await => "must use its `Disk`";
+    an_exit_is_rejected: Some(3).map(|status| -> u8 { std::process::exit(status) }) => "`exit(3)` on test is not simulated";
+    a_stack_overflow_is_reported: recurse(0) => "has overflowed its stack";
     a_busy_loop_is_reported: while Instant::now() + MS > Instant::now() {} => "busy loop on test";
 }

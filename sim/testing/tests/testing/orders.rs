@@ -10,14 +10,13 @@ use axum::{
 use holdfast_testing::{
     Sim, Simulation,
     client::{Call, Client, ClientConfig, Effect},
-    cluster, endpoints, host,
-    net::{TcpListener, TcpStream},
-    note, steps,
+    cluster, endpoints, host, note, steps,
 };
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
+    net::{TcpListener, TcpStream},
     time::{sleep, timeout},
 };
 

@@ -230,6 +230,7 @@ impl File {
     fn resize(&self, len: u64) -> Result<()> {
         let id = self.id()?;
         run_job(self.process, |disk| disk.set_len(id, len))?;
+        with_disk(self.process, |disk| disk.make_resize_atomic(id))?;
         touch(self.process, self.metadata()?);
         Ok(())
     }
