@@ -107,3 +107,19 @@ unsafe extern "C" fn holdfast_gettimeofday(result: *mut timeval, zone: *mut c_vo
     unsafe { result.write(time) };
     0
 }
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn time(result: *mut libc::time_t) -> libc::time_t {
+    let mut now = timespec {
+        tv_sec: 0,
+        tv_nsec: 0,
+    };
+    // SAFETY: the first pointer is valid, and the caller's is valid or null.
+    unsafe {
+        holdfast_clock_gettime(libc::CLOCK_REALTIME_COARSE, &mut now);
+        if let Some(result) = result.as_mut() {
+            *result = now.tv_sec;
+        }
+    }
+    now.tv_sec
+}

@@ -38,7 +38,13 @@ plain!(
     libc::msghdr,
     libc::pollfd
 );
-plain!(libc::stat, libc::statx, libc::timespec, libc::utsname);
+plain!(
+    libc::stat,
+    libc::statfs,
+    libc::statx,
+    libc::timespec,
+    libc::utsname
+);
 
 /// A system call in progress. It has the number of the most general call that does the same, such as `openat` for `open`.
 pub(crate) struct Call {

@@ -7,35 +7,35 @@ use super::{
 use crate::{
     kernel::{
         Description, Error, Result, WOULD_BLOCK, errno,
-        fs::{File, Links, Location, Lock, LockMode, Random, Replace, Status, WHOLE_FILE},
+        fs::{self, File, Links, Location, Lock, LockMode, Random, Replace, Status, WHOLE_FILE},
         socket::Socket,
         unsupported,
     },
+    overrides::to_duration,
     scheduler::{Process, Thread, current_thread},
 };
 use libc::c_int;
 use std::{io::SeekFrom, os::unix::ffi::OsStrExt, time::Duration};
 
+const DISK_BYTES: u64 = 1 << 40;
 const BLOCK_BYTES: u32 = 4096;
 /// The unit of `st_blocks`.
 const SECTOR_BYTES: u64 = 512;
 /// The time between two attempts of a thread that waits for a lock.
 const LOCK_RETRY: Duration = Duration::from_millis(1);
 
-/// Returns whether an `openat` names a real device that is harmless, or reads a file in which the kernel describes itself.
+/// Returns whether a call's path names a file in which the real kernel describes itself.
+pub(super) fn is_kernel_file(call: &Call) -> bool {
+    let path = call.pointer(1).path();
+    path.is_ok_and(|path| path.starts_with("/proc") || path.starts_with("/sys"))
+}
+
+/// Returns whether an `openat` reads such a file, or names a real device that is harmless.
 pub(super) fn is_real_device(call: &Call) -> bool {
-    let Ok(path) = call.pointer(1).path() else {
-        return false;
-    };
     let is_reading = call.int(2) & (libc::O_ACCMODE | libc::O_DIRECTORY) == libc::O_RDONLY;
-    let is_descriptive = ["/proc", "/sys"]
-        .iter()
-        .any(|prefix| path.starts_with(prefix));
-    is_reading && is_descriptive
-        || matches!(
-            path.to_str(),
-            Some("/dev/null" | "/dev/stderr" | "/dev/stdout")
-        )
+    let path = call.pointer(1).path().ok().and_then(|path| path.to_str());
+    is_reading && is_kernel_file(call)
+        || matches!(path, Some("/dev/null" | "/dev/stderr" | "/dev/stdout"))
 }
 
 /// Returns whether a call with a directory and a path refers to the descriptor itself.
@@ -194,13 +194,60 @@ pub(super) fn access(process: &'static Process, call: &Call) -> Result<usize> {
 }
 
 pub(super) fn set_permissions(process: &'static Process, call: &Call) -> Result<usize> {
-    location(process, call, 0)?
-        .set_permissions(call.int(2) as u32)
-        .map(|()| 0)
+    let metadata = location(process, call, 0)?.require_simulated()?;
+    fs::set_permissions(process, metadata, call.int(2) as u32);
+    Ok(0)
 }
 
-pub(super) fn set_file_permissions(call: &Call) -> Result<usize> {
-    with_file(call, |file| file.set_permissions(call.int(1) as u32)).map(|()| 0)
+pub(super) fn set_file_permissions(process: &Process, call: &Call) -> Result<usize> {
+    let metadata = with_file(call, |file| file.require_simulated())?;
+    fs::set_permissions(process, metadata, call.int(1) as u32);
+    Ok(0)
+}
+
+/// `fchown`. All files belong to root.
+pub(super) fn set_owner(call: &Call) -> Result<usize> {
+    const UNCHANGED: c_int = -1;
+    with_file(call, |_| match (call.int(1), call.int(2)) {
+        (0 | UNCHANGED, 0 | UNCHANGED) => Ok(0),
+        _ => unsupported("users other than root are not simulated"),
+    })
+}
+
+/// `utimensat`. Access times are not recorded.
+pub(super) fn set_times(process: &'static Process, call: &Call) -> Result<usize> {
+    let times = call.pointer(2).slice::<libc::timespec>(2);
+    let modified = match times.map(|times| times[1]) {
+        Ok(time) if time.tv_nsec == libc::UTIME_OMIT => return Ok(0),
+        Ok(time) if time.tv_nsec != libc::UTIME_NOW => to_duration(&time),
+        _ => process.clocks().wall,
+    };
+    let metadata = if has_empty_path(call) {
+        with_file(call, |file| file.require_simulated())?
+    } else {
+        location(process, call, 0)?.require_simulated()?
+    };
+    fs::set_modified(process, metadata, modified);
+    Ok(0)
+}
+
+/// `statfs` and `fstatfs`, which report an empty ext4 file system.
+pub(super) fn describe_file_system(process: &'static Process, call: &Call) -> Result<usize> {
+    match call.number {
+        libc::SYS_statfs => Location::resolve(process, libc::AT_FDCWD, call.pointer(0).path()?)?
+            .status(Links::Follow)?,
+        _ => with_file(call, |file| file.status())?,
+    };
+    call.pointer(1).fill(|system: &mut libc::statfs| {
+        system.f_type = libc::EXT4_SUPER_MAGIC;
+        system.f_bsize = BLOCK_BYTES.into();
+        system.f_frsize = BLOCK_BYTES.into();
+        system.f_blocks = DISK_BYTES / u64::from(BLOCK_BYTES);
+        system.f_bfree = system.f_blocks;
+        system.f_bavail = system.f_blocks;
+        system.f_namelen = 255;
+    })?;
+    Ok(0)
 }
 
 fn status(process: &'static Process, call: &Call, flags: c_int) -> Result<Status> {

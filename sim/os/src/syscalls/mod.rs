@@ -58,6 +58,7 @@ fn is_real(call: &Call) -> bool {
         SYS_close | SYS_dup | SYS_fcntl | SYS_ioctl | SYS_lseek | SYS_pread64 | SYS_read
         | SYS_readv | SYS_write | SYS_writev => is_real_descriptor(0),
         SYS_newfstatat | SYS_statx => is_real_descriptor(0) && files::has_empty_path(call),
+        SYS_faccessat => files::is_kernel_file(call),
         SYS_openat => files::is_real_device(call),
         SYS_mmap => call.int(3) & MAP_ANONYMOUS != 0 || is_real_descriptor(4),
         // The standard library handles a stack overflow.
@@ -105,10 +106,12 @@ fn dispatch(thread: &'static Thread, call: &Call) -> Result<usize> {
 
         SYS_faccessat | SYS_faccessat2 => files::access(process, call),
         SYS_fallocate => files::allocate(call),
-        SYS_fchmod => files::set_file_permissions(call),
+        SYS_fchmod => files::set_file_permissions(process, call),
         SYS_fchmodat => files::set_permissions(process, call),
+        SYS_fchown => files::set_owner(call),
         SYS_fdatasync | SYS_fsync => files::sync(thread, call),
         SYS_flock => files::lock_whole_file(call),
+        SYS_fstatfs | SYS_statfs => files::describe_file_system(process, call),
         SYS_ftruncate => files::set_len(call),
         SYS_getdents64 => files::read_directory(call),
         SYS_linkat => files::link(process, call),
@@ -124,6 +127,7 @@ fn dispatch(thread: &'static Thread, call: &Call) -> Result<usize> {
         SYS_renameat2 => files::rename(process, call),
         SYS_statx => files::statx(process, call),
         SYS_unlinkat => files::remove(process, call),
+        SYS_utimensat => files::set_times(process, call),
 
         SYS_clock_gettime => process::read_clock(call),
         SYS_clock_nanosleep | SYS_nanosleep => process::sleep(thread, call),
@@ -132,6 +136,8 @@ fn dispatch(thread: &'static Thread, call: &Call) -> Result<usize> {
         SYS_sched_yield => process::yield_turn(thread),
         SYS_uname => process::describe_system(process, call),
 
+        // A program runs as root.
+        SYS_getegid | SYS_geteuid | SYS_getgid | SYS_getuid => Ok(0),
         // Hints that promise nothing.
         SYS_fadvise64 | SYS_readahead | SYS_sched_setaffinity | SYS_sync_file_range => Ok(0),
         // Optimisations that older kernels lack, so that their callers fall back to other calls.

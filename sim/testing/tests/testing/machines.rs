@@ -37,6 +37,10 @@ fn std_time_reads_the_clocks_of_the_machine(sim: &mut Sim) {
             assert!(Instant::now() >= deadline);
             assert_eq!(std_start.elapsed(), host().now().since(host_start));
             let wall = UNIX_EPOCH.elapsed().unwrap();
+            // SAFETY: the pointer may be null.
+            #[allow(unsafe_code, reason = "C libraries read the time this way")]
+            let seconds = unsafe { libc::time(std::ptr::null_mut()) };
+            assert_eq!(seconds as u64, wall.as_secs());
             assert_eq!(wall.as_nanos(), u128::from(host().unix_time().as_nanos()));
         }
     });
@@ -344,7 +348,7 @@ rejected! {
     a_unix_socket_is_rejected: UnixListener::bind("/socket") => "`socket`: Unix sockets with a path";
     multicast_is_rejected: UdpSocket::bind("0.0.0.0:0").unwrap().send_to(b"", "224.0.0.1:9") => "`sendto`: multicast";
     a_symbolic_link_is_rejected: std::os::unix::fs::symlink("/a", "/b") => "`symlinkat`: this system call is not simulated";
-    a_raw_system_call_is_rejected: rustix::fs::statfs("/") => "`statfs`: this system call is not simulated";
+    a_raw_system_call_is_rejected: rustix::fs::sync() => "`sync`: this system call is not simulated";
     std_fs_within_a_disk_job_is_rejected: host().blocking(|_| std::fs::write("/file", "")).await => "must use its `Disk`";
     an_exit_is_rejected: Some(3).map(|status| -> u8 { std::process::exit(status) }) => "`exit(3)` on test is not simulated";
     a_stack_overflow_is_reported: recurse(0) => "has overflowed its stack";

@@ -1,6 +1,6 @@
 //! Open files and directories.
 
-use super::{Links, Location, Lock, Status, run_job, set_permissions, touch, with_disk};
+use super::{Links, Location, Lock, Status, run_job, touch, with_disk};
 use crate::{
     kernel::{Description, Error, Object, Result, errno},
     scheduler::{Process, unscheduled},
@@ -100,13 +100,12 @@ impl File {
         Ok(Status::of(self.process, self.metadata()?))
     }
 
-    pub fn set_permissions(&self, mode: u32) -> Result<()> {
-        let metadata = match &self.target {
-            Target::Regular(_) => self.metadata()?,
-            Target::Directory { location, .. } => location.require_simulated()?,
-        };
-        set_permissions(self.process, metadata, mode);
-        Ok(())
+    /// Returns its metadata, before its attributes are changed.
+    pub fn require_simulated(&self) -> Result<Metadata> {
+        match &self.target {
+            Target::Regular(_) => self.metadata(),
+            Target::Directory { location, .. } => location.require_simulated(),
+        }
     }
 
     /// Fills the buffer, unless the file ends first. Linux has no other short reads of files, unlike the disk's model.

@@ -89,15 +89,18 @@ fn with_attributes<T>(
     )
 }
 
-fn set_permissions(process: &Process, metadata: Metadata, mode: u32) {
+pub(crate) fn set_permissions(process: &Process, metadata: Metadata, mode: u32) {
     with_attributes(process, metadata, |attributes| {
         attributes.permissions = mode & !libc::S_IFMT
     });
 }
 
+pub(crate) fn set_modified(process: &Process, metadata: Metadata, time: Duration) {
+    with_attributes(process, metadata, |attributes| attributes.modified = time);
+}
+
 fn touch(process: &Process, metadata: Metadata) {
-    let now = process.clocks().wall;
-    with_attributes(process, metadata, |attributes| attributes.modified = now);
+    set_modified(process, metadata, process.clocks().wall);
 }
 
 /// The time at which a system call's disk jobs end.
@@ -218,11 +221,6 @@ impl Location {
         for description in Description::owned_by(self.process) {
             description.downcast(|file: &mut File| file.follow_rename(self, to));
         }
-        Ok(())
-    }
-
-    pub fn set_permissions(&self, mode: u32) -> Result<()> {
-        set_permissions(self.process, self.require_simulated()?, mode);
         Ok(())
     }
 

@@ -126,7 +126,7 @@ impl Location {
     }
 
     /// Returns the metadata of an entry that is about to be changed.
-    pub(super) fn require_simulated(&self) -> Result<Metadata> {
+    pub fn require_simulated(&self) -> Result<Metadata> {
         if self.real_status(Links::Stop).is_ok() {
             return unsupported(format!(
                 "`{}` exists in the real file system, which a machine can only read",

@@ -28,6 +28,7 @@ on_both!(
     real_files_can_be_read,
     temporary_files,
     c_streams,
+    sqlite,
     tokio_files,
 );
 
@@ -224,6 +225,12 @@ fn attributes(directory: &Path) {
     let modified = file.metadata().unwrap().modified().unwrap();
     assert!(created.modified().unwrap() < modified);
     assert!(modified <= SystemTime::now());
+
+    let earlier = SystemTime::UNIX_EPOCH + Duration::from_secs(1_000_000_000);
+    file.set_modified(earlier).unwrap();
+    assert_eq!(path.metadata().unwrap().modified().unwrap(), earlier);
+    assert!(rustix::fs::statvfs(directory).unwrap().f_bavail > 0);
+    assert!(rustix::fs::fstatvfs(&file).unwrap().f_bavail > 0);
 }
 
 fn whole_file_locks(directory: &Path) {
@@ -323,6 +330,16 @@ fn c_streams(directory: &Path) {
         assert_eq!(fclose(stream), 0);
     }
     assert_eq!(fs::read(path).unwrap(), b"from C");
+}
+
+fn sqlite(directory: &Path) {
+    let open = || rusqlite::Connection::open(directory.join("database")).unwrap();
+    open()
+        .execute_batch("CREATE TABLE t (n); INSERT INTO t VALUES (1), (2); VACUUM")
+        .unwrap();
+    let sum = open().query_row("SELECT sum(n) FROM t", [], |row| row.get::<_, u32>(0));
+    assert_eq!(sum, Ok(3));
+    assert_eq!(names(directory), ["database"]);
 }
 
 fn tokio_files(directory: &Path) {
