@@ -129,7 +129,7 @@ const BUGS: &[Planted] = planted_bugs! {
         "P20" "resend-forgotten" "holdfast-payouts-state" OfScenario(switch(GuaranteeMutant::ResendForgotten)),
             "common ACH bug: the rejection of a duplicate file has no code of its own",
             "an ACH payout that the bank pays is marked as failed";
-        "P21" "held-payout-batched" "holdfast-payouts-state" OfScenario(switch(GuaranteeMutant::HeldPayoutBatched)),
+        "P21" "stopped-payout-batched" "holdfast-payouts-state" OfScenario(switch(GuaranteeMutant::StoppedPayoutBatched)),
             "common batch bug: the result of the final check is recorded, but not used",
             "a payout that is not approved is put into a file";
         "P22" "return-skips-settlement" "holdfast-payouts-state" OfScenario(switch(GuaranteeMutant::ReturnSkipsSettlement)),

@@ -33,7 +33,7 @@ pub enum GuaranteeMutant {
     /// P20: a file that is sent again is not recorded as such, so the rejection of its copy fails its ACH payouts.
     ResendForgotten,
     /// P21: an attempt that the final check has stopped is put into the file anyway.
-    HeldPayoutBatched,
+    StoppedPayoutBatched,
     /// P22: a return that arrives before the settlement ends the attempt without settling it.
     ReturnSkipsSettlement,
     /// P23: the rejection of a settled attempt voids its reservation.
@@ -52,7 +52,7 @@ impl GuaranteeMutant {
         GuaranteeMutant::ChargesNotSplit,
         GuaranteeMutant::WithdrawnFileReopened,
         GuaranteeMutant::ResendForgotten,
-        GuaranteeMutant::HeldPayoutBatched,
+        GuaranteeMutant::StoppedPayoutBatched,
         GuaranteeMutant::ReturnSkipsSettlement,
         GuaranteeMutant::PostedReservationVoided,
         GuaranteeMutant::ChargesIgnored,

@@ -106,7 +106,10 @@ impl ApplyContext<'_, '_> {
                         chosen.push(id);
                     }
                     Admission::Stopped
-                        if planted!(self.guarantee_mutant, GuaranteeMutant::HeldPayoutBatched) =>
+                        if planted!(
+                            self.guarantee_mutant,
+                            GuaranteeMutant::StoppedPayoutBatched
+                        ) =>
                     {
                         chosen.push(id)
                     }
