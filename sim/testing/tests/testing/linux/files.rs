@@ -333,7 +333,11 @@ fn c_streams(directory: &Path) {
 }
 
 fn sqlite(directory: &Path) {
-    let open = || rusqlite::Connection::open(directory.join("database")).unwrap();
+    // The Holdfast nodes make their own VFS the default.
+    let path = directory.join("database");
+    let open = || {
+        rusqlite::Connection::open_with_flags_and_vfs(&path, Default::default(), "unix").unwrap()
+    };
     open()
         .execute_batch("CREATE TABLE t (n); INSERT INTO t VALUES (1), (2); VACUUM")
         .unwrap();
