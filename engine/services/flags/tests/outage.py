@@ -1,6 +1,7 @@
 """Evaluates the flag `color` through a client library for each line of its input.
 
-Usage: outage.py FACE PORT: FACE is ofrep, flagd, in-process, unleash or growthbook. The application's default is `default`.
+Usage: outage.py FACE PORT: FACE is ofrep, flagd, in-process, unleash or growthbook.
+The application's default is `default`.
 """
 
 import sys
@@ -22,7 +23,9 @@ def unleash():
     from UnleashClient import UnleashClient
 
     cache = tempfile.mkdtemp()
-    client = UnleashClient(url=f"{url}/api", app_name="test", cache_directory=cache, refresh_interval=1, request_retries=0)
+    client = UnleashClient(
+        url=f"{url}/api", app_name="test", cache_directory=cache, refresh_interval=1, request_retries=0
+    )
     client.initialize_client()
     return lambda: client.get_variant("color").get("payload", {}).get("value", "default"), client.destroy
 
