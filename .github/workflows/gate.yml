@@ -29,6 +29,9 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
       - uses: taiki-e/install-action@nextest
       # Without --strict: a hosted runner has no ../shared/data, and is not root.
       - run: cargo xtask test --all --apt ${BASE:+--since "$BASE"}
@@ -39,6 +42,9 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
       - uses: mamba-org/setup-micromamba@v2
       - run: cargo xtask lint --strict
 

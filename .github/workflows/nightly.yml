@@ -70,6 +70,9 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
       - uses: taiki-e/install-action@nextest
       - run: PROPTEST_RNG_SEED=$GITHUB_RUN_ID cargo xtask test --all --apt
 

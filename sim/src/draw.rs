@@ -231,8 +231,8 @@ pub fn node_rng(seed: u64, node: u32, incarnation: u32, purpose: &str, n: u64) -
         process,
     );
     let mut key = [0; 32];
-    for word in key.chunks_exact_mut(8) {
-        word.copy_from_slice(&rng.bits().to_le_bytes());
+    for word in key.as_chunks_mut().0 {
+        *word = rng.bits().to_le_bytes();
     }
     ChaCha8Rng::from_seed(key)
 }
@@ -244,16 +244,14 @@ pub fn name_hash(name: &str) -> u64 {
 
 /// Hashes `bytes` to 64 bits. Not cryptographic: collisions can be constructed.
 pub fn bytes_hash(bytes: &[u8]) -> u64 {
-    let mut words = bytes.chunks_exact(8);
+    let (words, rest) = bytes.as_chunks();
     // Mix the length into all bits, so that trailing bytes cannot cancel it out.
     let mut hash = STEP ^ (bytes.len() as u64).wrapping_mul(0xd6e8_feb8_6659_fd93);
-    for word in &mut words {
-        let word = u64::from_le_bytes(word.try_into().expect("chunks of eight"));
-        hash = (hash ^ word)
+    for word in words {
+        hash = (hash ^ u64::from_le_bytes(*word))
             .wrapping_mul(0xd6e8_feb8_6659_fd93)
             .rotate_left(29);
     }
-    let rest = words.remainder();
     let mut last = [0; 8];
     last[..rest.len()].copy_from_slice(rest);
     mix(hash ^ u64::from_le_bytes(last))

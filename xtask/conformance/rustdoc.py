@@ -12,7 +12,7 @@ Json = Any
 Name = tuple[str, str]  # A name or path, and its namespace.
 
 UNNAMEABLE = "<unnameable>"
-FORMAT_VERSION = 57
+FORMAT_VERSION = 61
 NAMESPACES = {
     **dict.fromkeys(("function", "constant", "static"), "value"),
     **dict.fromkeys(("macro", "proc_macro", "proc_attribute", "proc_derive"), "macro"),

@@ -218,11 +218,11 @@ pub(crate) fn worker(
 
 /// Returns whether the node has been compiled with all of its services. Only that build has the commands of search.
 pub(crate) fn has_whole_node(root: &Path) -> bool {
-    let entries = std::fs::read_dir(cargo::target_directory(root).join("debug/deps"));
-    entries.into_iter().flatten().flatten().any(|entry| {
-        let name = entry.file_name().to_string_lossy().into_owned();
-        name.starts_with("libholdfast_search_cli-") && name.ends_with(".rlib")
-    })
+    let entries = |directory: PathBuf| std::fs::read_dir(directory).into_iter().flatten().flatten();
+    // Cargo gives each configuration of a package a directory. One that was only checked has no rlib.
+    entries(cargo::target_directory(root).join("debug/build/holdfast-search-cli"))
+        .flat_map(|unit| entries(unit.path().join("out")))
+        .any(|file| file.path().extension() == Some("rlib".as_ref()))
 }
 
 #[cfg(test)]

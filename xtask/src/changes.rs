@@ -203,6 +203,7 @@ fn changed_files(root: &Path, commit: &str) -> Result<Vec<PathBuf>, XtaskError> 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     /// Returns the changes to this workspace if only `file` differs. The scenario `example` runs the bank on a node.
     fn changing(file: &str) -> Changes {
@@ -279,6 +280,6 @@ mod tests {
     #[test]
     fn an_unknown_commit_is_a_usage_error() {
         let result = changed_files(Path::new(env!("CARGO_MANIFEST_DIR")), "--no-such-commit");
-        assert!(matches!(result, Err(XtaskError::Usage(_))), "{result:?}");
+        assert_matches!(result, Err(XtaskError::Usage(_)));
     }
 }

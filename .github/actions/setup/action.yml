@@ -3,6 +3,6 @@ description: Installs the toolchain and restores compiled dependencies
 runs:
   using: composite
   steps:
-    - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
+    - run: rustup toolchain install 1.100 --profile minimal --component clippy,rustfmt && rustup default 1.100
       shell: bash
     - uses: Swatinem/rust-cache@v2

@@ -262,6 +262,10 @@ async fn adopt_lineage(
 ///
 /// # Errors
 /// If other members are still active or were also recovered.
+#[expect(
+    clippy::result_large_err,
+    reason = "both variants return the directory"
+)]
 pub(crate) async fn confirm(
     host: &Host,
     config: &Config,
@@ -521,6 +525,7 @@ fn check(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn lineage(initial_members: &[u64], recovery: u64) -> Lineage {
         Lineage {
@@ -578,7 +583,7 @@ mod tests {
         assert!(check(&old, None, &other).is_ok(), "told later");
         let responses = [peer_response(1, &old, LED), peer_response(2, &new, LED)];
         let rejected = check(&old, None, &responses);
-        assert!(matches!(rejected, Err(JoinError::LeftBehind { others }) if others == [2]));
+        assert_matches!(rejected, Err(JoinError::LeftBehind { others }) if others == [2]);
         assert!(check(&old, None, &[peer_response(2, &new, WAITS)]).is_ok());
         assert!(check(&new, None, &[peer_response(1, &old, LED)]).is_ok());
         let rejected = check(
@@ -589,7 +594,7 @@ mod tests {
                 peer_response(2, &old, WORKING),
             ],
         );
-        assert!(matches!(rejected, Err(JoinError::StillThere { others }) if others == [2]));
+        assert_matches!(rejected, Err(JoinError::StillThere { others }) if others == [2]);
         let with_another = [
             peer_response(1, &new, NOTHING),
             peer_response(2, &old, WORKING),
@@ -607,7 +612,7 @@ mod tests {
         ];
         assert!(check(&old, None, &responses).expect("it starts"));
         let rejected = check(&new, Some((1, 9)), &[peer_response(2, &old, LED)]);
-        assert!(matches!(rejected, Err(JoinError::StillThere { others }) if others == [2]));
+        assert_matches!(rejected, Err(JoinError::StillThere { others }) if others == [2]);
     }
 
     #[test]
@@ -623,7 +628,7 @@ mod tests {
         };
         for state in [WAITS, LED] {
             let rejected = check(&low, Some((1, 9)), &peers(&high, state, (1, 9)));
-            assert!(matches!(rejected, Err(JoinError::RecoveredToo { others }) if others == [2]));
+            assert_matches!(rejected, Err(JoinError::RecoveredToo { others }) if others == [2]);
         }
         assert!(check(&high, Some((1, 9)), &peers(&low, WAITS, (1, 9))).is_ok());
         let newer = peers(&low, WAITS, (1, 10));
@@ -638,7 +643,7 @@ mod tests {
         let mut response = peer_response(2, &old, NOTHING);
         response.info.last = (2, 24);
         let rejected = check(&new, Some((2, 4)), std::slice::from_ref(&response));
-        assert!(matches!(rejected, Err(JoinError::NewerData { others }) if others == [2]));
+        assert_matches!(rejected, Err(JoinError::NewerData { others }) if others == [2]);
         assert!(check(&new, Some((2, 24)), std::slice::from_ref(&response)).is_ok());
         assert!(
             check(&new, None, &[response]).is_ok(),

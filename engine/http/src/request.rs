@@ -119,6 +119,7 @@ impl Request {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn request() -> Request {
         Request::get(Url::parse("http://a.test/").expect("a URL"))
@@ -128,31 +129,19 @@ mod tests {
     fn headers_are_checked() {
         let with = |name: &str, value: &str| request().header(name, value).map(drop);
         assert!(with("If-None-Match", "\"x\"").is_ok());
-        assert!(matches!(
-            with("two words", "x"),
-            Err(RequestError::BadName(_))
-        ));
-        assert!(matches!(
-            with("x", "a\r\nb: c"),
-            Err(RequestError::BadValue(_))
-        ));
+        assert_matches!(with("two words", "x"), Err(RequestError::BadName(_)));
+        assert_matches!(with("x", "a\r\nb: c"), Err(RequestError::BadValue(_)));
         for name in ["Host", "content-length", "Cookie", "Keep-Alive", "TE"] {
             assert!(
                 matches!(with(name, "x"), Err(RequestError::Reserved(_))),
                 "{name}"
             );
         }
-        assert!(matches!(
-            with("x", &"y".repeat(40_000)),
-            Err(RequestError::TooMany)
-        ));
+        assert_matches!(with("x", &"y".repeat(40_000)), Err(RequestError::TooMany));
         let mut oversized = request();
         for n in 0..MAX_HEADERS {
             oversized = oversized.header("x", &n.to_string()).expect("room");
         }
-        assert!(matches!(
-            oversized.header("x", "y"),
-            Err(RequestError::TooMany)
-        ));
+        assert_matches!(oversized.header("x", "y"), Err(RequestError::TooMany));
     }
 }

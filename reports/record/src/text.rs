@@ -4,8 +4,10 @@
 pub fn decode(mut bytes: Vec<u8>) -> Result<String, String> {
     let wide = |order: fn([u8; 2]) -> u16| {
         let units: Vec<u16> = bytes[2..]
-            .chunks_exact(2)
-            .map(|pair| order([pair[0], pair[1]]))
+            .as_chunks()
+            .0
+            .iter()
+            .map(|pair| order(*pair))
             .collect();
         String::from_utf16(&units)
             .map_err(|_| "invalid UTF-16 after the byte order mark".to_owned())

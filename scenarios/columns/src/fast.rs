@@ -211,9 +211,7 @@ impl World {
     }
 
     fn append(&mut self, command: &Command) {
-        let payload = postcard::to_stdvec(command)
-            .expect("commands encode")
-            .into();
+        let payload = postcard::to_vec(command).expect("commands encode").into();
         self.log.push(DiskCommand {
             index: self.log.len() as u64 + 1,
             time: self.machine.now,

@@ -240,9 +240,7 @@ impl World {
     }
 
     fn append(&mut self, command: &impl serde::Serialize, effects: Vec<Option<Effect>>) {
-        let payload = postcard::to_stdvec(command)
-            .expect("commands encode")
-            .into();
+        let payload = postcard::to_vec(command).expect("commands encode").into();
         self.log.push((
             DiskCommand {
                 index: self.log.len() as u64 + 1,

@@ -66,7 +66,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Log<T> {
 
     /// Appends a record, and returns once it is durable.
     pub async fn append(&mut self, record: &T) {
-        let bytes = postcard::to_stdvec(record).expect("a record is plain data");
+        let bytes = postcard::to_vec(record).expect("a record is plain data");
         let log = self.log.clone();
         let appended = self.host.blocking(move |disk| {
             let mut log = log.lock().unwrap_or_else(PoisonError::into_inner);

@@ -100,7 +100,7 @@ impl<M: Serialize + DeserializeOwned + Debug + 'static> Node<M> {
     /// # Panics
     /// Panics if there is no such machine, or the message is longer than 65,507 bytes.
     pub async fn send(&self, to: &str, message: &M) {
-        let bytes = postcard::to_stdvec(&(&self.name, message)).expect("a message is plain data");
+        let bytes = postcard::to_vec(&(&self.name, message)).expect("a message is plain data");
         let addresses = self.host.network.resolve(to, PORT).await;
         let Ok(addresses) = addresses else {
             panic!("machine `{to}` not found");

@@ -253,13 +253,14 @@ impl<E: Copy> Streams<E> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn connected(links: Links) -> (Streams<()>, End) {
         let mut streams = Streams::new(1, links, 0);
         let end = streams.call(0, 1);
-        assert!(matches!(streams.next(u64::MAX), Some(Happening::Called(far)) if far == end.far()));
+        assert_matches!(streams.next(u64::MAX), Some(Happening::Called(far)) if far == end.far());
         streams.accept(end.far());
-        assert!(matches!(streams.next(u64::MAX), Some(Happening::Connected(own)) if own == end));
+        assert_matches!(streams.next(u64::MAX), Some(Happening::Connected(own)) if own == end);
         (streams, end)
     }
 
@@ -298,9 +299,7 @@ mod tests {
         streams.cut(Vec::new());
         streams.write(end, b"after the gap");
         streams.write(end.far(), b"back");
-        assert!(
-            matches!(streams.next(1 << 40), Some(Happening::Bytes(_, buffer)) if buffer.bytes == b"back")
-        );
+        assert_matches!(streams.next(1 << 40), Some(Happening::Bytes(_, buffer)) if buffer.bytes == b"back");
         assert!(streams.next(1 << 40).is_none());
     }
 }

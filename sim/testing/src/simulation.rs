@@ -171,9 +171,9 @@ impl Simulation {
             return;
         };
 
-        // The test binary is in `target/PROFILE/deps`.
+        // The test binary is in `target/PROFILE/build/PACKAGE/HASH/out`.
         let program = env::current_exe().unwrap_or_default();
-        let target = program.ancestors().nth(3).unwrap_or(Path::new("target"));
+        let target = program.ancestors().nth(6).unwrap_or(Path::new("target"));
         let directory = target.join("holdfast");
         let saved = found.save(&directory).and_then(|plan| {
             let command = format!("{PLAN}={} cargo test -- --exact {test}", plan.display());

@@ -7,7 +7,7 @@ use holdfast_sim::{
     draw::{Domain, SeededRng},
     plan::{DiskProfile, PowerCutProfile},
 };
-use std::{collections::BTreeSet, path::Path};
+use std::{assert_matches, collections::BTreeSet, path::Path};
 
 const DIRECTORY: &str = "/data/blobs";
 const SEEDS: u64 = 400;
@@ -146,7 +146,7 @@ fn removed_blob_does_not_reappear_after_a_failed_sync() {
         let removed = store_one(&mut world, &mut store, b"one");
         world.disk.inject(DiskFault::Sync);
         let failed = store.remove(&mut world.disk, removed);
-        assert!(matches!(failed, Err(StoreError::Disk { .. })), "{failed:?}");
+        assert_matches!(failed, Err(StoreError::Disk { .. }));
         let retained = store_one(&mut world, &mut store, b"another");
         world.disk.power_cut();
         let store = world.open().expect("power is back");

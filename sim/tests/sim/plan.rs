@@ -6,6 +6,7 @@ use holdfast_sim::{
         Affliction, Fault, FaultKind, FaultPlan, Menu, Outcast, PlanError, Recipe, Strike, Target,
     },
 };
+use std::assert_matches;
 use std::path::Path;
 
 const SECOND: u64 = 1_000_000_000;
@@ -117,10 +118,7 @@ fn malformed_plan_is_rejected_with_the_error_location() {
     let json = quiet().to_json();
     let misspelt = json.replace("\"horizon_ns\"", "\"horizon\"");
     let error = FaultPlan::from_json("p.json", &misspelt).unwrap_err();
-    assert!(
-        matches!(error, PlanError::Malformed { line: 6, .. }),
-        "{error:?}"
-    );
+    assert_matches!(error, PlanError::Malformed { line: 6, .. });
     let message = error.to_string();
     assert!(message.starts_with("p.json:6:"), "{message}");
     assert!(message.contains("unknown field `horizon`"), "{message}");
@@ -133,7 +131,7 @@ fn malformed_plan_is_rejected_with_the_error_location() {
 #[test]
 fn error_for_an_unreadable_plan_includes_the_path() {
     let error = FaultPlan::load(Path::new("/no/such/plan.json")).unwrap_err();
-    assert!(matches!(error, PlanError::Unreadable { .. }));
+    assert_matches!(error, PlanError::Unreadable { .. });
     let message = error.to_string();
     assert!(message.starts_with("/no/such/plan.json: "), "{message}");
     assert!(message.contains("No such file"), "{message}");

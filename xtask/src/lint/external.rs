@@ -31,12 +31,12 @@ const fn pinned(program: &'static str, source: Source, version: &'static str) ->
 
 const DENY: Client = pinned("cargo-deny", Source::CondaProgram, "0.19.0");
 const ACTIONLINT: Client = pinned("actionlint", Source::CondaProgram, "1.7.12");
-const RUFF: Client = pinned("ruff", Source::PythonProgram, "0.17.8");
+const RUFF: Client = pinned("ruff", Source::PythonProgram, "0.17.9");
 const MYPY: Client = pinned("mypy", Source::PythonProgram, "2.5.0");
-const OXLINT: Client = pinned("oxlint", Source::NodeLibrary, "1.99.0");
+const OXLINT: Client = pinned("oxlint", Source::NodeLibrary, "1.101.0");
 const TSC: Client = Client {
     package: "typescript",
-    ..pinned("tsc", Source::NodeLibrary, "5.9.3")
+    ..pinned("tsc", Source::NodeLibrary, "7.1.2")
 };
 
 /// Returns the linters that have something to check.
@@ -73,7 +73,7 @@ pub fn linters(root: &Path) -> Result<Vec<Linter>, XtaskError> {
         (
             "tsc",
             TSC,
-            "--noEmit --allowJs --checkJs --strict --target es2023 --module preserve",
+            "--noEmit --allowJs --checkJs --strict --target es2025 --module preserve",
             without_tests(&javascript),
         ),
         (

@@ -31,7 +31,7 @@ pub(super) fn xml(outcome: &Outcome) -> io::Result<Vec<u8>> {
         ("time", format!("{:.3}", outcome.seconds)),
     ];
 
-    let mut writer = Writer::new_with_indent(Vec::new(), b' ', 2);
+    let mut writer = Writer::new_with_indent(Vec::new(), ' ', 2);
     writer.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
     writer
         .create_element("testsuites")

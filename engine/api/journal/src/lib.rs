@@ -26,5 +26,5 @@ pub use quorum::Quorum;
 pub use store::verify;
 
 fn encode(value: &impl serde::Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("plain data encodes")
+    postcard::to_vec(value).expect("plain data encodes")
 }

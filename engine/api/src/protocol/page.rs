@@ -25,8 +25,8 @@ pub trait Position: Serialize + DeserializeOwned {
 
     /// Encodes the cursor: version, list tag, the position in postcard, and CRC-32C, all in base64url.
     fn to_cursor(&self) -> String {
-        let bytes = postcard::to_extend(self, vec![VERSION, Self::LIST]);
-        let mut bytes = bytes.expect("a position encodes");
+        let mut bytes = vec![VERSION, Self::LIST];
+        postcard::to_extend(self, &mut bytes).expect("a position encodes");
         bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
         BASE64.encode(bytes)
     }

@@ -322,12 +322,13 @@ mod tests {
     #[test]
     fn a_program_ends_without_detaching_threads_or_waiting_for_blocking_jobs() {
         let (release, blocked) = mpsc::channel();
-        run(async |_| {
+        let code = run(async |_| {
             let (start, started) = mpsc::channel();
             tokio::task::spawn_blocking(move || (start.send(()), blocked.recv()));
             started.recv().unwrap();
             ExitCode::SUCCESS
         });
+        assert_eq!(code, ExitCode::SUCCESS);
         assert_eq!(DETACHED.get(), 0);
         release.send(()).unwrap();
 

@@ -130,6 +130,7 @@ fn manifest_of(catalog: &Catalog, group: &str) -> Option<&'static Manifest> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     const SECOND: u64 = 1_000_000_000;
     const DAY: u64 = 86_400 * SECOND;
@@ -192,11 +193,11 @@ mod tests {
     fn reset_is_rejected_if_clocks_disagree_or_time_is_not_in_the_future() {
         for (taken_at, now) in [(TODAY, TODAY - DAY), (FUTURE, TODAY)] {
             let planned = plan(&head(taken_at, FUTURE), now);
-            assert!(matches!(planned, Err(ResetError::ClocksDisagree { .. })));
+            assert_matches!(planned, Err(ResetError::ClocksDisagree { .. }));
         }
         for (time, now) in [(FUTURE, FUTURE), (TODAY + SECOND, TODAY)] {
             let planned = plan(&head(TODAY, time), now);
-            assert!(matches!(planned, Err(ResetError::NotInFuture(_))));
+            assert_matches!(planned, Err(ResetError::NotInFuture(_)));
         }
     }
 
@@ -205,6 +206,6 @@ mod tests {
         let mut head = head(TODAY, TODAY);
         head.groups.insert("ledger".into(), position(FUTURE));
         let planned = plan(&head, TODAY);
-        assert!(matches!(planned, Err(ResetError::UnknownGroup(name)) if name == "ledger"));
+        assert_matches!(planned, Err(ResetError::UnknownGroup(name)) if name == "ledger");
     }
 }

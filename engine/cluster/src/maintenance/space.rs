@@ -39,7 +39,7 @@ impl Maintenance {
 
     pub(super) async fn watch_space(&self) {
         let budget = self.disk_budget();
-        for poll in 0u64.. {
+        for poll in 0..u64::MAX {
             if poll.is_multiple_of(POLLS_PER_SURVEY) {
                 let sizes = self.measure_services().await;
                 self.findings().disk_bytes = sizes;

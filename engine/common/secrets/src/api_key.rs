@@ -327,7 +327,7 @@ mod tests {
     fn mistyped_keys_are_rejected() {
         let good = key(1).reveal().to_owned();
         for at in 0..good.len() {
-            for letter in [b'0', b'1', b'z', b'_', b'A', b' '] {
+            for letter in *b"01z_A " {
                 let mut bad = good.clone().into_bytes();
                 if bad[at] == letter {
                     continue;

@@ -196,6 +196,7 @@ mod tests {
     use super::*;
     use crate::{Quoting, RowWriter};
     use rand::{Rng, SeedableRng, seq::IndexedRandom};
+    use std::assert_matches;
 
     #[test]
     fn quotes_escape_separators_and_unterminated_quotes_are_reported() {
@@ -247,6 +248,6 @@ mod tests {
     fn an_endless_row_is_rejected() {
         let window = Window::open(std::io::repeat(b'a'), None).unwrap();
         let result = Reader::new(window, Splitter::lenient(b',')).advance();
-        assert!(matches!(result, Err(Error::RowTooLong(1))));
+        assert_matches!(result, Err(Error::RowTooLong(1)));
     }
 }

@@ -184,6 +184,7 @@ fn time_text(time: &ExcelDateTime) -> String {
 mod tests {
     use crate::{Error, Options, read, unpack::tests::zip};
     use rand::{Rng, SeedableRng};
+    use std::assert_matches;
 
     const ROWS: &str = r#"<row r="1"><c r="A1" t="s"><v>0</v></c><c r="C1" t="inlineStr"><is><t>day</t></is></c></row>
         <row r="3"><c r="A3"><v>1.125</v></c><c r="B3"><v>0.30000000000000004</v></c><c r="C3" s="1"><v>46421.5</v></c></row>
@@ -237,7 +238,7 @@ mod tests {
         };
         assert_eq!(sheet(Some("B")).unwrap(), "\"7\"\n");
         for name in [None, Some("C")] {
-            assert!(matches!(sheet(name), Err(Error::Sheet(names)) if names == "`A`, `B`"));
+            assert_matches!(sheet(name), Err(Error::Sheet(names)) if names == "`A`, `B`");
         }
     }
 
@@ -246,7 +247,7 @@ mod tests {
         let distant = r#"<row><c r="XFD1048576"><v>1</v></c></row>"#;
         for rows in [distant, &" ".repeat(100_000)] {
             let result = read(workbook(b"", rows), &Options::default().with_limit(10_000));
-            assert!(matches!(result, Err(Error::TooLarge(_))), "{result:?}");
+            assert_matches!(result, Err(Error::TooLarge(_)));
         }
     }
 

@@ -227,6 +227,10 @@ fn private_key(text: &str) -> Result<PrivateKeyDer<'static>, TlsError> {
     })
 }
 
+#[expect(
+    deprecated,
+    reason = "the post-quantum provider has entropy that the simulator cannot supply"
+)]
 fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }

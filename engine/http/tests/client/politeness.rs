@@ -2,6 +2,7 @@ use crate::support::*;
 use holdfast_host::{BoxFuture, Moment, race::both};
 use holdfast_http::{ClientConfig, FetchError, Gate, GateError, Origin, Request, Stage};
 use std::{
+    assert_matches,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -278,13 +279,13 @@ fn queues_are_bounded_in_length_and_time() {
         failed(outcomes.remove(2), "busy");
         for outcome in outcomes {
             let error = failed(outcome, "timeout");
-            assert!(matches!(
+            assert_matches!(
                 error,
                 FetchError::Timeout {
                     stage: Stage::Queue,
                     ..
                 }
-            ));
+            );
         }
     });
 }

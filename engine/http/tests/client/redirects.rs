@@ -2,6 +2,7 @@ use crate::support::*;
 use holdfast_host::BoxFuture;
 use holdfast_http::{ClientConfig, CookieJar, FetchError, Gate, GateError, Hop, OpenGate, Request};
 use http::Method;
+use std::assert_matches;
 use std::sync::{
     Arc, Mutex,
     atomic::{AtomicUsize, Ordering},
@@ -277,10 +278,10 @@ fn the_gate_is_consulted_before_every_hop() {
         let request = Request::get(site.url("/301/302/private"));
         let fetched = client.fetch(&request, &robots, &all).await;
         let error = failed(fetched.outcome, "not-admitted");
-        assert!(matches!(
+        assert_matches!(
             error,
             FetchError::NotAdmitted(GateError { name: "robots", .. })
-        ));
+        );
         assert_eq!(fetched.hops.len(), 2);
         assert_eq!(fetched.url.path(), "/private");
         let queried = robots.0.lock().expect("no panic").clone();

@@ -367,6 +367,7 @@ fn tls_1_2_is_supported() {
     run(|env| async move {
         let authority = Authority::new("our root");
         let (chain, key) = authority.sign(&named(&["localhost"]));
+        #[expect(deprecated, reason = "ring is the only provider that is built")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let chain = vec![CertificateDer::from_pem_slice(chain.as_bytes()).expect("a certificate")];
         let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).expect("a key");

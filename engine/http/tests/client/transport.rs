@@ -4,6 +4,7 @@ use holdfast_http::{
 };
 use http::{Method, Version};
 use std::{
+    assert_matches,
     sync::{
         Arc, Mutex,
         atomic::{AtomicUsize, Ordering},
@@ -192,10 +193,7 @@ fn a_pooled_connection_that_was_closed_is_retried_once() {
         let post = Request::new(Method::POST, site.url("/")).body("do it");
         let error = client.send(&post, &all).await.expect_err("no answer");
         // Closed with a body unread, the connection is reset.
-        assert!(matches!(
-            error,
-            FetchError::Closed | FetchError::Reset { .. }
-        ));
+        assert_matches!(error, FetchError::Closed | FetchError::Reset { .. });
         assert_eq!(site.connections(), 2);
         // A new connection that is closed is no stale one.
         let never = env.script(|mut stream, _| async move {

@@ -12,7 +12,7 @@ use holdfast_node::{
     etcd_flags::{EtcdSettings, members},
     joining::Remembered,
 };
-use std::{collections::BTreeSet, path::Path, time::Duration};
+use std::{assert_matches, collections::BTreeSet, path::Path, time::Duration};
 
 /// Reads a line as a shell would: words with `=` before the first flag are variables.
 fn flags(line: &str) -> Result<(Flags, Vec<Setting>), String> {
@@ -159,7 +159,7 @@ fn non_loopback_address_without_tls_is_accepted_with_a_warning() {
         config.etcd.listen,
         ["0.0.0.0:2".parse().expect("an address")]
     );
-    assert!(matches!(&warnings[..], [warning] if warning.contains("0.0.0.0:2, which has no TLS")));
+    assert_matches!(&warnings[..], [warning] if warning.contains("0.0.0.0:2, which has no TLS"));
     config.node.insecure = false;
     let message = config.validate().expect_err("it is open").message;
     assert!(message.starts_with("etcd.listen is 0.0.0.0:2"), "{message}");

@@ -27,7 +27,7 @@ pub enum TokenError {
 /// Encodes a clock as a token for `key`.
 pub fn encode<N: Ord + Clone + Serialize>(key: &[u8], clock: &Clock<N>) -> String {
     let mut bytes = vec![VERSION];
-    bytes = postcard::to_extend(clock, bytes).expect("a clock encodes");
+    postcard::to_extend(clock, &mut bytes).expect("a clock encodes");
     let sum = crc32c::crc32c(&bytes);
     bytes.extend(sum.to_le_bytes());
     bytes.extend(crc32c::crc32c(key).to_le_bytes());

@@ -249,8 +249,9 @@ fn remove(ids: &mut Vec<NodeId>, id: NodeId) {
 impl GroupChange {
     /// Encodes the change as an entry payload.
     pub fn encode(&self) -> Bytes {
-        let payload = postcard::to_extend(self, MARK.to_vec());
-        payload.expect("a change encodes").into()
+        let mut payload = MARK.to_vec();
+        postcard::to_extend(self, &mut payload).expect("a change encodes");
+        payload.into()
     }
 
     /// Decodes the membership change in an entry, if it contains one.

@@ -158,5 +158,5 @@ impl<V: Service> AnyService for V {
 
 /// Encodes a value with postcard. The value's type must always encode successfully.
 pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("plain data encodes")
+    postcard::to_vec(value).expect("plain data encodes")
 }

@@ -231,7 +231,7 @@ mod tests {
     impl Node {
         fn append(&mut self, key: &str, write: &Write) {
             let position = self.journal.len() as u64 + 1;
-            let payload = postcard::to_stdvec(write).unwrap();
+            let payload = postcard::to_vec(write).unwrap();
             let entry = Entry::new(ACTOR, position, key.to_owned(), payload.into());
             let pending = Pending::new(entry, position, self.journal.last());
             self.journal.push(pending);

@@ -195,7 +195,7 @@ impl Keys {
         write: &Write,
         quorum: Quorum,
     ) -> Result<(u64, u64), Problem> {
-        let payload = postcard::to_stdvec(write).expect("plain data encodes");
+        let payload = postcard::to_vec(write).expect("plain data encodes");
         let ticket = self.journal.append(key, payload.into())?;
         self.journal.acknowledge(ticket, quorum).await?;
         Ok((ticket.actor, ticket.sequence))

@@ -263,9 +263,7 @@ impl Columns {
             .group
             .propose(
                 &self.backend,
-                postcard::to_stdvec(command)
-                    .expect("commands encode")
-                    .into(),
+                postcard::to_vec(command).expect("commands encode").into(),
             )
             .await;
         postcard::from_bytes(&outcome.map_err(error_of)?).expect("this node has encoded it")

@@ -111,14 +111,12 @@ impl SegmentMachine for Tables {
         self.changed.send_replace(());
         let apply = |command: &DiskCommand| {
             let tick = std::mem::take(&mut self.skips_next_command)
-                .then(|| postcard::to_stdvec(&Command::Tick).expect("commands encode"));
+                .then(|| postcard::to_vec(&Command::Tick).expect("commands encode"));
             let payload = tick.as_deref().unwrap_or(&command.payload);
             let outcome = self.work(disk, |store, disk| {
                 store.apply(disk, command.index, (command.time / 1000) as i64, payload)
             })?;
-            Ok(postcard::to_stdvec(&outcome)
-                .expect("outcomes encode")
-                .into())
+            Ok(postcard::to_vec(&outcome).expect("outcomes encode").into())
         };
         commands.iter().map(apply).collect()
     }

@@ -78,7 +78,7 @@ impl Columns {
     }
 
     pub(crate) async fn commit(&self, transaction: Transaction) -> Result<Done> {
-        let bytes = postcard::to_stdvec(&transaction).expect("transactions encode");
+        let bytes = postcard::to_vec(&transaction).expect("transactions encode");
         if bytes.len() <= self.chunk_bytes() {
             return self.propose(&Command::Commit(transaction)).await;
         }

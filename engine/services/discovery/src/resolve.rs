@@ -350,6 +350,7 @@ pub(super) async fn save(host: &Host, file: &Path, signed: &SignedRoster) {
 mod tests {
     use super::*;
     use crate::Addresses;
+    use std::assert_matches;
 
     fn signed(sequence: i64, members: &[u64]) -> SignedRoster {
         let secret = ClusterSecret::from_seed(&[1; 32]);
@@ -375,10 +376,7 @@ mod tests {
         assert_eq!(peers[&2], "10.0.0.2:7481");
         assert_eq!(fresh.validate(&signed(5, &[1])), Err(ResolveError::Alone));
         let not_listed = fresh.validate(&signed(5, &[2, 3]));
-        assert!(matches!(
-            not_listed,
-            Err(ResolveError::NotListed { node: 1, .. })
-        ));
+        assert_matches!(not_listed, Err(ResolveError::NotListed { node: 1, .. }));
         let no_address = fresh.validate(&signed(5, &[1, 9]));
         assert_eq!(no_address, Err(ResolveError::NoAddress { member: 9 }));
 
@@ -397,9 +395,6 @@ mod tests {
             assert!(found.is_ok(), "members come and go: {others:?}");
         }
         let removed = settled.validate(&signed(7, &[2, 3]));
-        assert!(matches!(
-            removed,
-            Err(ResolveError::NotListed { node: 1, .. })
-        ));
+        assert_matches!(removed, Err(ResolveError::NotListed { node: 1, .. }));
     }
 }

@@ -195,7 +195,7 @@ pub(crate) async fn issue(
         issuer: (issuer != Actor::Anonymous).then(|| issuer.to_string()),
         last_revocation: last_revocation(rooms).await?,
     };
-    let claims = postcard::to_stdvec(&(claims, origin)).expect("plain data encodes");
+    let claims = postcard::to_vec(&(claims, origin)).expect("plain data encodes");
     let signature = hmac::sign(&key, &claims);
     Ok(format!(
         "{PREFIX}{}.{}",

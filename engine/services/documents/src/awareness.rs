@@ -35,7 +35,7 @@ impl AwarenessGossip {
 
     /// Encodes the message for gossip.
     pub fn write(&self) -> Bytes {
-        let written = postcard::to_stdvec(&(SERVICE, self));
+        let written = postcard::to_vec(&(SERVICE, self));
         written.expect("it encodes").into()
     }
 }

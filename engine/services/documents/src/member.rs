@@ -76,7 +76,7 @@ impl Queue {
     pub fn pop(&self, message: &Parts) -> bool {
         let release = |bytes| (bytes <= MAX_QUEUED_BYTES).then(|| bytes - queued_bytes(message));
         self.bytes
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, release)
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, release)
             .is_ok()
     }
 

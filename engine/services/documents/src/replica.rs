@@ -228,7 +228,7 @@ impl Replica {
             user,
             update,
         };
-        let payload = postcard::to_stdvec(&write).expect("plain data encodes");
+        let payload = postcard::to_vec(&write).expect("plain data encodes");
         journal
             .append(&self.name, payload.into())
             .inspect_err(|_| self.has_diverged = true)

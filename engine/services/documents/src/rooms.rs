@@ -175,7 +175,7 @@ impl Rooms {
             fits.then_some(others + to)
         };
         (self.0.open_size)
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, resize)
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, resize)
             .is_ok()
     }
 

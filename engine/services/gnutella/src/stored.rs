@@ -15,7 +15,8 @@ pub(crate) fn save(
     name: &str,
     value: &impl Serialize,
 ) -> io::Result<()> {
-    let mut bytes = postcard::to_extend(value, vec![VERSION]).map_err(io::Error::other)?;
+    let mut bytes = vec![VERSION];
+    postcard::to_extend(value, &mut bytes).map_err(io::Error::other)?;
     bytes.extend(name.as_bytes());
     bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
     write_durably(disk, directory, name, &bytes)

@@ -158,7 +158,7 @@ mod tests {
     fn accepted_statuses_parse_as_codes_lists_and_ranges() {
         let read = |text: &str| Choice::read(&[], &[], &[text.to_owned()]);
         for (text, accepted) in [
-            ("403", vec![403..=403]),
+            ("403", vec![RangeInclusive::new(403, 403)]),
             ("403, 500-599", vec![403..=403, 500..=599]),
             ("200..=204,400..403", vec![200..=204, 400..=402]),
         ] {

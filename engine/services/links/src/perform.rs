@@ -636,7 +636,7 @@ fn is_xml(media: &str) -> bool {
 }
 
 fn encoded(checked: &Checked) -> Bytes {
-    let result = postcard::to_stdvec(checked).expect("plain data encodes");
+    let result = postcard::to_vec(checked).expect("plain data encodes");
     result.into()
 }
 

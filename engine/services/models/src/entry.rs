@@ -59,7 +59,7 @@ pub(crate) struct Entry {
 
 impl Entry {
     pub fn append_to(&self, page: &mut Vec<u8>) {
-        postcard::to_io(self, page).expect("a vector takes what is written");
+        postcard::to_extend(self, page).expect("a vector takes what is written");
     }
 
     /// Reads the entries of a page, in the order in which they were written.

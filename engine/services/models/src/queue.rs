@@ -112,7 +112,7 @@ impl<T> Queue<T> {
             {
                 Some(batch) if batch.is_full => {}
                 Some(batch) if batch.rows + request.rows > tuning.batch_rows => {
-                    dead.extend(Some(*key).filter(|_| planted!(self.mutant, OverflowLost)));
+                    dead.extend(planted!(self.mutant, OverflowLost).then_some(*key));
                     batch.is_full = true;
                 }
                 Some(batch) => batch.add(*key, request.rows, due, tuning),

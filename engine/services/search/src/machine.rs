@@ -49,9 +49,7 @@ impl Due {
 }
 
 pub(crate) fn encode(command: &Command) -> Bytes {
-    postcard::to_stdvec(command)
-        .expect("commands encode")
-        .into()
+    postcard::to_vec(command).expect("commands encode").into()
 }
 
 /// The first byte of an [`ExtendedCommand`]. No [`Command`] starts with it, so an earlier version stops at the entry
@@ -59,7 +57,7 @@ pub(crate) fn encode(command: &Command) -> Bytes {
 const EXTENDED: u8 = 127;
 
 pub(crate) fn encode_extended(command: &ExtendedCommand) -> Bytes {
-    postcard::to_stdvec(&(EXTENDED, command))
+    postcard::to_vec(&(EXTENDED, command))
         .expect("commands encode")
         .into()
 }
@@ -189,9 +187,7 @@ fn apply(store: &mut Store, disk: &mut dyn Disk, command: &DiskCommand) -> Resul
     };
     match outcome {
         Err(error) if error.kind == ErrorKind::Storage => Err(error),
-        outcome => Ok(postcard::to_stdvec(&outcome)
-            .expect("outcomes encode")
-            .into()),
+        outcome => Ok(postcard::to_vec(&outcome).expect("outcomes encode").into()),
     }
 }
 

@@ -101,14 +101,14 @@ impl Manifest {
         if word(28).checked_mul(ENTRY as u64) != Some(entries.len() as u64) {
             return Err("its length does not match its header");
         }
-        let segment = |entry: &[u8]| Segment {
+        let segment = |entry: &[u8; ENTRY]| Segment {
             hash: entry[..32].try_into().expect("32 bytes"),
             length: u64::from_le_bytes(entry[32..].try_into().expect("eight bytes")),
         };
         Ok(Manifest {
             number: word(16),
             note: note.to_vec(),
-            segments: entries.chunks_exact(ENTRY).map(segment).collect(),
+            segments: entries.as_chunks().0.iter().map(segment).collect(),
         })
     }
 }

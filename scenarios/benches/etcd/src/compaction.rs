@@ -94,7 +94,9 @@ async fn puts_while(channels: &[Channel], goes_on: impl Fn() -> bool) -> Result<
 pub async fn round(cluster: &Cluster, time: Duration, options: &Options) -> Result<Vec<Figure>> {
     write_history(&cluster.connect(CONNECTIONS).await?, options).await?;
     // etcd's database file never shrinks automatically.
-    let freed = Some(options.history_megabytes as f64).filter(|_| cluster.is_ours());
+    let freed = cluster
+        .is_ours()
+        .then_some(options.history_megabytes as f64);
     let mut figures = measure(cluster, time, freed).await?;
     figures.push(("peak memory per member", cluster.peak_megabytes()?, "MB"));
     Ok(figures)

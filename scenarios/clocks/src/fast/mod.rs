@@ -390,7 +390,7 @@ impl World {
     }
 
     fn append(&mut self, at: u32, key: usize, write: &Write, edit: Edit) -> Result<(), Violation> {
-        let payload = postcard::to_stdvec(write).expect("plain data encodes");
+        let payload = postcard::to_vec(write).expect("plain data encodes");
         let (actor, sequence) = self.node(at).append(key.to_string(), payload);
         self.log.result(|| format!("dot {actor:x}:{sequence}"));
 

@@ -42,7 +42,7 @@ pub(super) fn start(shared: &Arc<SharedState>, rare: usize) {
                 .listen(front.into())
                 .await
                 .expect("the port is free");
-            for caller in 0.. {
+            for caller in 0..u64::MAX {
                 if let Ok((stream, _)) = listener.accept().await {
                     let shared = own.clone();
                     let own_host = host.clone();

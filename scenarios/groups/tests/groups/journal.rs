@@ -75,8 +75,7 @@ impl Journal {
 
     pub fn save(&self, method: &str, disk: &mut dyn Disk, path: &Path) -> Result {
         let contents = self.enter(method)?;
-        let bytes =
-            postcard::to_stdvec(&(contents.applied, &contents.commands)).expect("it encodes");
+        let bytes = postcard::to_vec(&(contents.applied, &contents.commands)).expect("it encodes");
         let (parent, name) = path.parent().zip(path.file_name()).expect("it is a file");
         write_durably(disk, parent, &name.to_string_lossy(), &bytes).map_err(failed)
     }

@@ -219,7 +219,7 @@ async fn protect_groups(world: &World, node: u32, running: &Node) -> Infallible 
         running.replica().host().sleep(SYNC_TIME).await;
         world.note_groups(node, known, with_data);
         if with_data >= known && cluster.changed().await.is_err() {
-            return pending().await;
+            pending::<()>().await;
         }
     }
 }

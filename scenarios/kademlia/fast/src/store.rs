@@ -187,8 +187,10 @@ impl Storage {
         let mut rng = SeededRng::new(seed, Domain::Workload, 0);
         let keys = (0..KEYS).map(|_| {
             let mut secret = [0; 32];
-            let words = secret.chunks_exact_mut(8);
-            words.for_each(|word| word.copy_from_slice(&rng.bits().to_be_bytes()));
+            secret
+                .as_chunks_mut()
+                .0
+                .fill_with(|| rng.bits().to_be_bytes());
             SecretKey::from_seed(&secret)
         });
         let keys: Vec<_> = keys.collect();

@@ -17,7 +17,7 @@ async fn count(node: Node<u32>, is_written_first: bool) {
     for (number, value) in &counted {
         node.promise(format!("number {number}"), value);
     }
-    for number in counted.len() as u32.. {
+    for number in counted.len() as u32..u32::MAX {
         // Drawn anew each time: a number that was forgotten becomes another one.
         let value = node.world.now().as_nanos() as u64;
         if is_written_first {

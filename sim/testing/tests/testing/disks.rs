@@ -47,7 +47,7 @@ fn save_numbers(sim: &mut Sim, omitted: Option<Sync>) {
             fs::rename("state/new", "state/number")?;
             sync(Sync::Directory, "state")
         };
-        for number in saved + 1.. {
+        for number in saved + 1..u64::MAX {
             save(number).unwrap();
             SAVED.store(number, SeqCst);
             sleep(50 * MS).await;

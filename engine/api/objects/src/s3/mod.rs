@@ -214,7 +214,10 @@ impl Bucket {
                 etags.into_iter(),
             )
         };
-        let body = action().body().into();
+        let body = action()
+            .body()
+            .map_err(|_| invalid_response("an ETag that XML cannot hold"))?
+            .into();
         let failure = match self.send(action(), Headers::new(), body).await {
             Ok(_) => return Ok(()),
             Err(failure) if failure.code == "NoSuchUpload" => failure,

@@ -477,6 +477,18 @@ impl Emitter for Collector<'_, '_, '_> {
     fn emit_current_doctype(&mut self) {}
 
     #[inline]
+    fn init_processing_instruction(&mut self) {}
+
+    #[inline]
+    fn push_processing_instruction_target(&mut self, _: &[u8]) {}
+
+    #[inline]
+    fn push_processing_instruction_data(&mut self, _: &[u8]) {}
+
+    #[inline]
+    fn emit_current_processing_instruction(&mut self) {}
+
+    #[inline]
     fn set_self_closing(&mut self) {
         self.tag.is_self_closing = true;
     }

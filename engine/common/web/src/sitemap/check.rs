@@ -115,16 +115,16 @@ impl Checker<'_> {
                 .max(self.at);
             let (space, event) = reader.read_resolved_event()?;
             let space = match space {
-                ResolveResult::Bound(space) => String::from_utf8_lossy(space.0).into_owned(),
+                ResolveResult::Bound(space) => space.0.to_owned(),
                 _ => String::new(),
             };
             match event {
                 Event::Start(tag) => self.start(space, &tag)?,
                 Event::Empty(tag) => self.start(space, &tag).map(|()| self.end())?,
                 Event::End(_) => self.end(),
-                Event::Text(text) => self.text(&text.decode()?),
-                Event::CData(text) => self.text(&text.decode()?),
-                Event::GeneralRef(name) => self.text(&unescape(&format!("&{};", name.decode()?))?),
+                Event::Text(text) => self.text(&text),
+                Event::CData(text) => self.text(&text),
+                Event::GeneralRef(name) => self.text(&unescape(&format!("&{};", &*name))?),
                 Event::Decl(_) if self.at > 0 => return Err("`<?xml` must come first".into()),
                 Event::Eof if self.open.is_empty() && self.has_root => return Ok(()),
                 Event::Eof => return Err("unexpected end of file".into()),
@@ -148,10 +148,10 @@ impl Checker<'_> {
     }
 
     fn start(&mut self, space: String, tag: &BytesStart<'_>) -> Result<(), quick_xml::Error> {
-        let name = String::from_utf8_lossy(tag.local_name().into_inner()).into_owned();
+        let name = tag.local_name().into_inner();
         let rule = match self.unknown {
             0 => self
-                .rule(&space, &name)
+                .rule(&space, name)
                 .map_err(|fault| self.fault(fault))
                 .ok(),
             _ => None,
@@ -165,7 +165,7 @@ impl Checker<'_> {
                 self.fault(format!("<{name}> requires the attribute {attribute_name}"));
                 continue;
             };
-            let actual = unescape(&String::from_utf8_lossy(&attribute.value))?.into_owned();
+            let actual = unescape(&attribute.value)?;
             self.check_value(attribute_name, &actual, *value);
             if *attribute_name == "href" {
                 let (line, _) = self.cursor.at(self.at);

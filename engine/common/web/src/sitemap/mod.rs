@@ -162,19 +162,19 @@ pub fn parse_xml(xml: &str, document: &Url, limits: &Limits) -> Sitemap {
                 true
             }
             Ok(Event::Text(text)) => {
-                collector.push(&String::from_utf8_lossy(&text));
+                collector.push(&text);
                 true
             }
             Ok(Event::CData(data)) => {
-                collector.push(&String::from_utf8_lossy(&data));
+                collector.push(&data);
                 true
             }
             Ok(Event::GeneralRef(reference)) => {
                 match reference.resolve_char_ref() {
                     Ok(Some(c)) => collector.push(c.encode_utf8(&mut [0; 4])),
                     _ => {
-                        let name = String::from_utf8_lossy(&reference).into_owned();
-                        match resolve_predefined_entity(&name) {
+                        let name = &*reference;
+                        match resolve_predefined_entity(name) {
                             Some(text) => collector.push(text),
                             None => collector.push(&format!("&{name};")),
                         }
@@ -262,13 +262,12 @@ impl<'a> Collector<'a> {
         self.text_start = start;
         if self.path.is_empty() && self.kind == Kind::Unknown {
             self.kind = match local {
-                b"urlset" => Kind::UrlSet,
-                b"sitemapindex" => Kind::Index,
-                b"rss" | b"RDF" => Kind::Rss,
-                b"feed" => Kind::Atom,
+                "urlset" => Kind::UrlSet,
+                "sitemapindex" => Kind::Index,
+                "rss" | "RDF" => Kind::Rss,
+                "feed" => Kind::Atom,
                 _ => {
-                    let root = String::from_utf8_lossy(local);
-                    let root = text::prefix(&root, 64).to_owned();
+                    let root = text::prefix(local, 64).to_owned();
                     self.problems.push(Problem::UnknownRoot { root });
                     return false;
                 }
@@ -282,26 +281,26 @@ impl<'a> Collector<'a> {
             self.modified = None;
         }
         self.path.push(name);
-        if matches!(local, b"link" | b"enclosure") {
+        if matches!(local, "link" | "enclosure") {
             self.link_element(tag, local, start);
         }
         true
     }
 
-    fn name(&self, local: &[u8], tag: &BytesStart<'_>) -> Name {
+    fn name(&self, local: &str, tag: &BytesStart<'_>) -> Name {
         match (self.kind, local) {
-            (Kind::UrlSet, b"url") | (Kind::Index, b"sitemap") => Name::Group,
-            (Kind::Rss, b"item") | (Kind::Atom, b"entry") => Name::Group,
-            (Kind::UrlSet | Kind::Index, b"loc") => Name::Loc,
-            (Kind::UrlSet | Kind::Index, b"lastmod") => Name::Modified,
-            (Kind::UrlSet, b"image") => Name::Image,
-            (Kind::UrlSet, b"video") => Name::Video,
-            (Kind::UrlSet, b"content_loc" | b"player_loc" | b"thumbnail_loc") => Name::VideoLoc,
-            (Kind::Rss, b"pubDate" | b"date") | (Kind::Atom, b"updated") => Name::Modified,
-            (Kind::Rss, b"link") => Name::Link,
-            (Kind::Rss, b"guid") => {
+            (Kind::UrlSet, "url") | (Kind::Index, "sitemap") => Name::Group,
+            (Kind::Rss, "item") | (Kind::Atom, "entry") => Name::Group,
+            (Kind::UrlSet | Kind::Index, "loc") => Name::Loc,
+            (Kind::UrlSet | Kind::Index, "lastmod") => Name::Modified,
+            (Kind::UrlSet, "image") => Name::Image,
+            (Kind::UrlSet, "video") => Name::Video,
+            (Kind::UrlSet, "content_loc" | "player_loc" | "thumbnail_loc") => Name::VideoLoc,
+            (Kind::Rss, "pubDate" | "date") | (Kind::Atom, "updated") => Name::Modified,
+            (Kind::Rss, "link") => Name::Link,
+            (Kind::Rss, "guid") => {
                 // A guid is a permalink by default. It is used only if the item has no link.
-                match attribute(tag, b"isPermaLink").as_deref() {
+                match attribute(tag, "isPermaLink").as_deref() {
                     Some("false") => Name::Other,
                     _ => Name::Permalink,
                 }
@@ -312,17 +311,17 @@ impl<'a> Collector<'a> {
 
     /// Handles a link in an attribute: Atom's `<link href>`, `<xhtml:link rel=alternate hreflang href>`, or
     /// `<enclosure url>`.
-    fn link_element(&mut self, tag: &BytesStart<'_>, local: &[u8], start: usize) {
-        if local == b"enclosure" {
-            if let (Kind::Rss, Some(url)) = (self.kind, attribute(tag, b"url")) {
+    fn link_element(&mut self, tag: &BytesStart<'_>, local: &str, start: usize) {
+        if local == "enclosure" {
+            if let (Kind::Rss, Some(url)) = (self.kind, attribute(tag, "url")) {
                 self.add(LinkKind::Media, &url, "enclosure", "url", start);
             }
             return;
         }
-        let Some(href) = attribute(tag, b"href") else {
+        let Some(href) = attribute(tag, "href") else {
             return;
         };
-        let rel = attribute(tag, b"rel");
+        let rel = attribute(tag, "rel");
         let is_alternate = rel
             .as_deref()
             .is_none_or(|rel| rel.eq_ignore_ascii_case("alternate"));
@@ -335,7 +334,7 @@ impl<'a> Collector<'a> {
             },
             _ => return,
         };
-        let hreflang = attribute(tag, b"hreflang");
+        let hreflang = attribute(tag, "hreflang");
         if self.add(kind, &href, "link", "href", start)
             && let Some((draft, _)) = self.drafts.last_mut()
         {
@@ -467,13 +466,12 @@ impl<'a> Collector<'a> {
 }
 
 /// Returns the value of an attribute by local name, or `None` if it is missing or malformed.
-fn attribute(tag: &BytesStart<'_>, name: &[u8]) -> Option<String> {
+fn attribute(tag: &BytesStart<'_>, name: &str) -> Option<String> {
     let mut attributes = tag.attributes();
     let attributes = attributes.with_checks(false);
     for attribute in attributes.flatten() {
         if attribute.key.local_name().as_ref() == name {
-            let raw = String::from_utf8_lossy(&attribute.value);
-            let raw = text::prefix(&raw, TEXT_LIMIT_BYTES);
+            let raw = text::prefix(&attribute.value, TEXT_LIMIT_BYTES);
             let value = quick_xml::escape::unescape(raw);
             return Some(value.map_or_else(|_| raw.to_owned(), Cow::into_owned));
         }

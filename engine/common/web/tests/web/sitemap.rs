@@ -4,6 +4,7 @@ use holdfast_web::{
     Limits, Problem, Target, UrlProblem,
     sitemap::{Kind, Sitemap, read},
 };
+use std::assert_matches;
 use url::Url;
 
 fn sitemap(text: &str) -> Sitemap {
@@ -139,10 +140,7 @@ fn malformed_sitemaps_yield_entries_up_to_the_error() {
         Kind::UrlSet,
         &["sitemap_page loc https://h/a"],
     );
-    assert!(matches!(
-        sitemap.problems[..],
-        [Problem::MalformedXml { .. }]
-    ));
+    assert_matches!(sitemap.problems[..], [Problem::MalformedXml { .. }]);
     let sitemap = check(
         &format!("{HEAD}<url><loc></loc></url></urlset>"),
         Kind::UrlSet,
@@ -158,10 +156,7 @@ fn malformed_sitemaps_yield_entries_up_to_the_error() {
     );
     let deep = format!("<urlset>{}", "<x>".repeat(1000));
     let sitemap = check(&deep, Kind::UrlSet, &[]);
-    assert!(matches!(
-        sitemap.problems[..],
-        [Problem::ElementsTooDeep { .. }]
-    ));
+    assert_matches!(sitemap.problems[..], [Problem::ElementsTooDeep { .. }]);
     check(
         "<urlset><loc>https://h/?&nbsp;&lt;</loc></urlset>",
         Kind::UrlSet,

@@ -13,6 +13,7 @@ use holdfast_node::{
 };
 use holdfast_replica::{MAX_SESSIONS, Session};
 use std::{
+    assert_matches,
     io::{BufRead, BufReader, Write},
     net::TcpListener,
     time::Duration,
@@ -187,7 +188,7 @@ fn cancelling_watch_next_keeps_the_connection() {
     }
     node.put("k", "v").expect_json();
     let item = node.runtime.block_on(watch.next()).expect("it goes on");
-    assert!(matches!(item, WatchItem::Events { revision: 2, .. }));
+    assert_matches!(item, WatchItem::Events { revision: 2, .. });
     // The watch's, the put's, and this look's.
     assert_eq!(accepted() - before, 3);
 }

@@ -67,6 +67,7 @@ impl Identity {
     ) -> StreamOwned<ClientConnection, TcpStream> {
         let mut roots = RootCertStore::empty();
         roots.add(self.cert.der().clone()).expect("a certificate");
+        #[expect(deprecated, reason = "ring is the only provider that is built")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = rustls::ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()

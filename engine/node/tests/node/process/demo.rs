@@ -6,6 +6,7 @@ use holdfast_demo::{Fault, Settings, Shop, serve_site};
 use holdfast_fixtures::free_ports;
 use holdfast_host::tokio_host;
 use std::{
+    assert_matches,
     io::{BufRead, BufReader},
     net::{TcpListener, TcpStream},
     os::unix::fs::PermissionsExt,
@@ -170,9 +171,6 @@ fn audit_detects_a_duplicate_sale() {
             directory.path(),
         );
         let fault = shop.audit().await;
-        assert!(
-            matches!(&fault, Err(Fault::Wrong(words)) if words.contains("sales")),
-            "{fault:?}"
-        );
+        assert_matches!(&fault, Err(Fault::Wrong(words)) if words.contains("sales"));
     }));
 }

@@ -248,10 +248,9 @@ impl<'a> Message<'a> {
         // The length prefix may shrink too, which only saves additional bytes.
         if let Some(nodes) = reply.nodes.filter(|nodes| nodes.byte_len() >= excess) {
             shorter.nodes = Some(nodes.without_last(excess.div_ceil(ContactV4::LEN)));
-        } else if let Some(nodes) = reply.nodes6.filter(|nodes| nodes.byte_len() >= excess) {
-            shorter.nodes6 = Some(nodes.without_last(excess.div_ceil(ContactV6::LEN)));
         } else {
-            return None;
+            let nodes = reply.nodes6.filter(|nodes| nodes.byte_len() >= excess)?;
+            shorter.nodes6 = Some(nodes.without_last(excess.div_ceil(ContactV6::LEN)));
         }
         Some(Message {
             body: Body::Reply(shorter),

@@ -9,6 +9,7 @@ use holdfast_kademlia::bencode::{
 };
 use proptest::prelude::*;
 use serde_json::Value as Json;
+use std::assert_matches;
 
 fn cases(kind: &str) -> Vec<Json> {
     let file: Json = serde_json::from_str(fixtures::BENCODE).expect("the fixture is JSON");
@@ -91,7 +92,7 @@ fn a_dictionary_and_a_list_are_read_incrementally() {
     decoder.dictionary().expect("a dictionary");
     assert_eq!(decoder.key(), Ok(Some(&b"a"[..])));
     decoder.list().expect("a list");
-    assert!(matches!(decoder.element(), Ok(Some(Value::Integer(_)))));
+    assert_matches!(decoder.element(), Ok(Some(Value::Integer(_))));
     assert_eq!(decoder.element(), Ok(Some(Value::Bytes(b"xyz"))));
     match decoder.element() {
         Ok(Some(Value::Dictionary(raw))) => assert_eq!(raw.bytes(), b"d1:klee"),

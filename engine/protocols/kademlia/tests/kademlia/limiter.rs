@@ -3,6 +3,7 @@
 use holdfast_kademlia::Nanos;
 use holdfast_kademlia::limiter::{Limiter, RateLimits};
 use proptest::prelude::*;
+use std::assert_matches;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 const SECOND: Nanos = 1_000_000_000;
@@ -90,7 +91,7 @@ fn traffic_above_the_rate_limit_is_eventually_blocked() {
     // A quarter more: after four bursts' worth the bucket is empty.
     let gap = SECOND * 4 / 5 / u64::from(limits.queries_per_second);
     let blocked = (0..10_000).find(|query| !limiter.admit(query * gap, ip(1), &limits));
-    assert!(matches!(blocked, Some(200..=260)), "{blocked:?}");
+    assert_matches!(blocked, Some(200..=260));
 }
 
 #[test]

@@ -10,7 +10,7 @@ use holdfast_kademlia::{
     pace::Pace,
     secure_id,
 };
-use std::{collections::BTreeMap, net::SocketAddrV4};
+use std::{assert_matches, collections::BTreeMap, net::SocketAddrV4};
 
 const MS: Nanos = 1_000_000;
 /// A lookup to which lower-numbered neighbours are closer.
@@ -271,7 +271,7 @@ fn the_first_intact_copy_of_an_immutable_item_ends_a_get() {
             reply.item.value = Some(if n == 1 { corrupt } else { intact })
         })
     });
-    assert!(matches!(&outcome.events[..], [Event::Item { value, .. }] if value == b"i1e"));
+    assert_matches!(&outcome.events[..], [Event::Item { value, .. }] if value == b"i1e");
     assert_eq!(outcome.finished.took, 2 * MS);
 }
 

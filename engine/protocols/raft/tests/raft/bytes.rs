@@ -138,14 +138,14 @@ fn non_joint_snapshot_metadata_keeps_its_version_1_encoding() {
         }),
         joint: None,
     };
-    let bytes = postcard::to_stdvec(&meta).unwrap();
+    let bytes = postcard::to_vec(&meta).unwrap();
     assert_eq!(bytes, [0xac, 2, 7, 3, 1, 2, 3, 1, 9]);
     meta.joint = Some(Arc::new(Joint {
         outgoing: vec![1, 4],
         learners_next: vec![4],
         auto_leave: true,
     }));
-    let bytes = postcard::to_stdvec(&meta).unwrap();
+    let bytes = postcard::to_vec(&meta).unwrap();
     assert_eq!(bytes, [0xac, 2, 7, 3, 1, 2, 3, 7, 9, 0, 2, 2, 1, 4, 4]);
     assert_eq!(postcard::from_bytes::<SnapshotMeta>(&bytes).unwrap(), meta);
 }
@@ -155,7 +155,7 @@ proptest! {
 
     #[test]
     fn message_round_trips_and_truncation_is_rejected(message in message()) {
-        let bytes = postcard::to_stdvec(&message).unwrap();
+        let bytes = postcard::to_vec(&message).unwrap();
         prop_assert_eq!(postcard::from_bytes::<Message>(&bytes).unwrap(), message);
         for cut in 0..bytes.len() {
             prop_assert!(postcard::from_bytes::<Message>(&bytes[..cut]).is_err());
@@ -169,7 +169,7 @@ proptest! {
 
     #[test]
     fn decoding_a_corrupted_message_does_not_panic(message in message(), at in any::<usize>(), byte in any::<u8>()) {
-        let mut bytes = postcard::to_stdvec(&message).unwrap();
+        let mut bytes = postcard::to_vec(&message).unwrap();
         let at = at % bytes.len();
         bytes[at] = byte;
         let _ = postcard::from_bytes::<Message>(&bytes);

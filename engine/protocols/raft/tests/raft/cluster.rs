@@ -6,6 +6,7 @@ use holdfast_raft::{
     Body, Entry, Event, HardState, Message, Mode, Mutant, NodeId, Proposal, ProposeError, Role,
     SnapshotStatus,
 };
+use std::assert_matches;
 
 /// The payloads of a node's log, with what opens a term as `""`.
 fn log(world: &World, id: NodeId) -> Vec<(u64, String)> {
@@ -318,10 +319,7 @@ fn a_snapshot_that_could_not_be_sent_is_sent_again() {
     world.run_until(&[1, 3], |world| sent(world) > 0);
     world.act(1);
     world.take(3);
-    assert!(matches!(
-        world.raft(1).progress()[2].mode(),
-        Mode::Snapshot(2)
-    ));
+    assert_matches!(world.raft(1).progress()[2].mode(), Mode::Snapshot(2));
     world.call(1, |raft, now| {
         raft.report_snapshot(now, 3, SnapshotStatus::Failed);
     });

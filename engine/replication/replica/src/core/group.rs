@@ -228,7 +228,7 @@ impl<S: StateMachine> Replica<S> {
         wall: u64,
         command: &GroupCommand,
     ) -> Result<RequestId, Rejection> {
-        let payload = postcard::to_stdvec(command).expect("a command encodes");
+        let payload = postcard::to_vec(command).expect("a command encodes");
         self.propose(now, wall, [(Target::Group, Bytes::from(payload))])
             .remove(0)
     }

@@ -2,6 +2,7 @@
 //! configuration in steps until it matches, so a request survives a leader change.
 
 use holdfast_raft::{Change, Configuration, Index, NodeId};
+use postcard::{DeserializerError, UnexpectedEnd};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -198,17 +199,18 @@ impl Members {
         self.followed
     }
 
-    pub(crate) fn encode(&self, out: Vec<u8>) -> postcard::Result<Vec<u8>> {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         let known = (self.data_id, &self.groups, &self.directories);
         let later = (known, self.changed, self.followed);
-        match later {
-            _ if *self == Members::default() => Ok(out),
+        let encoded = match later {
+            _ if *self == Members::default() => return,
             (_, 0, 0) if self.data_id == 0 => postcard::to_extend(self, out),
             later => postcard::to_extend(&(self, later), out),
-        }
+        };
+        encoded.expect("members encode");
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> postcard::Result<Members> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Members, DeserializerError<UnexpectedEnd, !>> {
         if bytes.is_empty() {
             return Ok(Members::default());
         }
@@ -591,7 +593,8 @@ mod tests {
         assert_eq!(members.directory_ids()[&2], 5);
         members.reset_to_sole_member();
         for members in [members, able(), Members::default()] {
-            let bytes = members.encode(Vec::new()).expect("members encode");
+            let mut bytes = Vec::new();
+            members.encode(&mut bytes);
             assert_eq!(Members::decode(&bytes), Ok(members));
         }
     }

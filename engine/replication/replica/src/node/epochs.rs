@@ -70,7 +70,7 @@ impl History {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let mut bytes = postcard::to_stdvec(self).expect("a history encodes");
+        let mut bytes = postcard::to_vec(self).expect("a history encodes");
         bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
         bytes
     }

@@ -40,7 +40,7 @@ impl Head {
     }
 
     pub fn encode(&self) -> io::Result<Vec<u8>> {
-        let meta = postcard::to_stdvec(&self.meta).map_err(io::Error::other)?;
+        let meta = postcard::to_vec(&self.meta).map_err(io::Error::other)?;
         assert!(meta.len() <= MAX_META_BYTES, "membership is bounded");
         let mut bytes = MAGIC.to_vec();
         bytes.extend(self.identity.to_le_bytes());

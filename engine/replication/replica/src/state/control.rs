@@ -28,8 +28,9 @@ pub(crate) enum Control {
 
 impl Control {
     pub fn encode(self) -> Bytes {
-        let encoded = postcard::to_extend(&self, PREFIX.to_vec());
-        encoded.expect("a control entry encodes").into()
+        let mut encoded = PREFIX.to_vec();
+        postcard::to_extend(&self, &mut encoded).expect("a control entry encodes");
+        encoded.into()
     }
 
     pub fn of(entry: &Entry) -> Option<Control> {

@@ -262,7 +262,7 @@ impl<S: StateMachine> State<S> {
 
     /// Returns a hash of the state machine and sessions, equal on replicas that applied the same entries.
     pub fn digest(&self) -> u64 {
-        let prelude = postcard::to_stdvec(&self.sessions).expect("sessions encode");
+        let prelude = postcard::to_vec(&self.sessions).expect("sessions encode");
         self.machine
             .digest()
             .wrapping_mul(0x9e37_79b9_7f4a_7c15)
@@ -327,7 +327,7 @@ impl<S: StateMachine> State<S> {
                 if outcome.is_ok() {
                     self.members.change_at(entry.index);
                 }
-                let outcome = postcard::to_stdvec(&outcome).expect("an outcome encodes");
+                let outcome = postcard::to_vec(&outcome).expect("an outcome encodes");
                 return Applied::Here(envelope.request, Outcome::Applied(outcome.into()));
             }
         };
@@ -384,8 +384,8 @@ impl<S: StateMachine> State<S> {
                 self.sessions.clone()
             },
         };
-        let prelude = postcard::to_stdvec(&prelude).map_err(io::Error::other)?;
-        let prelude = self.members.encode(prelude).map_err(io::Error::other)?;
+        let mut prelude = postcard::to_vec(&prelude).map_err(io::Error::other)?;
+        self.members.encode(&mut prelude);
         let len = u32::try_from(prelude.len()).map_err(io::Error::other)?;
         sink.write_all(&len.to_le_bytes())?;
         sink.write_all(&prelude)

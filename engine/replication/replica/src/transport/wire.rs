@@ -105,8 +105,7 @@ pub enum FrameError {
 pub fn encode<T: Serialize>(body: &T, out: &mut Vec<u8>) {
     let start = out.len();
     out.extend_from_slice(&[0; HEADER_BYTES]);
-    let buffer = std::mem::take(out);
-    *out = postcard::to_extend(body, buffer).expect("messages encode");
+    postcard::to_extend(body, out).expect("messages encode");
     let len = out.len() - start - HEADER_BYTES;
     assert!(
         len <= MAX_BODY_BYTES,
@@ -155,6 +154,7 @@ mod tests {
     use bytes::Bytes;
     use holdfast_raft::SnapshotMeta;
     use proptest::{collection::vec, prelude::*};
+    use std::assert_matches;
 
     fn chunk(bytes: Vec<u8>) -> Message {
         Message::SnapshotChunk {
@@ -178,11 +178,11 @@ mod tests {
 
     #[test]
     fn body_with_trailing_bytes_is_rejected() {
-        let mut body = postcard::to_stdvec(&chunk(vec![1, 2])).expect("messages encode");
+        let mut body = postcard::to_vec(&chunk(vec![1, 2])).expect("messages encode");
         assert_eq!(decode(&frame(&body), &body), Ok(chunk(vec![1, 2])));
         body.push(0);
         let result = decode::<Message>(&frame(&body), &body);
-        assert!(matches!(result, Err(FrameError::Malformed(_))));
+        assert_matches!(result, Err(FrameError::Malformed(_)));
     }
 
     #[test]
@@ -224,7 +224,7 @@ mod tests {
 
         #[test]
         fn decoding_a_mutated_body_does_not_panic(at in any::<usize>(), byte in any::<u8>()) {
-            let mut body = postcard::to_stdvec(&chunk(vec![1, 2, 3])).expect("messages encode");
+            let mut body = postcard::to_vec(&chunk(vec![1, 2, 3])).expect("messages encode");
             let at = at % body.len();
             body[at] = byte;
             let _ = decode::<Message>(&frame(&body), &body);

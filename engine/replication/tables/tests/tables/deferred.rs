@@ -44,7 +44,7 @@ fn append(index: u64, number: u32, key: &str) -> DiskCommand {
             operation: "append",
             idempotency: Some((key, 0)),
         }),
-        command: postcard::to_stdvec(&number).expect("it encodes"),
+        command: postcard::to_vec(&number).expect("it encodes"),
     };
     entry(index, &call)
 }
@@ -101,7 +101,7 @@ fn a_fixed_program_reaches_the_state_of_a_replica_that_never_panicked() {
 
         let (mut tables, node) = open(disk, host, "a.db", buggy());
         let replies = apply(&mut tables, disk, &log());
-        let replayed = Reply::Replayed(postcard::to_stdvec(&1_u64).expect("it encodes"));
+        let replayed = Reply::Replayed(postcard::to_vec(&1_u64).expect("it encodes"));
         use Reply::Deferred;
         assert_eq!(
             replies,

@@ -79,7 +79,7 @@ fn append(index: u64, bytes: u32) -> DiskCommand {
     let call = Call::Service {
         service: "blobs",
         caller: None,
-        command: postcard::to_stdvec(&bytes).unwrap(),
+        command: postcard::to_vec(&bytes).unwrap(),
     };
     entry(index, &call)
 }

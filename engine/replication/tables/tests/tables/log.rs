@@ -5,6 +5,7 @@ use holdfast_host::{Disk, UnixTime};
 use holdfast_replica::{DiskCommand, DiskMachine};
 use holdfast_tables::{Mutant, Tables};
 use std::{
+    assert_matches,
     path::Path,
     sync::{Arc, Mutex},
 };
@@ -71,7 +72,7 @@ pub(crate) fn command(index: u64, command: &Command, key: Option<(&str, u64)>) -
             operation: "add",
             idempotency: key,
         }),
-        command: postcard::to_stdvec(command).expect("it encodes"),
+        command: postcard::to_vec(command).expect("it encodes"),
     };
     entry(index, &call)
 }
@@ -80,7 +81,7 @@ pub(crate) fn entry(index: u64, call: &Call<'_>) -> DiskCommand {
     DiskCommand {
         index,
         time: index * 1_000_000_000,
-        payload: postcard::to_stdvec(call).expect("it encodes").into(),
+        payload: postcard::to_vec(call).expect("it encodes").into(),
     }
 }
 
@@ -97,7 +98,7 @@ pub(crate) fn apply(
 pub(crate) const NOW: UnixTime = UnixTime::from_nanos(1_800_000_000_000_000_000);
 
 pub(crate) fn done(count: u64) -> Reply {
-    Reply::Done(postcard::to_stdvec(&count).expect("it encodes"))
+    Reply::Done(postcard::to_vec(&count).expect("it encodes"))
 }
 
 pub(crate) fn words(tables: &mut Tables, disk: &mut dyn Disk) -> Vec<(String, i64)> {
@@ -120,7 +121,7 @@ fn commands_are_applied_atomically_with_the_log_index() {
             let world = host.clone();
             host.blocking(move |disk| {
                 let mut tables = open(disk, &world, "a.db");
-                let rejection = postcard::to_stdvec(&TooMany(3)).expect("it encodes");
+                let rejection = postcard::to_vec(&TooMany(3)).expect("it encodes");
                 let replies = apply(
                     &mut tables,
                     disk,
@@ -133,7 +134,7 @@ fn commands_are_applied_atomically_with_the_log_index() {
                 );
                 assert_eq!(replies[0], done(1));
                 assert_eq!(replies[1], Reply::Refused(rejection));
-                assert!(matches!(&replies[2], Reply::Failed(reason) if reason.contains("CHECK")));
+                assert_matches!(&replies[2], Reply::Failed(reason) if reason.contains("CHECK"));
                 assert_eq!(replies[3], done(2));
                 let garbage = DiskCommand {
                     index: 9,

@@ -2,6 +2,7 @@
 
 use crate::{Command, Tally, outbox::start, run};
 use holdfast_tables::{CallError, TablesHandle};
+use std::assert_matches;
 use std::sync::Arc;
 
 #[test]
@@ -18,10 +19,7 @@ fn service_is_enabled_once_all_members_are_upgraded() {
                 tables.propose::<Tally>(None, &word).await
             };
             let rejected = add(with_peer_version(3)).await;
-            assert!(
-                matches!(rejected, Err(CallError::NotUpgraded)),
-                "{rejected:?}"
-            );
+            assert_matches!(rejected, Err(CallError::NotUpgraded));
             assert_eq!(
                 add(with_peer_version(4))
                     .await

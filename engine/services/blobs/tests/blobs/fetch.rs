@@ -6,6 +6,7 @@ use holdfast_blobs::{BlobId, FetchError, FetchSettings, Fetched, ProviderError, 
 use holdfast_host::{Host, tokio_host};
 use holdfast_http::{Client, ClientConfig, tls::Roots};
 use std::{
+    assert_matches,
     io::{BufRead, BufReader, Write},
     net::{SocketAddr, TcpListener, TcpStream},
     path::{Path, PathBuf},
@@ -221,8 +222,8 @@ fn fetch_resumes_from_the_next_provider_after_a_failure() {
     assert_eq!(fetched.bytes, blob.len() as u64);
     let failed: Vec<SocketAddr> = fetched.failed.iter().map(|(address, _)| *address).collect();
     assert_eq!(failed.len(), 5, "{:?}", fetched.failed);
-    assert!(matches!(fetched.failed[0].1, ProviderError::Status(status) if status == 404));
-    assert!(matches!(fetched.failed[1].1, ProviderError::Status(status) if status == 200));
+    assert_matches!(fetched.failed[0].1, ProviderError::Status(status) if status == 404);
+    assert_matches!(fetched.failed[1].1, ProviderError::Status(status) if status == 200);
     assert_eq!(fetched.failed[2].1, ProviderError::TooLarge(1 << 40));
     assert_eq!(honest.requests.load(Ordering::Relaxed), 7, "the rest only");
     assert_eq!(std::fs::read(world.target()).expect("there"), blob);
@@ -238,7 +239,7 @@ fn wrong_content_from_any_provider_is_detected_and_never_saved_as_the_target() {
     let Err(FetchError::Nobody(failed)) = world.fetch(id, &[&dishonest]) else {
         panic!("a lie was taken");
     };
-    assert!(matches!(failed[..], [(_, ProviderError::Lie(found))] if found != id));
+    assert_matches!(failed[..], [(_, ProviderError::Lie(found))] if found != id);
     assert_eq!(world.names(), Vec::<String>::new());
 
     // The honest one goes on after a dishonest provider that died; all of it is wrong, and it is asked for all of it.
@@ -262,10 +263,7 @@ fn resumed_fetch_skips_downloaded_chunks() {
     let blob = blob(8 * CHUNK);
     let id = BlobId::of(&blob);
     let dying = provider(&blob, Manner::Dies(5));
-    assert!(matches!(
-        world.fetch(id, &[&dying]),
-        Err(FetchError::Nobody(_))
-    ));
+    assert_matches!(world.fetch(id, &[&dying]), Err(FetchError::Nobody(_)));
     let honest = provider(&blob, Manner::Honest);
     let fetched = world.fetch(id, &[&honest]).expect("fetched");
     assert_eq!(fetched.resumed, 5 * CHUNK as u64);
@@ -290,7 +288,7 @@ fn a_provider_that_contradicts_itself_is_not_retried_forever() {
     let honest = provider(&blob, Manner::Honest);
     let fetched = world.fetch(id, &[&stretching, &honest]).expect("fetched");
     assert!(stretching.requests.load(Ordering::Relaxed) <= 6);
-    assert!(matches!(fetched.failed[..], [(_, ProviderError::Status(status))] if status == 416));
+    assert_matches!(fetched.failed[..], [(_, ProviderError::Status(status))] if status == 416);
     assert_eq!(std::fs::read(world.target()).expect("there"), blob);
 }
 
@@ -305,8 +303,8 @@ fn fetch_terminates_with_hanging_or_no_providers() {
         ..FetchSettings::default()
     };
     let late = world.fetch_with(id, &[&hanging], &settings);
-    assert!(matches!(late, Err(FetchError::TimedOut { .. })), "{late:?}");
-    assert!(matches!(world.fetch(id, &[]), Err(FetchError::Nobody(failed)) if failed.is_empty()));
+    assert_matches!(late, Err(FetchError::TimedOut { .. }));
+    assert_matches!(world.fetch(id, &[]), Err(FetchError::Nobody(failed)) if failed.is_empty());
     // The empty blob has no providers, and needs none.
     let empty = world.fetch(BlobId::of(b""), &[]).expect("it is known");
     assert_eq!(empty.bytes, 0);

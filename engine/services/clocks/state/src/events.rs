@@ -49,7 +49,7 @@ pub fn insert(
             event.host,
             number.cast_signed(),
             LogPosition::of(event).height.cast_signed(),
-            postcard::to_stdvec(&event.clock).expect("a clock encodes"),
+            postcard::to_vec(&event.clock).expect("a clock encodes"),
             event.text
         ],
     )

@@ -86,7 +86,7 @@ impl StorageMut for Change<'_> {
         };
         let sql = "INSERT INTO clock_keys (name, siblings) VALUES (?1, ?2)
                ON CONFLICT (name) DO UPDATE SET siblings = excluded.siblings";
-        let siblings = postcard::to_stdvec(values).expect("values encode");
+        let siblings = postcard::to_vec(values).expect("values encode");
         self.execute(sql, params![key, siblings]).map(drop)
     }
 

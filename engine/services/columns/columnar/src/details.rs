@@ -387,14 +387,14 @@ mod tests {
             .add(Field::new("a", Type::Text), None, Value::Null, None)
             .unwrap();
         let released: Released = (schema.columns.clone(), Vec::new(), schema.history, 1);
-        let bytes = postcard::to_stdvec(&released).unwrap();
-        assert_eq!(postcard::to_stdvec(&schema).unwrap(), bytes);
+        let bytes = postcard::to_vec(&released).unwrap();
+        assert_eq!(postcard::to_vec(&schema).unwrap(), bytes);
         assert_eq!(postcard::from_bytes::<Schema>(&bytes).unwrap(), schema);
 
         schema
             .details
             .change_column(1, |column| column.subtype = Subtype::Varchar(3));
-        let bytes = postcard::to_stdvec(&(&schema, 7)).unwrap();
+        let bytes = postcard::to_vec(&(&schema, 7)).unwrap();
         assert_eq!(
             postcard::from_bytes::<(Schema, i32)>(&bytes).unwrap(),
             (schema, 7)
@@ -423,12 +423,12 @@ mod tests {
         let mut schema = Schema::default();
         schema.details.replacing = Some(None);
         assert_eq!(schema.details.later_version(), None);
-        let details = postcard::to_stdvec(&schema.details).unwrap();
+        let details = postcard::to_vec(&schema.details).unwrap();
 
         schema.details.partition_by = Some("day".into());
         assert_eq!(schema.details.later_version(), Some(29));
-        assert_eq!(postcard::to_stdvec(&schema.details).unwrap(), details);
-        let bytes = postcard::to_stdvec(&(&schema, 7)).unwrap();
+        assert_eq!(postcard::to_vec(&schema.details).unwrap(), details);
+        let bytes = postcard::to_vec(&(&schema, 7)).unwrap();
         assert_eq!(
             postcard::from_bytes::<(Schema, i32)>(&bytes).unwrap(),
             (schema, 7)

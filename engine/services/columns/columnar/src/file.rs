@@ -247,7 +247,7 @@ pub(crate) fn encode(
             .map_err(encode_error)?;
         note.zones.push(zones);
     }
-    let note = BASE64.encode(&postcard::to_stdvec(&note).expect("a note encodes"));
+    let note = BASE64.encode(&postcard::to_vec(&note).expect("a note encodes"));
     writer
         .end(Some(vec![KeyValue {
             key: NOTE.into(),

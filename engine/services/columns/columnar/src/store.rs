@@ -494,7 +494,7 @@ impl Store {
             saved.catalog.keys.clear();
             saved.catalog.key_times.clear();
         }
-        let last = self.write(disk, &postcard::to_stdvec(&saved).expect("tables encode"))?;
+        let last = self.write(disk, &postcard::to_vec(&saved).expect("tables encode"))?;
         let is_own = |name: &FileName| {
             saved.parts.iter().flatten().any(|(_, own)| own == name)
                 || saved
@@ -542,7 +542,7 @@ impl Store {
     /// file layout.
     pub fn digest(&self, files: &mut DiskFiles<'_>) -> sql::Result<u64> {
         fn hash(value: &impl Serialize) -> u64 {
-            xxh3_64(&postcard::to_stdvec(value).expect("values encode"))
+            xxh3_64(&postcard::to_vec(value).expect("values encode"))
         }
         let mut digest = hash(&self.catalog.keys);
         for (name, table) in self.catalog.tables() {

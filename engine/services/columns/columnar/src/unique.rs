@@ -88,7 +88,7 @@ fn for_each_key(
                 .iter()
                 .map(|column| normal(column.get(row)))
                 .collect();
-            take(xxh3_128(&postcard::to_stdvec(&key).expect("values encode")));
+            take(xxh3_128(&postcard::to_vec(&key).expect("values encode")));
         }
     }
     Ok(())

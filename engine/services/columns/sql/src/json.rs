@@ -104,7 +104,7 @@ pub(crate) fn of_value(ty: SqlType, value: &Value) -> Result<String> {
         return Ok(format!("[{}]", elements?.join(",")));
     }
     if let Subtype::Map(key, item) = ty.subtype {
-        let member = |pair: &[Value]| {
+        let member = |pair: &[Value; 2]| {
             Ok(format!(
                 "{}:{}",
                 quoted(&key.show(&pair[0])),
@@ -112,7 +112,9 @@ pub(crate) fn of_value(ty: SqlType, value: &Value) -> Result<String> {
             ))
         };
         let members: Result<Vec<_>> = list::entries([key, item], value)?
-            .chunks_exact(2)
+            .as_chunks()
+            .0
+            .iter()
             .map(member)
             .collect();
         return Ok(format!("{{{}}}", members?.join(",")));

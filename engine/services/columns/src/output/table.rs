@@ -75,7 +75,7 @@ impl Table {
                     .join("  ")
                     .trim_end()
                     .bytes()
-                    .chain([b'\n']),
+                    .chain(*b"\n"),
             );
         }
     }

@@ -79,7 +79,7 @@ fn key_of(row: &Row) -> u64 {
 
 /// Hashes rows so that the checksums of two files add up to that of the merged file.
 fn checksum(rows: &[Row]) -> u64 {
-    let hash = |row| xxh3_64(&postcard::to_stdvec(row).expect("values encode"));
+    let hash = |row| xxh3_64(&postcard::to_vec(row).expect("values encode"));
     rows.iter().map(hash).fold(0, u64::wrapping_add)
 }
 

@@ -23,7 +23,7 @@ use page::Outcome;
 use service::Crawls;
 
 pub fn encode(value: &impl serde::Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("plain data encodes")
+    postcard::to_vec(value).expect("plain data encodes")
 }
 
 /// Decodes a column written by [`encode`].

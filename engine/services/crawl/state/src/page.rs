@@ -81,7 +81,7 @@ impl Page {
     pub fn frequency(&self) -> Option<Frequency> {
         let watched = (self.fetched_at - self.first_at).max(0);
         let between = match self.changes {
-            0 => Some(2 * watched).filter(|_| watched >= STEADY),
+            0 => (watched >= STEADY).then_some(2 * watched),
             changes => Some(watched / i64::from(changes)),
         };
         between.map(|millis| Frequency::of(millis as u64 / 1000))

@@ -404,7 +404,7 @@ impl<'a> Recording<'a> {
                 (
                     Outcome::Redirected,
                     Some(target),
-                    Some(Some(facts).filter(|_| !kind.is_list())),
+                    Some((!kind.is_list()).then_some(facts)),
                 )
             }
             Visit::Read(read) => {

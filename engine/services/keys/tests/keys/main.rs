@@ -50,12 +50,12 @@ impl World<'_> {
             let call = Call::Service {
                 service: "keys",
                 caller: caller.clone(),
-                command: postcard::to_stdvec(command).expect("it encodes"),
+                command: postcard::to_vec(command).expect("it encodes"),
             };
             DiskCommand {
                 index: self.index,
                 time: self.time,
-                payload: postcard::to_stdvec(&call).expect("it encodes").into(),
+                payload: postcard::to_vec(&call).expect("it encodes").into(),
             }
         };
         let commands: Vec<DiskCommand> = commands.iter().map(encode).collect();
@@ -306,7 +306,7 @@ fn secret_is_absent_from_encoded_commands_and_debug_output() {
     run(|world| {
         let command = Command::Create(new(1));
         let secret = key(1).reveal()[16..].to_owned();
-        let encoded = postcard::to_stdvec(&command).expect("it encodes");
+        let encoded = postcard::to_vec(&command).expect("it encodes");
         let shown = format!("{command:?}{}", String::from_utf8_lossy(&encoded));
         assert!(!shown.contains(&secret) && shown.contains(key(1).id().as_str()));
         let created = world.propose(command).expect("created");

@@ -72,7 +72,7 @@ impl KvCommand {
 fn encode(value: &impl Serialize) -> Bytes {
     match postcard::to_slice(value, &mut [0; 256]) {
         Ok(short) => Bytes::copy_from_slice(short),
-        Err(_) => postcard::to_stdvec(value).expect("it is plain data").into(),
+        Err(_) => postcard::to_vec(value).expect("it is plain data").into(),
     }
 }
 

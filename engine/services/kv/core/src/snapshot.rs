@@ -100,7 +100,7 @@ pub fn naming_files(saved: &impl serde::Serialize) -> Vec<u8> {
 }
 
 fn encode(value: &impl serde::Serialize, out: &mut Vec<u8>) {
-    postcard::to_io(value, out).expect("it is plain data");
+    postcard::to_extend(value, out).expect("it is plain data");
 }
 
 /// Writes a length-prefixed part.
@@ -123,10 +123,11 @@ fn read_part(source: &mut dyn Read) -> Result<Vec<u8>, CorruptSnapshot> {
     }
 }
 
-fn decode_changes(part: &[u8], kv: &Kv) -> postcard::Result<(u64, Vec<Change>)> {
-    let ((at, mut changes), rest): ((u64, Vec<Change>), _) = postcard::take_from_bytes(part)?;
+fn decode_changes(part: &[u8], kv: &Kv) -> Result<(u64, Vec<Change>), CorruptSnapshot> {
+    let ((at, mut changes), rest): ((u64, Vec<Change>), _) =
+        postcard::take_from_bytes(part).map_err(corrupt)?;
     if !rest.is_empty() && !planted!(kv.etcd_mutant, EtcdMutant::LeaseKeysLostInSnapshot) {
-        let leases: Vec<i64> = postcard::from_bytes(rest)?;
+        let leases: Vec<i64> = postcard::from_bytes(rest).map_err(corrupt)?;
         let puts = changes.iter_mut().flat_map(|change| &mut change.stored);
         puts.zip(leases)
             .for_each(|(stored, lease)| stored.lease = lease);
@@ -206,7 +207,7 @@ fn read_revision(
     if part.is_empty() {
         return Ok(false);
     }
-    let (at, changes) = decode_changes(&part, kv).map_err(corrupt)?;
+    let (at, changes) = decode_changes(&part, kv)?;
     if at <= *last || at > revision || changes.is_empty() {
         return Err(corrupt(format!(
             "invalid revision {at} after {last}, in a snapshot at revision {revision}"

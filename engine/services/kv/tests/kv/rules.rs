@@ -8,6 +8,7 @@ use holdfast_kv::{
     MAX_VALUE_BYTES, Put, RangeLimits, RangeRead, Step, StepOutcome, Txn,
 };
 use holdfast_replica::StateMachine;
+use std::assert_matches;
 
 fn put(key: impl Into<Bytes>, value: impl Into<Bytes>) -> Put {
     Put {
@@ -48,7 +49,7 @@ fn key_and_value_size_limits_are_enforced() {
     let mut kv = Kv::new();
     let largest = put(longest.clone(), vec![0; MAX_VALUE_BYTES]);
     let outcome = apply(&mut kv, &KvCommand::Put(largest));
-    assert!(matches!(outcome, KvOutcome::Put { revision: 2, .. }));
+    assert_matches!(outcome, KvOutcome::Put { revision: 2, .. });
     // The range of the longest key ends one byte behind it.
     let outcome = apply(
         &mut kv,
@@ -57,7 +58,7 @@ fn key_and_value_size_limits_are_enforced() {
             return_previous: false,
         }),
     );
-    assert!(matches!(outcome, KvOutcome::Delete { deleted: 1, .. }));
+    assert_matches!(outcome, KvOutcome::Delete { deleted: 1, .. });
     let key = [&longest[..], b"k"].concat();
     let too_long = KvError::KeyTooLarge(MAX_KEY_BYTES as u64 + 1);
     assert_eq!(error_of(KvCommand::Put(put(key, ""))), too_long);
@@ -80,7 +81,7 @@ fn transaction_step_limit_is_enforced() {
     };
     let mut kv = Kv::new();
     let outcome = apply(&mut kv, &txn(steps(MAX_TXN_STEPS)));
-    assert!(matches!(outcome, KvOutcome::Txn { revision: 2, .. }));
+    assert_matches!(outcome, KvOutcome::Txn { revision: 2, .. });
     assert_eq!(kv.key_count(), MAX_TXN_STEPS as u64);
     let error = error_of(txn(steps(MAX_TXN_STEPS + 1)));
     assert_eq!(error, KvError::TooManySteps(MAX_TXN_STEPS as u64 + 1));
@@ -216,7 +217,7 @@ fn keys_scanned_per_command_are_limited() {
         keys: below,
         return_previous: false,
     });
-    assert!(matches!(apply(&mut kv, &half), KvOutcome::Delete { .. }));
+    assert_matches!(apply(&mut kv, &half), KvOutcome::Delete { .. });
     check_too_much(&mut kv, &KvCommand::Delete(all(false)), &error);
     // They go once a later revision is the oldest that is kept.
     apply(&mut kv, &KvCommand::Put(put("a", "1")));
@@ -243,10 +244,10 @@ fn outcome_size_limit_is_enforced() {
         limit: 1,
     });
     let fit = MAX_OUTCOME_BYTES as usize / (value.len() + 8);
-    assert!(matches!(
+    assert_matches!(
         apply(&mut kv, &txn(vec![key.clone(); fit])),
         KvOutcome::Txn { .. }
-    ));
+    );
     check_too_much(&mut kv, &txn(vec![key; fit + 1]), &error);
     // Even the largest value can be reported when it is replaced.
     apply(&mut kv, &KvCommand::Put(put("b", vec![1; MAX_VALUE_BYTES])));
@@ -278,10 +279,10 @@ fn key_bytes_deleted_per_command_are_limited() {
         })
     };
     check_too_much(&mut kv, &from(0), &KvError::DeletesTooMuch);
-    assert!(matches!(
+    assert_matches!(
         apply(&mut kv, &from(1)),
         KvOutcome::Delete { deleted, .. } if deleted == fit as u64
-    ));
+    );
 }
 
 #[test]

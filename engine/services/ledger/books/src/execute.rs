@@ -45,7 +45,7 @@ pub enum Response {
 
 impl Entry<'_> {
     pub fn encode(&self) -> Bytes {
-        postcard::to_stdvec(self).expect("entries encode").into()
+        postcard::to_vec(self).expect("entries encode").into()
     }
 }
 

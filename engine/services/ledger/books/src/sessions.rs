@@ -142,11 +142,11 @@ mod tests {
         let body = Vec::from_iter(0..=u8::MAX);
         let last = (4_u32, 5_u128, 6_u64, 7_u64, &body);
         let stored = BTreeMap::from([(1_u128, (2_u64, 3_u32, last))]);
-        let stored = postcard::to_stdvec(&stored).unwrap();
+        let stored = postcard::to_vec(&stored).unwrap();
 
         let sessions: Sessions = postcard::from_bytes(&stored).unwrap();
         assert_eq!(sessions.0[&1].last.body, body);
-        assert_eq!(postcard::to_stdvec(&sessions).unwrap(), stored);
+        assert_eq!(postcard::to_vec(&sessions).unwrap(), stored);
     }
 
     #[test]

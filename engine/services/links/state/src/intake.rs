@@ -130,7 +130,7 @@ impl<'c, 'a> Intake<'c, 'a> {
     /// Stores the verdict of a target and of the links to it. Returns false if it already had one.
     pub fn store_verdict(&mut self, target: i64, checked: &Checked) -> Result<bool, SqlError> {
         let names = checked.names.as_ref();
-        let encoded = names.map(|names| postcard::to_stdvec(names).expect("texts encode"));
+        let encoded = names.map(|names| postcard::to_vec(names).expect("texts encode"));
         let redirects = if checked.redirects.is_empty() {
             String::new()
         } else {

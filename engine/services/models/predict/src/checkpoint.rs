@@ -158,7 +158,7 @@ impl Checkpoint {
     }
 
     pub fn append(&mut self, entry: &Entry) -> Result<()> {
-        let content = postcard::to_stdvec(entry).at(&self.path)?;
+        let content = postcard::to_vec(entry).at(&self.path)?;
         let length = u32::try_from(content.len()).map_err(|_| {
             Error::at(
                 &self.path,

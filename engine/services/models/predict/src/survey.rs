@@ -143,7 +143,7 @@ impl Column {
         let is_open = self.proofs[0] + self.proofs[1] < ENOUGH_PROOFS;
         if is_open && text.len() < 40 && matches!(cell, Cell::Text(_)) && text.contains(['.', ','])
         {
-            match [b'.', b','].map(|mark| number(text.trim(), mark).is_some()) {
+            match b".,".map(|mark| number(text.trim(), mark).is_some()) {
                 [true, false] => self.proofs[0] += 1,
                 [false, true] => self.proofs[1] += 1,
                 _ => {}

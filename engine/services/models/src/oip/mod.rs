@@ -175,8 +175,8 @@ impl Server {
     async fn statistics(&self, name: &str, version: &str) -> Result<Vec<ModelStatistics>, Problem> {
         let mut number = None;
         if !name.is_empty() {
-            number = Some(self.describe(name, version).await?.version.number)
-                .filter(|_| !version.is_empty());
+            let described = self.describe(name, version).await?;
+            number = (!version.is_empty()).then_some(described.version.number);
         }
         let all = self.cache.stats().into_iter().map(|(stats, _)| stats);
         let matching = all.filter(|stats| {

@@ -367,6 +367,7 @@ pub enum SignError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn addresses(peer: &str, client: Option<&str>) -> Addresses {
         Addresses {
@@ -455,10 +456,7 @@ mod tests {
         };
         assert!(of(17).encode().expect("it fits").len() <= VALUE_LIMIT_BYTES);
         let rejected = of(32).encode();
-        assert!(
-            matches!(rejected, Err(RosterError::TooLong { members: 32, bytes }) if bytes > 1_000),
-            "{rejected:?}"
-        );
+        assert_matches!(rejected, Err(RosterError::TooLong { members: 32, bytes }) if bytes > 1_000);
     }
 
     #[test]

@@ -155,7 +155,7 @@ impl After {
     }
 
     fn encode(&self) -> String {
-        let mut bytes = postcard::to_stdvec(self).expect("a cursor encodes");
+        let mut bytes = postcard::to_vec(self).expect("a cursor encodes");
         bytes.extend(self.vector.iter().map(|number| number.cast_unsigned()));
         URL_SAFE_NO_PAD.encode(bytes)
     }

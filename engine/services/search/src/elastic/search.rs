@@ -142,7 +142,7 @@ impl Progress {
         let last = found.hits.last();
         Ok(Page {
             response,
-            after: last.map(|last| postcard::to_stdvec(&last.keys).expect("keys encode")),
+            after: last.map(|last| postcard::to_vec(&last.keys).expect("keys encode")),
             total: found.total,
         })
     }

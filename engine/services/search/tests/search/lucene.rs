@@ -11,7 +11,7 @@ use holdfast_search::{
 };
 use serde_json::{Value, json};
 use std::{
-    fs,
+    assert_matches, fs,
     io::Write,
     process::{Command, Stdio},
 };
@@ -207,9 +207,9 @@ fn the_recorded_examples_print_as_in_lucene() {
         command.extend((example["leading_wildcard"] == true).then_some("--leading-wildcards"));
         match example["parsed"].as_str() {
             Some(parsed) => assert_eq!(node.out(&command), format!("{parsed}\n")),
-            None => assert!(
-                matches!(node.run_failing(&command), (Some(1), stderr) if stderr.contains("at position"))
-            ),
+            None => {
+                assert_matches!(node.run_failing(&command), (Some(1), stderr) if stderr.contains("at position"))
+            }
         }
     }
 }

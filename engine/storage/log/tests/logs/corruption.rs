@@ -4,6 +4,7 @@ use crate::{
     IDENTITY, OwnedRecord, append, directory, disk::CrashDisk, open, open_knowing, options,
 };
 use holdfast_log::{CorruptionReason, LogError, Mutant, Options, Verifier};
+use std::assert_matches;
 use std::path::{Path, PathBuf};
 
 /// A log of several batches and segments, everything synced; how many records are in the last batch, and whether it
@@ -211,7 +212,7 @@ fn failed_open_of_a_corrupt_log_loses_no_data() {
     disk.edit(&path, |bytes| bytes[offset + 40] ^= 1);
     for _ in 0..3 {
         let error = open(&mut disk, options(700, None)).unwrap_err();
-        assert!(matches!(error, LogError::Damaged { first: 3, .. }));
+        assert_matches!(error, LogError::Damaged { first: 3, .. });
         assert_eq!(disk.open_files(), 0);
     }
     disk.edit(&path, |bytes| bytes[offset + 40] ^= 1);
@@ -274,23 +275,23 @@ fn a_missing_segment_is_noticed() {
     let built = build(700, true, None);
     let mut disk = built.disk.clone();
     disk.lose_file(segments(&disk).last().unwrap());
-    assert!(matches!(
+    assert_matches!(
         open(&mut disk, options(700, None)),
         Err(LogError::MissingSegment { .. })
-    ));
+    );
     for path in segments(&disk) {
         disk.lose_file(&path);
     }
-    assert!(matches!(
+    assert_matches!(
         open(&mut disk, options(700, None)),
         Err(LogError::MissingSegment { first: 1, .. })
-    ));
+    );
     let mut disk = built.disk.clone();
     disk.lose_file(&directory().join("manifest"));
-    assert!(matches!(
+    assert_matches!(
         open(&mut disk, options(700, None)),
         Err(LogError::Inconsistent(_))
-    ));
+    );
 }
 
 #[test]
@@ -301,12 +302,12 @@ fn files_of_another_log_or_a_newer_format_version_are_rejected() {
         ..options(700, None)
     };
     let mut disk = built.disk.clone();
-    assert!(matches!(
+    assert_matches!(
         open(&mut disk, other),
         Err(LogError::Manifest(
             holdfast_log::RegisterError::WrongIdentity { .. }
         ))
-    ));
+    );
     // A segment of the other log among ours.
     let mut foreign = CrashDisk::default();
     let (mut log, ..) = open(&mut foreign, other).unwrap();
@@ -354,8 +355,8 @@ fn stale_copy_of_a_segment_is_rejected() {
     disk.edit(segments(&disk).last().unwrap().clone().as_path(), |bytes| {
         *bytes = old;
     });
-    assert!(matches!(
+    assert_matches!(
         open(&mut disk, options(1 << 20, None)),
         Err(LogError::MissingSegment { first: 3, last: 3 })
-    ));
+    );
 }

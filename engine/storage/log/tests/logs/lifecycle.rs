@@ -3,6 +3,7 @@
 use crate::{append, directory, disk::CrashDisk, open, options};
 use holdfast_host::Disk;
 use holdfast_log::{Log, LogError, WRITE_BUFFER_BYTES};
+use std::assert_matches;
 
 #[test]
 fn records_are_recovered_across_many_segments() {
@@ -57,7 +58,7 @@ fn a_clean_close_leaves_nothing_to_write_at_the_next_open() {
     let (mut log, ..) = open(&mut disk, options(1 << 20, None)).unwrap();
     append(&mut log, &mut Vec::new(), 100);
     log.close(&mut disk).unwrap();
-    assert!(matches!(log.append(1, &[]), Err(LogError::Closed)));
+    assert_matches!(log.append(1, &[]), Err(LogError::Closed));
     let files = disk.files();
     let (log, ..) = open(&mut disk, options(1 << 20, None)).unwrap();
     assert_eq!(disk.files(), files);
@@ -83,7 +84,7 @@ fn log_supports_prefix_and_suffix_truncation_and_reset() {
     assert!((15..=20).contains(&first), "{first}");
     appended.retain(|record| record.0 >= first);
     let outside = log.truncate_suffix(&mut disk, first - 1);
-    assert!(matches!(outside, Err(LogError::OutOfRange { .. })));
+    assert_matches!(outside, Err(LogError::OutOfRange { .. }));
     log.sync(&mut disk).unwrap();
     disk.kill();
     let (mut log, _, records) = open(&mut disk, options(1024, None)).unwrap();
@@ -151,10 +152,10 @@ fn read_from_starts_at_any_position_and_respects_the_byte_limit() {
         );
     }
     assert_eq!(read(&log, &mut disk, 1, 1001).unwrap().0, 3);
-    assert!(matches!(
+    assert_matches!(
         read(&log, &mut disk, 903, 1),
         Err(LogError::OutOfRange { .. })
-    ));
+    );
     log.sync(&mut disk).unwrap();
     disk.kill();
     let (log, _, records) = open(&mut disk, options).unwrap();
@@ -173,10 +174,7 @@ fn exceeding_a_limit_fails_and_leaves_the_log_unchanged() {
     let (mut log, ..) = open(&mut disk, options).unwrap();
     let big = vec![7; 1 << 24];
     let too_big = log.append(1, &[&big, &[1]]);
-    assert!(matches!(
-        too_big,
-        Err(LogError::RecordTooLarge { position: 1, .. })
-    ));
+    assert_matches!(too_big, Err(LogError::RecordTooLarge { position: 1, .. }));
     let mut appended = 0;
     let full = loop {
         match log.append(1, &[&big]) {
@@ -184,7 +182,7 @@ fn exceeding_a_limit_fails_and_leaves_the_log_unchanged() {
             Err(error) => break error,
         }
     };
-    assert!(matches!(full, LogError::BufferFull { .. }));
+    assert_matches!(full, LogError::BufferFull { .. });
     assert_eq!(appended, WRITE_BUFFER_BYTES / big.len() - 1);
     log.flush(&mut disk).unwrap();
     log.append(1, &[&big]).unwrap();
@@ -194,10 +192,10 @@ fn exceeding_a_limit_fails_and_leaves_the_log_unchanged() {
         max_record_bytes: 100,
         ..options
     };
-    assert!(matches!(
+    assert_matches!(
         open(&mut disk, smaller),
         Err(LogError::RecordTooLarge { position: 1, .. })
-    ));
+    );
     assert_eq!(disk.open_files(), 0, "a failed open closes what it opened");
 }
 
@@ -207,16 +205,13 @@ fn failed_sync_poisons_the_log() {
     let (mut log, ..) = open(&mut disk, options(1 << 20, None)).unwrap();
     append(&mut log, &mut Vec::new(), 100);
     disk.failing_sync = Some(0);
-    assert!(matches!(log.sync(&mut disk), Err(LogError::Io { .. })));
+    assert_matches!(log.sync(&mut disk), Err(LogError::Io { .. }));
     assert_eq!(log.durable(), 0);
-    assert!(matches!(log.append(1, &[]), Err(LogError::Poisoned)));
-    assert!(matches!(log.sync(&mut disk), Err(LogError::Poisoned)));
-    assert!(matches!(log.flush(&mut disk), Err(LogError::Poisoned)));
-    assert!(matches!(log.reset(&mut disk, 5), Err(LogError::Poisoned)));
-    assert!(matches!(
-        log.truncate_suffix(&mut disk, 1),
-        Err(LogError::Poisoned)
-    ));
+    assert_matches!(log.append(1, &[]), Err(LogError::Poisoned));
+    assert_matches!(log.sync(&mut disk), Err(LogError::Poisoned));
+    assert_matches!(log.flush(&mut disk), Err(LogError::Poisoned));
+    assert_matches!(log.reset(&mut disk, 5), Err(LogError::Poisoned));
+    assert_matches!(log.truncate_suffix(&mut disk, 1), Err(LogError::Poisoned));
     log.abandon(&mut disk);
     assert_eq!(disk.open_files(), 0);
     // Left-overs of other programs are not touched.

@@ -2,6 +2,7 @@
 
 use crate::disk::{CrashDisk, Cut, Rng};
 use holdfast_log::{Mutant, REGISTER_MAX_BYTES, Register, RegisterError, RegisterOptions};
+use std::assert_matches;
 use std::path::Path;
 
 fn path() -> &'static Path {
@@ -45,7 +46,7 @@ fn written_values_survive_power_loss() {
         assert_eq!(found.as_deref(), Some(new));
     }
     let too_large = register.write(&mut disk, &[0; REGISTER_MAX_BYTES + 1]);
-    assert!(matches!(too_large, Err(RegisterError::TooLarge { .. })));
+    assert_matches!(too_large, Err(RegisterError::TooLarge { .. }));
     register.write(&mut disk, b"still usable").unwrap();
     register.close(&mut disk);
     assert_eq!(disk.open_files(), 0);
@@ -202,14 +203,14 @@ fn bit_flip_never_restores_an_older_value() {
         let mut disk = disk.clone();
         disk.edit(path(), edit);
         let corrupted = open(&mut disk, None);
-        assert!(matches!(corrupted, Err(RegisterError::Damaged { .. })));
+        assert_matches!(corrupted, Err(RegisterError::Damaged { .. }));
     }
     let options = RegisterOptions {
         identity: 78,
         mutant: None,
     };
     let other = Register::open(&mut disk, path(), options);
-    assert!(matches!(other, Err(RegisterError::WrongIdentity { .. })));
+    assert_matches!(other, Err(RegisterError::WrongIdentity { .. }));
 }
 
 #[test]
@@ -218,14 +219,14 @@ fn failed_sync_poisons_the_register_and_the_reopened_value_is_durable() {
     let (mut register, _) = open(&mut disk, None).unwrap();
     register.write(&mut disk, &value(1)).unwrap();
     disk.failing_sync = Some(0);
-    assert!(matches!(
+    assert_matches!(
         register.write(&mut disk, &value(2)),
         Err(RegisterError::Io { .. })
-    ));
-    assert!(matches!(
+    );
+    assert_matches!(
         register.write(&mut disk, &value(3)),
         Err(RegisterError::Poisoned)
-    ));
+    );
     disk.kill();
     // The page cache has it, but it is not durable.
     let (_, shown) = open(&mut disk, None).unwrap();

@@ -6,6 +6,7 @@ use crate::{
     open, options,
 };
 use holdfast_log::{LogError, Mutant};
+use std::assert_matches;
 use std::path::PathBuf;
 
 /// How the bytes behind a tear look.
@@ -230,7 +231,7 @@ fn records_recovered_after_a_failed_sync_survive_power_loss() {
                     Err(error) => break error,
                 }
             };
-            assert!(matches!(failed, LogError::Io { .. }));
+            assert_matches!(failed, LogError::Io { .. });
             disk.kill();
             let (_, _, shown) = open(&mut disk, options(segment_bytes, None)).unwrap();
             assert_eq!(shown, appended);

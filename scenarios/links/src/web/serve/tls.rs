@@ -79,6 +79,7 @@ impl Authorities {
         };
         let chain: Vec<CertificateDer<'static>> = vec![signed.der().clone()];
         let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(key.serialize_der()));
+        #[expect(deprecated, reason = "ring is the only provider that is built")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let clock = Arc::new(HostTime(host.clone()));
         let builder = ServerConfig::builder_with_details(provider, clock);

@@ -1,6 +1,7 @@
 use super::{block_on, errno};
 use libc::*;
 use std::{
+    assert_matches,
     ffi::CString,
     fs::{self, File, OpenOptions, Permissions, TryLockError},
     io::{IoSlice, IoSliceMut, Read, Seek, SeekFrom, Write},
@@ -240,10 +241,7 @@ fn whole_file_locks(directory: &Path) {
     other.try_lock_shared().unwrap();
     other.unlock().unwrap();
     one.try_lock().unwrap();
-    assert!(matches!(
-        other.try_lock_shared(),
-        Err(TryLockError::WouldBlock)
-    ));
+    assert_matches!(other.try_lock_shared(), Err(TryLockError::WouldBlock));
     File::create(directory.join("unrelated"))
         .unwrap()
         .try_lock()

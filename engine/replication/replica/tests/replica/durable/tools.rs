@@ -47,7 +47,7 @@ fn stopped_replica(has_snapshot: bool) -> CrashDisk {
             number: 7,
         },
         target: Target::Group,
-        payload: postcard::to_stdvec(&found).unwrap().into(),
+        payload: postcard::to_vec(&found).unwrap().into(),
     };
     let mut all = entries(2, 1..=8);
     all[6].payload = envelope.encode();

@@ -96,14 +96,12 @@ impl<'a> Planner<'a> {
                 kind: CastKind::Cast | CastKind::DoubleColon,
                 expr,
                 data_type,
-                array: false,
                 format: None,
             } => self.expr(expr).and_then(|expr| self.cast(expr, data_type)),
             Cast {
                 kind: CastKind::TryCast | CastKind::SafeCast,
                 expr,
                 data_type,
-                array: false,
                 format: None,
             } => match (self.expr(expr)?, type_of(data_type)?.0) {
                 (_, to) if to.subtype.is_composite() => {
@@ -249,10 +247,11 @@ impl<'a> Planner<'a> {
                 })?;
                 negated_if(negated, is_within)
             }
-            InList {
+            In {
                 expr,
-                list,
+                target: ast::InTarget::List(list),
                 negated,
+                global: _,
             } if matches!(**expr, Tuple(_)) => {
                 let tests = list
                     .iter()
@@ -260,10 +259,11 @@ impl<'a> Planner<'a> {
                     .collect::<Result<_>>()?;
                 negated_if(negated, Expr::joined(Op::Or, tests))
             }
-            InList {
+            In {
                 expr,
-                list,
+                target: ast::InTarget::List(list),
                 negated,
+                global: _,
             } => {
                 let value = self.expr(expr)?;
                 let list = self.exprs(list)?;
@@ -272,10 +272,11 @@ impl<'a> Planner<'a> {
                     self.reusing(value, |planner, value| planner.among(value, list))?,
                 )
             }
-            InSubquery {
+            In {
                 expr,
-                subquery,
+                target: ast::InTarget::Subquery(subquery),
                 negated,
+                global: _,
             } => negated_if(negated, self.any_row(expr, Comparison::Equal, subquery)?),
             Exists { subquery, negated } => negated_if(
                 negated,
@@ -342,8 +343,8 @@ impl<'a> Planner<'a> {
                 escape_char,
             } => {
                 let escape = escape_char
-                    .as_ref()
-                    .map_or(Ok(Some('\\')), |escape| escape_character(&escape.value))?;
+                    .as_deref()
+                    .map_or(Ok(Some('\\')), escape_character)?;
                 let syntax = match written {
                     Like { .. } => Syntax::Like(escape),
                     ILike { .. } => Syntax::LikeIgnoringCase(escape),
@@ -712,8 +713,12 @@ impl<'a> Planner<'a> {
 }
 
 /// Returns the character after `ESCAPE`. An empty string disables escaping.
-fn escape_character(written: &ast::Value) -> Result<Option<char>> {
-    match written.clone().into_string() {
+fn escape_character(written: &ast::Expr) -> Result<Option<char>> {
+    let text = match written {
+        ast::Expr::Value(literal) => literal.value.clone().into_string(),
+        _ => None,
+    };
+    match text {
         Some(text) if text.chars().count() <= 1 => Ok(text.chars().next()),
         _ => invalid(format!(
             "ESCAPE requires a string of at most one character, not {}",

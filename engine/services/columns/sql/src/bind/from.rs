@@ -196,6 +196,9 @@ impl<'a> Planner<'a> {
                         .collect::<Result<Vec<_>>>()?;
                     self.join_using(left, kind, right, &names)?
                 }
+                JoinConstraint::UsingAlias(..) => {
+                    return Err(Error::unsupported("an alias after USING"));
+                }
                 JoinConstraint::Natural => {
                     let shared = left.entries.iter().filter(|entry| {
                         entry.visibility == Visibility::Usual
@@ -299,7 +302,8 @@ impl<'a> Planner<'a> {
                 partitions,
                 json_path,
                 sample,
-                index_hints,
+                index_directives,
+                inheritance,
             } => {
                 reject_unsupported([
                     (
@@ -308,9 +312,10 @@ impl<'a> Planner<'a> {
                     ),
                     (!partitions.is_empty(), "PARTITION after a table"),
                     (
-                        !with_hints.is_empty() || !index_hints.is_empty(),
+                        !with_hints.is_empty() || !index_directives.is_empty(),
                         "a table hint",
                     ),
+                    (inheritance.is_some(), "ONLY or * with a table"),
                     (json_path.is_some(), "a JSON path after a table"),
                     (
                         args.is_some() && version.is_some(),

@@ -516,11 +516,15 @@ impl<'a> Planner<'a> {
     pub(super) fn sort_key(&self, expr: Expr, key: &ast::OrderByExpr) -> Result<SortKey> {
         let ast::OrderByExpr {
             expr: _,
-            options: ast::OrderByOptions { asc, nulls_first },
+            options: ast::OrderByOptions { sort, nulls_first },
             with_fill,
         } = key;
         reject_unsupported([
             (with_fill.is_some(), "WITH FILL"),
+            (
+                matches!(sort, Some(ast::OrderBySort::Using(_))),
+                "ORDER BY with USING",
+            ),
             (
                 expr.subtype == crate::Subtype::Record,
                 "sorting by a row value",
@@ -529,7 +533,7 @@ impl<'a> Planner<'a> {
 
         self.check_ordered(&expr)?;
 
-        let descending = *asc == Some(false);
+        let descending = *sort == Some(ast::OrderBySort::Desc);
         Ok(SortKey {
             expr,
             descending,

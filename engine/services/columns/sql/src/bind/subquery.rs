@@ -167,10 +167,11 @@ impl<'a> Planner<'a> {
             .flat_map(|condition| operands(condition, &ast::BinaryOperator::And))
         {
             conditions.push(match part {
-                ast::Expr::InSubquery {
+                ast::Expr::In {
                     expr,
-                    subquery,
+                    target: ast::InTarget::Subquery(subquery),
                     negated: false,
+                    global: _,
                 } => {
                     let (rows, test) = self.compared(expr, Comparison::Equal, subquery)?;
                     self.exists(rows.filter(vec![test]))?

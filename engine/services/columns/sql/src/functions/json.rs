@@ -238,8 +238,10 @@ fn step<'j>(text: &'j str, key: &Value) -> Option<&'j str> {
 fn build_object(call: &mut Call) -> Result<Value> {
     bounded(call.values.iter().map(|value| value.bytes().len()).sum())?;
     let members = call.values[2..]
-        .chunks_exact(2)
-        .map(|pair| format!("{}{}{}", pair[0].text(), call.text(0), pair[1].text()));
+        .as_chunks()
+        .0
+        .iter()
+        .map(|[key, value]| format!("{}{}{}", key.text(), call.text(0), value.text()));
     Ok(format!("{{{}}}", members.collect::<Vec<_>>().join(&call.text(1))).into())
 }
 

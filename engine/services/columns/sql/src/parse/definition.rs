@@ -164,7 +164,12 @@ impl Reader<'_> {
         let Some(into) = body.into.take() else {
             return Ok(Statement::Query(select).into());
         };
-        let name = Dialect::Postgres.table_name(super::identifiers(&into.name), None)?;
+        let parts = match &into.targets[..] {
+            [Expr::Identifier(table)] => std::slice::from_ref(table),
+            [Expr::CompoundIdentifier(parts)] => parts,
+            _ => return Err(ErrorKind::Syntax.because("SELECT INTO requires one table name")),
+        };
+        let name = Dialect::Postgres.table_name(parts.iter(), None)?;
         let lifetime = if into.temporary {
             Lifetime::Session
         } else {

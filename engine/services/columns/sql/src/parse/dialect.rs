@@ -105,9 +105,12 @@ impl sqlparser::dialect::Dialect for Dialect {
     }
 
     supports! {
-        allow_extract_custom allow_extract_single_quotes supports_array_join_syntax supports_array_typedef_with_brackets supports_bitwise_shift_operators supports_comma_separated_trim
-        supports_filter_during_aggregation supports_group_by_expr supports_group_by_with_modifier supports_limit_by supports_limit_comma
-        supports_nested_comments supports_notnull_operator supports_numeric_literal_underscores supports_prewhere supports_select_wildcard_exclude
-        supports_string_escape_constant supports_table_versioning supports_unicode_string_literal
+        allow_extract_custom allow_extract_single_quotes supports_array_join_syntax supports_array_typedef_with_brackets
+        supports_bitwise_shift_operators supports_comma_separated_trim supports_cte_materialization
+        supports_filter_during_aggregation supports_group_by_expr supports_group_by_with_modifier supports_limit_by
+        supports_limit_comma supports_map_typedef_with_parentheses supports_nested_comments supports_notnull_operator
+        supports_numeric_literal_underscores supports_prewhere supports_select_wildcard_exclude
+        supports_singular_value_keyword supports_string_escape_constant supports_table_partitions supports_table_versioning
+        supports_tilde_like_match_operator supports_unicode_string_literal
     }
 }

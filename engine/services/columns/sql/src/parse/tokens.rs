@@ -44,10 +44,7 @@ pub(super) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<TokenWithSpan
         }
         Dialect::ClickHouse => super::clickhouse::rewrite(tokens),
     };
-    Ok(precedence::rewrite(
-        with_aliases(without_hints(tokens)),
-        dialect,
-    ))
+    Ok(precedence::rewrite(with_aliases(tokens), dialect))
 }
 
 /// Recognizes the `jsonb` operators `?`, `?|` and `?&`, which `sqlparser` reads as placeholders.
@@ -122,27 +119,6 @@ fn with_aliases(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         }
     }
     tokens
-}
-
-/// Removes `[NOT] MATERIALIZED` from `WITH` queries. It cannot change a result, and `sqlparser` does not parse it here.
-fn without_hints(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
-    let mut output: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
-    for token in tokens {
-        for hint in [&["AS", "MATERIALIZED"][..], &["AS", "NOT", "MATERIALIZED"]] {
-            let start = output.len().saturating_sub(hint.len());
-            let is_hint = token.token == Token::LParen
-                && output.len() > hint.len() + 1
-                && output[start..]
-                    .iter()
-                    .zip(hint)
-                    .all(|(token, word)| precedence::is_word(&token.token, word));
-            if is_hint {
-                output.truncate(start + 1);
-            }
-        }
-        output.push(token);
-    }
-    output
 }
 
 impl Dialect {

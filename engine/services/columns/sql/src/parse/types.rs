@@ -25,11 +25,13 @@ pub(crate) fn type_of(written: &DataType) -> Result<(SqlType, bool)> {
         DataType::LowCardinality(inner) => return type_of(inner),
         DataType::Enum(..) => return Ok((Type::Text.into(), false)),
         DataType::Array(
-            ArrayElemTypeDef::SquareBracket(element, _) | ArrayElemTypeDef::AngleBracket(element),
+            ArrayElemTypeDef::SquareBracket(element, _)
+            | ArrayElemTypeDef::Qualified(element, _)
+            | ArrayElemTypeDef::AngleBracket(element),
         ) => {
             return Ok((element_type(element)?.array(), false));
         }
-        DataType::Map(key, value) => {
+        DataType::Map(key, value, _) => {
             return Ok((
                 Type::Text.with(Subtype::Map(element_type(key)?.ty, element_type(value)?.ty)),
                 false,

@@ -73,7 +73,7 @@ impl Reservation {
                 .filter(|used| *used <= budget.limit)
         };
         if used
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, resized)
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, resized)
             .is_err()
         {
             return Err(ErrorKind::Memory.because(format!(

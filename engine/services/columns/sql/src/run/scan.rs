@@ -121,7 +121,7 @@ fn narrow_mask(mask: &Bitmap, stays: &Bitmap) -> Bitmap {
         let mut retained = 0;
         used += rows.count_ones() as usize;
         while next != 0 && rows != 0 {
-            retained |= rows & rows.wrapping_neg() & (next & 1).wrapping_neg();
+            retained |= rows.isolate_lowest_one() & (next & 1).wrapping_neg();
             (rows, next) = (rows & rows.wrapping_sub(1), next >> 1);
         }
         retained.to_le_bytes()

@@ -2,6 +2,7 @@
 
 use holdfast_flags::{Fault, FlagSet};
 use serde_json::{Value, json};
+use std::assert_matches;
 use std::sync::atomic::AtomicU64;
 
 fn read(file: &Value) -> (FlagSet, Vec<Fault>) {
@@ -120,7 +121,7 @@ fn lone_surrogate_is_an_error() {
 
     let text = r#"{"features": [{"name": "f", "enabled": true, "description": "\ud83d"}]}"#;
     let (set, _) = FlagSet::read(text).expect("a stored file stays readable");
-    assert!(matches!(&set.audit(text)[..], [fault] if !fault.is_doubt));
+    assert_matches!(&set.audit(text)[..], [fault] if !fault.is_doubt);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use crate::{samples::credit_note, tools::Scratch};
 use holdfast_paper::{Extras, PaperError, attachment, pdf};
 use proptest::{collection::vec, prelude::*, sample::Index, test_runner::RngSeed};
-use std::{fs, sync::LazyLock};
+use std::{assert_matches, fs, sync::LazyLock};
 
 const XML: &str =
     "<invoice>An attachment that is long enough to be compressed, compressed.</invoice>";
@@ -111,10 +111,7 @@ fn each_failure_has_its_own_error() {
     assert_eq!(attachment(b"<invoice/>"), Err(PaperError::NotPdf));
     assert_eq!(attachment(&ours(None)), Err(PaperError::NoAttachment));
     let mut bytes = ours(Some(XML));
-    assert!(matches!(
-        attachment(&bytes[..300]),
-        Err(PaperError::Damaged(_))
-    ));
+    assert_matches!(attachment(&bytes[..300]), Err(PaperError::Damaged(_)));
     assert!(attachment(&with_tree(&"[".repeat(100_000))).is_err());
 
     let find =
@@ -122,7 +119,7 @@ fn each_failure_has_its_own_error() {
     let start = find(&bytes, b"/Params").expect("the attachment");
     let end = start + find(&bytes[start..], b"\nendstream").expect("its end");
     bytes[end - 10] ^= 1;
-    assert!(matches!(attachment(&bytes), Err(PaperError::Damaged(_))));
+    assert_matches!(attachment(&bytes), Err(PaperError::Damaged(_)));
 
     if let Some(locked) = rewritten("--encrypt user owner 256 --") {
         assert_eq!(attachment(&locked), Err(PaperError::Encrypted));

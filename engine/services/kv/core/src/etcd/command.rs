@@ -83,7 +83,7 @@ impl EtcdCommand {
     pub fn encode(principal: &Principal, action: &Action, request: &[u8]) -> Bytes {
         let mut bytes = Vec::with_capacity(16 + request.len());
         bytes.push(MARK);
-        let mut bytes = postcard::to_extend(&(principal, action), bytes).expect("it is plain data");
+        postcard::to_extend(&(principal, action), &mut bytes).expect("it is plain data");
         bytes.extend_from_slice(request);
         bytes.into()
     }

@@ -233,7 +233,7 @@ impl Archive {
             parts: self.parts.iter().map(|part| part.info).collect(),
             runs: self.runs.iter().map(|run| run.info).collect(),
         };
-        let note = postcard::to_stdvec(&note).map_err(io::Error::other)?;
+        let note = postcard::to_vec(&note).map_err(io::Error::other)?;
         self.segments.commit(disk, segments, note)?;
         Ok(())
     }

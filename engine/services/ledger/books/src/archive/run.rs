@@ -149,7 +149,7 @@ impl Run {
         let blocks = reader.read(disk, (block * BLOCK) as u64, length);
         reader.close(disk);
         let blocks = blocks?;
-        let blocks = blocks.chunks_exact(BLOCK).zip(firsts);
+        let blocks = blocks.as_chunks::<BLOCK>().0.iter().zip(firsts);
         // A pair takes one byte if it repeats a key, and several otherwise.
         let mut pairs = Vec::with_capacity(length / 2);
         blocks.for_each(|(block, first)| pairs::unpack(&mut pairs, block, *first));

@@ -307,7 +307,7 @@ fn write(
     } else {
         sessions
     };
-    let sessions = postcard::to_stdvec(persisted).map_err(io::Error::other)?;
+    let sessions = postcard::to_vec(persisted).map_err(io::Error::other)?;
     sink.write_all(&(sessions.len() as u64).to_le_bytes())?;
     sink.write_all(&sessions)?;
     // The history precedes the ledger, because reading the ledger needs it for the checksum.
@@ -326,8 +326,8 @@ enum StateError {
     Io(#[from] io::Error),
     #[error("the client session table is too large")]
     SessionsTooLarge,
-    #[error(transparent)]
-    Sessions(#[from] postcard::Error),
+    #[error("the client session table cannot be decoded: {0}")]
+    Sessions(#[from] postcard::DeserializerError<postcard::UnexpectedEnd, !>),
     #[error(transparent)]
     Ledger(#[from] ReadError),
 }
@@ -379,7 +379,7 @@ impl SegmentMachine for Books {
         for command in commands {
             let response = self.execute(disk, now, command);
             let response = response.map_err(|error| self.files.fail(disk, &error))?;
-            let response = postcard::to_stdvec(&response).expect("responses encode");
+            let response = postcard::to_vec(&response).expect("responses encode");
             responses.push(response.into());
             self.applied = command.index;
         }
@@ -422,7 +422,7 @@ impl SegmentMachine for Books {
     }
 
     fn digest(&mut self, _: &mut dyn Disk) -> Result<u64, DiskMachineError> {
-        let sessions = postcard::to_stdvec(&self.sessions).expect("sessions encode");
+        let sessions = postcard::to_vec(&self.sessions).expect("sessions encode");
         let sum = crate::frame::checksum(&sessions);
         Ok(self.in_memory().digest() ^ (sum as u64))
     }

@@ -181,15 +181,14 @@ fn read_xml(xml: &str) -> Vec<(String, Vec<(String, String)>)> {
 }
 
 fn element(start: &quick_xml::events::BytesStart<'_>) -> (String, Vec<(String, String)>) {
-    let utf8 = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).expect("UTF-8");
     let attributes = start.attributes().map(|attribute| {
         let attribute = attribute.expect("an attribute");
-        let raw = utf8(&attribute.value);
+        let raw = attribute.value;
         assert!(!raw.contains(['\n', '\r', '\t', '<']), "{raw:?}");
         let value = quick_xml::escape::unescape(&raw).expect("known references");
-        (utf8(attribute.key.as_ref()), value.into_owned())
+        (attribute.key.0.to_owned(), value.into_owned())
     });
-    (utf8(start.name().as_ref()), attributes.collect())
+    (start.name().0.to_owned(), attributes.collect())
 }
 
 fn attribute<'a>(attributes: &'a [(String, String)], name: &str) -> &'a str {
@@ -234,6 +233,7 @@ fn read_html(page: &str) -> (Vec<String>, Vec<String>, Vec<(String, String)>) {
             }
             Token::Doctype(_) => tags.push("doctype".to_owned()),
             Token::Comment(comment) => panic!("a comment: {comment:?}"),
+            Token::ProcessingInstruction(found) => panic!("a processing instruction: {found:?}"),
             Token::Error(error) => panic!("not the HTML that was meant: {error:?}"),
         }
     }

@@ -10,7 +10,7 @@ use holdfast_tables::{End, Reader, Services, SqlError, Tables, TablesOptions};
 use holdfast_web::LinkKind;
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{assert_matches, collections::BTreeMap, path::PathBuf};
 use tokio::runtime::Builder;
 
 /// Calls as they stand in the log, written down here once more on purpose: logs outlive programs.
@@ -121,7 +121,7 @@ impl<'d> World<'d> {
             holder: 1,
             seen: (0, 0, 0),
         });
-        assert!(matches!(reply, Reply::Leased { epoch: 1 }), "{reply:?}");
+        assert_matches!(reply, Reply::Leased { epoch: 1 });
         world
     }
 
@@ -130,7 +130,7 @@ impl<'d> World<'d> {
         let command = DiskCommand {
             index: self.index,
             time: NOW.as_nanos() + self.index * 1_000_000,
-            payload: postcard::to_stdvec(call).expect("it encodes").into(),
+            payload: postcard::to_vec(call).expect("it encodes").into(),
         };
         let replies = self.tables.apply(self.disk, NOW, &[command]);
         let replies = replies.expect("the disk works");
@@ -140,7 +140,7 @@ impl<'d> World<'d> {
     /// Records that all members have a data version.
     pub fn record_version(&mut self, version: u32) {
         let reply = self.apply(&Call::RecordVersion(version));
-        assert!(matches!(reply, Reply::Done(_)), "{reply:?}");
+        assert_matches!(reply, Reply::Done(_));
     }
 
     /// Proposes a command.
@@ -148,7 +148,7 @@ impl<'d> World<'d> {
         let reply = self.apply(&Call::Service {
             service: "links",
             caller: None,
-            command: postcard::to_stdvec(command).expect("it encodes"),
+            command: postcard::to_vec(command).expect("it encodes"),
         });
         match reply {
             Reply::Done(outcome) => Ok(postcard::from_bytes(&outcome).expect("an outcome")),
@@ -228,13 +228,13 @@ impl<'d> World<'d> {
     /// Answers one row as the web does.
     pub fn perform(&mut self, web: &Web, row: &Row) {
         let checked = self.check(web, &row.task);
-        let result = postcard::to_stdvec(&checked).expect("it encodes");
+        let result = postcard::to_vec(&checked).expect("it encodes");
         let reply = self.apply(&Call::Settle {
             service: "links",
             epoch: 1,
             settled: vec![(row.id, row.attempts, End::Done(result.into()))],
         });
-        assert!(matches!(reply, Reply::Settled), "{reply:?}");
+        assert_matches!(reply, Reply::Settled);
     }
 
     fn check(&mut self, web: &Web, task: &Task) -> Checked {

@@ -104,9 +104,12 @@ fn standard(step: &Step) -> Option<Shape> {
                 symbols.broadcast(&product, step.shape(2)?)
             })
         }
-        "Shape" | "Range" => Some(vec![symbols.open()]).filter(|_| {
-            node.operator == "Shape" && step.shape(0).is_some() || step.require_shared(0).is_some()
-        }),
+        "Shape" | "Range" => {
+            let shape = vec![symbols.open()];
+            let is_known = node.operator == "Shape" && step.shape(0).is_some()
+                || step.require_shared(0).is_some();
+            is_known.then_some(shape)
+        }
         "Size" => step.require_shared(0).map(|()| Vec::new()),
         "ConstantOfShape" => target(step, 0),
         "Expand" => symbols.broadcast(step.shape(0)?, &target(step, 1)?),

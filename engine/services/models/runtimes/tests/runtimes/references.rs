@@ -4,7 +4,7 @@ use crate::{list, onnxruntime, runtimes};
 use holdfast_runtimes::Rten;
 use holdfast_tensor::{Data, DataType, Model, ModelError, Runtime, Spec, Tensor};
 use serde_json::Value;
-use std::{fs, thread};
+use std::{assert_matches, fs, thread};
 
 const CLASSICAL: [&str; 10] = [
     "gbc_even",
@@ -169,7 +169,7 @@ fn truncated_model_is_rejected_as_malformed() {
     for runtime in runtimes() {
         for length in [0, 1, 100, file.len() / 2, file.len() - 1] {
             let error = runtime.load(&file[..length]).err();
-            assert!(matches!(error, Some(ModelError::Malformed(_))), "{error:?}");
+            assert_matches!(error, Some(ModelError::Malformed(_)));
         }
     }
 }

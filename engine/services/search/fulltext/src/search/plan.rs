@@ -235,7 +235,10 @@ impl<'a> Planner<'a> {
             Test::Exists if slot == 0 || field.kind == Kind::Completion => {
                 return set(Condition::Terms(Selector::prefix("")));
             }
-            Test::Exists => return set(Condition::Codes(vec![0..=u64::MAX])),
+            Test::Exists => {
+                let every_code = 0..=u64::MAX;
+                return set(Condition::Codes(vec![every_code]));
+            }
             _ => {
                 return Selector::of(test)?.map_or(Ok(Plan::Nothing), |selector| {
                     set(Condition::Terms(selector))

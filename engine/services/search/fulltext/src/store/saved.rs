@@ -82,7 +82,7 @@ impl SavedIndex {
 }
 
 fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("the state encodes")
+    postcard::to_vec(value).expect("the state encodes")
 }
 
 impl Store {

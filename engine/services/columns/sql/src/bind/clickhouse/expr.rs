@@ -93,13 +93,13 @@ fn float_literal(written: &ast::Expr) -> Option<f64> {
 
 fn is_predicate(written: &ast::Expr) -> bool {
     use ast::Expr::{
-        AllOp, AnyOp, Between, BinaryOp, Exists, ILike, InList, InSubquery, IsFalse, IsNotFalse,
-        IsNotNull, IsNotTrue, IsNotUnknown, IsNull, IsTrue, IsUnknown, Like,
+        AllOp, AnyOp, Between, BinaryOp, Exists, ILike, In, IsFalse, IsNotFalse, IsNotNull,
+        IsNotTrue, IsNotUnknown, IsNull, IsTrue, IsUnknown, Like,
     };
     match written {
         BinaryOp { op, .. } => !matches!(op, BinaryOperator::And | BinaryOperator::Or),
         AllOp { .. } | AnyOp { .. } | Between { .. } | Exists { .. } => true,
-        Like { .. } | ILike { .. } | InList { .. } | InSubquery { .. } => true,
+        Like { .. } | ILike { .. } | In { .. } => true,
         IsNull(_) | IsNotNull(_) | IsUnknown(_) | IsNotUnknown(_) => true,
         IsTrue(_) | IsNotTrue(_) | IsFalse(_) | IsNotFalse(_) => true,
         _ => false,
@@ -160,7 +160,6 @@ impl<'a> Planner<'a> {
                 kind: CastKind::Cast | CastKind::DoubleColon,
                 expr,
                 data_type,
-                array: false,
                 format: None,
             } => self.clickhouse_cast(expr, data_type)?,
             _ if is_predicate(written) => self.clickhouse_predicate(written)?,
@@ -305,10 +304,7 @@ impl<'a> Planner<'a> {
                 // ClickHouse would apply these to the result of the comparison.
                 if matches!(
                     right,
-                    ast::Expr::InList { .. }
-                        | ast::Expr::InSubquery { .. }
-                        | ast::Expr::Like { .. }
-                        | ast::Expr::ILike { .. }
+                    ast::Expr::In { .. } | ast::Expr::Like { .. } | ast::Expr::ILike { .. }
                 ) {
                     self.reject("IN or LIKE after a comparison without parentheses")?;
                 }
@@ -360,7 +356,7 @@ impl<'a> Planner<'a> {
         let suspect = match comparison {
             Comparison::Greater | Comparison::GreaterOrEqual => Some(&left),
             Comparison::Less | Comparison::LessOrEqual => Some(&right),
-            Comparison::Equal | Comparison::NotEqual => Some(&left).filter(|_| may_be_nan(&right)),
+            Comparison::Equal | Comparison::NotEqual => may_be_nan(&right).then_some(&left),
         };
         let Some(guard) = suspect.filter(|side| may_be_nan(side)).map(is_not_nan) else {
             return self.compare(comparison, left, right);
@@ -393,15 +389,17 @@ impl<'a> Planner<'a> {
                     Ok(Expr::test(connective, vec![low, high]))
                 })
             }
-            ast::Expr::InList {
+            ast::Expr::In {
                 expr,
-                list,
+                target: ast::InTarget::List(list),
                 negated,
+                global: _,
             } => Ok(negated_if(negated, self.in_list(expr, list)?)),
-            ast::Expr::InSubquery {
+            ast::Expr::In {
                 expr,
-                subquery,
+                target: ast::InTarget::Subquery(subquery),
                 negated,
+                global: _,
             } => Ok(negated_if(negated, self.in_subquery(expr, subquery)?)),
             ast::Expr::Like {
                 negated,

@@ -52,7 +52,7 @@ impl Draft<'_> {
     }
 
     pub fn add_marks(&mut self, revision: u64, marks: &[Mark]) -> io::Result<()> {
-        let marks = postcard::to_stdvec(marks).expect("it is plain data");
+        let marks = postcard::to_vec(marks).expect("it is plain data");
         self.add(&[], revision, &[&marks])
     }
 
