@@ -97,7 +97,15 @@ unsafe extern "C" fn syscall(
     e: c_long,
     f: c_long,
 ) -> c_long {
-    if number == libc::SYS_getrandom {
+    // mimalloc makes a non-blocking request from inside some allocation. Which one depends on the heap and not on the
+    // seed, and the simulator may hold any lock then, so no generator may serve it.
+    if number == libc::SYS_getrandom && c as c_uint == libc::GRND_NONBLOCK {
+        if b > 0 && current_process().is_some() {
+            // SAFETY: the caller provides a valid buffer and its length, and `getrandom` may write all of it.
+            unsafe { (a as *mut u8).write_bytes(0x5a, b as usize) };
+            return b;
+        }
+    } else if number == libc::SYS_getrandom {
         if b > 0 {
             // SAFETY: the caller provides a valid buffer and its length, and `getrandom` may write all of it.
             let buffer = unsafe { std::slice::from_raw_parts_mut(a as *mut u8, b as usize) };

@@ -249,6 +249,26 @@ fn identity_and_entropy_come_from_the_simulation(sim: &mut Sim) {
     });
 }
 
+#[holdfast_testing::test(nodes = 0, seeds = 1, faults = [])]
+fn an_allocator_draws_no_entropy_from_the_run(sim: &mut Sim) {
+    #[allow(unsafe_code, reason = "allocators make this system call")]
+    fn draw(flags: u32) -> [u8; 16] {
+        let mut bytes = [0; 16];
+        // SAFETY: the buffer has this length.
+        let length =
+            unsafe { libc::syscall(libc::SYS_getrandom, bytes.as_mut_ptr(), bytes.len(), flags) };
+        assert_eq!(length, 16);
+        bytes
+    }
+
+    assert_ne!(draw(libc::GRND_NONBLOCK), draw(libc::GRND_NONBLOCK));
+    sim.machine("idle", std::future::pending);
+    sim.client("test", async {
+        assert_eq!(draw(libc::GRND_NONBLOCK), draw(libc::GRND_NONBLOCK));
+        assert_ne!(draw(0), draw(0));
+    });
+}
+
 #[holdfast_testing::test(nodes = 0, seeds = 1, faults = [], shrink_seconds = 0)]
 #[should_panic(expected = "the descriptor belongs to another process, of `owner`")]
 fn a_file_in_a_static_cannot_be_used_by_another_machine(sim: &mut Sim) {
