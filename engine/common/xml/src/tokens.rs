@@ -124,9 +124,13 @@ impl<'s> Tokens<'s> {
     /// Checks a processing instruction or the XML declaration, after its `<?`.
     fn instruction(&mut self, is_terminated: bool) -> Parsed {
         if self.lenient || !self.name()?.full.eq_ignore_ascii_case("xml") {
-            return is_terminated
-                .then_some(())
-                .ok_or_else(|| unterminated("a processing instruction"));
+            if !is_terminated {
+                return Err(unterminated("a processing instruction"));
+            }
+            if !self.lenient && !self.skip_space() {
+                self.expect("?>")?;
+            }
+            return Ok(());
         }
 
         // XML forbids white space before the declaration, but templates often leave some.

@@ -224,7 +224,7 @@ proptest! {
                 prop_assert_eq!(ours.root().text(), texts.collect::<String>());
             }
             (Ok(_), Err(error)) => prop_assert!(false, "{text}: {error}"),
-            // roxmltree accepts a name that starts with a colon, and an instruction without a space after its target.
+            // roxmltree accepts a name that starts with a colon.
             (Err(error), Ok(_)) => prop_assert!(error.to_string().contains("expected a name"), "{text}: {error}"),
             (Err(_), Err(_)) => {}
         }
