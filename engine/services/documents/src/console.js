@@ -51,7 +51,8 @@ function editor(signal, name) {
   /** @type {WebSocket | undefined} */
   let socket;
   /** @param {Uint8Array | null} message */
-  const transmit = (message) => message && socket?.readyState === WebSocket.OPEN && socket.send(message);
+  const transmit = (message) =>
+    message && socket?.readyState === WebSocket.OPEN && socket.send(/** @type {Uint8Array<ArrayBuffer>} */ (message));
   const area = h("textarea", { id: "text", rows: 14, disabled: true });
   area.addEventListener("input", () => transmit(text.become(area.value)));
 

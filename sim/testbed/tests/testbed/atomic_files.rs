@@ -24,7 +24,7 @@ fn save_numbers(sim: &mut Sim, save: fn(&[u8])) {
             "the file is lost: expected {saved}, got {found:?}"
         );
 
-        for number in saved + 1.. {
+        for number in saved + 1..u64::MAX {
             save(number.to_string().as_bytes());
             SAVED.store(number, SeqCst);
             tokio::time::sleep(Duration::from_millis(40)).await;

@@ -66,7 +66,7 @@ fn chitchat_converges(sim: &mut Sim) {
         sim.machine(name, move || async move {
             let handle = join(name).await;
             let change = async {
-                for number in 0.. {
+                for number in 0..u64::MAX {
                     publish(&handle, "value", &number.to_string()).await;
                     sleep(INTERVAL).await;
                 }

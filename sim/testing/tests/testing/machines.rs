@@ -250,7 +250,7 @@ fn identity_and_entropy_come_from_the_simulation(sim: &mut Sim) {
 }
 
 #[holdfast_testing::test(nodes = 0, seeds = 1, faults = [])]
-fn an_allocator_draws_no_entropy_from_the_run(sim: &mut Sim) {
+fn an_allocator_gets_fixed_entropy(sim: &mut Sim) {
     #[allow(unsafe_code, reason = "allocators make this system call")]
     fn draw(flags: u32) -> [u8; 16] {
         let mut bytes = [0; 16];
