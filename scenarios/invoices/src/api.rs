@@ -6,13 +6,16 @@ use super::{
     outside::signatures::stripe_header,
 };
 use bytes::Bytes;
-use holdfast_harness::cluster::{self, endpoints};
+use holdfast_harness::{
+    cluster::{self, endpoints},
+    events::faulty_member,
+};
 use holdfast_host::Host;
 use holdfast_node::{
     client::{Call, Client, ClientConfig, ClientError, Effect},
     http::{Problem, ProblemKind},
 };
-use holdfast_sim::full::World;
+use holdfast_sim::{full::World, plan::MemberFault};
 use http::{HeaderName, Method};
 use serde_json::Value;
 use std::{collections::BTreeSet, time::Duration};
@@ -239,8 +242,11 @@ impl Api {
         while let Some(node) = self.suspects.pop_first() {
             let mut backoff = Backoff::default();
             self.world.sleep(ATTEMPT_TIMEOUT / 2).await;
+            // A removed member keeps running, but it can neither serve the probe nor commit an attempt.
+            let is_removed = faulty_member(&self.world) == Some((node, MemberFault::Removed));
             while self.world.is_running(node)
                 && self.clients[node as usize].send(&probe).await.is_err()
+                && !is_removed
             {
                 backoff
                     .wait(&self.world, || {
