@@ -3,12 +3,12 @@
 mod deflate;
 mod zstd;
 
+use self::zstd::Zstd;
 use brotli_decompressor::{BrotliDecompressStream, BrotliResult, BrotliState, StandardAlloc};
 use deflate::{Deflate, Gzip};
 use http::{HeaderMap, header};
 use std::ops::ControlFlow;
 use thiserror::Error;
-use zstd::Zstd;
 
 /// Maximum number of stacked codings.
 const MAX_CODINGS: usize = 4;
@@ -164,7 +164,7 @@ impl Stage {
             Stage::Gzip(stage) => (stage.is_complete(), "gzip"),
             Stage::Deflate(stage) => (stage.is_complete(), "deflate"),
             Stage::Brotli(stage) => (stage.is_complete, "br"),
-            Stage::Zstd(stage) => (stage.is_complete(), "zstd"),
+            Stage::Zstd(stage) => (stage.is_complete, "zstd"),
         };
         if is_complete {
             Ok(())

@@ -5,7 +5,6 @@ use flate2::{
 };
 use http::HeaderValue;
 use proptest::prelude::*;
-use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 use std::io::Write;
 
 fn decoder(codings: &'static str) -> Result<Decoder, CodingError> {
@@ -66,7 +65,10 @@ fn bare(bytes: &[u8]) -> Vec<u8> {
 }
 
 fn zstd(bytes: &[u8]) -> Vec<u8> {
-    compress_to_vec(bytes, CompressionLevel::Fastest)
+    let mut encoder = ::zstd::Encoder::new(Vec::new(), 1).expect("a valid level");
+    encoder.include_checksum(true).expect("before any input");
+    encoder.write_all(bytes).expect("a vector takes all");
+    encoder.finish().expect("a vector takes all")
 }
 
 /// Brotli by the letter: meta-blocks that hold their bytes uncompressed (RFC 7932, section 9.2), window of 64 KiB.
@@ -126,6 +128,22 @@ fn concatenated_gzip_members_and_zstd_frames_are_decoded() {
 }
 
 #[test]
+fn zstd_frame_may_end_exactly_at_a_chunk_boundary() {
+    for len in [
+        CHUNK_BYTES - 1,
+        CHUNK_BYTES,
+        CHUNK_BYTES + 1,
+        9 * CHUNK_BYTES,
+    ] {
+        let text = vec![7; len];
+        for step in [1, 1_000] {
+            let decoded = decode("zstd", &zstd(&text), step, usize::MAX);
+            assert_eq!(decoded.expect("one frame"), text);
+        }
+    }
+}
+
+#[test]
 fn gzip_header_with_all_optional_fields_is_parsed() {
     let plain = gzip(b"named");
     let mut body = vec![0x1f, 0x8b, 8, 2 | 4 | 8 | 16, 0, 0, 0, 0, 0, 3];
@@ -171,6 +189,9 @@ fn truncated_or_corrupt_bodies_are_rejected() {
     corrupted[at] ^= 1;
     let error = decode("gzip", &corrupted, 512, usize::MAX).expect_err("a wrong checksum");
     assert!(error.to_string().contains("checksum"), "{error}");
+    let mut corrupted = zstd(&text);
+    *corrupted.last_mut().expect("a checksum") ^= 1;
+    assert!(decode("zstd", &corrupted, 512, usize::MAX).is_err());
     for codings in ["gzip", "br", "zstd", "deflate"] {
         let page = b"<!doctype html><title>not compressed at all</title>";
         assert!(decode(codings, page, 512, 1_000).is_err(), "{codings}");
