@@ -1,5 +1,7 @@
 //! Deprecated aliases for released names, and traits that released types must keep.
 
+pub(crate) mod tonic_codec;
+
 use crate::{
     client::ClientError,
     observability::metrics::Metrics,

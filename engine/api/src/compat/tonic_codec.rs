@@ -1,13 +1,17 @@
-//! Helpers for serving gRPC methods with hand-written message types.
+//! The released ways to serve gRPC through tonic's codec. The node's own services do not use them.
 
+#![allow(deprecated)]
+
+use crate::server::grpc::{MESSAGE_BYTES, Reflection};
 use prost::Message;
-use std::task::{Context, Poll};
-use tokio_stream::Stream;
+use std::{
+    pin::Pin,
+    task::{Context, Poll},
+};
+use tokio_stream::{Stream, StreamExt};
 use tonic::{Request, Response, Status, Streaming, body::Body, codegen::Service, server::Grpc};
 use tonic_prost::ProstCodec;
-
-/// The default maximum size of a client message.
-const MESSAGE_BYTES: usize = 4 << 20;
+use tonic_reflection::pb::{v1, v1alpha};
 
 /// Adapts a function to the service interface that tonic calls.
 struct Method<F>(F);
@@ -30,7 +34,8 @@ where
     }
 }
 
-/// Serves a unary call.
+#[doc(hidden)]
+#[deprecated(note = "use `tonic::server::Grpc`")]
 pub async fn unary<Q, A, W>(
     request: http::Request<Body>,
     handler: impl FnMut(Request<Q>) -> W,
@@ -43,7 +48,8 @@ where
     unary_up_to(MESSAGE_BYTES, request, handler).await
 }
 
-/// Serves a unary call whose request is at most `bytes` long.
+#[doc(hidden)]
+#[deprecated(note = "use `tonic::server::Grpc`")]
 pub async fn unary_up_to<Q, A, W>(
     bytes: usize,
     request: http::Request<Body>,
@@ -58,7 +64,8 @@ where
     grpc.unary(Method(handler), request).await
 }
 
-/// Serves a server-streaming call.
+#[doc(hidden)]
+#[deprecated(note = "use `tonic::server::Grpc`")]
 pub async fn stream<Q, A, S, W>(
     request: http::Request<Body>,
     handler: impl FnMut(Request<Q>) -> W,
@@ -73,7 +80,8 @@ where
     grpc.server_streaming(Method(handler), request).await
 }
 
-/// Serves a bidirectional streaming call.
+#[doc(hidden)]
+#[deprecated(note = "use `tonic::server::Grpc`")]
 pub async fn duplex<Q, A, S>(
     request: http::Request<Body>,
     handler: impl FnMut(Streaming<Q>) -> S + Send,
@@ -86,7 +94,8 @@ where
     duplex_up_to(MESSAGE_BYTES, request, handler).await
 }
 
-/// Serves a bidirectional streaming call whose client messages are at most `bytes` long.
+#[doc(hidden)]
+#[deprecated(note = "use `tonic::server::Grpc`")]
 pub async fn duplex_up_to<Q, A, S>(
     bytes: usize,
     request: http::Request<Body>,
@@ -103,3 +112,31 @@ where
     let mut grpc = Grpc::new(ProstCodec::<A, Q>::default()).max_decoding_message_size(bytes);
     grpc.streaming(Method(handler), request).await
 }
+
+/// Both versions of the protocol have the same encoding.
+fn transcode<T: Message + Default>(message: &impl Message) -> T {
+    T::decode(&*message.encode_to_vec()).expect("the same fields")
+}
+
+macro_rules! reflection {
+    ($($version:ident)*) => { $(
+        #[tonic::async_trait]
+        impl $version::server_reflection_server::ServerReflection for Reflection {
+            type ServerReflectionInfoStream =
+                Pin<Box<dyn Stream<Item = Result<$version::ServerReflectionResponse, Status>> + Send>>;
+
+            async fn server_reflection_info(
+                &self,
+                request: Request<Streaming<$version::ServerReflectionRequest>>,
+            ) -> Result<Response<Self::ServerReflectionInfoStream>, Status> {
+                let reflection = self.clone();
+                let responses = request.into_inner().map(move |message| {
+                    Ok(transcode(&reflection.respond(transcode(&message?))?))
+                });
+                Ok(Response::new(Box::pin(responses)))
+            }
+        }
+    )* };
+}
+
+reflection! { v1 v1alpha }

@@ -11,7 +11,7 @@ use std::{
 use tokio::sync::mpsc;
 
 /// The maximum size of a response chunk. A client's progress is measured by the chunks it reads.
-const CHUNK_BYTES: usize = 64 << 10;
+pub(crate) const CHUNK_BYTES: usize = 64 << 10;
 
 /// A response body.
 pub enum ReplyBody {

@@ -5,15 +5,15 @@ use crate::{Catalog, groups::Groups, maintenance::Maintenance};
 use holdfast_api::{
     Backend, Listeners,
     backend::to_problem,
-    grpc::{GrpcServices, Reflection},
+    grpc::{self, Call, GrpcServices, Reflection},
     launch::Manifest,
     table::Access,
 };
 use holdfast_host::race::{First, first};
 use holdfast_kv::Kv;
 use holdfast_replica::{Rejection, ReplicaHandle, RequestError};
+use http::{Request, Response};
 use std::{
-    pin::Pin,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -21,16 +21,11 @@ use std::{
     time::Duration,
 };
 use tokio::sync::mpsc;
-use tokio_stream::{Stream, wrappers::ReceiverStream};
-use tonic::{Request, Response, Status};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Status, body::Body};
 use tonic_health::pb::{
     FILE_DESCRIPTOR_SET, HealthCheckRequest, HealthCheckResponse,
     health_check_response::ServingStatus,
-    health_server::{Health, HealthServer},
-};
-use tonic_reflection::pb::{
-    v1::server_reflection_server::ServerReflectionServer,
-    v1alpha::server_reflection_server::ServerReflectionServer as OldReflectionServer,
 };
 
 /// Timeout for confirming readiness. Probes often time out after one second.
@@ -119,7 +114,7 @@ impl Readiness {
     }
 
     async fn serving(&self, service: &str) -> HealthCheckResponse {
-        let status = match Readiness::check(self, service).await {
+        let status = match self.check(service).await {
             Ok(()) => ServingStatus::Serving,
             Err(_) => ServingStatus::NotServing,
         };
@@ -133,32 +128,33 @@ impl Readiness {
         let mut services = self.catalog.services.iter();
         name.is_empty() || services.any(|service| service.name == name)
     }
-}
 
-#[tonic::async_trait]
-impl Health for Readiness {
-    type WatchStream = Pin<Box<dyn Stream<Item = Result<HealthCheckResponse, Status>> + Send>>;
+    /// Serves a call to gRPC's health service.
+    async fn serve(self, request: Request<Body>) -> Response<Body> {
+        let (head, body) = request.into_parts();
+        let call = Call::new(body);
+        match grpc::method(&head.uri) {
+            "Check" => call.unary(|request| self.report(request)).await,
+            "Watch" => call.stream(|request| async { self.watch(request) }).await,
+            _ => Status::unimplemented("unknown method").into_http(),
+        }
+    }
 
-    async fn check(
-        &self,
-        request: Request<HealthCheckRequest>,
-    ) -> Result<Response<HealthCheckResponse>, Status> {
-        let service = request.into_inner().service;
-        if self.is_known(&service) {
-            Ok(Response::new(self.serving(&service).await))
+    async fn report(&self, request: HealthCheckRequest) -> Result<HealthCheckResponse, Status> {
+        if self.is_known(&request.service) {
+            Ok(self.serving(&request.service).await)
         } else {
             Err(Status::not_found("unknown service"))
         }
     }
 
-    async fn watch(
+    fn watch(
         &self,
-        request: Request<HealthCheckRequest>,
-    ) -> Result<Response<Self::WatchStream>, Status> {
+        HealthCheckRequest { service }: HealthCheckRequest,
+    ) -> Result<ReceiverStream<Result<HealthCheckResponse, Status>>, Status> {
         let permit = self.watches.admit();
         let permit = permit.map_err(|problem| Status::resource_exhausted(problem.detail))?;
         let (sender, receiver) = mpsc::channel(1);
-        let service = request.into_inner().service;
         let this = self.clone();
         let is_known = self.is_known(&service);
         let mut closing = self.backend.listeners.closing();
@@ -187,19 +183,31 @@ impl Health for Readiness {
                 }
             }
         });
-        Ok(Response::new(Box::pin(ReceiverStream::new(receiver))))
+        Ok(ReceiverStream::new(receiver))
     }
 }
 
 /// Returns the gRPC services that every node provides.
 pub fn grpc_services(readiness: Readiness, manifests: &[Manifest]) -> GrpcServices {
     let descriptors = manifests.iter().map(|manifest| manifest.grpc_descriptors);
-    let described = descriptors.fold(
+    let reflection = Arc::new(descriptors.fold(
         Reflection::new().with(FILE_DESCRIPTOR_SET),
         Reflection::with,
+    ));
+
+    let mut services = GrpcServices::default().with_calls(
+        "grpc.health.v1.Health",
+        Access::Probe,
+        move |request| Box::pin(readiness.clone().serve(request)),
     );
-    GrpcServices::default()
-        .with(Access::Probe, HealthServer::new(readiness))
-        .with(Access::Open, ServerReflectionServer::new(described.clone()))
-        .with(Access::Open, OldReflectionServer::new(described))
+    for name in [
+        "grpc.reflection.v1.ServerReflection",
+        "grpc.reflection.v1alpha.ServerReflection",
+    ] {
+        let reflection = reflection.clone();
+        services = services.with_calls(name, Access::Open, move |request| {
+            Box::pin(std::future::ready(reflection.clone().serve(request)))
+        });
+    }
+    services
 }

@@ -12,30 +12,22 @@ use crate::{
     scopes::{EVALUATES, READS},
 };
 use holdfast_api::{
-    Backend, Problem, ProblemKind as P,
+    Backend, Problem, ProblemKind as P, Scope,
     auth::Identity,
-    grpc::{GrpcServices, stream, unary},
+    grpc::{Call, GrpcServices, method},
     table::Access,
 };
 use holdfast_flags::{ErrorCode, Flag, FlagEvaluation, Kind, Library};
-use holdfast_host::{
-    BoxFuture,
-    race::{First, first},
-};
-use http::HeaderMap;
+use holdfast_host::race::{First, first};
+use http::{HeaderMap, Request, Response, request::Parts};
 use messages::{any_flag::Value as AnyValue, *};
 use prost::Message;
 use prost_types::{ListValue, Struct, Value as Any, value::Kind as Of};
 use serde_json::{Map, Value, json};
-use std::{
-    collections::BTreeMap,
-    convert::Infallible,
-    sync::Arc,
-    task::{Context, Poll},
-};
+use std::{collections::BTreeMap, sync::Arc};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Response, Status, body::Body, codegen::Service, server::NamedService};
+use tonic::{Status, body::Body};
 
 /// Maximum number of messages queued for a slow client.
 const MAX_QUEUED_MESSAGES: usize = 4;
@@ -127,70 +119,50 @@ fn from_any(value: Any) -> Value {
 
 /// One of flagd's services.
 #[derive(Clone)]
-struct FlagdService<const SERVICE: usize> {
+struct FlagdService {
+    protocol: Protocol,
     flags: LiveFlags,
     backend: Arc<Backend>,
 }
 
-const V1: usize = 1;
-const V2: usize = 2;
-const SYNC: usize = 3;
-
-macro_rules! services {
-    ($($service:ident $name:literal $handler:ident;)*) => { $(
-        impl NamedService for FlagdService<$service> {
-            const NAME: &'static str = $name;
-        }
-
-        impl Service<http::Request<Body>> for FlagdService<$service> {
-            type Response = http::Response<Body>;
-            type Error = Infallible;
-            type Future = BoxFuture<'static, Result<http::Response<Body>, Infallible>>;
-
-            fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-                Poll::Ready(Ok(()))
-            }
-
-            fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-                let this = self.clone();
-                Box::pin(async move { Ok(this.$handler(request).await) })
-            }
-        }
-    )* };
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Protocol {
+    EvaluationV1,
+    EvaluationV2,
+    Sync,
 }
 
-services! {
-    V1 "flagd.evaluation.v1.Service" evaluate;
-    V2 "flagd.evaluation.v2.Service" evaluate;
-    SYNC "flagd.sync.v1.FlagSyncService" synchronise;
+impl Protocol {
+    fn scope(self) -> Scope {
+        match self {
+            Protocol::EvaluationV1 | Protocol::EvaluationV2 => EVALUATES,
+            Protocol::Sync => READS,
+        }
+    }
 }
 
 /// Adds flagd's services to those of a node.
 #[must_use]
 pub fn with_flagd(
-    services: GrpcServices,
+    mut services: GrpcServices,
     flags: &LiveFlags,
     backend: &Arc<Backend>,
 ) -> GrpcServices {
-    fn flagd_service<const SERVICE: usize>(
-        flags: &LiveFlags,
-        backend: &Arc<Backend>,
-    ) -> FlagdService<SERVICE> {
-        FlagdService {
+    for (name, protocol) in [
+        ("flagd.evaluation.v1.Service", Protocol::EvaluationV1),
+        ("flagd.evaluation.v2.Service", Protocol::EvaluationV2),
+        ("flagd.sync.v1.FlagSyncService", Protocol::Sync),
+    ] {
+        let service = FlagdService {
+            protocol,
             flags: flags.clone(),
             backend: backend.clone(),
-        }
+        };
+        services = services.with_calls(name, Access::Scope(protocol.scope()), move |request| {
+            Box::pin(service.clone().serve(request))
+        });
     }
     services
-        .with(
-            Access::Scope(EVALUATES),
-            flagd_service::<V1>(flags, backend),
-        )
-        .with(
-            Access::Scope(EVALUATES),
-            flagd_service::<V2>(flags, backend),
-        )
-        .with(Access::Scope(READS), flagd_service::<SYNC>(flags, backend))
 }
 
 fn status(problem: Problem) -> Status {
@@ -201,63 +173,58 @@ fn status(problem: Problem) -> Status {
 }
 
 /// Checks the prefix of the caller's scope.
-fn check_access(caller: Option<&Identity>, service: usize, set: &str) -> Result<(), Status> {
-    let scope = if service == SYNC { READS } else { EVALUATES };
+fn check_access(caller: Option<&Identity>, scope: Scope, set: &str) -> Result<(), Status> {
     let checked = caller.map_or(Ok(()), |caller| caller.check_name(scope, set));
     checked.map_err(|problem| Status::permission_denied(problem.detail))
 }
 
-type StreamResponse<A> = Response<ReceiverStream<Result<A, Status>>>;
+type Replies<A> = ReceiverStream<Result<A, Status>>;
 
-impl<const SERVICE: usize> FlagdService<SERVICE> {
-    async fn evaluate(self, request: http::Request<Body>) -> http::Response<Body> {
-        let method = request.uri().path().rsplit('/').next().unwrap_or_default();
-        match method {
-            "ResolveBoolean" => {
-                unary(request, |decoded| self.resolve::<ResolvedBoolean>(decoded)).await
+impl FlagdService {
+    async fn serve(self, request: Request<Body>) -> Response<Body> {
+        let (head, body) = request.into_parts();
+        let call = Call::new(body);
+        match self.protocol {
+            Protocol::EvaluationV1 | Protocol::EvaluationV2 => self.evaluate(&head, call).await,
+            Protocol::Sync => self.synchronise(&head, call).await,
+        }
+    }
+
+    async fn evaluate(&self, head: &Parts, call: Call) -> Response<Body> {
+        match method(&head.uri) {
+            "ResolveBoolean" => self.serve_resolve::<ResolvedBoolean>(head, call).await,
+            "ResolveString" => self.serve_resolve::<ResolvedString>(head, call).await,
+            "ResolveFloat" => self.serve_resolve::<ResolvedFloat>(head, call).await,
+            "ResolveInt" => self.serve_resolve::<ResolvedInt>(head, call).await,
+            "ResolveObject" => self.serve_resolve::<ResolvedObject>(head, call).await,
+            "ResolveAll" if self.protocol == Protocol::EvaluationV1 => {
+                call.unary(|request| self.resolve_all(head, request)).await
             }
-            "ResolveString" => {
-                unary(request, |decoded| self.resolve::<ResolvedString>(decoded)).await
-            }
-            "ResolveFloat" => {
-                unary(request, |decoded| self.resolve::<ResolvedFloat>(decoded)).await
-            }
-            "ResolveInt" => unary(request, |decoded| self.resolve::<ResolvedInt>(decoded)).await,
-            "ResolveObject" => {
-                unary(request, |decoded| self.resolve::<ResolvedObject>(decoded)).await
-            }
-            "ResolveAll" if SERVICE == V1 => {
-                unary(request, |decoded| self.resolve_all(decoded)).await
-            }
-            "EventStream" => {
-                stream(request, |decoded: Request<Nothing>| self.events(decoded)).await
-            }
+            "EventStream" => call.stream(|_: Nothing| self.events(head)).await,
             _ => Status::unimplemented("unknown method").into_http(),
         }
     }
 
-    async fn synchronise(self, request: http::Request<Body>) -> http::Response<Body> {
-        let method = request.uri().path().rsplit('/').next().unwrap_or_default();
-        match method {
-            "SyncFlags" => stream(request, |decoded| self.follow(decoded)).await,
-            "FetchAllFlags" => unary(request, |decoded| self.fetch(decoded)).await,
+    async fn synchronise(&self, head: &Parts, call: Call) -> Response<Body> {
+        match method(&head.uri) {
+            "SyncFlags" => call.stream(|request| self.follow(head, request)).await,
+            "FetchAllFlags" => call.unary(|request| self.fetch(head, request)).await,
             "GetMetadata" => {
-                let respond = |_: Request<Nothing>| async {
-                    let metadata = Some(Struct::default());
-                    Ok(Response::new(Metadata { metadata }))
-                };
-                unary(request, respond).await
+                let metadata = Some(Struct::default());
+                call.unary(|_: Nothing| async { Ok(Metadata { metadata }) })
+                    .await
             }
             _ => Status::unimplemented("unknown method").into_http(),
         }
     }
 
-    async fn resolve<A: Resolved>(&self, request: Request<Resolve>) -> Result<Response<A>, Status> {
-        let headers = request.metadata().clone().into_headers();
-        let set = self
-            .set(request.extensions().get(), selected(&headers, ""))
-            .await?;
-        let Resolve { flag_key, context } = request.into_inner();
+    async fn serve_resolve<A: Resolved>(&self, head: &Parts, call: Call) -> Response<Body> {
+        call.unary(|request| self.resolve::<A>(head, request)).await
+    }
+
+    async fn resolve<A: Resolved>(&self, head: &Parts, request: Resolve) -> Result<A, Status> {
+        let set = self.set(head, selected(&head.headers, "")).await?;
+        let Resolve { flag_key, context } = request;
         let context = Value::Object(from_struct(context.unwrap_or_default()));
         let evaluation = self.flags.expose(&set, &flag_key, &context).of(A::KIND);
         if let Some((code, message)) = evaluation.error {
@@ -268,28 +235,20 @@ impl<const SERVICE: usize> FlagdService<SERVICE> {
                 ErrorCode::General => Status::unknown(message),
             });
         }
-        if SERVICE == V1 && evaluation.value.is_none() {
+        if self.protocol == Protocol::EvaluationV1 && evaluation.value.is_none() {
             // In v1, only an error makes clients use their own default.
             return Err(Status::not_found(format!(
                 "`{flag_key}` has no value for this context"
             )));
         }
         let metadata = set.flags.get(&flag_key).map(Flag::metadata);
-        let reply = A::new(&evaluation, versioned(&set, metadata));
-        let reply = reply
-            .ok_or_else(|| Status::invalid_argument("the flag's values have a different type"));
-        reply.map(Response::new)
+        A::new(&evaluation, versioned(&set, metadata))
+            .ok_or_else(|| Status::invalid_argument("the flag's values have a different type"))
     }
 
-    async fn resolve_all(
-        &self,
-        request: Request<ResolveAll>,
-    ) -> Result<Response<ResolvedAll>, Status> {
-        let headers = request.metadata().clone().into_headers();
-        let set = self
-            .set(request.extensions().get(), selected(&headers, ""))
-            .await?;
-        let context = request.into_inner().context.unwrap_or_default();
+    async fn resolve_all(&self, head: &Parts, request: ResolveAll) -> Result<ResolvedAll, Status> {
+        let set = self.set(head, selected(&head.headers, "")).await?;
+        let context = request.context.unwrap_or_default();
         let context = Value::Object(from_struct(context));
         let flags = self
             .flags
@@ -310,14 +269,14 @@ impl<const SERVICE: usize> FlagdService<SERVICE> {
                 };
                 Some((flag.key().to_owned(), resolved))
             });
-        Ok(Response::new(ResolvedAll {
+        Ok(ResolvedAll {
             flags: flags.collect(),
             metadata: Some(versioned(&set, None)),
-        }))
+        })
     }
 
-    async fn set(&self, caller: Option<&Identity>, name: &str) -> Result<Arc<LiveSet>, Status> {
-        check_access(caller, SERVICE, name)?;
+    async fn set(&self, head: &Parts, name: &str) -> Result<Arc<LiveSet>, Status> {
+        check_access(head.extensions.get(), self.protocol.scope(), name)?;
         self.flags.set(name, None).await.map_err(status)
     }
 
@@ -326,7 +285,7 @@ impl<const SERVICE: usize> FlagdService<SERVICE> {
         &self,
         first_message: A,
         mut next_message: impl FnMut(&Sets) -> Option<A> + Send + 'static,
-    ) -> Result<StreamResponse<A>, Status> {
+    ) -> Result<Replies<A>, Status> {
         let listener = self.backend.listeners.admit();
         let listener = listener.map_err(|problem| Status::resource_exhausted(problem.detail))?;
         let (updates, receiver) = mpsc::channel(MAX_QUEUED_MESSAGES);
@@ -360,11 +319,10 @@ impl<const SERVICE: usize> FlagdService<SERVICE> {
                 }
             }
         });
-        Ok(Response::new(ReceiverStream::new(receiver)))
+        Ok(ReceiverStream::new(receiver))
     }
 
-    async fn events(&self, request: Request<Nothing>) -> Result<StreamResponse<Happened>, Status> {
-        let headers = request.metadata().clone().into_headers();
+    async fn events(&self, head: &Parts) -> Result<Replies<Happened>, Status> {
         // Do not report ready to clients unless the cluster responds.
         let sets = self.flags.sets().await.map_err(status)?;
         let ready = Happened {
@@ -372,11 +330,11 @@ impl<const SERVICE: usize> FlagdService<SERVICE> {
             data: Some(Struct::default()),
         };
         // flagd's Node.js provider sends its selector only with evaluations, so a stream without one reports all sets.
-        let name = selector(&headers, "").map(str::to_owned);
-        let caller = request.extensions().get::<Identity>().cloned();
+        let name = selector(&head.headers, "").map(str::to_owned);
+        let caller = head.extensions.get::<Identity>().cloned();
         let is_selected = move |set: &str| {
             name.as_ref().is_none_or(|name| name == set)
-                && check_access(caller.as_ref(), SERVICE, set).is_ok()
+                && check_access(caller.as_ref(), EVALUATES, set).is_ok()
         };
         let mut known: BTreeMap<String, Arc<LiveSet>> = sets
             .all()
@@ -404,27 +362,20 @@ impl<const SERVICE: usize> FlagdService<SERVICE> {
         })
     }
 
-    async fn fetch(&self, request: Request<SyncRequest>) -> Result<Response<Definition>, Status> {
-        let headers = request.metadata().clone().into_headers();
-        let set = self.set(
-            request.extensions().get(),
-            selected(&headers, &request.get_ref().selector),
-        );
-        Ok(Response::new(definition(
-            &self.flags,
-            &*set.await?,
-            library(&headers),
-        )))
+    async fn fetch(&self, head: &Parts, request: SyncRequest) -> Result<Definition, Status> {
+        let name = selected(&head.headers, &request.selector);
+        let set = self.set(head, name).await?;
+        Ok(definition(&self.flags, &set, library(&head.headers)))
     }
 
     async fn follow(
         &self,
-        request: Request<SyncRequest>,
-    ) -> Result<StreamResponse<Definition>, Status> {
-        let headers = request.metadata().clone().into_headers();
-        let name = selected(&headers, &request.get_ref().selector).to_owned();
-        let library = library(&headers);
-        let now = self.set(request.extensions().get(), &name).await?;
+        head: &Parts,
+        request: SyncRequest,
+    ) -> Result<Replies<Definition>, Status> {
+        let name = selected(&head.headers, &request.selector).to_owned();
+        let library = library(&head.headers);
+        let now = self.set(head, &name).await?;
         let mut known = now.version;
         let flags = self.flags.clone();
         self.open_stream(definition(&flags, &now, library), move |sets| {

@@ -25,7 +25,10 @@ const FIXED_NAMES: &str = include_str!("fixed_names.txt");
 pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     let mut findings = Vec::new();
     for file in files(root, Path::new(""), &[".rs", ".md", "Cargo.toml"])? {
-        if file.ends_with("compat.rs") || EXEMPT.iter().any(|path| file.starts_with(path)) {
+        let is_compat = file
+            .iter()
+            .any(|name| name == "compat" || name == "compat.rs");
+        if is_compat || EXEMPT.iter().any(|path| file.starts_with(path)) {
             continue;
         }
         let text = read(root, &file)?;

@@ -1,10 +1,11 @@
 //! gRPC on the client port: routing, keys and scopes, deadlines.
 //!
-//! A tonic service is added to [`GrpcServices`] with its required scope. Calls pass the same checks as HTTP requests,
+//! A service is added to [`GrpcServices`] with its required scope. Calls pass the same checks as HTTP requests,
 //! and rejections are returned as gRPC statuses.
 
+mod call;
+mod framing;
 mod metered;
-mod methods;
 mod reflection;
 
 use crate::{
@@ -13,12 +14,15 @@ use crate::{
     server::{body::ReplyBody, handler::Handler},
 };
 use holdfast_host::{BoxFuture, Host};
-use http::{HeaderMap, Request, Response, header};
+use http::{HeaderMap, Request, Response, Uri, header};
 use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
 use tonic::{Code, Status, body::Body, codegen::Service, server::NamedService};
 
+pub use crate::compat::tonic_codec::*;
+pub(crate) use call::MESSAGE_BYTES;
+pub use call::{Call, Requests};
+pub use framing::{Messages, ReadError, response};
 pub use metered::MeteredBody;
-pub use methods::{duplex, duplex_up_to, stream, unary, unary_up_to};
 pub use reflection::Reflection;
 
 type Run = Box<dyn Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send + Sync>;
@@ -37,7 +41,7 @@ pub(crate) struct MatchedService<'a> {
 }
 
 impl GrpcServices {
-    /// Adds a service.
+    /// Adds a service that tonic generated.
     #[must_use]
     pub fn with<S>(mut self, access: Access, service: S) -> Self
     where
@@ -60,8 +64,7 @@ impl GrpcServices {
         self
     }
 
-    /// Adds a service implemented by a function that uses [`unary`], [`stream`] or [`duplex`]. A name of the form
-    /// `Service/Method` sets the access for a single method.
+    /// Adds a service implemented by a function. A name of the form `Service/Method` sets the access for a single method.
     #[must_use]
     pub fn with_calls(
         mut self,
@@ -115,6 +118,12 @@ impl GrpcServices {
                 Problem::new(ProblemKind::UnknownRoute, detail)
             })
     }
+}
+
+/// Returns the name of the method that a request calls.
+#[doc(hidden)]
+pub fn method(uri: &Uri) -> &str {
+    uri.path().rsplit('/').next().unwrap_or_default()
 }
 
 /// Whether a request is a gRPC call.

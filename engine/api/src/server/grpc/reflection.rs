@@ -1,11 +1,19 @@
 //! gRPC server reflection.
 
+use super::{Call, method};
+use http::{Request, Response};
 use prost::Message;
 use prost_types::{FileDescriptorProto, FileDescriptorSet};
 use std::{collections::BTreeMap, sync::Arc};
-use tokio_stream::{Stream, StreamExt};
-use tonic::{Request, Response, Status, Streaming};
-use tonic_reflection::pb::{v1, v1alpha};
+use tokio_stream::StreamExt;
+use tonic::{Code, Status, body::Body};
+use tonic_reflection::pb::{
+    v1::{
+        self, server_reflection_request::MessageRequest,
+        server_reflection_response::MessageResponse,
+    },
+    v1alpha,
+};
 
 /// Server reflection: lists the services and describes their message types.
 ///
@@ -17,22 +25,6 @@ pub struct Reflection {
     /// The file that describes each symbol.
     symbols: BTreeMap<String, Arc<Vec<u8>>>,
     services: Vec<String>,
-}
-
-/// A request of a client, in any version of the protocol.
-enum Query {
-    File(String),
-    Symbol(String),
-    Services,
-    /// There are none.
-    Extensions,
-}
-
-/// A response, independent of the protocol version.
-enum Resolved {
-    File(Vec<u8>),
-    Services(Vec<String>),
-    Nothing,
 }
 
 impl Reflection {
@@ -63,15 +55,52 @@ impl Reflection {
         self
     }
 
-    fn resolve(&self, query: &Query) -> Result<Resolved, Status> {
-        let found = match query {
-            Query::Services => return Ok(Resolved::Services(self.services.clone())),
-            Query::Extensions => return Ok(Resolved::Nothing),
-            Query::File(name) => self.files.get(name),
-            Query::Symbol(name) => self.symbols.get(name),
+    /// Serves a call to either version of the service. Their messages have the same encoding.
+    #[doc(hidden)]
+    pub fn serve(self: Arc<Self>, request: Request<Body>) -> Response<Body> {
+        if method(request.uri()) != "ServerReflectionInfo" {
+            return Status::unimplemented("unknown method").into_http();
+        }
+        Call::new(request.into_body())
+            .duplex(|requests| requests.map(move |request| self.respond(request?)))
+    }
+
+    pub(crate) fn respond(
+        &self,
+        request: v1::ServerReflectionRequest,
+    ) -> Result<v1::ServerReflectionResponse, Status> {
+        let response = match &request.message_request {
+            Some(MessageRequest::FileByFilename(name)) => describe(self.files.get(name)),
+            Some(MessageRequest::FileContainingSymbol(name)) => describe(self.symbols.get(name)),
+            Some(MessageRequest::ListServices(_)) => {
+                let names = self.services.iter().cloned();
+                let service = names.map(|name| v1::ServiceResponse { name }).collect();
+                MessageResponse::ListServicesResponse(v1::ListServiceResponse { service })
+            }
+            // No file has extensions.
+            Some(
+                MessageRequest::FileContainingExtension(_)
+                | MessageRequest::AllExtensionNumbersOfType(_),
+            ) => MessageResponse::AllExtensionNumbersResponse(Default::default()),
+            None => return Err(Status::invalid_argument("the request is empty")),
         };
-        let found = found.ok_or_else(|| Status::not_found("file or symbol not found"))?;
-        Ok(Resolved::File(found.to_vec()))
+        Ok(v1::ServerReflectionResponse {
+            valid_host: request.host.clone(),
+            original_request: Some(request),
+            message_response: Some(response),
+        })
+    }
+}
+
+fn describe(file: Option<&Arc<Vec<u8>>>) -> MessageResponse {
+    match file {
+        Some(file) => MessageResponse::FileDescriptorResponse(v1::FileDescriptorResponse {
+            file_descriptor_proto: vec![file.to_vec()],
+        }),
+        None => MessageResponse::ErrorResponse(v1::ErrorResponse {
+            error_code: Code::NotFound as i32,
+            error_message: "file or symbol not found".to_owned(),
+        }),
     }
 }
 
@@ -110,61 +139,3 @@ fn symbols(file: &FileDescriptorProto) -> Vec<String> {
         .map(|name| format!("{package}.{name}"))
         .collect()
 }
-
-/// The same service in two versions of its protocol.
-macro_rules! reflection {
-    ($($version:ident)*) => { $(
-        #[tonic::async_trait]
-        impl $version::server_reflection_server::ServerReflection for Reflection {
-            type ServerReflectionInfoStream = std::pin::Pin<
-                Box<dyn Stream<Item = Result<$version::ServerReflectionResponse, Status>> + Send>,
-            >;
-
-            async fn server_reflection_info(
-                &self,
-                request: Request<Streaming<$version::ServerReflectionRequest>>,
-            ) -> Result<Response<Self::ServerReflectionInfoStream>, Status> {
-                use $version::{
-                    server_reflection_request::MessageRequest as Q,
-                    server_reflection_response::MessageResponse as A, *,
-                };
-                let all = self.clone();
-                let responses = request.into_inner().map(move |message| {
-                    let message = message?;
-                    let query = match message.message_request.clone() {
-                        Some(Q::FileByFilename(name)) => Query::File(name),
-                        Some(Q::FileContainingSymbol(name)) => Query::Symbol(name),
-                        Some(Q::ListServices(_)) => Query::Services,
-                        Some(Q::FileContainingExtension(_) | Q::AllExtensionNumbersOfType(_)) => {
-                            Query::Extensions
-                        }
-                        None => return Err(Status::invalid_argument("the request is empty")),
-                    };
-                    let response = match all.resolve(&query) {
-                        Ok(Resolved::File(file)) => A::FileDescriptorResponse(FileDescriptorResponse {
-                            file_descriptor_proto: vec![file],
-                        }),
-                        Ok(Resolved::Services(names)) => A::ListServicesResponse(ListServiceResponse {
-                            service: names.into_iter().map(|name| ServiceResponse { name }).collect(),
-                        }),
-                        Ok(Resolved::Nothing) => {
-                            A::AllExtensionNumbersResponse(ExtensionNumberResponse::default())
-                        }
-                        Err(status) => A::ErrorResponse(ErrorResponse {
-                            error_code: status.code() as i32,
-                            error_message: status.message().to_owned(),
-                        }),
-                    };
-                    Ok(ServerReflectionResponse {
-                        valid_host: message.host.clone(),
-                        original_request: Some(message),
-                        message_response: Some(response),
-                    })
-                });
-                Ok(Response::new(Box::pin(responses)))
-            }
-        }
-    )* };
-}
-
-reflection! { v1 v1alpha }

@@ -11,19 +11,20 @@ use crate::{
     foreign::{self, Call, ForeignReply, Item, Setting, Take},
     millis,
 };
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{Stream, StreamExt, TryFutureExt, stream};
 use holdfast_api::{
     Consistency, Problem,
     budget::admit_write,
-    grpc::{self, GrpcServices, duplex},
+    grpc::{self, GrpcServices, Requests},
     table::Access,
 };
 use holdfast_planted::planted;
 use holdfast_tables::{Reader, SqlError};
+use http::{Request, Response};
 use messages::*;
 use prost::Message;
 use std::sync::Arc;
-use tonic::{Request, Response, Status, Streaming, body::Body};
+use tonic::{Status, body::Body};
 
 /// The crawl id for calls that do not specify one.
 const DEFAULT: &str = "DEFAULT";
@@ -114,86 +115,63 @@ fn info(crawl: &str, key: &str, url: String, metadata: &[u8]) -> Info {
     }
 }
 
-async fn unary<Q, A, W>(
-    request: http::Request<Body>,
-    handler: impl Fn(Q) -> W,
-) -> http::Response<Body>
+async fn unary<Q, A, W>(call: grpc::Call, handler: impl FnOnce(Q) -> W) -> Response<Body>
 where
-    Q: Message + Default + 'static,
-    A: Message + 'static,
+    Q: Message + Default,
+    A: Message,
     W: Future<Output = Result<A, Problem>>,
 {
-    let handler = |message: Request<Q>| {
-        let handler = handler(message.into_inner());
-        async move {
-            handler
-                .await
-                .map(Response::new)
-                .map_err(|problem| grpc::status(&problem))
-        }
-    };
-    grpc::unary(request, handler).await
+    call.unary(|request| handler(request).map_err(|problem| grpc::status(&problem)))
+        .await
 }
 
-async fn listed<Q, A, W>(
-    request: http::Request<Body>,
-    handler: impl Fn(Q) -> W,
-) -> http::Response<Body>
+async fn listed<Q, A, W>(call: grpc::Call, handler: impl FnOnce(Q) -> W) -> Response<Body>
 where
-    Q: Message + Default + 'static,
+    Q: Message + Default,
     A: Message + 'static,
     W: Future<Output = Result<Vec<A>, Problem>>,
 {
-    let handler = |message: Request<Q>| {
-        let handler = handler(message.into_inner());
-        async move {
-            let all = handler.await.map_err(|problem| grpc::status(&problem))?;
-            Ok(Response::new(stream::iter(all.into_iter().map(Ok))))
-        }
-    };
-    grpc::stream(request, handler).await
+    call.stream(|request| {
+        handler(request)
+            .map_ok(|replies| stream::iter(replies).map(Ok))
+            .map_err(|problem| grpc::status(&problem))
+    })
+    .await
 }
 
 impl Frontier {
-    async fn handle(self, request: http::Request<Body>) -> http::Response<Body> {
+    async fn handle(self, request: Request<Body>) -> Response<Body> {
         let frontier = &self;
-        let method = request.uri().path().rsplit('/').next().unwrap_or_default();
-        match method {
-            "PutURLs" => {
-                duplex(request, |items| {
-                    frontier.acknowledge(items, MESSAGES.0, of_item)
-                })
-                .await
-            }
+        let (head, body) = request.into_parts();
+        let call = grpc::Call::new(body);
+        match grpc::method(&head.uri) {
+            "PutURLs" => call.duplex(|items| frontier.acknowledge(items, MESSAGES.0, of_item)),
             "PutDiscovered" => {
-                duplex(request, |batches| {
-                    frontier.acknowledge(batches, MESSAGES.1, of_batch)
-                })
-                .await
+                call.duplex(|batches| frontier.acknowledge(batches, MESSAGES.1, of_batch))
             }
-            "GetURLs" => listed(request, |message| frontier.take(message)).await,
-            "ListURLs" => listed(request, |message| frontier.list_urls(message)).await,
-            "ListCrawls" => unary(request, |_: Nothing| frontier.list_crawls()).await,
-            "ListQueues" => unary(request, |message| frontier.list_queues(message)).await,
-            "GetStats" => unary(request, |message| frontier.stats(message)).await,
-            "GetActive" => unary(request, |_: Nothing| frontier.is_active()).await,
-            "GetURLStatus" => unary(request, |message| frontier.status(message)).await,
-            "CountURLs" => unary(request, |message| frontier.count(message)).await,
-            "PurgeURLs" => unary(request, |message| frontier.purge(message)).await,
+            "GetURLs" => listed(call, |message| frontier.take(message)).await,
+            "ListURLs" => listed(call, |message| frontier.list_urls(message)).await,
+            "ListCrawls" => unary(call, |_: Nothing| frontier.list_crawls()).await,
+            "ListQueues" => unary(call, |message| frontier.list_queues(message)).await,
+            "GetStats" => unary(call, |message| frontier.stats(message)).await,
+            "GetActive" => unary(call, |_: Nothing| frontier.is_active()).await,
+            "GetURLStatus" => unary(call, |message| frontier.status(message)).await,
+            "CountURLs" => unary(call, |message| frontier.count(message)).await,
+            "PurgeURLs" => unary(call, |message| frontier.purge(message)).await,
             "ListNodes" => {
-                unary(request, |_: Nothing| async move {
+                unary(call, |_: Nothing| async move {
                     Ok(Texts {
                         values: (frontier.nodes)(),
                     })
                 })
                 .await
             }
-            "DeleteCrawl" => unary(request, |message| frontier.delete_crawl(message)).await,
-            "DeleteQueue" => unary(request, |message| frontier.delete_queue(message)).await,
-            "SetActive" => unary(request, |message| frontier.set_active(message)).await,
-            "BlockQueueUntil" => unary(request, |message| frontier.block(message)).await,
-            "SetDelay" => unary(request, |message| frontier.set_delay(message)).await,
-            "SetCrawlLimit" => unary(request, |message| frontier.set_limit(message)).await,
+            "DeleteCrawl" => unary(call, |message| frontier.delete_crawl(message)).await,
+            "DeleteQueue" => unary(call, |message| frontier.delete_queue(message)).await,
+            "SetActive" => unary(call, |message| frontier.set_active(message)).await,
+            "BlockQueueUntil" => unary(call, |message| frontier.block(message)).await,
+            "SetDelay" => unary(call, |message| frontier.set_delay(message)).await,
+            "SetCrawlLimit" => unary(call, |message| frontier.set_limit(message)).await,
             "SetLogLevel" => {
                 Status::unimplemented("set the log level with `engine serve --log`").into_http()
             }
@@ -374,9 +352,9 @@ impl Frontier {
 
     /// Stores the URLs of all received messages, and acknowledges each message once its URLs are durable. The stream is
     /// not read in the meantime, which applies backpressure to the client.
-    fn acknowledge<Q: Send + 'static, A: Send + 'static>(
+    fn acknowledge<Q: Message + Default + 'static, A: Send + 'static>(
         &self,
-        messages: Streaming<Q>,
+        messages: Requests<Q>,
         limit: usize,
         open: fn(Q) -> Opened<A>,
     ) -> impl Stream<Item = Result<A, Status>> + Send + use<Q, A> {

@@ -9,7 +9,7 @@ use crate::{
 use holdfast_api::{
     Problem, ProblemKind,
     budget::Reservation,
-    grpc::{self, GrpcServices, duplex_up_to, unary_up_to},
+    grpc::{self, Call, GrpcServices, Requests},
     table::Access,
 };
 use holdfast_host::race::{both, first};
@@ -20,8 +20,8 @@ use http::HeaderMap;
 use prost::Message;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Response, Status, Streaming, body::Body};
+use tokio_stream::{StreamExt, wrappers::ReceiverStream};
+use tonic::{Status, body::Body};
 
 /// The maximum number of in-flight requests per stream.
 const STREAM_WINDOW: usize = 64;
@@ -79,25 +79,26 @@ where
     A: Message + 'static,
     W: Future<Output = Result<A, Problem>>,
 {
-    let handler = |message: Request<Q>| {
-        let response = handler(message.into_inner());
-        async { response.await.map(Response::new).map_err(status) }
+    let handler = |message| {
+        let response = handler(message);
+        async { response.await.map_err(status) }
     };
-    unary_up_to(bytes as usize, request, handler).await
+    call(request, bytes).unary(handler).await
+}
+
+fn call(request: http::Request<Body>, bytes: u64) -> Call {
+    Call::new(request.into_body()).with_limit(bytes as usize)
 }
 
 async fn handle(server: Arc<Server>, request: http::Request<Body>) -> GrpcResponse {
     let (server, bytes) = (&server, server.section.request_bytes);
     let access = &ModelAccess(request.extensions().get().cloned());
-    match request.uri().path().rsplit('/').next().unwrap_or_default() {
+    match grpc::method(request.uri()) {
         "ModelInfer" => {
             handle_unary(request, bytes, |message| infer(server, access, message)).await
         }
         "ModelStreamInfer" => {
-            duplex_up_to(bytes as usize, request, |message| {
-                stream(server, access.clone(), message)
-            })
-            .await
+            call(request, bytes).duplex(|requests| stream(server, access.clone(), requests))
         }
         "RepositoryModelLoad" | "RepositoryModelUnload" => Box::pin(change(server, request)).await,
         _ => Box::pin(handle_query(server, access, request)).await,
@@ -109,7 +110,7 @@ async fn handle_query(
     access: &ModelAccess,
     request: http::Request<Body>,
 ) -> GrpcResponse {
-    match request.uri().path().rsplit('/').next().unwrap_or_default() {
+    match grpc::method(request.uri()) {
         "ServerLive" => {
             handle_unary(request, SMALL_BYTES, |_: ServerLiveRequest| async {
                 Ok(ServerLiveResponse { live: true })
@@ -242,14 +243,14 @@ async fn infer(
 fn stream(
     server: &Arc<Server>,
     access: ModelAccess,
-    mut requests: Streaming<ModelInferRequest>,
+    mut requests: Requests<ModelInferRequest>,
 ) -> ReceiverStream<Result<ModelStreamInferResponse, Status>> {
     let (replies, stream) = mpsc::channel(1);
     let (turns, mut waiting) = mpsc::channel(STREAM_WINDOW);
     let task_server = server.clone();
     let mut closing = server.store().backend.listeners.closing();
     let read = async move {
-        while let Some(message) = requests.message().await.transpose() {
+        while let Some(message) = requests.next().await {
             let (reply, turn) = oneshot::channel();
             let is_broken = message.is_err();
             let server = task_server.clone();

@@ -4,65 +4,47 @@ use super::{Etcd, Reply};
 use bytes::Bytes;
 use holdfast_api::{
     ClientName, Handler, ReplyBody,
-    grpc::{GrpcServices, MeteredBody, timeout},
+    grpc::{GrpcServices, Messages, MeteredBody, ReadError, response, timeout},
 };
 use holdfast_etcd::{Code, Error, Method};
 use holdfast_host::BoxFuture;
-use holdfast_http::grpc::{Deframer, MEDIA_TYPE, Status};
-use http::{HeaderMap, Request, Response, header};
-use hyper::body::{Body, Frame, Incoming};
+use holdfast_http::grpc::{PREFIX_BYTES, Status};
+use http::{HeaderMap, Request, Response};
+use hyper::body::Incoming;
 use std::{
     collections::VecDeque,
-    convert::Infallible,
     future::poll_fn,
     net::SocketAddr,
     pin::Pin,
     sync::{Arc, atomic::Ordering},
     task::{Context, Poll, ready},
 };
+use tokio_stream::Stream;
 
 /// The margin by which a message may exceed `etcd.request_bytes` before gRPC itself rejects it, as in etcd.
 const OVERHEAD_BYTES: usize = 512 << 10;
-/// The maximum bytes of a response written at once. The client's pace is measured by how fast it consumes these chunks.
-const CHUNK_BYTES: usize = 64 << 10;
 /// The number of copies of a message that a call holds: as received, decoded, in its command, and in the log entry.
 const MEMORY_FACTOR: u64 = 4;
 
 /// The request messages of one call.
 pub(super) enum Requests {
-    Coming(MeteredBody, Deframer, Etcd),
+    Coming(Messages<MeteredBody>, Etcd),
     Read(VecDeque<Bytes>),
 }
 
 impl Requests {
     /// Polls for the next message. Returns `None` at the end of the client's stream.
     pub fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Error>> {
-        let (body, messages, etcd) = match self {
+        let (messages, etcd) = match self {
             Requests::Read(all) => return Poll::Ready(Ok(all.pop_front())),
-            Requests::Coming(body, messages, etcd) => (body, messages, etcd),
+            Requests::Coming(messages, etcd) => (messages, etcd),
         };
-        loop {
-            let to_error = |status: Status| Error::new(Code::of(status.code), status.message);
-            if let Some(message) = messages.message().map_err(to_error)? {
-                return Poll::Ready(Ok(Some(message)));
-            }
-            match ready!(Pin::new(&mut *body).poll_frame(cx)) {
-                Some(Ok(frame)) => {
-                    let data = frame.into_data().unwrap_or_default();
-                    let received = &etcd.calls.received_bytes;
-                    received.fetch_add(data.len() as u64, Ordering::Relaxed);
-                    messages.push(data);
-                }
-                None if messages.is_empty() => return Poll::Ready(Ok(None)),
-                None => return Poll::Ready(Err(Error::new(Code::Internal, "unexpected EOF"))),
-                Some(Err(status)) if status.code() == tonic::Code::ResourceExhausted => {
-                    return Poll::Ready(Err(Error::TOO_MANY_REQUESTS));
-                }
-                Some(Err(_)) => {
-                    return Poll::Ready(Err(Error::new(Code::Cancelled, "context canceled")));
-                }
-            }
+        let next = ready!(messages.poll_next(cx)).map_err(to_error)?;
+        if let Some(message) = &next {
+            let len = (PREFIX_BYTES + message.len()) as u64;
+            etcd.calls.received_bytes.fetch_add(len, Ordering::Relaxed);
         }
+        Poll::Ready(Ok(next))
     }
 
     /// Returns the next message. Cancellation safe.
@@ -92,54 +74,41 @@ impl Requests {
     }
 }
 
-fn write_end(end: Result<(), Error>, trailers: &mut HeaderMap) {
-    let end = end.map_err(|error| Status::new(error.code as u16, error.text));
-    Status::write(end.as_ref().copied(), trailers);
+/// Words a failure as etcd does.
+fn to_error(error: ReadError<tonic::Status>) -> Error {
+    match error {
+        ReadError::Rejected(status) => Error::new(Code::of(status.code), status.message),
+        ReadError::Truncated => Error::new(Code::Internal, "unexpected EOF"),
+        ReadError::Body(status) if status.code() == tonic::Code::ResourceExhausted => {
+            Error::TOO_MANY_REQUESTS
+        }
+        ReadError::Body(_) => Error::new(Code::Cancelled, "context canceled"),
+    }
 }
 
-/// A response body: the messages, followed by the status.
-struct ResponseBody {
-    left: Bytes,
-    rest: Option<Reply>,
+fn to_status(error: Error) -> Status {
+    Status::new(error.code as u16, error.text)
+}
+
+/// The chunks of a reply, which count as sent when they are taken.
+struct Chunks {
+    reply: Reply,
     etcd: Etcd,
 }
 
-impl Body for ResponseBody {
-    type Data = Bytes;
-    type Error = Infallible;
+impl Stream for Chunks {
+    type Item = Result<Bytes, Status>;
 
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        while self.left.is_empty() {
-            let next = match &mut self.rest {
-                None => return Poll::Ready(None),
-                Some(Reply::One(all)) => (!all.is_empty()).then(|| Ok(std::mem::take(all))),
-                Some(Reply::Many(chunks)) => ready!(chunks.poll_recv(cx)),
-            };
-            match next.transpose() {
-                Ok(Some(chunk)) => self.left = chunk,
-                end => {
-                    let mut trailers = HeaderMap::new();
-                    write_end(end.map(drop), &mut trailers);
-                    self.rest = None;
-                    return Poll::Ready(Some(Ok(Frame::trailers(trailers))));
-                }
-            }
-        }
-        let chunk = if self.left.len() > CHUNK_BYTES {
-            self.left.split_to(CHUNK_BYTES)
-        } else {
-            std::mem::take(&mut self.left)
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let next = match &mut self.reply {
+            Reply::One(all) => (!all.is_empty()).then(|| Ok(std::mem::take(all))),
+            Reply::Many(chunks) => ready!(chunks.poll_recv(cx)),
         };
-        let sent = &self.etcd.calls.sent_bytes;
-        sent.fetch_add(chunk.len() as u64, Ordering::Relaxed);
-        Poll::Ready(Some(Ok(Frame::data(chunk))))
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.rest.is_none()
+        if let Some(Ok(chunk)) = &next {
+            let sent = &self.etcd.calls.sent_bytes;
+            sent.fetch_add(chunk.len() as u64, Ordering::Relaxed);
+        }
+        Poll::Ready(next.map(|chunk| chunk.map_err(to_status)))
     }
 }
 
@@ -188,13 +157,13 @@ impl Etcd {
             let text = format!("unknown method {}", head.uri.path());
             return Err(Error::new(Code::Unimplemented, text));
         };
-        let messages = Deframer::new(self.parts.config.request_bytes as usize + OVERHEAD_BYTES);
+        let limit = self.parts.config.request_bytes as usize + OVERHEAD_BYTES;
         let body = MeteredBody::new(&self.host, "kv", MEMORY_FACTOR, body);
         let call = self.call(
             method,
             (&head.headers, remote),
             head.extensions.get(),
-            Requests::Coming(body, messages, self.clone()),
+            Requests::Coming(Messages::new(body, limit), self.clone()),
         );
         let call = std::pin::pin!(call);
         match timeout(&head.headers) {
@@ -216,22 +185,11 @@ impl Handler for Etcd {
         remote: SocketAddr,
     ) -> BoxFuture<'_, Response<ReplyBody>> {
         Box::pin(async move {
-            let mut headers = HeaderMap::new();
-            let mut response_body = tonic::body::Body::empty();
-            headers.insert(header::CONTENT_TYPE, MEDIA_TYPE);
-            match self.take(request, remote).await {
-                Ok(reply) => {
-                    response_body = tonic::body::Body::new(ResponseBody {
-                        left: Bytes::new(),
-                        rest: Some(reply),
-                        etcd: self.clone(),
-                    });
-                }
-                Err(error) => write_end(Err(error), &mut headers),
-            }
-            let mut response = Response::new(ReplyBody::Grpc(response_body));
-            *response.headers_mut() = headers;
-            response
+            let chunks = self.take(request, remote).await.map(|reply| Chunks {
+                reply,
+                etcd: self.clone(),
+            });
+            response(chunks.map_err(to_status)).map(ReplyBody::Grpc)
         })
     }
 }
