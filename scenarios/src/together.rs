@@ -12,9 +12,10 @@ use futures_util::{
 };
 use holdfast_demo::{Fault, Shop, serve_site};
 use holdfast_harness::{
-    FullLane, Outcome, Run, Scenario,
+    FullLane, Scenario,
     client::TestClient,
     cluster::{self, endpoints, name},
+    describe,
     events::EventMenu,
 };
 use holdfast_host::Host;
@@ -72,20 +73,19 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for Together {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description: "all services on one cluster: a shop, plus the workloads and checkers of eleven scenarios".to_owned(),
-            finds: ["interference between services", "orders that services disagree about"].map(str::to_owned).to_vec(),
-            lanes: vec![FULL.info()],
-        }
+        describe(
+            NAME,
+            "all services on one cluster: a shop, plus the workloads and checkers of eleven scenarios",
+            &[
+                "interference between services",
+                "orders that services disagree about",
+            ],
+            vec![FULL.info()],
+        )
     }
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

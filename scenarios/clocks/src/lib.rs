@@ -14,7 +14,7 @@ use holdfast_causality::Mutant;
 use holdfast_clocks::QuorumMutant;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster::local::bug_number,
-    planted_bugs,
+    describe, planted_bugs,
 };
 use holdfast_journal::Mutant as JournalBug;
 use holdfast_record::{
@@ -99,28 +99,24 @@ const BUGS: &[Planted] = planted_bugs! {
 
 impl Scenario for Clocks {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.into(),
-            description:
-                "vector clocks: no write is lost or resurrected when servers crash, lose data or leave"
-                    .into(),
-            finds: [
-                "lost updates",
-                "overwritten values that reappear",
-            ]
-            .map(String::from)
-            .into(),
-            lanes: vec![
+        describe(
+            NAME,
+            "vector clocks: no write is lost or resurrected when servers crash, lose data or leave",
+            &["lost updates", "overwritten values that reappear"],
+            vec![
                 LaneInfo {
                     lane: Lane::Fast,
                     default_seeds: 500,
                     varies: false,
                     marks: fast::MARKS.iter().map(|mark| mark.to_string()).collect(),
-                    mark_every: fast::MARKS.iter().map(|mark| (mark.to_string(), 2)).collect(),
+                    mark_every: fast::MARKS
+                        .iter()
+                        .map(|mark| (mark.to_string(), 2))
+                        .collect(),
                 },
                 full::FULL.info(),
             ],
-        }
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {

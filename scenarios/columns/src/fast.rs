@@ -17,7 +17,7 @@ use holdfast_harness::{
     Outcome, Run,
     record::{cpu_ns, own_bug},
 };
-use holdfast_host::{UnixTime, write_durably};
+use holdfast_host::UnixTime;
 use holdfast_replica::{DiskCommand, DiskMachine};
 use holdfast_sim::{
     disk::SimDisk,
@@ -25,7 +25,7 @@ use holdfast_sim::{
     plan::{DiskProfile, FaultPlan},
     steps::Steps,
 };
-use holdfast_worker::machine::{Machine, Stop, Workload, mismatch, snapshot_bytes};
+use holdfast_worker::machine::{Machine, Stop, Workload};
 use std::path::Path;
 
 pub(super) const MARKS: &[&str] = &[
@@ -278,25 +278,9 @@ impl World {
             },
         )?;
         other.apply(&mut disk, NOW, &self.log)?;
-        let expected = other.content_hash(&mut disk, NOW)?;
-        let got = process.tables.content_hash(&mut self.machine.disk, NOW)?;
-        if got != expected {
-            let difference = mismatch(&expected, &got);
-            let message = format!("the content hash of a replica with the same log: {difference}");
-            return Err(Stop::Broken("convergence", message));
-        }
-        let sent = snapshot_bytes(&other.hold(&mut disk, NOW, Path::new(""))?, &mut disk)?;
-        write_durably(
-            &mut self.machine.disk,
-            Path::new(DIRECTORY),
-            "received",
-            &sent,
-        )?;
-        process.tables.replace(
-            &mut self.machine.disk,
-            NOW,
-            &Path::new(DIRECTORY).join("received"),
-        )?;
+        let directory = Path::new(DIRECTORY);
+        self.machine
+            .install_snapshot(&mut process.tables, directory, &mut other, &mut disk)?;
         self.persisted = other.applied();
         self.machine.note("copied");
         Ok(())

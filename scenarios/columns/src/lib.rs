@@ -21,7 +21,7 @@ pub use publish::Publishing;
 
 use holdfast_columns::{SessionMutant, columnar::Mutant};
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, planted_bugs,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, describe, planted_bugs,
 };
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_worker::info::lane;
@@ -97,19 +97,15 @@ const BUGS: &[Planted] = planted_bugs! {
 
 impl Scenario for ColumnStore {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description:
-                "column store: SQL results match a reference list of all rows at every version"
-                    .to_owned(),
-            finds: [
+        describe(
+            NAME,
+            "column store: SQL results match a reference list of all rows at every version",
+            &[
                 "lost, partial or duplicated batches",
                 "earlier versions that change",
-            ]
-            .map(str::to_owned)
-            .to_vec(),
-            lanes: vec![lane(NAME, Lane::Fast, 200, fast::MARKS), full::FULL.info()],
-        }
+            ],
+            vec![lane(NAME, Lane::Fast, 200, fast::MARKS), full::FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {

@@ -22,7 +22,7 @@ mod web;
 
 use holdfast_crawl::{Mutant, ServiceMutant};
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    FullLane, Planted, Run, Scenario, Switch::OfScenario, cluster, describe, events::EventMenu,
     planted_bugs, record::own_bug,
 };
 use holdfast_node::config::EngineConfig;
@@ -134,12 +134,12 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for Crawler {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description: "crawler on a cluster: obeys per-host rate limits, records every page once and revisits on schedule".to_owned(),
-            finds: ["exceeded per-host rate limits", "pages lost in a crash"].map(str::to_owned).to_vec(),
-            lanes: vec![FULL.info()],
-        }
+        describe(
+            NAME,
+            "crawler on a cluster: obeys per-host rate limits, records every page once and revisits on schedule",
+            &["exceeded per-host rate limits", "pages lost in a crash"],
+            vec![FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -148,10 +148,6 @@ impl Scenario for Crawler {
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

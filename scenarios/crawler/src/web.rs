@@ -8,8 +8,9 @@ use super::{
     site::{Reply, SHARED_HOST, Site, split},
 };
 use holdfast_harness::expect::{Checked, require};
+use holdfast_harness::mock;
 use holdfast_host::{BoxFuture, Host};
-use holdfast_node::http::{Handler, HttpLimits, ReplyBody, Server};
+use holdfast_node::http::{Handler, ReplyBody};
 use holdfast_sim::{check::Violation, full::World, plan::Action};
 use http::{HeaderMap, Request, Response};
 use hyper::body::Incoming;
@@ -78,21 +79,12 @@ impl Web {
         world.add_name(SHARED_HOST, vec![web.address]);
 
         let own = web.clone();
-        drop(world.client("web", move |host| async move {
-            let listener = host.network.listen(SocketAddr::new(own.address, 80)).await;
-            let listener = listener.expect("the port is free");
-            let limits = HttpLimits {
-                max_connections: 10_000,
-                max_head_bytes: 16 << 10,
-                head_timeout: Duration::from_secs(60),
-                write_timeout: Duration::from_secs(60),
-            };
-            let handler = Arc::new(WebHandler {
+        drop(world.client("web", move |host| {
+            let handler = WebHandler {
                 web: own,
                 host: host.clone(),
-            });
-            let _server = Server::start(&host, listener, None, limits, Arc::default(), handler);
-            std::future::pending::<()>().await;
+            };
+            mock::serve(host, Arc::new(handler))
         }));
         web
     }

@@ -26,9 +26,9 @@ pub use planted_bugs::BUGS;
 use futures_util::future::LocalBoxFuture;
 use holdfast_discovery::RosterMutant;
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario,
+    FullLane, Planted, Run, Scenario,
     cluster::{name, plant},
-    corruption,
+    corruption, describe,
     events::EventMenu,
     record::own_bug,
 };
@@ -96,21 +96,17 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for Discovery {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.into(),
-            description:
-                "discovery: members and blobs are found through the DHT despite crashes, address changes, lost records \
-                 and Byzantine nodes"
-                    .into(),
-            finds: [
+        describe(
+            NAME,
+            "discovery: members and blobs are found through the DHT despite crashes, address changes, lost records \
+                 and Byzantine nodes",
+            &[
                 "files corrupted in transit",
                 "cluster members that cannot find each other",
                 "forged member lists that are accepted",
-            ]
-            .map(String::from)
-            .into(),
-            lanes: vec![FULL.info()],
-        }
+            ],
+            vec![FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -119,10 +115,6 @@ impl Scenario for Discovery {
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

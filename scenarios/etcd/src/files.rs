@@ -4,7 +4,7 @@
 
 use super::{CLIENTS, EVENTS, Setup, draw_plan, simulate};
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, planted_bugs, record::own_bug,
+    FullLane, Planted, Scenario, Switch::OfScenario, describe, planted_bugs, record::own_bug,
 };
 use holdfast_kv::{EtcdMutant as E, Kv};
 use holdfast_record::worker::ScenarioInfo;
@@ -91,14 +91,12 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for EtcdFiles {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description: "key-value store larger than memory: files are written, merged, transferred and recovered after crashes".to_owned(),
-            finds: ["deleted keys that reappear", "snapshots with missing files"]
-                .map(str::to_owned)
-                .to_vec(),
-            lanes: vec![FULL.info()],
-        }
+        describe(
+            NAME,
+            "key-value store larger than memory: files are written, merged, transferred and recovered after crashes",
+            &["deleted keys that reappear", "snapshots with missing files"],
+            vec![FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -107,10 +105,6 @@ impl Scenario for EtcdFiles {
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

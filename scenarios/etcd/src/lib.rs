@@ -26,7 +26,7 @@ use book::Shared;
 use client::Client;
 use countdown::Disturbances;
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    FullLane, Planted, Scenario, Switch::OfScenario, cluster, describe, events::EventMenu,
     planted_bugs, record::own_bug,
 };
 use holdfast_host::{
@@ -218,14 +218,16 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for Etcd {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description: "etcd API: transactions, watches, leases, locks and permissions are correct on every node".to_owned(),
-            finds: ["watches that miss events", "leases that expire early", "two holders of a lock"]
-                .map(str::to_owned)
-                .to_vec(),
-            lanes: vec![FULL.info()],
-        }
+        describe(
+            NAME,
+            "etcd API: transactions, watches, leases, locks and permissions are correct on every node",
+            &[
+                "watches that miss events",
+                "leases that expire early",
+                "two holders of a lock",
+            ],
+            vec![FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -234,10 +236,6 @@ impl Scenario for Etcd {
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

@@ -15,7 +15,7 @@ use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
     client::TestClient,
-    cluster,
+    cluster, describe,
     events::EventMenu,
     planted_bugs,
     record::{Stepped, cpu_ns, in_fast_lane, own_bug},
@@ -125,12 +125,19 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for Experiments {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description: "experiments: assignments are stable, each event is counted once, and the false positive rate stays within its bound".to_owned(),
-            finds: ["units whose variant changes", "reports that do not match the events", "excess false positives"].map(str::to_owned).to_vec(),
-            lanes: vec![lane(NAME, Lane::Fast, CASES.len() as u64, FAST_MARKS), FULL.info()],
-        }
+        describe(
+            NAME,
+            "experiments: assignments are stable, each event is counted once, and the false positive rate stays within its bound",
+            &[
+                "units whose variant changes",
+                "reports that do not match the events",
+                "excess false positives",
+            ],
+            vec![
+                lane(NAME, Lane::Fast, CASES.len() as u64, FAST_MARKS),
+                FULL.info(),
+            ],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {

@@ -27,7 +27,7 @@ use editor::Editor;
 use futures_util::future::{LocalBoxFuture, join_all};
 use holdfast_flags_service::{Mutant, ofrep::ResponseMutant};
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    FullLane, Planted, Run, Scenario, Switch::OfScenario, cluster, describe, events::EventMenu,
     expect::Checked, planted_bugs, record::own_bug,
 };
 use holdfast_host::Host;
@@ -187,19 +187,15 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for Flags {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description:
-                "feature flags: all nodes assign a user the same variant and see changes in time"
-                    .to_owned(),
-            finds: [
+        describe(
+            NAME,
+            "feature flags: all nodes assign a user the same variant and see changes in time",
+            &[
                 "disabled features that stay on",
                 "users who lose a feature during its rollout",
-            ]
-            .map(str::to_owned)
-            .to_vec(),
-            lanes: vec![FULL.info()],
-        }
+            ],
+            vec![FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -208,10 +204,6 @@ impl Scenario for Flags {
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

@@ -14,6 +14,7 @@ use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario,
     Switch::Replica,
     cluster::{self, Process},
+    describe,
     events::EventMenu,
     planted_bugs,
 };
@@ -90,19 +91,16 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for Groups {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description: "multiple Raft groups on the same nodes, which quiesce when idle"
-                .to_owned(),
-            finds: [
+        describe(
+            NAME,
+            "multiple Raft groups on the same nodes, which quiesce when idle",
+            &[
                 "lost keys",
                 "keys in the wrong group",
                 "groups that do not wake from quiescence",
-            ]
-            .map(str::to_owned)
-            .to_vec(),
-            lanes: vec![FULL.info()],
-        }
+            ],
+            vec![FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -111,10 +109,6 @@ impl Scenario for Groups {
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

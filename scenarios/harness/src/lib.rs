@@ -17,6 +17,8 @@ pub mod expect;
 #[doc(hidden)]
 pub mod full_lane;
 mod inventory;
+#[doc(hidden)]
+pub mod mock;
 mod planted_bugs;
 #[doc(hidden)]
 pub mod protobuf;
@@ -29,6 +31,8 @@ mod scenario;
 pub mod worker;
 
 pub use full_lane::FullLane;
+#[doc(hidden)]
+pub use holdfast_worker::info::describe;
 pub use holdfast_worker::{BLACK_BOX, Outcome, Source};
 #[doc(hidden)]
 pub use inventory::inventory;

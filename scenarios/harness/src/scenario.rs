@@ -65,5 +65,13 @@ pub trait Scenario: Sync {
     }
 
     /// Executes a run. In the full lane, a process executes only one run.
-    fn run(&self, run: &Run) -> Outcome;
+    ///
+    /// # Panics
+    /// By default it runs the [`full_lane`](Self::full_lane), and panics if there is none.
+    fn run(&self, run: &Run) -> Outcome {
+        let lane = self
+            .full_lane()
+            .expect("a scenario without a full lane implements `run`");
+        lane.run(run, &[])
+    }
 }

@@ -20,7 +20,7 @@ pub use business::Business;
 
 use check::Violation;
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    FullLane, Planted, Run, Scenario, Switch::OfScenario, cluster, describe, events::EventMenu,
     planted_bugs, record::own_bug,
 };
 use holdfast_invoices::{CheckMutant, GuaranteeMutant, Mutant, Secret, render::Format};
@@ -167,12 +167,12 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for Invoices {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description: "invoices on a cluster: gapless numbering, a consistent ledger, and every payment recorded once".to_owned(),
-            finds: ["gaps in invoice numbers", "double charges"].map(str::to_owned).to_vec(),
-            lanes: vec![FULL.info()],
-        }
+        describe(
+            NAME,
+            "invoices on a cluster: gapless numbering, a consistent ledger, and every payment recorded once",
+            &["gaps in invoice numbers", "double charges"],
+            vec![FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -181,10 +181,6 @@ impl Scenario for Invoices {
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

@@ -26,8 +26,9 @@ pub use planted_bugs::BUGS;
 
 use crate::web::Web;
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario,
+    FullLane, Planted, Run, Scenario,
     cluster::{self, Process, endpoints},
+    describe,
     events::EventMenu,
 };
 use holdfast_host::{BoxFuture, Host};
@@ -158,18 +159,16 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for BrokenLinks {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.into(),
-            description: "link checker on a cluster: each link gets exactly one correct verdict under any faults".into(),
-            finds: [
+        describe(
+            NAME,
+            "link checker on a cluster: each link gets exactly one correct verdict under any faults",
+            &[
                 "wrong verdicts",
                 "jobs that lose work in a crash",
                 "exceeded per-host rate limits",
-            ]
-            .map(String::from)
-            .into(),
-            lanes: vec![FULL.info()],
-        }
+            ],
+            vec![FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -178,10 +177,6 @@ impl Scenario for BrokenLinks {
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

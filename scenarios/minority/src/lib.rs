@@ -7,12 +7,13 @@ mod workload;
 
 use holdfast_documents::DocumentsSection;
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario,
+    FullLane, Planted, Run, Scenario,
     Switch::OfScenario,
     cluster::{
         self, KeyRotation, Process,
         minority::{Fault, Minority},
     },
+    describe,
     events::{EventMenu, remove_faults},
     expect::{Checked, require},
     planted_bugs,
@@ -114,19 +115,15 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for FaultyMinority {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description:
-                "a cluster with one member that is down, full, removed or wrong about the time"
-                    .to_owned(),
-            finds: [
+        describe(
+            NAME,
+            "a cluster with one member that is down, full, removed or wrong about the time",
+            &[
                 "operations that need more than a majority",
                 "timestamps from a wrong clock",
-            ]
-            .map(str::to_owned)
-            .to_vec(),
-            lanes: vec![FULL.info()],
-        }
+            ],
+            vec![FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -135,10 +132,6 @@ impl Scenario for FaultyMinority {
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

@@ -9,7 +9,7 @@ mod workload;
 
 use history::{History, Routes, lock};
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, client::TestClient, cluster,
+    FullLane, Planted, Run, Scenario, Switch::OfScenario, client::TestClient, cluster, describe,
     events::EventMenu, planted_bugs, record::own_bug,
 };
 use holdfast_models::{Mutant, SwitchMutant};
@@ -158,12 +158,16 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for Models {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description: "model serving: each response comes from exactly the version it reports, across version switches and faults".to_owned(),
-            finds: ["responses from the wrong version or request", "requests lost in a batch", "irreproducible predictions"].map(str::to_owned).to_vec(),
-            lanes: vec![FULL.info()],
-        }
+        describe(
+            NAME,
+            "model serving: each response comes from exactly the version it reports, across version switches and faults",
+            &[
+                "responses from the wrong version or request",
+                "requests lost in a batch",
+                "irreproducible predictions",
+            ],
+            vec![FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -172,10 +176,6 @@ impl Scenario for Models {
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

@@ -9,9 +9,10 @@ mod backups;
 mod schedule;
 
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario,
+    FullLane, Planted, Run, Scenario,
     Switch::OfScenario,
     cluster::{self, KeyRotation, NEW_KEY, OLD_KEY, PEER_PORT, endpoints, name},
+    describe,
     events::EventMenu,
     planted_bugs,
     record::own_bug,
@@ -108,17 +109,15 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for Operations {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description: "backups, compaction and cluster key rotation under write load".to_owned(),
-            finds: [
+        describe(
+            NAME,
+            "backups, compaction and cluster key rotation under write load",
+            &[
                 "backups that miss writes",
                 "untrusted peers that are accepted",
-            ]
-            .map(str::to_owned)
-            .to_vec(),
-            lanes: vec![FULL.info()],
-        }
+            ],
+            vec![FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -127,10 +126,6 @@ impl Scenario for Operations {
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

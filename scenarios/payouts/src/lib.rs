@@ -19,7 +19,7 @@ mod workload;
 
 use api::LIMITED_USER;
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    FullLane, Planted, Run, Scenario, Switch::OfScenario, cluster, describe, events::EventMenu,
     planted_bugs, record::own_bug,
 };
 use holdfast_node::config::{AuthKey, AuthMode, EngineConfig};
@@ -164,12 +164,15 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for Payouts {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description: "payouts on a cluster with a simulated bank: each is paid once, and the ledger matches the statements".to_owned(),
-            finds: ["duplicate payouts", "payouts that are stuck without an alarm"].map(str::to_owned).to_vec(),
-            lanes: vec![FULL.info()],
-        }
+        describe(
+            NAME,
+            "payouts on a cluster with a simulated bank: each is paid once, and the ledger matches the statements",
+            &[
+                "duplicate payouts",
+                "payouts that are stuck without an alarm",
+            ],
+            vec![FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -178,10 +181,6 @@ impl Scenario for Payouts {
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

@@ -3,8 +3,9 @@
 use super::webdav::{MISSING_SOURCE, Reply, SUBDIRECTORY, WebDav};
 use bytes::Bytes;
 use data_encoding::BASE64;
+use holdfast_harness::mock;
 use holdfast_host::BoxFuture;
-use holdfast_node::http::{Handler, HttpLimits, ReplyBody, Server};
+use holdfast_node::http::{Handler, ReplyBody};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
@@ -16,7 +17,7 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 use std::{
     collections::BTreeMap,
-    net::{Ipv4Addr, SocketAddr},
+    net::SocketAddr,
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
@@ -70,19 +71,7 @@ impl BankServer {
         };
 
         let handler = Arc::new(server.clone());
-        drop(world.client("bank", move |host| async move {
-            let listener = host.network.listen((Ipv4Addr::UNSPECIFIED, 80).into());
-            let listener = listener.await.expect("a free port");
-            let timeout = Duration::from_secs(60);
-            let limits = HttpLimits {
-                max_connections: 1_000,
-                max_head_bytes: 16 << 10,
-                head_timeout: timeout,
-                write_timeout: timeout,
-            };
-            let _server = Server::start(&host, listener, None, limits, Arc::default(), handler);
-            std::future::pending::<()>().await;
-        }));
+        drop(world.client("bank", |host| mock::serve(host, handler)));
         server
     }
 

@@ -9,7 +9,7 @@ use holdfast_harness::{
     Outcome, Run,
     record::{cpu_ns, own_bug},
 };
-use holdfast_host::{Disk, UnixTime, read_file, write_durably};
+use holdfast_host::{Disk, UnixTime, read_file};
 use holdfast_replica::{DiskCommand, DiskMachine};
 use holdfast_search::{
     Indexes, IndexesOptions,
@@ -25,7 +25,7 @@ use holdfast_sim::{
     steps::Steps,
     trace::content_hash,
 };
-use holdfast_worker::machine::{Machine, Stop, Workload, abbreviate, mismatch, snapshot_bytes};
+use holdfast_worker::machine::{Machine, Stop, Workload, abbreviate, mismatch};
 use std::path::Path;
 
 pub(super) const MARKS: &[&str] = &[
@@ -354,25 +354,9 @@ impl World {
                 .map(|(command, _)| command.clone())
                 .collect::<Vec<_>>(),
         )?;
-        let expected = other.content_hash(&mut disk, NOW)?;
-        let got = process.indexes.content_hash(&mut self.machine.disk, NOW)?;
-        if got != expected {
-            let difference = mismatch(&expected, &got);
-            let message = format!("the content hash of a replica with the same log: {difference}");
-            return Err(Stop::Broken("convergence", message));
-        }
-        let sent = snapshot_bytes(&other.hold(&mut disk, NOW, Path::new(""))?, &mut disk)?;
-        write_durably(
-            &mut self.machine.disk,
-            Path::new(DIRECTORY),
-            "received",
-            &sent,
-        )?;
-        process.indexes.replace(
-            &mut self.machine.disk,
-            NOW,
-            &Path::new(DIRECTORY).join("received"),
-        )?;
+        let directory = Path::new(DIRECTORY);
+        self.machine
+            .install_snapshot(&mut process.indexes, directory, &mut other, &mut disk)?;
         self.persisted = other.applied();
         self.machine.note("copied");
         Ok(())

@@ -10,7 +10,7 @@ mod model;
 mod reader;
 
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, planted_bugs,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, describe, planted_bugs,
 };
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_runtime::{Catalog, catalog};
@@ -72,19 +72,15 @@ const BUGS: &[Planted] = planted_bugs! {
 
 impl Scenario for FullText {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description:
-                "full-text search: hits, scores and pages match a full scan of all documents"
-                    .to_owned(),
-            finds: [
+        describe(
+            NAME,
+            "full-text search: hits, scores and pages match a full scan of all documents",
+            &[
                 "deleted documents that reappear",
                 "pages that skip or repeat hits",
-            ]
-            .map(str::to_owned)
-            .to_vec(),
-            lanes: vec![lane(NAME, Lane::Fast, 200, fast::MARKS), full::FULL.info()],
-        }
+            ],
+            vec![lane(NAME, Lane::Fast, 200, fast::MARKS), full::FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {

@@ -8,7 +8,7 @@ mod corruption;
 use holdfast_harness::{
     Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
-    planted_bugs,
+    describe, planted_bugs,
     record::{cpu_ns, own_bug},
 };
 use holdfast_host::Disk;
@@ -75,20 +75,18 @@ const BUGS: &[Planted] = planted_bugs! {
 
 impl Scenario for SegmentFiles {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.into(),
-            description: "segments: commits are atomic and durable across power failures".into(),
-            finds: ["lost or partial commits", "orphaned files"]
-                .map(String::from)
-                .into(),
-            lanes: vec![LaneInfo {
+        describe(
+            NAME,
+            "segments: commits are atomic and durable across power failures",
+            &["lost or partial commits", "orphaned files"],
+            vec![LaneInfo {
                 lane: Lane::Fast,
                 default_seeds: 300,
                 varies: false,
                 marks: MARKS.iter().map(|mark| mark.to_string()).collect(),
                 mark_every: MARKS.iter().map(|mark| (mark.to_string(), 20)).collect(),
             }],
-        }
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {

@@ -24,7 +24,7 @@ use catalog::Catalog;
 use changes::ChangeLog;
 use client::Client;
 use futures_util::future::join_all;
-use holdfast_harness::{FullLane, Outcome, Run, Scenario, cluster, events::EventMenu};
+use holdfast_harness::{FullLane, Scenario, cluster, describe, events::EventMenu};
 use holdfast_node::{
     OFFERED,
     http::{ApiKey, table::Service},
@@ -72,28 +72,21 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for Api {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description: "every HTTP operation, with requests generated from its declaration"
-                .to_owned(),
-            finds: [
+        describe(
+            NAME,
+            "every HTTP operation, with requests generated from its declaration",
+            &[
                 "panics and undeclared responses",
                 "invalid requests that are accepted",
                 "retries that are applied twice",
                 "reads that differ between nodes, between pages or after a restore",
-            ]
-            .map(str::to_owned)
-            .to_vec(),
-            lanes: vec![FULL.info()],
-        }
+            ],
+            vec![FULL.info()],
+        )
     }
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

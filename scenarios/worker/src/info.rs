@@ -1,6 +1,9 @@
 //! Scenario metadata, including how often each mark is reached.
 
-use holdfast_record::{Lane, worker::LaneInfo};
+use holdfast_record::{
+    Lane,
+    worker::{LaneInfo, ScenarioInfo},
+};
 use std::{collections::BTreeMap, sync::LazyLock};
 
 /// Maps scenario and lane, then mark, to a conservative estimate of the number of seeds needed to reach the mark once.
@@ -12,6 +15,22 @@ static RATES: LazyLock<Rates> = LazyLock::new(|| {
     let json = include_str!("../../marks.json");
     serde_json::from_str(json).expect("marks.json is an object of objects of numbers")
 });
+
+/// Describes a scenario. `finds` lists the kinds of bug that it finds, most severe first.
+#[doc(hidden)]
+pub fn describe(
+    name: &str,
+    description: &str,
+    finds: &[&str],
+    lanes: Vec<LaneInfo>,
+) -> ScenarioInfo {
+    ScenarioInfo {
+        name: name.to_owned(),
+        description: description.to_owned(),
+        finds: finds.iter().map(|kind| kind.to_string()).collect(),
+        lanes,
+    }
+}
 
 /// Describes a scenario's lane, with the rates at which its marks were reached.
 pub fn lane(scenario: &str, lane: Lane, default_seeds: u64, marks: &[&str]) -> LaneInfo {

@@ -2,8 +2,9 @@
 
 use bytes::Bytes;
 use data_encoding::BASE64;
+use holdfast_harness::mock;
 use holdfast_host::BoxFuture;
-use holdfast_node::http::{Handler, HttpLimits, ReplyBody, Server};
+use holdfast_node::http::{Handler, ReplyBody};
 use holdfast_objects::S3Section;
 use holdfast_sim::{
     draw::{Domain, SeededRng},
@@ -15,7 +16,7 @@ use hyper::body::Incoming;
 use md5::{Digest, Md5};
 use std::{
     collections::BTreeMap,
-    net::{Ipv4Addr, SocketAddr},
+    net::SocketAddr,
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
@@ -99,19 +100,7 @@ impl Bucket {
         };
 
         let handler = Arc::new(bucket.clone());
-        drop(world.client("bucket", move |host| async move {
-            let listener = host.network.listen((Ipv4Addr::UNSPECIFIED, 80).into());
-            let listener = listener.await.expect("a free port");
-            let timeout = Duration::from_secs(60);
-            let limits = HttpLimits {
-                max_connections: 1_000,
-                max_head_bytes: 16 << 10,
-                head_timeout: timeout,
-                write_timeout: timeout,
-            };
-            let _server = Server::start(&host, listener, None, limits, Arc::default(), handler);
-            std::future::pending::<()>().await;
-        }));
+        drop(world.client("bucket", |host| mock::serve(host, handler)));
         bucket
     }
 

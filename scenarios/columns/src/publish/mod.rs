@@ -17,7 +17,7 @@ use holdfast_columns::{
     publish::{Mutant, StepMutant},
 };
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, client::TestClient, cluster,
+    FullLane, Planted, Run, Scenario, Switch::OfScenario, client::TestClient, cluster, describe,
     events::EventMenu, planted_bugs, record::own_bug,
 };
 use holdfast_node::config::EngineConfig;
@@ -103,12 +103,12 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for Publishing {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description: "publishing to Delta Lake: each change arrives exactly once, through a faulty S3 server".to_owned(),
-            finds: vec!["lost or duplicated rows".to_owned(), "missing files".to_owned()],
-            lanes: vec![FULL.info()],
-        }
+        describe(
+            NAME,
+            "publishing to Delta Lake: each change arrives exactly once, through a faulty S3 server",
+            &["lost or duplicated rows", "missing files"],
+            vec![FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -117,10 +117,6 @@ impl Scenario for Publishing {
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

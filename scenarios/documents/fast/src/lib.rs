@@ -24,6 +24,7 @@ use holdfast_record::{
 use holdfast_sim::{check::panics::without_panic, steps::Steps};
 use holdfast_worker::{
     Outcome, RunOptions,
+    info::describe,
     record::{cpu_ns, in_fast_lane},
 };
 use world::World;
@@ -42,21 +43,18 @@ const MARKS: &[&str] = &[
 
 /// Describes the scenario and its fast lane.
 pub fn info() -> ScenarioInfo {
-    ScenarioInfo {
-        name: NAME.into(),
-        description:
-            "documents: replicas with the same edits converge, regardless of delivery order".into(),
-        finds: ["divergent replicas", "lost or resurrected edits"]
-            .map(String::from)
-            .into(),
-        lanes: vec![LaneInfo {
+    describe(
+        NAME,
+        "documents: replicas with the same edits converge, regardless of delivery order",
+        &["divergent replicas", "lost or resurrected edits"],
+        vec![LaneInfo {
             lane: Lane::Fast,
             default_seeds: 500,
             varies: false,
             marks: MARKS.iter().map(|mark| mark.to_string()).collect(),
             mark_every: MARKS.iter().map(|mark| (mark.to_string(), 20)).collect(),
         }],
-    }
+    )
 }
 
 /// Runs one seed or plan in the fast lane.

@@ -14,9 +14,9 @@ mod tokens;
 use client::Users;
 use holdfast_documents::{DocumentsSection, LifecycleMutant};
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario,
+    FullLane, Planted, Run, Scenario,
     Switch::OfScenario,
-    cluster,
+    cluster, describe,
     events::{EventMenu, remove_faults},
     expect::Checked,
     planted_bugs,
@@ -129,19 +129,15 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for DocumentLifecycle {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description:
-                "documents through deletes, restores and revocations, while nodes are cut off"
-                    .to_owned(),
-            finds: [
+        describe(
+            NAME,
+            "documents through deletes, restores and revocations, while nodes are cut off",
+            &[
                 "edits that are merged in part",
                 "deleted documents that return",
-            ]
-            .map(str::to_owned)
-            .to_vec(),
-            lanes: vec![FULL.info()],
-        }
+            ],
+            vec![FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -150,10 +146,6 @@ impl Scenario for DocumentLifecycle {
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

@@ -14,7 +14,7 @@ use holdfast_gnutella_service::{Mutant as Service, RestartMutant};
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
-    planted_bugs,
+    describe, planted_bugs,
     record::{cpu_ns, failure, own_bug},
 };
 use holdfast_record::{Lane, SeedRecord, worker::ScenarioInfo};
@@ -138,12 +138,16 @@ const BUGS: &[Planted] = planted_bugs! {
 
 impl Scenario for Gnutella {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description: "Gnutella: searches find available files within their budgets despite churn, flooding and Byzantine nodes".to_owned(),
-            finds: ["duplicate queries or queries that outlive their TTL", "files that a search misses", "corrupt downloads"].map(str::to_owned).to_vec(),
-            lanes: vec![lane(NAME, Lane::Fast, 100, trial::MARKS), full::FULL.info()],
-        }
+        describe(
+            NAME,
+            "Gnutella: searches find available files within their budgets despite churn, flooding and Byzantine nodes",
+            &[
+                "duplicate queries or queries that outlive their TTL",
+                "files that a search misses",
+                "corrupt downloads",
+            ],
+            vec![lane(NAME, Lane::Fast, 100, trial::MARKS), full::FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {

@@ -16,7 +16,7 @@ use super::{
 };
 use bookkeeper::Bookkeeper;
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    FullLane, Planted, Run, Scenario, Switch::OfScenario, cluster, describe, events::EventMenu,
     planted_bugs, record::own_bug,
 };
 use holdfast_invoices::{Mutant, Secret};
@@ -73,12 +73,12 @@ static FULL: FullLane = FullLane {
 
 impl Scenario for Business {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description: "the books of a company: a model predicts every balance at the close of a month, and invoices are paid only by their customers".to_owned(),
-            finds: ["bank lines booked twice", "wrong matches"].map(str::to_owned).to_vec(),
-            lanes: vec![FULL.info()],
-        }
+        describe(
+            NAME,
+            "the books of a company: a model predicts every balance at the close of a month, and invoices are paid only by their customers",
+            &["bank lines booked twice", "wrong matches"],
+            vec![FULL.info()],
+        )
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -87,10 +87,6 @@ impl Scenario for Business {
 
     fn full_lane(&self) -> Option<&'static FullLane> {
         Some(&FULL)
-    }
-
-    fn run(&self, run: &Run) -> Outcome {
-        FULL.run(run, &[])
     }
 }
 

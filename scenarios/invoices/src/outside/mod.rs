@@ -10,8 +10,9 @@ mod webhooks;
 pub use mail::{PASSWORD, SENDER, USER};
 
 use super::{OUTSIDE, check::Violation};
+use holdfast_harness::mock;
 use holdfast_host::{BoxFuture, Host};
-use holdfast_node::http::{Handler, HttpLimits, ReplyBody, Server, call::json_reply};
+use holdfast_node::http::{Handler, ReplyBody, call::json_reply};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
@@ -63,18 +64,9 @@ impl Outside {
     }
 
     async fn listen(self: Arc<Self>, host: Host) {
-        let listen = |port| host.network.listen((Ipv4Addr::UNSPECIFIED, port).into());
-        let web = listen(80).await.expect("a free port");
-        let mut mail = listen(25).await.expect("a free port");
-        let timeout = Duration::from_secs(60);
-        let limits = HttpLimits {
-            max_connections: 1_000,
-            max_head_bytes: 16 << 10,
-            head_timeout: timeout,
-            write_timeout: timeout,
-        };
-        let handler = Arc::new(Web(self.clone(), host.clone()));
-        let _server = Server::start(&host, web, None, limits, Arc::default(), handler);
+        let _server = mock::start(&host, Arc::new(Web(self.clone(), host.clone()))).await;
+        let mail = host.network.listen((Ipv4Addr::UNSPECIFIED, 25).into());
+        let mut mail = mail.await.expect("a free port");
 
         while let Ok((stream, _)) = mail.accept().await {
             let own = self.clone();

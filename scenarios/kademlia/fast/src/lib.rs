@@ -20,7 +20,7 @@ use holdfast_sim::check::panics::without_panic;
 use holdfast_sim::overlay::{BEGIN, Ids, Links, Overlay, Script};
 use holdfast_worker::{
     Outcome, RunOptions,
-    info::lane,
+    info::{describe, lane},
     record::{cpu_ns, failure},
 };
 
@@ -79,21 +79,16 @@ const MARKS: &[&str] = &[
 
 /// Describes the scenario and its fast lane.
 pub fn info() -> ScenarioInfo {
-    ScenarioInfo {
-            name: NAME.into(),
-            description: "DHT: lookups find the closest nodes and their stored items despite crashes, churn and Byzantine nodes"
-                .into(),
-            finds: [
-                "stored items that are not found",
-                "reflection attacks through nodes",
-                "network splits that never heal",
-            ]
-            .map(String::from)
-            .into(),
-            lanes: vec![
-                lane(NAME, Lane::Fast, DEFAULT_SEEDS, MARKS),
-            ],
-        }
+    describe(
+        NAME,
+        "DHT: lookups find the closest nodes and their stored items despite crashes, churn and Byzantine nodes",
+        &[
+            "stored items that are not found",
+            "reflection attacks through nodes",
+            "network splits that never heal",
+        ],
+        vec![lane(NAME, Lane::Fast, DEFAULT_SEEDS, MARKS)],
+    )
 }
 
 /// Benchmark statistics for lookups among Byzantine nodes.

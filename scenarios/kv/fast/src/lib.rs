@@ -14,29 +14,28 @@ use holdfast_record::Lane;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::plan::{FaultPlan, Menu, Recipe, SwarmOption};
 use holdfast_worker::record::{cpu_ns, failure, record};
-use holdfast_worker::{BLACK_BOX, Outcome, RunOptions, Source, info::lane};
+use holdfast_worker::{
+    BLACK_BOX, Outcome, RunOptions, Source,
+    info::{describe, lane},
+};
 
 /// The name of the scenario.
 pub const NAME: &str = "raft-kv";
 
 /// Describes the scenario and its fast lane.
 pub fn info() -> ScenarioInfo {
-    ScenarioInfo {
-        name: NAME.into(),
-        description:
-            "replicated key-value store: linearizable, with exactly-once commands, under any faults"
-                .into(),
-        finds: [
+    describe(
+        NAME,
+        "replicated key-value store: linearizable, with exactly-once commands, under any faults",
+        &[
             "lost acknowledged writes",
             "stale reads",
             "commands applied twice",
             "divergent replicas",
             "nodes that fail to restart",
-        ]
-        .map(String::from)
-        .into(),
-        lanes: vec![lane(NAME, Lane::Fast, 2_000, fast::MARKS)],
-    }
+        ],
+        vec![lane(NAME, Lane::Fast, 2_000, fast::MARKS)],
+    )
 }
 
 /// Returns the faults from which plans are generated.

@@ -25,6 +25,7 @@ use holdfast_record::{
 use holdfast_sim::check::panics::without_panic;
 use holdfast_worker::{
     Outcome, RunOptions,
+    info::describe,
     record::{Stepped, cpu_ns, in_fast_lane},
 };
 use world::World;
@@ -38,26 +39,22 @@ const BOOKS: &str = "books";
 /// Describes the scenario and its fast lane.
 pub fn info() -> ScenarioInfo {
     let marks = marks::all().iter().map(|mark| mark.to_string());
-    ScenarioInfo {
-        name: NAME.to_owned(),
-        description:
-            "double-entry ledger on a cluster, accessed through the TigerBeetle protocol and HTTP"
-                .to_owned(),
-        finds: [
+    describe(
+        NAME,
+        "double-entry ledger on a cluster, accessed through the TigerBeetle protocol and HTTP",
+        &[
             "lost or duplicated transfers",
             "inconsistent balances",
             "wrong results and reports",
-        ]
-        .map(str::to_owned)
-        .to_vec(),
-        lanes: vec![LaneInfo {
+        ],
+        vec![LaneInfo {
             lane: Lane::Fast,
             default_seeds: 300,
             varies: false,
             mark_every: marks.clone().map(|mark| (mark, 40)).collect(),
             marks: marks.collect(),
         }],
-    }
+    )
 }
 
 /// Runs one seed in the fast lane.

@@ -19,7 +19,9 @@ struct Counter;
 
 impl Subscriber for Counter {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        let is_engine = metadata.file().is_some_and(|file| file.starts_with("engine/"));
+        let is_engine = metadata
+            .file()
+            .is_some_and(|file| file.starts_with("engine/"));
         is_engine && metadata.is_event() && *metadata.level() <= Level::WARN
     }
 

@@ -11,7 +11,9 @@ use crate::{
     Outcome,
     record::{Stepped, in_fast_lane},
 };
+use holdfast_host::{UnixTime, write_durably};
 use holdfast_record::TimelineEvent;
+use holdfast_replica::DiskMachine;
 use holdfast_sim::{
     check::Violation,
     disk::SimDisk,
@@ -20,6 +22,7 @@ use holdfast_sim::{
     plan::{DiskProfile, FaultPlan},
     trace::Trace,
 };
+use std::path::Path;
 
 /// The machine, with the run's random source, marks and trace.
 #[non_exhaustive]
@@ -104,6 +107,31 @@ impl Machine {
             self.note("killed");
             self.log.call(|| "the process is killed".to_owned());
         }
+    }
+
+    /// Replaces the state of `replica`, whose files are in `directory`, with a snapshot of `source`. Both must have applied the
+    /// same log.
+    #[doc(hidden)]
+    pub fn install_snapshot<M: DiskMachine>(
+        &mut self,
+        replica: &mut M,
+        directory: &Path,
+        source: &mut M,
+        source_disk: &mut SimDisk,
+    ) -> Result<(), Stop> {
+        let now = UnixTime::from_nanos(0);
+        let expected = source.content_hash(source_disk, now)?;
+        let actual = replica.content_hash(&mut self.disk, now)?;
+        if actual != expected {
+            let difference = mismatch(&expected, &actual);
+            let message = format!("the content hash of a replica with the same log: {difference}");
+            return Err(Stop::Broken("convergence", message));
+        }
+
+        let snapshot = snapshot_bytes(&source.hold(source_disk, now, Path::new(""))?, source_disk)?;
+        write_durably(&mut self.disk, directory, "received", &snapshot)?;
+        replica.replace(&mut self.disk, now, &directory.join("received"))?;
+        Ok(())
     }
 
     /// Records the result of the run. `began` is the [CPU time](crate::record::cpu_ns) at its start.
