@@ -1,11 +1,5 @@
 use serde::{Deserialize, Serialize};
-use std::{
-    fmt,
-    future::Future,
-    pin::{Pin, pin},
-    task::Poll,
-    time::Duration,
-};
+use std::{fmt, future::Future, pin::Pin, time::Duration};
 
 /// A reading of a host's monotonic clock: nanoseconds since a host-specific origin.
 ///
@@ -88,15 +82,3 @@ impl fmt::Display for Elapsed {
 }
 
 impl std::error::Error for Elapsed {}
-
-/// Polls the future before the timer, so that a result which is ready at the deadline wins.
-pub(crate) async fn race<F: Future>(mut sleep: Sleep, future: F) -> Result<F::Output, Elapsed> {
-    let mut future = pin!(future);
-    std::future::poll_fn(move |cx| {
-        if let Poll::Ready(output) = future.as_mut().poll(cx) {
-            return Poll::Ready(Ok(output));
-        }
-        sleep.as_mut().poll(cx).map(|()| Err(Elapsed))
-    })
-    .await
-}

@@ -61,7 +61,13 @@ pub use tasks::{BoxFuture, Execution, Job, TaskControl, TaskEnd, TaskHandle, Tas
 pub use tokio_host::yield_thread;
 
 use rand_chacha::ChaCha8Rng;
-use std::{future::Future, sync::Arc, time::Duration};
+use std::{
+    future::{Future, poll_fn},
+    pin::pin,
+    sync::Arc,
+    task::Poll,
+    time::Duration,
+};
 use tokio::sync::oneshot;
 
 const RESULT_SENT: &str = "a job that has returned has sent its result";
@@ -104,7 +110,19 @@ impl Host {
         duration: Duration,
         future: F,
     ) -> Result<F::Output, Elapsed> {
-        clock::race(self.sleep(duration), future).await
+        let deadline = self.now().saturating_add(duration);
+        let mut future = pin!(future);
+        // Most futures finish at their first poll, and never need the timer.
+        let mut sleep = None;
+        poll_fn(|cx| {
+            // A result that is ready at the deadline wins.
+            if let Poll::Ready(output) = future.as_mut().poll(cx) {
+                return Poll::Ready(Ok(output));
+            }
+            let sleep = sleep.get_or_insert_with(|| self.clock.sleep_until(deadline));
+            sleep.as_mut().poll(cx).map(|()| Err(Elapsed))
+        })
+        .await
     }
 
     /// Spawns a named task. Dropping the handle detaches the task; [`TaskHandle::abort`] cancels it at its next await.

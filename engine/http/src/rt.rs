@@ -192,6 +192,11 @@ impl HostTimer {
         }
     }
 
+    fn moment(&self, instant: Instant) -> Moment {
+        let distance = instant.saturating_duration_since(self.anchor);
+        self.anchored_at.saturating_add(distance)
+    }
+
     fn wake_at(&self, moment: Moment) -> Pin<Box<dyn hyper::rt::Sleep>> {
         Box::pin(HostSleep(self.clock.sleep_until(moment)))
     }
@@ -203,8 +208,15 @@ impl Timer for HostTimer {
     }
 
     fn sleep_until(&self, deadline: Instant) -> Pin<Box<dyn hyper::rt::Sleep>> {
-        let distance = deadline.saturating_duration_since(self.anchor);
-        self.wake_at(self.anchored_at.saturating_add(distance))
+        self.wake_at(self.moment(deadline))
+    }
+
+    /// hyper resets its timer for each request.
+    fn reset(&self, sleep: &mut Pin<Box<dyn hyper::rt::Sleep>>, deadline: Instant) {
+        match sleep.as_mut().downcast_mut_pin::<HostSleep>() {
+            Some(mut sleep) => sleep.0 = self.clock.sleep_until(self.moment(deadline)),
+            None => *sleep = self.sleep_until(deadline),
+        }
     }
 
     fn now(&self) -> Instant {

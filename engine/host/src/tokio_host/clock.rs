@@ -1,7 +1,8 @@
 use crate::{Clock, Moment, Sleep, UnixTime};
 use rustix::time::{ClockId, clock_gettime};
 use std::{
-    future::Future,
+    future::{Future, poll_fn},
+    pin::pin,
     task::Poll,
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
@@ -53,22 +54,24 @@ impl Clock for TokioClock {
     /// The runtime's timers pause during system suspend, so a sleep may complete late by the suspended time.
     fn sleep_until(&self, deadline: Moment) -> Sleep {
         let clock = self.clone();
-        // Most timeouts are never polled, so the timer is created at the first poll.
-        let mut timer = None;
-        Box::pin(std::future::poll_fn(move |cx| {
-            // Check the clock first: the timer wheel has millisecond granularity, and the timer returns `Pending` past
-            // its deadline if the task has exhausted its cooperative budget.
-            let now = clock.now();
-            if now >= deadline {
-                return Poll::Ready(());
+        Box::pin(async move {
+            let remaining = deadline.since(clock.now());
+            if remaining.is_zero() {
+                return;
             }
-            let timer = timer.get_or_insert_with(|| {
+            let mut timer = pin!({
                 let _entered = clock.runtime.enter();
-                Box::pin(tokio::time::sleep_until(
-                    (Instant::now() + deadline.since(now)).into(),
-                ))
+                tokio::time::sleep_until((Instant::now() + remaining).into())
             });
-            timer.as_mut().poll(cx)
-        }))
+            poll_fn(|cx| {
+                // Check the clock first: the timer wheel has millisecond granularity, and the timer returns `Pending`
+                // past its deadline if the task has exhausted its cooperative budget.
+                if clock.now() >= deadline {
+                    return Poll::Ready(());
+                }
+                timer.as_mut().poll(cx)
+            })
+            .await;
+        })
     }
 }
