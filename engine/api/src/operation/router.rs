@@ -8,21 +8,26 @@ use crate::{
     },
 };
 use http::{HeaderValue, Method, header};
-use std::collections::BTreeMap;
 
-/// Matches request paths against the route table.
-///
-/// Templates without parameters are looked up directly. Of the others, the most specific match wins.
+/// Matches request paths against the route table. The most specific match wins.
 pub struct Router {
-    exact: BTreeMap<&'static str, &'static Path>,
-    /// Sorted by their shapes.
-    patterns: Vec<Pattern>,
+    root: Node,
+    routes: Vec<&'static Path>,
 }
 
-/// A template with at least one parameter, and its route.
-type Pattern = (Vec<Segment>, &'static Path);
-/// The undecoded values of a template's parameters.
-type RawValues<'p> = Vec<(&'static str, &'p str)>;
+/// The routes whose templates start with the same literal segments.
+#[derive(Default)]
+struct Node {
+    /// The route whose template has no other segments.
+    exact: Option<&'static Path>,
+    /// The routes that continue with a literal. There are few, and most differ in length, so a scan is the fastest search.
+    children: Vec<(&'static str, Node)>,
+    /// The routes that continue with a parameter, with the rest of their templates. They are sorted by shape.
+    patterns: Vec<(Vec<Segment>, &'static Path)>,
+}
+
+/// A route, the segments of its template from the first parameter on, and the part of the path that they match.
+type Match<'r, 'p> = (&'static Path, &'r [Segment], &'p str);
 
 /// A template segment. Variants are ordered from most to least specific.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,70 +57,35 @@ impl Router {
     /// # Panics
     /// Panics if two templates match the same paths or one is malformed. The route table is static, so this is a bug.
     pub fn new(services: &[&'static Service]) -> Router {
-        let mut router = Router {
-            exact: BTreeMap::new(),
-            patterns: Vec::new(),
-        };
-        for path in services.iter().flat_map(|service| service.all_paths()) {
-            router.add(path);
+        let paths = services.iter().flat_map(|service| service.all_paths());
+        let routes: Vec<_> = paths.collect();
+        let mut root = Node::default();
+        for route in &routes {
+            root.add(&segments(route.template), route);
         }
-        let patterns = &mut router.patterns;
-        patterns.sort_by_cached_key(|(segments, _)| shape(segments));
-        for [(previous, _), (segments, path)] in patterns.array_windows() {
-            let template = path.template;
-            assert!(
-                shape(previous) != shape(segments),
-                "duplicate route {template}"
-            );
-        }
-        router
-    }
-
-    fn add(&mut self, path: &'static Path) {
-        let template = path.template;
-        let inner = template
-            .strip_prefix('/')
-            .expect("a template starts with /");
-        if !template.contains('{') {
-            let before = self.exact.insert(template, path);
-            assert!(before.is_none(), "duplicate route {template}");
-            return;
-        }
-        let segments: Vec<Segment> = inner.split('/').map(Segment::of).collect();
-        let rest = segments
-            .iter()
-            .position(|segment| matches!(segment, Segment::Rest(_)));
-        assert!(
-            rest.is_none_or(|at| at + 1 == segments.len()),
-            "{template} has segments after its catch-all parameter"
-        );
-        self.patterns.push((segments, path));
+        Router { root, routes }
     }
 
     /// Returns the route that matches `path`, and its parameter values.
     pub fn find(&self, path: &str) -> Result<(&'static Path, PathValues), Problem> {
-        let (found, values) = self.lookup(path).ok_or_else(|| self.not_found(path))?;
-        let decode = |(name, text)| Ok((name, percent_decode(text)?));
-        let values = values.into_iter().map(decode);
-        Ok((found, PathValues(values.collect::<Result<_, Problem>>()?)))
+        let (route, segments, rest) = self.lookup(path).ok_or_else(|| self.not_found(path))?;
+        let values = parameters(segments, rest);
+        let values = values.map(|(name, text)| Ok((name, percent_decode(text)?)));
+        Ok((route, PathValues(values.collect::<Result<_, Problem>>()?)))
     }
 
     /// Returns the route that matches `path`. Unlike [`Router::find`], a miss is cheap: it suggests no similar route.
     pub fn route(&self, path: &str) -> Option<&'static Path> {
-        self.lookup(path).map(|(route, _)| route)
+        self.lookup(path).map(|(route, ..)| route)
     }
 
-    fn lookup<'p>(&self, path: &'p str) -> Option<(&'static Path, RawValues<'p>)> {
-        match self.exact.get(path) {
-            Some(route) => Some((route, RawValues::new())),
-            None => first_match(&self.patterns, path, 0, path.split('/').skip(1)),
-        }
+    fn lookup<'p>(&self, path: &'p str) -> Option<Match<'_, 'p>> {
+        self.root.find(path.strip_prefix('/')?)
     }
 
     /// Returns the 404 for `path`, with the most similar route if one is close.
     fn not_found(&self, path: &str) -> Problem {
-        let patterns = self.patterns.iter().map(|(_, route)| route);
-        let routes = self.exact.values().chain(patterns);
+        let routes = self.routes.iter();
         let nearest = routes
             .filter_map(|route| Some((distance(route.template, path)?, route.template)))
             .min();
@@ -126,6 +96,67 @@ impl Router {
             format!("no route for `{path:.200}`;{suggestion} `/openapi.json` lists all routes");
         Problem::new(ProblemKind::UnknownRoute, detail)
     }
+}
+
+impl Node {
+    /// Adds a route whose template continues with `segments`.
+    fn add(&mut self, segments: &[Segment], route: &'static Path) {
+        let template = route.template;
+        match segments {
+            [] => {
+                let before = self.exact.replace(route);
+                assert!(before.is_none(), "duplicate route {template}");
+            }
+            [Segment::Literal(text), rest @ ..] => {
+                let index = self.children.iter().position(|(name, _)| name == text);
+                let index = index.unwrap_or_else(|| {
+                    self.children.push((text, Node::default()));
+                    self.children.len() - 1
+                });
+                self.children[index].1.add(rest, route);
+            }
+            _ => {
+                let found = self
+                    .patterns
+                    .binary_search_by_key(&shape(segments), |(other, _)| shape(other));
+                let Err(index) = found else {
+                    panic!("duplicate route {template}");
+                };
+                self.patterns.insert(index, (segments.to_vec(), route));
+            }
+        }
+    }
+
+    /// Finds the route of a path that continues with `rest`, which is at least one segment.
+    fn find<'p>(&self, rest: &'p str) -> Option<Match<'_, 'p>> {
+        let (first, after) = split_segment(rest);
+        let child = self.children.iter().find(|(name, _)| *name == first);
+        let literal = child.and_then(|(_, child)| match after {
+            Some(after) => child.find(after),
+            None => child.exact.map(|route| (route, &[][..], "")),
+        });
+        literal.or_else(|| {
+            let mut patterns = self.patterns.iter();
+            let (segments, route) = patterns.find(|(segments, _)| is_match(segments, rest))?;
+            Some((*route, &segments[..], rest))
+        })
+    }
+}
+
+/// Parses a template.
+fn segments(template: &'static str) -> Vec<Segment> {
+    let inner = template
+        .strip_prefix('/')
+        .expect("a template starts with /");
+    let segments: Vec<Segment> = inner.split('/').map(Segment::of).collect();
+    let rest = segments
+        .iter()
+        .position(|segment| matches!(segment, Segment::Rest(_)));
+    assert!(
+        rest.is_none_or(|index| index + 1 == segments.len()),
+        "{template} has segments after its catch-all parameter"
+    );
+    segments
 }
 
 /// Returns how much `path` differs from a template, or `None` if they are not similar. The work is bounded by the template.
@@ -180,57 +211,51 @@ fn shape(segments: &[Segment]) -> Vec<Segment> {
     nameless.collect()
 }
 
-/// Returns the first of the sorted `patterns` that matches `path`, by a binary search for each literal segment.
-///
-/// Every pattern starts with the first `depth` segments of `path` as literals. `rest` yields the path's other segments.
-fn first_match<'p>(
-    patterns: &[Pattern],
-    path: &'p str,
-    depth: usize,
-    mut rest: impl Iterator<Item = &'p str>,
-) -> Option<(&'static Path, RawValues<'p>)> {
-    if patterns.is_empty() {
-        return None;
+/// Splits off the first segment. Segments are short, so this is faster than the vectorised search of `split_once`.
+fn split_segment(text: &str) -> (&str, Option<&str>) {
+    match text.bytes().position(|byte| byte == b'/') {
+        Some(index) => (&text[..index], Some(&text[index + 1..])),
+        None => (text, None),
     }
-    let next = rest.next()?;
-    let end = |is_before: &dyn Fn(&str) -> bool| {
-        patterns.partition_point(
-            |(segments, _)| matches!(segments[depth], Segment::Literal(text) if is_before(text)),
-        )
-    };
-    let literals = &patterns[end(&|text| text < next)..end(&|text| text <= next)];
-    first_match(literals, path, depth + 1, rest).or_else(|| {
-        let mut parameters = patterns[end(&|_| true)..].iter();
-        parameters.find_map(|(segments, route)| Some((*route, matched(segments, path)?)))
-    })
 }
 
-/// Returns the parameter values in `path`, or `None` if it does not match.
-fn matched<'p>(segments: &[Segment], path: &'p str) -> Option<RawValues<'p>> {
-    let mut values = Vec::new();
-    let mut left = Some(path.strip_prefix('/')?);
+/// Whether `segments` match all of `text`.
+fn is_match(segments: &[Segment], text: &str) -> bool {
+    let mut rest = Some(text);
     for segment in segments {
-        let remaining = left?;
-        let (text, after) = match remaining.split_once('/') {
-            Some((text, after)) => (text, Some(after)),
-            None => (remaining, None),
+        let Some((text, after)) = rest.map(split_segment) else {
+            return false;
         };
-        match segment {
-            Segment::Literal(literal) if *literal == text => {}
-            Segment::Suffixed(name, suffix) => values.push((
-                *name,
-                text.strip_suffix(suffix).filter(|text| !text.is_empty())?,
-            )),
-            Segment::One(name) if !text.is_empty() => values.push((*name, text)),
-            Segment::Rest(name) => {
-                values.push((*name, remaining));
-                return Some(values);
-            }
-            Segment::Literal(_) | Segment::One(_) => return None,
+        let is_match = match segment {
+            Segment::Literal(literal) => *literal == text,
+            Segment::Suffixed(_, suffix) => text.len() > suffix.len() && text.ends_with(suffix),
+            Segment::One(_) => !text.is_empty(),
+            Segment::Rest(_) => return true,
+        };
+        if !is_match {
+            return false;
         }
-        left = after;
+        rest = after;
     }
-    left.is_none().then_some(values)
+    rest.is_none()
+}
+
+/// Returns the names and undecoded values of the parameters in `text`, which `segments` must match.
+fn parameters<'p>(
+    segments: &[Segment],
+    mut text: &'p str,
+) -> impl Iterator<Item = (&'static str, &'p str)> {
+    segments.iter().filter_map(move |segment| {
+        let rest = text;
+        let (first, after) = split_segment(rest);
+        text = after.unwrap_or_default();
+        match *segment {
+            Segment::Literal(_) => None,
+            Segment::Suffixed(name, suffix) => Some((name, first.strip_suffix(suffix)?)),
+            Segment::One(name) => Some((name, first)),
+            Segment::Rest(name) => Some((name, rest)),
+        }
+    })
 }
 
 #[cfg(test)]
@@ -388,10 +413,11 @@ mod tests {
     proptest! {
         #[test]
         fn route_lookup_matches_a_linear_scan(path in "a?(/(a|b|ab|a:c|c|)){0,5}") {
-            let patterns = Router::new(&[&NESTED]).patterns;
-            let expected = patterns.iter().find_map(|(segments, route)| Some((route.template, matched(segments, &path)?)));
-            let found = first_match(&patterns, &path, 0, path.split('/').skip(1));
-            prop_assert_eq!(found.map(|(route, values)| (route.template, values)), expected);
+            let mut routes: Vec<_> = NESTED.all_paths().map(|route| route.template).collect();
+            routes.sort_by_key(|template| shape(&segments(template)));
+            let matches = |template: &&'static str| path.strip_prefix('/').is_some_and(|rest| is_match(&segments(template), rest));
+            let found = Router::new(&[&NESTED]).route(&path).map(|route| route.template);
+            prop_assert_eq!(found, routes.into_iter().find(matches));
         }
 
         #[test]
