@@ -18,7 +18,7 @@ use crate::{
     },
     protocol::{
         problem::{Problem, ProblemKind},
-        request_id::{REQUEST_ID_HEADER, RequestIds},
+        request_id::{REQUEST_ID, RequestIds},
     },
     server::{
         allowed_hosts::AllowedHosts,
@@ -39,7 +39,6 @@ use http::{
 use hyper::body::{Body, Incoming};
 use std::{net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
-const REQUEST_ID: HeaderName = HeaderName::from_static(REQUEST_ID_HEADER);
 /// The memory that a gRPC call needs per byte of its message: as received, decoded and converted, and for the response.
 const GRPC_MEMORY_FACTOR: u64 = 8;
 /// The services that a node offers without being a member of its cluster.
@@ -332,7 +331,8 @@ impl Handler for Dispatcher {
                 }
                 response
             } else {
-                let result = self.call(body, &mut guard).await;
+                // Boxed, because every request would otherwise allocate and move its large future.
+                let result = Box::pin(self.call(body, &mut guard)).await;
                 result.unwrap_or_else(|problem| grpc::error_response(&problem))
             };
             if guard.actor != Actor::Anonymous {
@@ -358,7 +358,7 @@ impl Handler for Dispatcher {
             if let (Some(rate), Some(rate_status)) = (&self.rate, guard.rate_status) {
                 rate.write_headers(rate_status, headers);
             }
-            headers.insert(REQUEST_ID, guard.request.clone());
+            headers.insert(&REQUEST_ID, guard.request.clone());
             if self.backend.listeners.are_closing() && head.version <= Version::HTTP_11 {
                 // The node is shutting down, so the client should send its next request to another node.
                 headers.insert(header::CONNECTION, HeaderValue::from_static("close"));

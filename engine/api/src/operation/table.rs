@@ -404,6 +404,14 @@ impl PathValues {
             .clone()
     }
 
+    /// Like [`get`](Self::get), but leaves an empty value behind. The first clone of a value would allocate.
+    #[doc(hidden)]
+    pub fn take(&mut self, name: &str) -> Bytes {
+        let found = self.0.iter_mut().find(|(key, _)| *key == name);
+        let (_, value) = found.expect("the parameter is in the path template");
+        std::mem::take(value)
+    }
+
     pub(crate) fn find(&self, name: &str) -> Option<&Bytes> {
         let (_, value) = self.0.iter().find(|(key, _)| *key == name)?;
         Some(value)

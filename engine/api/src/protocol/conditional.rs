@@ -1,6 +1,8 @@
 //! Conditional requests (RFC 9110, §13): entity tags, `If-Match` and `If-None-Match`.
 
 use crate::protocol::problem::{Problem, ProblemKind};
+use bytes::Bytes;
+use core::fmt::NumBuffer;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 
 /// The maximum number of tags in one condition.
@@ -35,7 +37,16 @@ impl EntityTag {
     pub fn to_value(&self) -> HeaderValue {
         let weak: &[u8] = if self.is_weak { b"W/" } else { b"" };
         let bytes = [weak, b"\"", &self.opaque, b"\""].concat();
-        HeaderValue::from_bytes(&bytes).expect("an ETag is a valid header value")
+        HeaderValue::from_maybe_shared(Bytes::from(bytes)).expect("an ETag is a valid header value")
+    }
+
+    /// Returns the header value of [`of_version`](Self::of_version), without building the tag.
+    #[doc(hidden)]
+    pub fn version_value(version: u64) -> HeaderValue {
+        let mut buffer = NumBuffer::new();
+        let digits = version.format_into(&mut buffer).as_bytes();
+        let quoted = Bytes::from([b"\"", digits, b"\""].concat());
+        HeaderValue::from_maybe_shared(quoted).expect("digits are ASCII")
     }
 
     /// Whether the tags match by strong comparison (§8.8.3.2).

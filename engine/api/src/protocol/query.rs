@@ -17,6 +17,9 @@ const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
 
 /// Decodes percent-encoded text, rejecting malformed escapes.
 pub fn percent_decode(text: &str) -> Result<Bytes, Problem> {
+    if !text.contains('%') {
+        return Ok(Bytes::copy_from_slice(text.as_bytes()));
+    }
     // The library passes a malformed escape through.
     let is_escape = |at: usize| {
         let digits = text.as_bytes().get(at + 1..at + 3);

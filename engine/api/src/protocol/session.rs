@@ -2,7 +2,7 @@
 
 use crate::protocol::problem::Problem;
 use holdfast_replica::Session;
-use http::HeaderMap;
+use http::{HeaderMap, HeaderName};
 
 /// The request header with a session ticket: `<32 hexadecimal digits>:<sequence>`. The first 16 digits are the `index`
 /// from the error that required a new session, or zeros; the rest are random. Once the cluster has evicted old
@@ -14,7 +14,8 @@ pub const SESSION_HEADER: &str = "holdfast-session";
 /// # Errors
 /// 400 when it is malformed.
 pub fn session(headers: &HeaderMap) -> Result<Option<Session>, Problem> {
-    let Some(value) = headers.get(SESSION_HEADER) else {
+    static NAME: HeaderName = HeaderName::from_static(SESSION_HEADER);
+    let Some(value) = headers.get(&NAME) else {
         return Ok(None);
     };
     let parsed = value.to_str().ok().and_then(|text| {

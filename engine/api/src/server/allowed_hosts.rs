@@ -5,7 +5,8 @@ use crate::{
     protocol::problem::{Problem, ProblemKind},
     server::origin::{is_address, target_authority},
 };
-use http::{Version, request::Parts};
+use http::{HeaderValue, Version, header, request::Parts};
+use std::net::Ipv4Addr;
 
 /// The names by which clients may reach a node, besides IP addresses and `localhost`.
 #[derive(Clone, Debug)]
@@ -40,6 +41,11 @@ impl AllowedHosts {
         if head.version >= Version::HTTP_2 {
             return Ok(());
         }
+        // Most requests name an address, and parsing an authority allocates.
+        let header = head.headers.get(header::HOST);
+        if head.uri.authority().is_none() && header.is_some_and(is_plain_address) {
+            return Ok(());
+        }
         let Some(authority) = target_authority(head).filter(|named| !is_address(named)) else {
             return Ok(());
         };
@@ -53,6 +59,14 @@ impl AllowedHosts {
         let detail = format!("host `{host:.200}` is not allowed: it is not listed in http.hosts");
         Err(Problem::new(ProblemKind::ForeignOrigin, detail))
     }
+}
+
+/// Whether a `Host` header is `localhost` or an IPv4 address, with or without a port.
+fn is_plain_address(header: &HeaderValue) -> bool {
+    let text = header.to_str().unwrap_or_default();
+    let without_digits = text.trim_end_matches(|character: char| character.is_ascii_digit());
+    let host = without_digits.strip_suffix(':').unwrap_or(text);
+    host == "localhost" || host.parse::<Ipv4Addr>().is_ok()
 }
 
 #[cfg(test)]

@@ -13,22 +13,17 @@ mod overflow;
 pub(crate) mod peer_tls;
 mod problem_response;
 pub mod rate;
+mod responder;
 pub(crate) mod socket;
 mod streams;
 pub(crate) mod tls;
 pub(crate) mod upload;
 
-use crate::{
-    protocol::{
-        problem::{Problem, ProblemKind},
-        time::http_date,
-    },
-    server::{
-        body::ReplyBody,
-        handler::Handler,
-        streams::{Streams, Watched},
-        tls::{Acceptor, ClientName, NamedStream},
-    },
+use crate::server::{
+    handler::Handler,
+    responder::Responder,
+    streams::{Streams, Watched},
+    tls::{Acceptor, ClientName, NamedStream},
 };
 use bytes::{Bytes, BytesMut};
 use holdfast_host::{
@@ -37,7 +32,7 @@ use holdfast_host::{
 };
 use holdfast_http::authority;
 use holdfast_http::rt::{HostExecutor, HostIo, HostTimer};
-use http::{HeaderValue, Request, Response, header};
+use http::Request;
 use hyper::{
     body::Incoming,
     server::conn::{http1, http2},
@@ -46,13 +41,14 @@ use hyper::{
 use overflow::Overflow;
 use std::{
     convert::Infallible,
-    future::Future,
+    future::{Future, poll_fn},
     net::SocketAddr,
     pin::{Pin, pin},
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicU64, Ordering},
     },
+    task::Poll,
     time::Duration,
 };
 use tokio::{
@@ -309,28 +305,20 @@ impl Connection {
         None
     }
 
+    fn responder(&self, peer: SocketAddr, name: Option<ClientName>) -> Responder {
+        let handler = self.handler.clone();
+        Responder::new(&self.host, handler, self.limits.max_head_bytes, peer, name)
+    }
+
     async fn serve_http1(
         &mut self,
         io: HostIo,
         peer: SocketAddr,
         name: Option<ClientName>,
     ) -> hyper::Result<()> {
-        let host = self.host.clone();
-        let handler = self.handler.clone();
         let limits = self.limits;
-        let has_request = Arc::new(AtomicBool::new(false));
-        let request_seen = has_request.clone();
-        let service = service_fn(move |request| {
-            request_seen.store(true, Ordering::Relaxed);
-            respond(
-                host.clone(),
-                handler.clone(),
-                limits,
-                peer,
-                name.clone(),
-                request,
-            )
-        });
+        let responder = self.responder(peer, name);
+        let service = service_fn(|request| responder.respond(request));
         let connection = http1::Builder::new()
             .timer(self.timer.clone())
             .header_read_timeout(limits.head_timeout)
@@ -345,13 +333,15 @@ impl Connection {
             connection.graceful_shutdown();
         });
         // hyper would wait for the rest of a head. A connection without any request yet is safe to close.
-        let unused_at_shutdown = async {
-            let stopping = phases.wait_for(|phase| *phase != Phase::Serving).await;
-            drop(stopping);
-            if has_request.load(Ordering::Relaxed) {
-                std::future::pending::<()>().await;
+        let mut stopping = pin!(async {
+            drop(phases.wait_for(|phase| *phase != Phase::Serving).await);
+        });
+        let unused_at_shutdown = poll_fn(|cx| {
+            if responder.has_request() {
+                return Poll::Pending;
             }
-        };
+            stopping.as_mut().poll(cx)
+        });
         match first(served, unused_at_shutdown).await {
             First::One(ended) => ended,
             First::Other(()) => Ok(()),
@@ -365,7 +355,7 @@ impl Connection {
         name: Option<ClientName>,
     ) -> hyper::Result<()> {
         let host = self.host.clone();
-        let handler = self.handler.clone();
+        let responder = Arc::new(self.responder(peer, name));
         let limits = self.limits;
         let streams = Streams::new(&host);
         let tracker = streams.clone();
@@ -374,16 +364,9 @@ impl Connection {
             if grpc::is_call(request.headers()) {
                 tracker.allow_idling(GRPC_IDLE);
             }
-            let future = respond(
-                host.clone(),
-                handler.clone(),
-                limits,
-                peer,
-                name.clone(),
-                request,
-            );
+            let responder = responder.clone();
             async move {
-                let response = future.await?;
+                let response = responder.respond(request).await?;
                 Ok::<_, Infallible>(response.map(|body| Watched::new(body, open)))
             }
         });
@@ -479,45 +462,4 @@ async fn first_bytes(stream: &mut Stream) -> std::io::Result<(bool, Bytes)> {
         read.extend_from_slice(&next[..len]);
     }
     Ok((read == HTTP2_PREFACE, read.freeze()))
-}
-
-async fn respond(
-    host: Host,
-    handler: Arc<dyn Handler>,
-    limits: HttpLimits,
-    peer: SocketAddr,
-    name: Option<ClientName>,
-    mut request: Request<Incoming>,
-) -> Result<Response<ReplyBody>, Infallible> {
-    if let Some(name) = name {
-        request.extensions_mut().insert(name);
-    }
-
-    let head = head_bytes(&request);
-    let mut response = if head > limits.max_head_bytes {
-        Problem::new(
-            ProblemKind::HeadersTooLarge,
-            format!(
-                "path, query and headers are {head} bytes long; the maximum is {}",
-                limits.max_head_bytes
-            ),
-        )
-        .into_response_for(request.uri().path(), request.headers())
-    } else {
-        handler.handle(request, peer).await
-    };
-    if !matches!(response.body(), ReplyBody::Grpc(_)) {
-        let date = HeaderValue::from_str(&http_date(host.unix_time())).expect("a date is ASCII");
-        response.headers_mut().insert(header::DATE, date);
-    }
-    Ok(response)
-}
-
-fn head_bytes(request: &Request<Incoming>) -> usize {
-    let target = request.uri().path_and_query();
-    let headers = request.headers().iter();
-    target.map_or(0, |target| target.as_str().len())
-        + headers
-            .map(|(name, value)| name.as_str().len() + value.len() + 4)
-            .sum::<usize>()
 }

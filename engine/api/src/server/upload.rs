@@ -9,7 +9,7 @@ use holdfast_host::Host;
 use http::{HeaderMap, header};
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
-use std::time::Duration;
+use std::{pin::pin, time::Duration};
 use tokio::sync::OwnedSemaphorePermit;
 
 /// The maximum number of bytes drained from an unread request body.
@@ -142,10 +142,10 @@ impl Upload {
         timeout: Duration,
     ) -> Result<Bytes, Problem> {
         let announced = self.begin(host, limit).await?;
-        match host
-            .timeout(timeout, self.read_frames(host, announced, limit))
-            .await
-        {
+        let read = host
+            .timeout(timeout, pin!(self.read_frames(host, announced, limit)))
+            .await;
+        match read {
             Ok(read) => Ok(self.await_turn(host, read?).await),
             Err(_) => {
                 self.is_late = true;
@@ -248,7 +248,7 @@ impl Upload {
             }
         };
         // A slower client still gets the response.
-        let _ = host.timeout(timeout, drained).await;
+        let _ = host.timeout(timeout, Box::pin(drained)).await;
     }
 }
 

@@ -116,8 +116,8 @@ impl Raft {
 
     /// Returns whether this replica knows that it is no longer a member of the group.
     pub fn is_outside(&self) -> bool {
-        let is_member = self.configuration.members().contains(&self.config.id);
-        self.leader.is_none() && self.joining.is_none() && (self.is_dismissed || !is_member)
+        let is_member = || self.configuration.members().contains(&self.config.id);
+        self.leader.is_none() && self.joining.is_none() && (self.is_dismissed || !is_member())
     }
 
     /// Records that this replica has been removed from the group.

@@ -20,7 +20,7 @@ pub(super) type Proposed = (
 
 impl<S: StateMachine> Driver<S> {
     pub(super) fn propose(&mut self, proposals: Vec<Proposed>) {
-        let mut batch = Vec::new();
+        let mut batch = Vec::with_capacity(proposals.len());
         let mut bytes = 0;
         for proposal in proposals {
             bytes += proposal.1.len();

@@ -1,5 +1,5 @@
 use super::{
-    KvApi, check_change, check_scope, check_size, convert,
+    KvApi, check_key_change, check_key_scope, check_size, convert,
     leases::lease_id,
     types::{DeleteReply, GetReply, PutReply},
 };
@@ -21,10 +21,10 @@ use std::collections::BTreeSet;
 
 impl KvApi {
     /// Reads a key.
-    pub(super) async fn get(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-        let key = self.key(&call)?;
+    pub(super) async fn get(&self, mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+        let key = self.key(&mut call)?;
         let head = call.head;
-        check_scope(&call, Scope::KV_READ, &KeyRange::key(key.clone()))?;
+        check_key_scope(&call, Scope::KV_READ, &key)?;
         let mut query = Query::parse(head.uri.query())?;
         let consistency = consistency(&mut query)?;
         let revision = query.number("revision")?;
@@ -65,12 +65,12 @@ impl KvApi {
 
     /// Puts a key.
     pub(super) async fn put(&self, mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-        let key = self.key(&call)?;
+        let key = self.key(&mut call)?;
         let head = call.head;
         let mut query = Query::parse(head.uri.query())?;
         let lease = query.text("lease")?.as_deref().map(lease_id).transpose()?;
         let (return_previous, session) = command_options(query, head)?;
-        check_change(&call, &KeyRange::key(key.clone()), return_previous)?;
+        check_key_change(&call, &key, return_previous)?;
         let compare = conditions(&head.headers, &key)?;
         let value = call.read_body().await?;
         let put = Put {
@@ -86,7 +86,7 @@ impl KvApi {
                 KvOutcome::Put { revision, previous } => (revision, previous),
                 other => return Err(unexpected(&other)),
             },
-            false => match self.when(session, compare, Step::Put(put)).await? {
+            false => match Box::pin(self.when(session, compare, Step::Put(put))).await? {
                 (revision, StepOutcome::Put { previous }) => (revision, previous),
                 (_, other) => return Err(unexpected(&other)),
             },
@@ -95,17 +95,17 @@ impl KvApi {
             revision,
             prev_kv: previous.map(convert::pair),
         });
-        let tag = EntityTag::of_version(revision).to_value();
+        let tag = EntityTag::version_value(revision);
         response.headers_mut().insert(header::ETAG, tag);
         Ok(response)
     }
 
     /// Deletes a key.
-    pub(super) async fn delete(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-        let key = self.key(&call)?;
+    pub(super) async fn delete(&self, mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+        let key = self.key(&mut call)?;
         let head = call.head;
         let (return_previous, session) = command_options(Query::parse(head.uri.query())?, head)?;
-        check_change(&call, &KeyRange::key(key.clone()), return_previous)?;
+        check_key_change(&call, &key, return_previous)?;
         let compare = conditions(&head.headers, &key)?;
         let delete = Delete {
             keys: KeyRange::key(key),
@@ -135,9 +135,9 @@ impl KvApi {
         }))
     }
 
-    /// Returns the validated key in the request path.
-    fn key(&self, call: &Call<'_>) -> Result<Bytes, Problem> {
-        let key = call.path.get("key");
+    /// Takes the key from the request path, and validates it.
+    fn key(&self, call: &mut Call<'_>) -> Result<Bytes, Problem> {
+        let key = call.path.take("key");
         self.check_key(&key)?;
         Ok(key)
     }

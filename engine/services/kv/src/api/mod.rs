@@ -72,6 +72,23 @@ fn check_change(call: &Call<'_>, keys: &KeyRange, returns_previous: bool) -> Res
     }
 }
 
+/// Like [`check_scope`], for one key.
+fn check_key_scope(call: &Call<'_>, scope: Scope, key: &[u8]) -> Result<(), Problem> {
+    let identity = call.identity.as_ref();
+    identity.map_or(Ok(()), |identity| {
+        identity.check_keys(scope, |prefix| key.starts_with(prefix))
+    })
+}
+
+/// Like [`check_change`], for one key.
+fn check_key_change(call: &Call<'_>, key: &[u8], returns_previous: bool) -> Result<(), Problem> {
+    check_key_scope(call, Scope::KV_WRITE, key)?;
+    if returns_previous {
+        check_key_scope(call, Scope::KV_READ, key)?;
+    }
+    Ok(())
+}
+
 impl KvApi {
     /// Creates the API for this replica's store.
     pub fn new(backend: Arc<Backend>, replica: ReplicaHandle<Kv>, limits: KvLimits) -> KvApi {

@@ -128,14 +128,18 @@ impl Keeper {
 
     /// Rejects a command that may add a key or grow a value while the store is full.
     pub(super) async fn admit(&self, command: &KvCommand) -> Result<(), Problem> {
-        let puts = puts_of(command).into_iter();
-        let puts: Vec<_> = puts.map(|put| (&put.key, put.value.len())).collect();
-        self.admit_to_disk(puts.iter().map(|(key, len)| key.len() + len).sum())
-            .await?;
+        let bytes = puts_of(command)
+            .map(|put| put.key.len() + put.value.len())
+            .sum();
+        self.admit_to_disk(bytes).await?;
         if !self.is_near_quota() {
             return Ok(());
         }
-        self.admit_puts(&puts).await
+        let puts: Vec<_> = puts_of(command)
+            .map(|put| (&put.key, put.value.len()))
+            .collect();
+        // Boxed, because every put would otherwise move its large future.
+        Box::pin(self.admit_puts(&puts)).await
     }
 
     /// Rejects puts of this total size if the disk has reached its reserve.
@@ -174,19 +178,21 @@ impl Keeper {
 }
 
 /// Returns the puts of a command, from both branches.
-fn puts_of(command: &KvCommand) -> Vec<&Put> {
-    match command {
-        KvCommand::Put(put) => vec![put],
-        KvCommand::Txn(txn) => {
-            let steps = txn.success.iter().chain(&txn.failure);
-            let puts = steps.filter_map(|step| match step {
-                Step::Put(put) => Some(put),
-                Step::Delete(_) | Step::Range(_) => None,
-            });
-            puts.collect()
-        }
-        KvCommand::Delete(_) | KvCommand::Compact { .. } => Vec::new(),
-    }
+fn puts_of(command: &KvCommand) -> impl Iterator<Item = &Put> {
+    let (single, txn) = match command {
+        KvCommand::Put(put) => (Some(put), None),
+        KvCommand::Txn(txn) => (None, Some(txn)),
+        KvCommand::Delete(_) | KvCommand::Compact { .. } => (None, None),
+    };
+    let steps = txn
+        .into_iter()
+        .flat_map(|txn| txn.success.iter().chain(&txn.failure));
+    single
+        .into_iter()
+        .chain(steps.filter_map(|step| match step {
+            Step::Put(put) => Some(put),
+            Step::Delete(_) | Step::Range(_) => None,
+        }))
 }
 
 /// Returns the error message for a full store, including the remedy.
