@@ -8,6 +8,8 @@ from pathlib import Path
 
 SHARED = Path(__file__).resolve().parents[3] / "shared/data"
 HITS = 1_000_000
+EVENTS = 10_000_000
+USERS = 500_000
 
 
 def uniform(column: str, count: int) -> str:
@@ -57,6 +59,38 @@ def hit_column(name: str, kind: str) -> str:
     return f"({value})::{kind if kind in by_kind else 'TEXT'} AS {name}"
 
 
+def one_of(column: str, *values: str) -> str:
+    """Returns SQL for one of the values, the first of which is the most frequent."""
+    return f"{list(values)}[1 + {skewed(column, len(values))}]"
+
+
+def everyday_tables() -> dict[str, str]:
+    """Returns the query that generates each table of `everyday.sql`: a year of events in order of arrival, and users."""
+    browser = one_of("browser", "chrome", "safari", "firefox", "edge")
+    events = {
+        "id": "i",
+        "time": f"TIMESTAMP '2026-01-01' + to_seconds(i * 3 + {uniform('delay', 60)})",
+        "user_id": uniform("user", USERS),
+        "kind": one_of("kind", "view", "click", "search", "purchase"),
+        "country": f"'C' || {skewed('country', 50)}",
+        "url": url("url"),
+        "amount": f"({skewed('amount', 100_000)} * 0.01)::decimal(10, 2)",
+        "latency": f"-100 * ln((1 + {uniform('latency', 10**9)}) / 1e9)",
+        "properties": f"json_object('width', 1024 + {skewed('width', 900)}, 'browser', {browser}, 'seq', i % 977)::text",
+    }
+    values = ", ".join(f'{value} AS "{name}"' for name, value in events.items())
+    return {
+        "events": f"SELECT {values} FROM range({EVENTS}) t(i)",
+        "users": f"SELECT i AS id, {one_of('plan', 'free', 'team', 'business')} AS plan FROM range({USERS}) t(i)",
+    }
+
+
+def everyday_queries() -> dict[str, str]:
+    """Returns the queries of `everyday.sql` by name."""
+    text = Path(__file__).with_name("everyday.sql").read_text()
+    return dict(re.findall(r"(?m)^-- (.*)\n(SELECT[^;]*);", text))
+
+
 def generate(suite: str, folder: Path, in_duckdb: Callable[[str], object]) -> list[Path]:
     """Writes the tables of a suite, and returns them with the largest first."""
     folder.mkdir()
@@ -65,6 +99,9 @@ def generate(suite: str, folder: Path, in_duckdb: Callable[[str], object]) -> li
         values = ", ".join(hit_column(name, kind.upper()) for name, kind in columns)
         rows = f"SELECT {values} FROM range({HITS}) t(i) ORDER BY CounterID, EventDate, UserID, EventTime"
         in_duckdb(f"COPY ({rows}) TO '{folder}/hits.parquet'")
+    elif suite == "everyday":
+        for table, rows in everyday_tables().items():
+            in_duckdb(f"COPY ({rows}) TO '{folder}/{table}.parquet'")
     else:
         program = Path(sys.executable).with_name("tpcgen-cli")
         options = ["--scale-factor", "1" if suite == "tpch" else "0.1", "--output-dir", str(folder)]

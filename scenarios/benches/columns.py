@@ -1,13 +1,15 @@
-"""TPC-H, ClickBench and TPC-DS in a node of the engine and in DuckDB's own format, on one core and on two.
+"""Everyday queries, TPC-H, ClickBench and TPC-DS in a node of the engine and in DuckDB's own format, on one core and on two.
 
 The node is a process of its own, loaded by `engine columns import` and asked through PostgreSQL's protocol. DuckDB runs in a process
 of its own, too. Both are bound to the same cores, asked in turns, and measured by their CPU time and their most resident memory.
+Arguments select suites.
 """
 
 import json
 import multiprocessing
 import os
 import socket
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -17,10 +19,10 @@ from pathlib import Path
 
 import duckdb
 import psycopg
-from column_data import SHARED, generate
+from column_data import SHARED, everyday_queries, generate
 
 ENGINE = os.environ["HOLDFAST_ENGINE"]
-SUITES = {"tpch": "TPC-H", "clickbench": "ClickBench", "tpcds": "TPC-DS"}
+SUITES = {"everyday": "Everyday", "tpch": "TPC-H", "clickbench": "ClickBench", "tpcds": "TPC-DS"}
 ROUNDS = 3
 
 
@@ -70,6 +72,7 @@ class Ours:
 def serve_duckdb(path, cores, pipe):
     os.sched_setaffinity(0, cores)
     db = duckdb.connect(path, config={"threads": len(cores), "integer_division": True})
+    db.execute("CREATE TEMP MACRO to_char(time, format) AS strftime(time, replace(replace(format, 'YYYY', '%Y'), 'MM', '%m'))")
     for sql in iter(pipe.recv, None):
         pipe.send(db.execute(sql).fetchall())
 
@@ -124,13 +127,18 @@ def compare(suite, files, queries, cores):
             [side.close() for side in sides]
             sides = [kind(Path(scratch), cores) for kind in (Ours, Theirs)]
             runs = {number: [[timed(side, lambda: side.ask(sql)) for side in sides] for _ in range(ROUNDS)] for number, sql in queries.items()}
-            # Only TPC-H orders its rows completely.
-            summary = rounded if suite == "tpch" else len
+            # The other suites do not order their rows completely.
+            summary = rounded if suite in ("everyday", "tpch") else len
             different = [number for number, run in runs.items() if summary(run[0][0][2]) != summary(run[0][1][2])]
             assert not different, f"the results of {different} differ"
             best = lambda number, what: [min(turn[side][what] for turn in runs[number]) for side in (0, 1)]
-            for number in sorted(queries, key=lambda number: best(number, 0)[1] - best(number, 0)[0])[:5] if len(cores) == 1 else []:
-                add(f"query {number}", "CPU s", best(number, 0), "one of the five that lose most time")
+            if len(cores) == 1 and suite == "everyday":
+                for name in queries:
+                    add(name, "CPU s", best(name, 0))
+                add("geometric mean", "CPU s", [statistics.geometric_mean(times) for times in zip(*(best(name, 0) for name in queries))])
+            elif len(cores) == 1:
+                for number in sorted(queries, key=lambda number: best(number, 0)[1] - best(number, 0)[0])[:5]:
+                    add(f"query {number}", "CPU s", best(number, 0), "one of the five that lose most time")
             for what, unit in enumerate(["CPU s", "s"]):
                 add(f"{len(queries)} queries", unit, [sum(times) for times in zip(*(best(number, what) for number in queries))], f"the best of {ROUNDS} runs each" * (what == 0))
             add("peak RSS during queries", "MB", [most_resident(side.pid) for side in sides], "after a restart; DuckDB's includes Python")
@@ -148,13 +156,18 @@ def compare(suite, files, queries, cores):
 
 def main():
     cores, rows = sorted(os.sched_getaffinity(0)), []
-    for suite in SUITES:
+    if unknown := set(sys.argv[1:]) - set(SUITES):
+        sys.exit(f"unknown suite {min(unknown)}: expected {', '.join(SUITES)}")
+    for suite in sys.argv[1:] or SUITES:
         path = SHARED / suite / "queries.json"
-        if not path.exists():
+        if suite == "everyday":
+            queries = everyday_queries()
+        elif path.exists():
+            # Query 90 of TPC-DS divides by zero at this scale.
+            queries = {query["query"]: query["sql"] for query in json.loads(path.read_text()) if (suite, query["query"]) != ("tpcds", "90")}
+        else:
             print(f"SKIPPED: {SUITES[suite]}, because shared/data/{suite} is not beside the checkout", file=sys.stderr)
             continue
-        # Query 90 of TPC-DS divides by zero at this scale.
-        queries = {query["query"]: query["sql"] for query in json.loads(path.read_text()) if (suite, query["query"]) != ("tpcds", "90")}
         with tempfile.TemporaryDirectory() as data:
             files = generate(suite, Path(data) / suite, lambda sql: duckdb.connect().execute(sql).close())
             rows += [row for count in (1, 2)[:len(cores)] for row in compare(suite, files, queries, set(cores[:count]))]

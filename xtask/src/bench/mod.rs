@@ -109,7 +109,7 @@ pub const BENCHES: [(&str, &str); 34] = [
     ),
     (
         "columns",
-        "the column store: TPC-H, ClickBench and TPC-DS, vs. DuckDB",
+        "the column store: everyday queries, TPC-H, ClickBench and TPC-DS, vs. DuckDB",
     ),
     (
         "crawl",
