@@ -1,3 +1,4 @@
+use holdfast_sql::Bitmap;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
@@ -21,6 +22,7 @@ impl FromIterator<Range<u64>> for Ids {
             };
             touches
         });
+        ranges.shrink_to_fit();
         Ids(ranges)
     }
 }
@@ -36,8 +38,24 @@ impl Ids {
         self.ranges().map(|range| range.end - range.start).sum()
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+    /// Returns a bit for each id in `bounds`, which is set if the id is below `limit` and not in the set.
+    pub(crate) fn complement(&self, bounds: Range<u64>, limit: u64) -> Bitmap {
+        let offset = |id: u64| (id.clamp(bounds.start, bounds.end) - bounds.start) as usize;
+        let len = offset(bounds.end);
+        let mut bytes = vec![u8::MAX; len.div_ceil(8)];
+        for range in self
+            .within(bounds.clone())
+            .chain(std::iter::once(limit..u64::MAX))
+        {
+            let mut bit = offset(range.start);
+            let end = offset(range.end);
+            while bit < end {
+                let count = (8 - bit % 8).min(end - bit);
+                bytes[bit / 8] &= !((u8::MAX >> (8 - count)) << (bit % 8));
+                bit += count;
+            }
+        }
+        Bitmap::from_u8_vec(bytes, len)
     }
 
     /// Returns whether the set has this id.
@@ -83,5 +101,23 @@ impl Ids {
                     .map(|range| range.start + by..range.end + by),
             )
             .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn complement_has_the_ids_that_are_absent_and_below_the_limit() {
+        let ids: Ids = [3..4, 7..9, 15..41, 47..48].into_iter().collect();
+        for start in 0..50 {
+            for end in start..50 {
+                for limit in [0, 8, 44, 100] {
+                    let expected = (start..end).map(|id| id < limit && !ids.contains(id));
+                    assert!(ids.complement(start..end, limit).iter().eq(expected));
+                }
+            }
+        }
     }
 }

@@ -9,7 +9,10 @@ use holdfast_sql::{
 };
 use imbl::Vector;
 use serde::{Deserialize, Serialize};
-use std::{ops::Range, sync::Arc};
+use std::{
+    ops::Range,
+    sync::{Arc, Mutex, Weak},
+};
 
 /// The maximum number of retained versions of a table, regardless of their age.
 const MAX_VERSIONS: usize = 100_000;
@@ -169,6 +172,19 @@ pub struct Table {
     /// The parts, in row id order.
     #[serde(skip)]
     pub(crate) parts: Vector<Part>,
+    /// The last union of all deletions. Clones share it.
+    #[serde(skip)]
+    merged_deletions: Arc<Mutex<Option<MergedDeletions>>>,
+}
+
+/// The union of a table's buried rows and its first `count` deletions.
+#[derive(Clone, Debug)]
+struct MergedDeletions {
+    buried: Weak<Ids>,
+    count: usize,
+    /// The last of those deletions. They are only appended, so it identifies them all.
+    last: Weak<Ids>,
+    ids: Arc<Ids>,
 }
 
 /// The rows in a contiguous range of row ids.
@@ -206,6 +222,7 @@ impl Table {
             deletions: Vector::new(),
             buried: Arc::default(),
             parts: Vector::new(),
+            merged_deletions: Arc::default(),
         }
     }
 
@@ -290,20 +307,43 @@ impl Table {
 
     /// Returns the rows that are deleted as of a version but may still be in files.
     pub(crate) fn deleted(&self, version: u64) -> Arc<Ids> {
-        let mut since = self
+        let count = self
             .deletions
-            .iter()
-            .take_while(|(deleted, _)| *deleted <= version)
-            .peekable();
-        match since.peek() {
-            None => self.buried.clone(),
-            Some(_) => Arc::new(
-                self.buried
-                    .ranges()
-                    .chain(since.flat_map(|(_, ids)| ids.ranges()))
-                    .collect(),
-            ),
+            .binary_search_by(|(deleted, _)| deleted.cmp(&version).then(std::cmp::Ordering::Less))
+            .unwrap_or_else(|index| index);
+        if count == 0 {
+            return self.buried.clone();
         }
+
+        let cache = || {
+            self.merged_deletions
+                .lock()
+                .expect("no panic under this lock")
+        };
+        let is_same = |weak: &Weak<Ids>, ids| weak.as_ptr() == Arc::as_ptr(ids);
+        let cached = cache().clone().filter(|merged| {
+            merged.count <= count
+                && is_same(&merged.buried, &self.buried)
+                && is_same(&merged.last, &self.deletions[merged.count - 1].1)
+        });
+        let (merged_count, merged) = match cached {
+            Some(merged) if merged.count == count => return merged.ids,
+            Some(merged) => (merged.count, merged.ids),
+            None => (0, self.buried.clone()),
+        };
+
+        let later = (merged_count..count).flat_map(|index| self.deletions[index].1.ranges());
+        let ids: Arc<Ids> = Arc::new(merged.ranges().chain(later).collect());
+        // Queries of earlier versions are rare, and must not evict the union of the current one.
+        if count == self.deletions.len() {
+            *cache() = Some(MergedDeletions {
+                buried: Arc::downgrade(&self.buried),
+                count,
+                last: Arc::downgrade(&self.deletions[count - 1].1),
+                ids: ids.clone(),
+            });
+        }
+        ids
     }
 
     /// Moves the deletions that apply to all retained versions into `buried`.
@@ -379,6 +419,14 @@ impl Part {
         match &self.data {
             Data::File(file) => file.size,
             Data::Memory(buffered) => buffered.batch.size(),
+        }
+    }
+
+    /// Returns whether the rows have exactly the part's ids, in order.
+    pub fn has_consecutive_ids(&self) -> bool {
+        match &self.data {
+            Data::File(file) => file.column_index(ROW).is_none(),
+            Data::Memory(buffered) => !buffered.columns.contains(&ROW),
         }
     }
 

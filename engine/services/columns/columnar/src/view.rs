@@ -4,18 +4,32 @@ use crate::{Column, Ids, Schema, Table, table::Part};
 use holdfast_sql::{
     self as sql, Array, Bitmap, ErrorKind, Files, Moment, Name, Result, Rows, Subtype, Zone, bits,
 };
-use std::{ops::Range, sync::Arc};
+use std::{
+    ops::Range,
+    sync::{Arc, OnceLock},
+};
+
+/// The largest bitmap of a part's ids, relative to its rows. Merges of a table with many deletions leave wide gaps.
+const MAX_BITS_PER_ROW: u64 = 64;
 
 #[derive(Debug)]
 pub(crate) struct View {
     /// The columns. The last one holds the row ids.
     columns: Vec<Column>,
-    /// The row groups, each as a part and an index into it.
-    row_groups: Vec<(Part, usize)>,
+    row_groups: Vec<RowGroup>,
     next_row: u64,
     deleted: Arc<Ids>,
     /// The subtypes of the leading columns.
     subtypes: Vec<Subtype>,
+}
+
+#[derive(Debug)]
+struct RowGroup {
+    part: Part,
+    /// Its index in the part.
+    group: usize,
+    /// A bit for each id of the part. Its row groups share it, because in a sorted part each has ids from the whole range.
+    visible: Arc<OnceLock<Bitmap>>,
 }
 
 impl View {
@@ -38,7 +52,12 @@ impl View {
             if let Some(corruption) = part.file().and_then(|file| file.corruption.as_ref()) {
                 return Err(ErrorKind::Storage.because(corruption));
             }
-            row_groups.extend((0..part.groups()).map(|group| (part.clone(), group)));
+            let visible = Arc::default();
+            row_groups.extend((0..part.groups()).map(|group| RowGroup {
+                part: part.clone(),
+                group,
+                visible: Arc::clone(&visible),
+            }));
         }
         Ok(View {
             columns,
@@ -87,7 +106,7 @@ impl Rows for View {
     }
 
     fn rows(&self, row_group: usize) -> usize {
-        let (part, group) = &self.row_groups[row_group];
+        let RowGroup { part, group, .. } = &self.row_groups[row_group];
         part.rows(*group).len()
     }
 
@@ -96,24 +115,39 @@ impl Rows for View {
     }
 
     fn zone(&self, row_group: usize, column: usize) -> Option<Zone> {
-        let (part, group) = &self.row_groups[row_group];
+        let RowGroup { part, group, .. } = &self.row_groups[row_group];
         Some(part.zone(*group, &self.columns[column]))
     }
 
     fn visible(&self, files: &mut dyn Files, row_group: usize) -> Result<Option<Bitmap>> {
-        let (part, group) = &self.row_groups[row_group];
+        let RowGroup {
+            part,
+            group,
+            visible,
+        } = &self.row_groups[row_group];
         let numbers = &self.columns[self.columns.len() - 1];
         let zone = part.zone(*group, numbers);
-        let ids = zone.least.int() as u64..zone.most.int() as u64 + 1;
-        let deleted: Ids = self.deleted.within(ids.clone()).collect();
-        if ids.end <= self.next_row && deleted.is_empty() {
+        let span = zone.least.int() as u64..zone.most.int() as u64 + 1;
+        if span.end <= self.next_row && self.deleted.within(span.clone()).next().is_none() {
             return Ok(None);
         }
+        if part.has_consecutive_ids() {
+            return Ok(Some(self.deleted.complement(span, self.next_row)));
+        }
+
         let Array::Int(ids) = part.read(files, *group, numbers, None)? else {
             unreachable!("row ids are integers");
         };
+        let rows = part.rows(part.groups() - 1).end as u64;
+        if part.ids.end - part.ids.start > MAX_BITS_PER_ROW * rows {
+            return Ok(Some(bits(ids.values(), |id| {
+                (*id as u64) < self.next_row && !self.deleted.contains(*id as u64)
+            })));
+        }
+        let visible =
+            visible.get_or_init(|| self.deleted.complement(part.ids.clone(), self.next_row));
         Ok(Some(bits(ids.values(), |id| {
-            (*id as u64) < self.next_row && !deleted.contains(*id as u64)
+            visible.get_bit((*id as u64 - part.ids.start) as usize)
         })))
     }
 
@@ -124,7 +158,7 @@ impl Rows for View {
         column: usize,
         mask: Option<&Bitmap>,
     ) -> Result<Array> {
-        let (part, group) = &self.row_groups[row_group];
+        let RowGroup { part, group, .. } = &self.row_groups[row_group];
         part.read(files, *group, &self.columns[column], mask)
     }
 }
