@@ -2,7 +2,7 @@
 
 use crate::{
     Batch, ExternalFunction, SqlType, Subtype, Type, Value, eval::Pattern, functions::Function,
-    run::KeySet, scale::untagged,
+    run::IntegerSet, scale::untagged,
 };
 use std::{
     collections::BTreeSet,
@@ -62,7 +62,7 @@ pub(crate) enum Op {
     In(Arc<[Value]>),
     Matches(Arc<Pattern>),
     /// Membership in the keys of the other side of a join.
-    Among(Arc<KeySet>),
+    Among(Arc<IntegerSet>),
     Function(&'static Function),
     External(Arc<ExternalFunction>),
     Random(Counter),

@@ -211,7 +211,7 @@ impl Step for Aggregate {
         Ok(Some(Batch::default()))
     }
 
-    fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
+    fn restrict(&mut self, column: usize, keys: &KeySet) {
         if let (Some(column), [(input, 0)]) = (
             self.grouping.keys.get(column).and_then(Expr::column),
             &mut self.inputs[..],

@@ -4,7 +4,7 @@ use super::{
     Context, Input, aggregate,
     keys::{ABSENT, Keys},
     memory::check_rows,
-    sort::Order,
+    order::Order,
     spill::{Run, SpillFile},
 };
 use crate::{
@@ -394,19 +394,15 @@ impl Directory {
                     .iter()
                     .zip(&self.call.order)
                     .map(|(array, key)| Order::key(array.clone(), key));
-                let order = Order(
-                    [Ok(Order::ascending(all.columns[0].clone()))]
-                        .into_iter()
-                        .chain(keys)
-                        .collect::<Result<_>>()?,
-                );
-                for rows in order.sort(all.rows).chunk_by(|left, other| {
-                    all.columns[0]
-                        .compare(*left as usize, *other as usize)
-                        .is_eq()
-                }) {
-                    results[all.columns[0].get(rows[0] as usize).int() as usize] =
-                        ordered(&self.call.fold, &all, rows);
+                let order = Order(keys.collect::<Result<_>>()?);
+                let (mut rows, ends) = by_group(&all.columns[0], count);
+                let mut start = 0;
+                for (result, end) in results.iter_mut().zip(ends) {
+                    let rows = &mut rows[std::mem::replace(&mut start, end)..end];
+                    if !rows.is_empty() {
+                        order.select(rows, needed_ranks(&self.call.fold, rows.len()));
+                        *result = ordered(&self.call.fold, &all, rows);
+                    }
                 }
             }
             self.state = State::Values(results);
@@ -461,7 +457,45 @@ pub(super) fn variance([sum, squares]: [CompensatedSum; 2], count: u64, fewer: u
     })
 }
 
-/// Folds the sorted rows of one group.
+/// Returns the rows in order of their groups, by a counting sort, and the end of each group among them.
+fn by_group(groups: &Array, count: usize) -> (Vec<u32>, Vec<usize>) {
+    let Array::Int(groups) = groups else {
+        unreachable!("groups are numbered");
+    };
+    let groups = || groups.values().iter().map(|group| *group as usize);
+    let mut offsets = vec![0; count];
+    groups().for_each(|group| offsets[group] += 1);
+    let mut total = 0;
+    for offset in &mut offsets {
+        let size = std::mem::replace(offset, total);
+        total += size;
+    }
+
+    let mut rows = vec![0; total];
+    for (group, row) in groups().zip(0..) {
+        rows[offsets[group]] = row;
+        offsets[group] += 1;
+    }
+    (rows, offsets)
+}
+
+/// Returns the ranks that a fold reads among `count` sorted rows.
+fn needed_ranks(fold: &Fold, count: usize) -> Range<usize> {
+    match fold {
+        Fold::First => 0..1,
+        Fold::DiscretePercentile(share) => {
+            let end = ((share * count as f64).ceil() as usize).max(1);
+            end - 1..end
+        }
+        Fold::Percentile(share) => {
+            let position = share * (count - 1) as f64;
+            position as usize..position.ceil() as usize + 1
+        }
+        _ => 0..count,
+    }
+}
+
+/// Folds the rows of one group, which are sorted at the [`needed_ranks`].
 fn ordered(fold: &Fold, all: &Batch, rows: &[u32]) -> Value {
     let value = |at: usize| all.columns[1].get(rows[at] as usize);
     match fold {
@@ -471,9 +505,7 @@ fn ordered(fold: &Fold, all: &Batch, rows: &[u32]) -> Value {
                 .collect::<Vec<_>>()
                 .join(&separator[..]),
         ),
-        Fold::DiscretePercentile(share) => {
-            value(((share * rows.len() as f64).ceil() as usize).max(1) - 1)
-        }
+        Fold::DiscretePercentile(_) => value(needed_ranks(fold, rows.len()).start),
         Fold::Mode => {
             let runs = rows.chunk_by(|left, other| {
                 all.columns[1]

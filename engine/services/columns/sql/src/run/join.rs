@@ -190,19 +190,6 @@ fn is_grouped(plan: &Plan) -> bool {
     }
 }
 
-/// Rows that have been read ahead, followed by the rest of their input.
-struct Prefetched(VecDeque<Batch>, Option<Input>, Reservation);
-
-impl Step for Prefetched {
-    fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
-        if let Some(batch) = self.0.pop_front() {
-            return Ok(Some(batch));
-        }
-        self.2.clear();
-        self.1.as_mut().map_or(Ok(None), |rest| rest.next(context))
-    }
-}
-
 /// Reads the left side if it is small, and lets the right side omit the rows that cannot match. Returns the left side.
 fn restrict_right(
     spec: &Spec,
@@ -213,16 +200,12 @@ fn restrict_right(
     let mut left = left.gathered();
     let mut batches = VecDeque::new();
     let mut bytes = 0;
-    let columns = left.columns.clone();
     let mut memory = Reservation::new("a join");
     while let Some(batch) = left.next(context)? {
         bytes += batches.push_back_mut(batch.compact()).size();
         memory.resize(context.budget, bytes)?;
         if bytes > MAX_PREVIEW_BYTES || memory.should_spill(context.budget) {
-            return Ok(Input {
-                step: Box::new(Prefetched(batches, Some(left), memory)),
-                columns,
-            });
+            return Ok(left.preceded_by(batches, memory));
         }
     }
 
@@ -238,13 +221,12 @@ fn restrict_right(
         .zip(eval_all(&spec.left_keys, &rows)?)
     {
         if let Some((index, set)) = key.column().zip(KeySet::of(&column)) {
-            right.step.restrict(index, &Arc::new(set));
+            right.step.restrict(index, &set);
         }
     }
-    Ok(Input {
-        step: Box::new(Prefetched(batches, None, memory)),
-        columns,
-    })
+    // An operator must not be polled after its end.
+    drop(left.take());
+    Ok(left.preceded_by(batches, memory))
 }
 
 /// Lets the left side omit the rows that cannot match.
@@ -260,7 +242,7 @@ fn restrict_left(spec: &Spec, build_side: &BuildSide, left: &mut Input) -> Resul
         if let Some(index) = key.column().filter(|_| !spec.is_random())
             && let Some(set) = KeySet::of(&column)
         {
-            left.step.restrict(index, &Arc::new(set));
+            left.step.restrict(index, &set);
         }
     }
     Ok(())
@@ -318,7 +300,7 @@ impl Step for Join {
         part
     }
 
-    fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
+    fn restrict(&mut self, column: usize, keys: &KeySet) {
         // A row whose match is filtered out is padded with nulls, which are not in the key set either. Only `Single`
         // must see all matches.
         let (Some(index), [(left, right, 0)]) =

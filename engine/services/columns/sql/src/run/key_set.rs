@@ -1,12 +1,49 @@
-use crate::{Array, Bitmap, Value, Zone, bits};
+use crate::{Array, Bitmap, Value, Zone, bits, expr::Op};
+use std::sync::Arc;
 
 /// The maximum size of a set, in bits.
 const MAX_BITS: u64 = 1 << 25;
+/// The maximum number of keys in a list. With more, searching it costs as much as the join.
+const MAX_LISTED: usize = 1024;
 
-/// A filter over the keys of one side of a join, which lets scans on the other side drop rows early. It can have false
-/// positives.
+/// A filter over the keys of one side of a join, which lets scans on the other side skip row groups and drop rows early.
+pub(super) enum KeySet {
+    Integers(Arc<IntegerSet>),
+    /// A few strings, in ascending order.
+    Listed(Arc<[Value]>),
+}
+
+impl KeySet {
+    /// Builds the set. Returns `None` unless the keys are integers or a few strings.
+    pub fn of(array: &Array) -> Option<KeySet> {
+        if !matches!(array, Array::Text(_)) {
+            return IntegerSet::of(array).map(|set| KeySet::Integers(Arc::new(set)));
+        }
+        (array.len() <= MAX_LISTED).then(|| {
+            let mut keys: Vec<Value> = array.values().filter(|key| !key.is_null()).collect();
+            keys.sort();
+            keys.dedup();
+            KeySet::Listed(keys.into())
+        })
+    }
+
+    /// Returns the test for membership.
+    pub fn test(&self) -> Op {
+        match self {
+            KeySet::Integers(set) => Op::Among(set.clone()),
+            KeySet::Listed(keys) => Op::In(keys.clone()),
+        }
+    }
+
+    /// Returns whether the test is cheap, and likely to be more selective than other conditions.
+    pub fn is_sparse(&self) -> bool {
+        matches!(self, KeySet::Integers(set) if set.is_sparse())
+    }
+}
+
+/// A set of integers that can have false positives.
 #[derive(Debug, PartialEq)]
-pub(crate) struct KeySet {
+pub(crate) struct IntegerSet {
     min: i64,
     /// The difference between the largest and the smallest key.
     span: u64,
@@ -15,9 +52,8 @@ pub(crate) struct KeySet {
     words: Vec<u64>,
 }
 
-impl KeySet {
-    /// Builds the set. Returns `None` unless the keys are integers.
-    pub fn of(array: &Array) -> Option<KeySet> {
+impl IntegerSet {
+    fn of(array: &Array) -> Option<IntegerSet> {
         let Array::Int(keys) = array else {
             return None;
         };
@@ -37,7 +73,7 @@ impl KeySet {
                 .next_power_of_two()
                 .clamp(64, MAX_BITS)
         };
-        let mut set = KeySet {
+        let mut set = IntegerSet {
             min: min as i64,
             span,
             count: keys.len(),
@@ -58,8 +94,7 @@ impl KeySet {
         }
     }
 
-    /// Returns whether the set is likely to be more selective than other conditions.
-    pub fn is_sparse(&self) -> bool {
+    fn is_sparse(&self) -> bool {
         self.count < 1000 && self.span > 100 || (self.count as u64) < self.span / 100
     }
 

@@ -54,6 +54,11 @@ impl Reservation {
         budget.used() > budget.limit / 5 * 3 && self.bytes > budget.limit / 32
     }
 
+    /// Moves all bytes to a new reservation.
+    pub(super) fn take(&mut self) -> Reservation {
+        std::mem::replace(self, Reservation::new(self.purpose))
+    }
+
     /// Releases all bytes.
     pub(super) fn clear(&mut self) {
         *self = Reservation::new(self.purpose);

@@ -8,6 +8,7 @@ mod key_set;
 mod keys;
 mod lateral;
 mod memory;
+mod order;
 mod parallel;
 mod probe;
 mod ranges;
@@ -24,10 +25,11 @@ use crate::{
     expr::{Expr, Id, Kind, Var},
     plan::{Plan, SortKey},
 };
-pub(crate) use key_set::KeySet;
+pub(crate) use key_set::IntegerSet;
+use key_set::KeySet;
 pub use memory::{Budget, Reservation};
-pub use sort::sorted_order;
-use std::{collections::BTreeSet, sync::Arc};
+pub use order::sorted_order;
+use std::collections::{BTreeSet, VecDeque};
 pub(crate) use with::Buffer;
 
 /// The target number of rows in a batch, chosen so that its columns stay in the CPU cache.
@@ -73,7 +75,7 @@ trait Step: Send {
 
     /// Hints that rows whose value in a column is not among these keys will be dropped later, so the operator may omit
     /// them.
-    fn restrict(&mut self, _column: usize, _keys: &Arc<KeySet>) {}
+    fn restrict(&mut self, _column: usize, _keys: &KeySet) {}
 
     /// Hints that only the first rows in this order are needed, so the operator may omit the others.
     fn keep_first(&mut self, _order: Vec<SortKey>, _rows: usize) {}
@@ -168,6 +170,20 @@ impl Input {
             .into_iter()
             .map(|run| run.into_input(&self.columns))
             .collect())
+    }
+
+    /// Returns the `batches` that have been read ahead, and then the remaining rows. `memory` holds the batches.
+    fn preceded_by(self, batches: impl Into<VecDeque<Batch>>, memory: Reservation) -> Input {
+        let batches = batches.into();
+        Input {
+            columns: self.columns.clone(),
+            step: Box::new(Prefetched {
+                bytes: batches.iter().map(Batch::size).sum(),
+                batches,
+                rest: self,
+                memory,
+            }),
+        }
     }
 
     /// Takes the operator, and leaves one without rows.
@@ -309,6 +325,28 @@ impl Iterator for Slices {
         let slice = (self.at < self.all.rows).then(|| self.all.slice(self.at, BATCH_ROWS))?;
         self.at += slice.rows;
         Some(slice)
+    }
+}
+
+/// Rows that have been read ahead, followed by the rest of their input.
+struct Prefetched {
+    batches: VecDeque<Batch>,
+    /// The size of `batches`.
+    bytes: usize,
+    rest: Input,
+    memory: Reservation,
+}
+
+impl Step for Prefetched {
+    fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
+        let Some(batch) = self.batches.pop_front() else {
+            self.memory.clear();
+            return self.rest.next(context);
+        };
+        // The consumer reserves its own memory for the batch.
+        self.bytes -= batch.size();
+        self.memory.resize(context.budget, self.bytes)?;
+        Ok(Some(batch))
     }
 }
 

@@ -275,7 +275,7 @@ impl Step for Gather {
         }))
     }
 
-    fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
+    fn restrict(&mut self, column: usize, keys: &KeySet) {
         self.input.step.restrict(column, keys);
     }
 

@@ -1,7 +1,8 @@
 //! Table scans. Zone maps prune row groups, and each condition reduces the rows for which further columns are decoded.
 
 use super::{
-    Context, Input, KeySet, Reservation, Slices, Step, parallel::Part, resolve_columns, sort,
+    Context, Input, KeySet, Reservation, Slices, Step, order::Order, parallel::Part,
+    resolve_columns, sort,
 };
 use crate::{
     Array, Batch, Bitmap, Result, Table, Type, Value, Zone,
@@ -28,6 +29,8 @@ struct Scan {
 const POSITION: usize = usize::MAX;
 /// The maximum number of rows that are found before their other columns are read.
 const MAX_CHOSEN: usize = 10_000;
+/// The maximum number of row groups that are read to bound the first rows.
+const MAX_SAMPLED_ROW_GROUPS: usize = 4;
 
 pub(super) fn build(
     table: Arc<Table>,
@@ -254,19 +257,25 @@ impl Scan {
         })
     }
 
+    /// Returns whether the zones of a row group allow all conditions to hold.
+    fn may_match(&self, number: usize) -> bool {
+        let zone = |column| self.table.rows.zone(number, column);
+        self.conditions
+            .iter()
+            .all(|condition| may_hold(condition, &zone))
+    }
+
     /// Returns the next row group that may have rows.
     fn next_row_group(&mut self, context: &mut Context<'_>) -> Option<usize> {
-        self.row_groups.find(|number| {
-            let may_match =
-                |condition| may_hold(condition, &|column| self.table.rows.zone(*number, column));
-            let is_needed = self.conditions.iter().all(may_match);
-            context.scanned.skipped += u64::from(!is_needed);
-            is_needed
-                && self
-                    .chosen
-                    .as_ref()
-                    .is_none_or(|chosen| !chosen_in(chosen, *number).is_empty())
-        })
+        loop {
+            let number = self.row_groups.next()?;
+            let may_match = self.may_match(number);
+            context.scanned.skipped += u64::from(!may_match);
+            let has_chosen = |chosen: &Arc<[i64]>| !chosen_in(chosen, number).is_empty();
+            if may_match && self.chosen.as_ref().is_none_or(has_chosen) {
+                return Some(number);
+            }
+        }
     }
 
     fn with_row_groups(&self, row_groups: Range<usize>) -> Scan {
@@ -281,12 +290,84 @@ impl Scan {
         }
     }
 
+    /// Adds a condition that excludes most rows after the first `rows` in the order of `key`, so that zone maps can skip
+    /// them. The bound comes from the row groups whose zones reach furthest ahead.
+    fn bound_first(&mut self, key: &SortKey, rows: usize, context: &mut Context<'_>) -> Result<()> {
+        let Some(output) = key.expr.column().filter(|_| key.is_comparable()) else {
+            return Ok(());
+        };
+        if rows == 0
+            || self.row_groups.len() <= MAX_SAMPLED_ROW_GROUPS
+            || self.conditions.iter().any(Expr::is_random)
+        {
+            return Ok(());
+        }
+        let column = self.outputs[output];
+        let mut candidates: Vec<(Value, usize)> = self
+            .row_groups
+            .clone()
+            .filter(|number| self.may_match(*number))
+            .filter_map(|number| {
+                let zone = self.table.rows.zone(number, column)?;
+                let bound = if key.descending {
+                    zone.most
+                } else {
+                    zone.least.clone()
+                };
+                (!zone.least.is_null()).then_some((bound, number))
+            })
+            .collect();
+        candidates.sort_unstable();
+        if key.descending {
+            candidates.reverse();
+        }
+
+        let sampler = Scan {
+            outputs: vec![column],
+            ..self.with_row_groups(0..0)
+        };
+        let mut sample = Batch::of([key.expr.ty], &[]);
+        for (_, number) in candidates.into_iter().take(MAX_SAMPLED_ROW_GROUPS) {
+            let batch = sampler.read(number, context)?;
+            if batch.rows > 0 {
+                sample = Batch::concat(vec![sample, batch]);
+            }
+            if sample.rows >= rows {
+                let values = sample.columns.remove(0).untagged();
+                let first = Order(vec![Order::key(values.clone(), key)?]).first(sample.rows, rows);
+                self.exclude_after(key, column, values.get(first[rows - 1] as usize));
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Drops the rows whose value in `column` comes after `last` in the order of `key`.
+    fn exclude_after(&mut self, key: &SortKey, column: usize, last: Value) {
+        if last.is_null() {
+            return;
+        }
+        let mut key = key.clone();
+        key.expr.kind = Kind::Column(column);
+        let mut condition = key.up_to(last);
+        if key.nulls_first {
+            let is_null = Expr::test(Op::IsNull, vec![key.expr]);
+            condition = Expr::joined(Op::Or, vec![condition, is_null]);
+        }
+        self.conditions.insert(0, condition);
+    }
+
     /// Finds the first rows by reading only their sort keys (late materialization).
     fn choose(&mut self, context: &mut Context<'_>) -> Result<()> {
         let Some((order, rows)) = self.first.take() else {
             return Ok(());
         };
+        self.bound_first(&order[0], rows, context)?;
         let keys: BTreeSet<usize> = order.iter().flat_map(|key| key.expr.columns()).collect();
+        if self.outputs.len() <= keys.len() + 1 {
+            return Ok(());
+        }
+
         let var = |id, ty| Var {
             id,
             ty,
@@ -348,10 +429,8 @@ impl Step for Scan {
     }
 
     fn keep_first(&mut self, order: Vec<SortKey>, rows: usize) {
-        let keys: BTreeSet<usize> = order.iter().flat_map(|key| key.expr.columns()).collect();
-        let saves_work = self.outputs.len() > keys.len() + 1
-            && self.row_groups.len() > 1
-            && !self.outputs.contains(&POSITION);
+        let saves_work =
+            !order.is_empty() && self.row_groups.len() > 1 && !self.outputs.contains(&POSITION);
         self.first = (saves_work && rows <= MAX_CHOSEN).then_some((order, rows));
     }
 
@@ -365,10 +444,10 @@ impl Step for Scan {
         Some(Box::new(self.with_row_groups(number..number + 1)))
     }
 
-    fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
+    fn restrict(&mut self, column: usize, keys: &KeySet) {
         let id = self.outputs[column];
         let condition = Expr::test(
-            Op::Among(keys.clone()),
+            keys.test(),
             vec![
                 Var {
                     id,

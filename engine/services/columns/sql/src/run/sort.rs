@@ -3,141 +3,18 @@
 use super::{
     BATCH_ROWS, Context, Input, Reservation, Step,
     memory::check_rows,
+    order::Order,
     resolve_keys,
     spill::{Run, SpillFile},
 };
 use crate::{
-    Array, Batch, Result, Subtype,
+    Batch, Result, Subtype, Value,
     expr::{Comparison, Expr, Op},
     plan::SortKey,
-    scale::untagged,
 };
-use std::cmp::Ordering;
 
 /// The number of rows of a run that are written and read at once.
 const RUN_BLOCK_ROWS: usize = 1024;
-
-pub(super) struct Key {
-    array: Array,
-    descending: bool,
-    nulls_first: bool,
-}
-
-/// The sort keys of a set of rows.
-pub(super) struct Order(pub Vec<Key>);
-
-impl Order {
-    /// The memory overhead of sorting, per row.
-    pub const BYTES_PER_ROW: usize = 20;
-
-    pub fn key(mut array: Array, key: &SortKey) -> Result<Key> {
-        if let Some(element) = key.expr.sql_type().element() {
-            let keys = array
-                .values()
-                .map(|value| crate::list::sort_key(element.ty, &value));
-            array = Array::of(crate::Type::Bytes, &keys.collect::<Result<Vec<_>>>()?);
-        }
-        if key.expr.subtype == Subtype::Jsonb {
-            let keys = array.values().map(|value| crate::json::sort_key(&value));
-            array = Array::of(crate::Type::Bytes, &keys.collect::<Result<Vec<_>>>()?);
-        }
-        Ok(Key {
-            array,
-            descending: key.descending,
-            nulls_first: key.nulls_first,
-        })
-    }
-
-    pub fn ascending(array: Array) -> Key {
-        Key {
-            array,
-            descending: false,
-            nulls_first: false,
-        }
-    }
-
-    pub fn of(keys: &[SortKey], batch: &Batch) -> Result<Order> {
-        Ok(Order(
-            keys.iter()
-                .map(|key| Order::key(key.expr.eval(batch)?, key))
-                .collect::<Result<_>>()?,
-        ))
-    }
-
-    pub fn compare(&self, left: u32, other: u32) -> Ordering {
-        let left = left as usize;
-        let other = other as usize;
-        let by = |key: &Key| {
-            let (order, is_reversed) = match (key.array.is_null(left), key.array.is_null(other)) {
-                (false, false) => (key.array.compare(left, other), key.descending),
-                (left, other) => (left.cmp(&other), key.nulls_first),
-            };
-            if is_reversed { order.reverse() } else { order }
-        };
-        self.0
-            .iter()
-            .map(by)
-            .find(|order| order.is_ne())
-            .unwrap_or(Ordering::Equal)
-    }
-
-    /// Returns an abbreviated key for a row: an integer that is consistent with the sort order and decides most
-    /// comparisons.
-    fn prefix(&self, row: usize) -> u64 {
-        let Some(Key {
-            array,
-            descending,
-            nulls_first,
-        }) = self.0.first()
-        else {
-            return 0;
-        };
-        let prefix = match array {
-            _ if array.is_null(row) => return if *nulls_first { 0 } else { u64::MAX },
-            Array::Bool(array) => array.value(row).into(),
-            Array::Int(array) => array.value(row) as u64 ^ 1 << 63,
-            Array::Wide(array) => {
-                untagged(array.value(row)).clamp(i64::MIN.into(), i64::MAX.into()) as u64 ^ 1 << 63
-            }
-            Array::Float(array) => crate::value::ordered_bits(array.value(row)),
-            Array::Text(array) => array
-                .value(row)
-                .iter()
-                .zip((0..8).rev())
-                .map(|(byte, position)| u64::from(*byte) << (8 * position))
-                .sum(),
-        };
-        if *descending { !prefix } else { prefix }
-    }
-
-    /// Returns the indexes of the first `limit` rows in sort order.
-    fn first(&self, rows: usize, limit: usize) -> Vec<u32> {
-        let mut entries: Vec<(u64, u32)> = (0..rows)
-            .map(|row| (self.prefix(row), row as u32))
-            .collect();
-        let order = |left: &(u64, u32), other: &(u64, u32)| {
-            left.0
-                .cmp(&other.0)
-                .then_with(|| self.compare(left.1, other.1).then(left.1.cmp(&other.1)))
-        };
-        if limit < rows {
-            entries.select_nth_unstable_by(limit, order);
-            entries.truncate(limit);
-        }
-        entries.sort_unstable_by(order);
-        entries.iter().map(|(_, row)| *row).collect()
-    }
-
-    /// Returns the indexes of all rows in sort order.
-    pub fn sort(&self, rows: usize) -> Vec<u32> {
-        self.first(rows, rows)
-    }
-}
-
-/// Returns the row indexes in ascending order of these columns, with nulls last.
-pub fn sorted_order(keys: Vec<Array>, rows: usize) -> Vec<u32> {
-    Order(keys.into_iter().map(Order::ascending).collect()).sort(rows)
-}
 
 struct Sort {
     input: Input,
@@ -154,8 +31,13 @@ enum Output {
     Merged(Vec<(Run, Batch)>),
 }
 
-pub(super) fn build(mut input: Input, keys: Vec<SortKey>, limit: Option<usize>) -> Input {
+pub(super) fn build(input: Input, keys: Vec<SortKey>, limit: Option<usize>) -> Input {
     let keys = resolve_keys(keys, &input.columns);
+    build_resolved(input, keys, limit)
+}
+
+/// Like [`build`], for keys that refer to the input's columns by index.
+pub(super) fn build_resolved(mut input: Input, keys: Vec<SortKey>, limit: Option<usize>) -> Input {
     let columns = input.columns.clone();
     if let Some(rows) = limit {
         input.step.keep_first(keys.clone(), rows);
@@ -173,6 +55,24 @@ pub(super) fn build(mut input: Input, keys: Vec<SortKey>, limit: Option<usize>) 
     }
 }
 
+impl SortKey {
+    /// Returns whether the operators `<` and `>` compare its values as sorting does.
+    pub(super) fn is_comparable(&self) -> bool {
+        !self.expr.subtype.is_composite() && self.expr.subtype != Subtype::Jsonb
+    }
+
+    /// Returns a condition that holds for the values up to `last` in sort order, and is null for nulls.
+    pub(super) fn up_to(&self, last: Value) -> Expr {
+        let comparison = if self.descending {
+            Comparison::GreaterOrEqual
+        } else {
+            Comparison::LessOrEqual
+        };
+        let last = Expr::literal(self.expr.ty, last);
+        Expr::test(Op::Compare(comparison), vec![self.expr.clone(), last])
+    }
+}
+
 impl Sort {
     fn first(&self, batches: Vec<Batch>) -> Result<(Batch, Vec<u32>)> {
         let all = Batch::concat(batches);
@@ -183,23 +83,12 @@ impl Sort {
 
     /// Returns a condition that holds only for rows that come after the last of these sorted rows.
     fn cutoff(&self, top_rows: &Batch) -> Result<Option<Expr>> {
-        let SortKey {
-            expr, descending, ..
-        } = &self.keys[0];
-        if top_rows.rows == 0 || expr.subtype.is_composite() || expr.subtype == Subtype::Jsonb {
+        let key = &self.keys[0];
+        if top_rows.rows == 0 || !key.is_comparable() {
             return Ok(None);
         }
-        let last = expr.eval(&top_rows.slice(top_rows.rows - 1, 1))?.get(0);
-        let comparison = if *descending {
-            Comparison::GreaterOrEqual
-        } else {
-            Comparison::LessOrEqual
-        };
-        let is_before = Expr::test(
-            Op::Compare(comparison),
-            vec![expr.clone(), Expr::literal(expr.ty, last)],
-        );
-        Ok(Some(Expr::test(Op::Not, vec![is_before])))
+        let last = key.expr.eval(&top_rows.slice(top_rows.rows - 1, 1))?.get(0);
+        Ok(Some(Expr::test(Op::Not, vec![key.up_to(last)])))
     }
 
     fn consume(&mut self, context: &mut Context<'_>) -> Result<Output> {

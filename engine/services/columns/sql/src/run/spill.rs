@@ -60,15 +60,23 @@ impl Run {
 
     /// Reads the next batch, as it was written.
     pub fn read(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
-        let Some((range, checksum)) = self.blocks.pop_front() else {
+        if self.is_empty() {
             return Ok(None);
-        };
+        }
+        let batch = self.read_at(0, context)?;
+        self.blocks.pop_front();
+        Ok(Some(batch))
+    }
+
+    /// Reads one of the remaining batches, and leaves it in the run.
+    pub fn read_at(&self, index: usize, context: &mut Context<'_>) -> Result<Batch> {
+        let (range, checksum) = self.blocks[index].clone();
         let (file, _) = &*self.file.0.lock().expect("a panic ends the query");
         let bytes = context.files.read_scratch(file, range)?;
         if xxh3_64(&bytes) != checksum {
             return Err(ErrorKind::Storage.because("a temporary file of the query is corrupt"));
         }
-        Ok(Some(decode(&bytes)))
+        Ok(decode(&bytes))
     }
 
     pub fn into_input(self, columns: &[Var]) -> Input {

@@ -39,7 +39,7 @@ impl Step for Filter {
             .transpose()
     }
 
-    fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
+    fn restrict(&mut self, column: usize, keys: &KeySet) {
         self.0.restrict(column, keys);
     }
 
@@ -76,7 +76,7 @@ impl Step for Project {
         self.0.next(context)?.map(computed).transpose()
     }
 
-    fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
+    fn restrict(&mut self, column: usize, keys: &KeySet) {
         if let Some(column) = self.1[column].column() {
             self.0.restrict(column, keys);
         }
@@ -170,7 +170,7 @@ impl Step for Union {
         Ok(None)
     }
 
-    fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
+    fn restrict(&mut self, column: usize, keys: &KeySet) {
         self.0
             .iter_mut()
             .for_each(|input| input.step.restrict(column, keys));
@@ -260,7 +260,7 @@ impl Step for Apply {
         Ok(Some(batch))
     }
 
-    fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
+    fn restrict(&mut self, column: usize, keys: &KeySet) {
         if column < self.input.columns.len() {
             self.input.step.restrict(column, keys);
         }

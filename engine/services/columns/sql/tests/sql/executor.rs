@@ -68,7 +68,17 @@ fn spilling_does_not_change_a_result() {
 #[test]
 fn top_n_matches_a_full_sort() {
     let mut database = database();
-    for order in ["n", "n DESC", "k NULLS FIRST, url DESC", "id % 10, -f"] {
+    for order in [
+        "n",
+        "n DESC",
+        "n DESC NULLS LAST",
+        "id DESC",
+        "url",
+        "f DESC",
+        "k, id DESC",
+        "k NULLS FIRST, url DESC",
+        "id % 10, -f",
+    ] {
         let sql = format!("SELECT * FROM t WHERE id % 9 > 0 ORDER BY {order}");
         let all = database.run(&sql).unwrap().values;
         assert!(
@@ -79,6 +89,54 @@ fn top_n_matches_a_full_sort() {
                 == all[3..33],
             "{sql}"
         );
+    }
+}
+
+#[test]
+fn zone_maps_serve_a_top_n_and_a_join_with_few_strings() {
+    let mut database = database();
+    database.run("CREATE TABLE labels (label text)").unwrap();
+    database
+        .run("INSERT INTO labels SELECT 'label ' || g FROM generate_series(100000, 159999) g")
+        .unwrap();
+    for (sql, first) in [
+        ("SELECT id FROM t ORDER BY id DESC LIMIT 10", "60000"),
+        ("SELECT * FROM t WHERE k > 3 ORDER BY id LIMIT 10", "4"),
+        (
+            "SELECT label FROM labels JOIN (VALUES ('label 123456'), (NULL)) v (key) ON label = key",
+            "label 123456",
+        ),
+    ] {
+        let rows = database.run(sql).unwrap().values;
+        assert_eq!(rows[0][0].as_deref(), Some(first), "{sql}");
+        assert!(database.scanned.get().skipped >= 7, "{sql}");
+    }
+}
+
+#[test]
+fn windows_over_partitions_larger_than_memory_give_the_same_results() {
+    let mut database = database();
+    for window in [
+        "row_number() OVER ()",
+        "dense_rank() OVER (PARTITION BY id % 2 ORDER BY k DESC)",
+        "cume_dist() OVER (ORDER BY k)",
+        "ntile(7) OVER (PARTITION BY k IS NULL ORDER BY url)",
+        "lag(url, 20000, 'none') OVER (ORDER BY n NULLS FIRST)",
+        "last_value(id) OVER (ORDER BY k)",
+        "avg(n) OVER (ORDER BY id ROWS 2 PRECEDING)",
+        "sum(n) OVER (PARTITION BY id % 2)",
+        "min(url) OVER (ORDER BY n DESC RANGE BETWEEN 900 PRECEDING AND 40 FOLLOWING)",
+        "count(n) OVER (ORDER BY k GROUPS BETWEEN 2 PRECEDING AND 1 FOLLOWING EXCLUDE TIES)",
+    ] {
+        let sql = format!("SELECT id, length(url), {window} FROM t");
+        let [in_memory, spilled] = [None, Some(4 << 20)].map(|max_bytes| {
+            database.max_bytes = max_bytes;
+            let mut rows = database.run(&sql).expect(&sql).values;
+            assert_eq!(database.spilled.take() > 0, max_bytes.is_some(), "{sql}");
+            rows.sort();
+            rows
+        });
+        assert!(in_memory == spilled, "{sql}");
     }
 }
 

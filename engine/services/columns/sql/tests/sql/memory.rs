@@ -2,9 +2,9 @@
 
 use crate::{Database, Rows};
 use holdfast_sql::{
-    Array, Batch, Budget, Catalog, ColumnRules, Command, Context, Dialect, Environment, Error,
-    ErrorKind, Field, FileName, Files, Moment, Name, Planner, Query, Result, Scanned, Scratch,
-    SessionZone, SqlType, Statement, Table, TableRules, Task, Type, Value,
+    Array, Batch, Bitmap, Budget, Catalog, ColumnRules, Command, Context, Dialect, Environment,
+    Error, ErrorKind, Field, FileName, Files, InMemory, Moment, Name, Planner, Query, Result,
+    Scanned, Scratch, SessionZone, SqlType, Statement, Table, TableRules, Task, Type, Value, Zone,
     command::{Constraint, Write},
     list, parse_in,
     statement::Control,
@@ -13,6 +13,7 @@ use std::{
     cell::Cell,
     collections::{BTreeMap, BTreeSet},
     ops::Range,
+    sync::Arc,
     thread::JoinHandle,
 };
 
@@ -30,6 +31,8 @@ pub struct Memory {
     pub workers: usize,
     /// The number of bytes that queries have written to temporary files.
     pub spilled: Cell<usize>,
+    /// The statistics of the last query.
+    pub scanned: Cell<Scanned>,
 }
 
 impl Catalog for Memory {
@@ -44,10 +47,41 @@ impl Catalog for Memory {
         let (fields, subtypes) = columns
             .map(|column: ColumnRules| (column.field, column.subtype))
             .unzip();
-        Ok(Table {
+        let table = Table {
+            name: name.table.clone(),
+            fields,
             hidden: 1,
-            ..Table::in_memory(&name.table, fields, batches.clone()).with_subtypes(subtypes)
-        })
+            rows: Arc::new(WithZones(InMemory(batches.clone()))),
+        };
+        Ok(table.with_subtypes(subtypes))
+    }
+}
+
+/// Rows with zone maps, as stored tables have them.
+#[derive(Debug)]
+struct WithZones(InMemory);
+
+impl holdfast_sql::Rows for WithZones {
+    fn pieces(&self) -> usize {
+        self.0.pieces()
+    }
+
+    fn rows(&self, row_group: usize) -> usize {
+        self.0.rows(row_group)
+    }
+
+    fn zone(&self, row_group: usize, column: usize) -> Option<Zone> {
+        Some(Zone::of(&self.0.0[row_group].columns[column]))
+    }
+
+    fn read(
+        &self,
+        files: &mut dyn Files,
+        row_group: usize,
+        column: usize,
+        mask: Option<&Bitmap>,
+    ) -> Result<Array> {
+        self.0.read(files, row_group, column, mask)
     }
 }
 
@@ -113,6 +147,7 @@ impl Memory {
         let mut cursor = query.run();
         let batches = std::iter::from_fn(|| cursor.next(&mut context).transpose()).collect();
 
+        self.scanned.set(context.scanned);
         drop(cursor);
         machine
             .threads
