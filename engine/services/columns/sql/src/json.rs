@@ -3,7 +3,7 @@
 use crate::{ErrorKind, Result, SqlType, Subtype, Type, Value, excerpt, list};
 use serde::{Deserialize, Deserializer, de};
 use serde_json::value::RawValue;
-use std::fmt;
+use std::{borrow::Cow, fmt};
 
 /// The maximum nesting depth.
 const MAX_DEPTH: usize = 100;
@@ -58,6 +58,43 @@ pub(crate) fn members(json: &str) -> Option<Vec<(String, &str)>> {
     )
 }
 
+/// Returns the last member of an object that has this name, or `None` for other JSON. It allocates nothing.
+pub(crate) fn member<'j>(json: &'j str, name: &[u8]) -> Option<&'j str> {
+    let mut deserializer = serde_json::Deserializer::from_str(json);
+    let found = deserializer.deserialize_map(Member(name)).ok()?;
+    deserializer.end().ok()?;
+    found.map(RawValue::get)
+}
+
+/// Finds the member with a name.
+struct Member<'n>(&'n [u8]);
+
+impl<'de> de::Visitor<'de> for Member<'_> {
+    type Value = Option<&'de RawValue>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: de::MapAccess<'de>>(
+        self,
+        mut map: A,
+    ) -> std::result::Result<Self::Value, A::Error> {
+        #[derive(Deserialize)]
+        struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
+
+        let mut found = None;
+        while let Some(Name(name)) = map.next_key()? {
+            if name.as_bytes() == self.0 {
+                found = Some(map.next_value()?);
+            } else {
+                map.next_value::<de::IgnoredAny>()?;
+            }
+        }
+        Ok(found)
+    }
+}
+
 /// Returns the elements of an array, or `None` for other JSON.
 pub(crate) fn elements(json: &str) -> Option<Vec<&str>> {
     let elements: Vec<&RawValue> = serde_json::from_str(json).ok()?;
@@ -68,6 +105,8 @@ pub(crate) fn elements(json: &str) -> Option<Vec<&str>> {
 pub(crate) fn unquoted(json: &str) -> Value {
     match json.trim_ascii() {
         "null" => Value::Null,
+        // Parsing would only build an error.
+        json if !json.starts_with('"') => json.into(),
         json => serde_json::from_str::<String>(json)
             .unwrap_or_else(|_| json.to_owned())
             .into(),

@@ -166,7 +166,10 @@ impl Type {
             _ if self.is_infinite(number) => true,
             Type::Date => DAYS.contains(&number),
             Type::Time => (0..i128::from(DAY)).contains(&number),
-            Type::Timestamp | Type::TimestampTz => DAYS.contains(&number.div_euclid(DAY.into())),
+            Type::Timestamp | Type::TimestampTz => {
+                let day = i128::from(DAY);
+                (DAYS.start() * day..(DAYS.end() + 1) * day).contains(&number)
+            }
             Type::Interval => i64::try_from(number >> 32).is_ok(),
             _ => i64::try_from(number).is_ok(),
         }

@@ -1,6 +1,6 @@
 //! Converts values to other types.
 
-use super::{arithmetic, round_division};
+use super::{arithmetic, check_finite, round_division};
 use crate::{
     Array, Batch, Builder, ErrorKind, Result, Type, Value,
     expr::{Arithmetic, Expr, Var},
@@ -8,6 +8,7 @@ use crate::{
     types::power,
 };
 use polars_arrow::array::PrimitiveArray;
+use serde::de::IgnoredAny;
 
 /// Returns whether `CAST` can convert from one type to the other.
 pub(crate) fn can_cast(from: Type, to: Type) -> bool {
@@ -64,6 +65,30 @@ pub(super) fn cast_narrow(array: &Array, from: Type, to: Type) -> Result<Array> 
                 PrimitiveArray::from_vec(floats).with_validity(array.validity().cloned()),
             ))
         }
+        Array::Int(times)
+            if matches!(from, Type::Timestamp | Type::TimestampTz)
+                && to == Type::Date
+                && check_finite(array, from, "a cast").is_ok() =>
+        {
+            let dates = times.values().iter().map(|time| time.div_euclid(DAY));
+            Ok(Array::ints(dates.collect()).with_validity(array.validity().cloned()))
+        }
+        Array::Int(numbers)
+            if from.is_integer()
+                && to.is_integer()
+                && numbers
+                    .non_null_values_iter()
+                    .all(|number| to.holds(number.into())) =>
+        {
+            Ok(array.clone())
+        }
+        // Valid JSON keeps its text.
+        Array::Text(texts)
+            if (from, to) == (Type::Text, Type::Json)
+                && texts.non_null_values_iter().all(is_json) =>
+        {
+            Ok(array.clone())
+        }
         _ => {
             let mut results = Builder::new(to);
             for value in array.values() {
@@ -72,6 +97,10 @@ pub(super) fn cast_narrow(array: &Array, from: Type, to: Type) -> Result<Array> 
             Ok(results.finish())
         }
     }
+}
+
+fn is_json(text: &[u8]) -> bool {
+    str::from_utf8(text).is_ok_and(|text| serde_json::from_str::<IgnoredAny>(text).is_ok())
 }
 
 pub(crate) fn cast_value(value: Value, from: Type, to: Type) -> Result<Value> {

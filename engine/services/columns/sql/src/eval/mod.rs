@@ -1,15 +1,14 @@
 //! Evaluates expressions over a batch. A single-row result represents a constant for all rows.
 
 mod arithmetic;
+mod calls;
 mod cast;
 mod pattern;
 mod posix;
 
 use crate::{
-    Array, Batch, Bitmap, Builder, ErrorKind, ExternalFunction, Result, Subtype, Type, Value, bits,
+    Array, Batch, Bitmap, Builder, ErrorKind, Result, Subtype, Type, Value, bits,
     expr::{Arithmetic, Comparison, Expr, Kind, Op},
-    functions::{Call, Function},
-    scale::untagged,
 };
 pub(crate) use arithmetic::{division_by_zero, round_division};
 pub use cast::cast;
@@ -157,14 +156,23 @@ impl Expr {
                     .collect();
                 Ok(Array::of(self.ty, &values))
             }
+            // `FILTER` and most uses of `CASE` only select between columns and constants.
+            Op::Case
+                if let [condition, then, otherwise] = &arguments[..]
+                    && then.is_leaf()
+                    && otherwise.is_leaf() =>
+            {
+                let mask = condition.true_mask(batch)?;
+                select(&mask, then, otherwise, batch)
+            }
             Op::Case | Op::Coalesce => choose(op, arguments, batch),
             Op::In(values) => {
                 first().map(|array| tested(&array, among(&array, arguments[0].ty, values)))
             }
             Op::Matches(pattern) => first().map(|array| tested(&array, pattern.matches(&array))),
             Op::Among(keys) => first().map(|array| tested(&array, keys.contains(&array))),
-            Op::Function(function) => call(function, arguments, self.ty, batch),
-            Op::External(function) => call_external(function, arguments, batch),
+            Op::Function(function) => calls::call(function, arguments, self.ty, batch),
+            Op::External(function) => calls::call_external(function, arguments, batch),
             Op::Let(number) => {
                 let mut batch = batch.clone();
                 let mut body = arguments[1].clone();
@@ -189,6 +197,11 @@ impl Expr {
                 )))
             }
         }
+    }
+
+    /// Returns whether the expression is a column or a constant, which can be evaluated for any row at no cost.
+    fn is_leaf(&self) -> bool {
+        matches!(self.kind, Kind::Column(_) | Kind::Literal(_))
     }
 
     /// Evaluates the expression for the given rows only, since other rows might cause an error.
@@ -259,6 +272,26 @@ fn logic(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
     }
     let validity = (unknown.set_bits() > 0).then(|| &decided | &!&unknown);
     Ok(Array::bools(if *op == Op::Or { decided } else { !&decided }).with_validity(validity))
+}
+
+/// Returns the values of `then` in the rows of `mask`, and those of `otherwise` in the others.
+fn select(mask: &Bitmap, then: &Expr, otherwise: &Expr, batch: &Batch) -> Result<Array> {
+    if otherwise.value().is_some_and(Value::is_null) {
+        let values = then.eval_scaled(batch)?;
+        let validity = combine_validities_and(values.validity(), Some(mask));
+        return Ok(values.with_validity(validity));
+    }
+
+    let evaluate = |expr: &Expr| expr.compute_scaled(batch).map(|array| expr.widened(array));
+    let sides = [evaluate(otherwise)?, evaluate(then)?];
+    let starts = [0, sides[0].len()];
+    // A constant has one row.
+    let strides = sides.each_ref().map(|side| usize::from(side.len() > 1));
+    let indexes = mask.iter().map(usize::from).enumerate();
+    let indexes: Vec<u32> = indexes
+        .map(|(row, side)| (starts[side] + row * strides[side]) as u32)
+        .collect();
+    Ok(Array::concat(&sides).take(&indexes))
 }
 
 /// Evaluates `CASE` or `coalesce`. Each branch is evaluated only for the rows that reach it.
@@ -373,65 +406,6 @@ fn among(array: &Array, ty: Type, values: &[Value]) -> Bitmap {
     }
 }
 
-/// Calls a function for each row.
-fn call(function: &Function, arguments: &[Expr], ty: Type, batch: &Batch) -> Result<Array> {
-    let arrays = arguments
-        .iter()
-        .map(|argument| {
-            if function.keeps_scale {
-                argument.compute_scaled(batch)
-            } else {
-                argument.compute(batch)
-            }
-        })
-        .collect::<Result<Vec<_>>>()?;
-    let mut call = Call::new(
-        arrays.iter().map(|array| array.get(0)).collect(),
-        &arguments.iter().map(Expr::sql_type).collect::<Vec<_>>(),
-        ty,
-    );
-    if !function.takes_nulls {
-        arguments
-            .iter()
-            .zip(&arrays)
-            .try_for_each(|(argument, array)| check_finite(array, argument.ty, function.name()))?;
-    }
-    let mut results = Builder::new(ty);
-    let mut bytes = 0;
-    for row in 0..arrays.iter().map(Array::len).max().unwrap_or(1) {
-        for (value, array) in call
-            .values
-            .iter_mut()
-            .zip(&arrays)
-            .filter(|(_, array)| array.len() > 1)
-        {
-            match (value, array) {
-                (Value::Text(text), Array::Text(texts)) if !array.is_null(row) => {
-                    texts.value(row).clone_into(text)
-                }
-                (value, _) => *value = array.get(row),
-            }
-        }
-        let result = if function.takes_nulls || !call.values.iter().any(Value::is_null) {
-            (function.run)(&mut call)?
-        } else {
-            Value::Null
-        };
-        if matches!(result, Value::Int(number) if !ty.holds(untagged(number))) {
-            return Err(ty.out_of_range(&format!("the result of {}", function.name())));
-        }
-        bytes += result.bytes().len();
-        if bytes > MAX_TEXT_BYTES {
-            return Err(ErrorKind::Memory.because(format!(
-                "{} returns more than {MAX_TEXT_BYTES} bytes for one batch of rows",
-                function.name()
-            )));
-        }
-        results.push(&result);
-    }
-    Ok(results.finish())
-}
-
 /// Rejects infinite dates and timestamps, which can only be stored, compared and cast.
 fn check_finite(array: &Array, ty: Type, operation: &str) -> Result<()> {
     match (array, ty.infinity()) {
@@ -446,24 +420,4 @@ fn check_finite(array: &Array, ty: Type, operation: &str) -> Result<()> {
         }
         _ => Ok(()),
     }
-}
-
-fn call_external(function: &ExternalFunction, arguments: &[Expr], batch: &Batch) -> Result<Array> {
-    let columns = arguments
-        .iter()
-        .map(|argument| argument.eval(batch))
-        .collect::<Result<_>>()?;
-    let arguments = Batch {
-        rows: batch.rows,
-        columns,
-    };
-    let mut results = Builder::new(function.result.ty);
-    for values in (0..batch.rows).map(|row| arguments.row(row)) {
-        results.push(&if values.iter().any(Value::is_null) {
-            Value::Null
-        } else {
-            (function.run)(&values)?
-        });
-    }
-    Ok(results.finish())
 }

@@ -13,7 +13,8 @@ const MOMENT: ParameterType = ParameterType::Moment;
 pub(super) const ALL: &[Function] = &[
     function(":extract", &[TEXT, ParameterType::Any], Int64, |c| {
         whole_part(c).map(Value::from)
-    }),
+    })
+    .with_resolution(unit_resolution),
     function(
         ":extract_seconds",
         &[TEXT, ParameterType::Any],
@@ -23,6 +24,7 @@ pub(super) const ALL: &[Function] = &[
     function("date_trunc datetrunc", &[TEXT, MOMENT], Timestamp, |c| {
         truncate(c.int(1), &c.text(0)).map(Value::from)
     })
+    .with_resolution(unit_resolution)
     .typed_as(1),
     function("date_bin", &[INTERVAL, MOMENT, MOMENT], Timestamp, date_bin)
         .optional(1)
@@ -261,6 +263,20 @@ fn units_before(time: i64, unit: Interval) -> i64 {
     }
     let (year, month, _) = civil(time.div_euclid(DAY));
     (year * 12 + month - 1) / i64::from(unit.months)
+}
+
+/// Returns the [resolution](Function::resolution) of a function that extracts a unit from a timestamp, or truncates to it.
+pub(super) fn unit_resolution(call: &Call) -> i64 {
+    if !matches!(call.types[1], Timestamp | TimestampTz) {
+        return 1;
+    }
+    match call.text(0).to_lowercase().trim_end_matches('s') {
+        "second" => SECOND,
+        "minute" => MINUTE,
+        "hour" => HOUR,
+        "day" | "dow" | "isodow" | "doy" | "week" | "month" | "quarter" | "year" | "isoyear" => DAY,
+        _ => 1,
+    }
 }
 
 fn unit_of(name: &str) -> Result<Interval> {

@@ -218,10 +218,7 @@ pub(super) fn member<'j>(text: &'j str, key: &Value) -> Option<&'j str> {
     match key {
         Value::Int(position) => json::elements(text)
             .and_then(|elements| Some(elements[index(*position, elements.len())?])),
-        name => json::members(text)?
-            .into_iter()
-            .rfind(|(own, _)| own.as_bytes() == name.bytes())
-            .map(|(_, value)| value),
+        name => json::member(text, name.bytes()),
     }
 }
 

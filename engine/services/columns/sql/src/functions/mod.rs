@@ -72,6 +72,9 @@ pub(crate) struct Function {
     pub makes_nulls: bool,
     /// Whether the function is called with tagged [scales](crate::scale), and may tag its result.
     pub keeps_scale: bool,
+    /// Given the first row, returns the width of the intervals within which the result does not depend on the only
+    /// argument that varies. They lie between the multiples of that width.
+    pub resolution: fn(&Call) -> i64,
     pub run: Run,
 }
 
@@ -99,6 +102,7 @@ const fn function(
         takes_nulls: false,
         makes_nulls: false,
         keeps_scale: false,
+        resolution: |_| 1,
         run,
     }
 }
@@ -176,6 +180,10 @@ impl Function {
             keeps_scale: true,
             ..self
         }
+    }
+
+    const fn with_resolution(self, resolution: fn(&Call) -> i64) -> Function {
+        Function { resolution, ..self }
     }
 
     const fn making_nulls(self) -> Function {

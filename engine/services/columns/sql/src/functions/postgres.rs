@@ -24,9 +24,11 @@ pub(super) const ALL: &[Function] = &[
         c.session_zone()?.read_postgres(c.result, &c.text(1))
     }),
     function("pg::extract", &[TEXT, ANY], Int64, extract)
+        .with_resolution(dates::unit_resolution)
         .taking_nulls()
         .making_nulls(),
     function("pg:date_trunc", &[TEXT, MOMENT], Timestamp, date_trunc)
+        .with_resolution(dates::unit_resolution)
         .typed_as(1)
         .taking_nulls(),
     function(":round_time", &[ANY, INT], Timestamp, |c| {

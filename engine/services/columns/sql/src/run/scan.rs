@@ -29,8 +29,8 @@ struct Scan {
 const POSITION: usize = usize::MAX;
 /// The maximum number of rows that are found before their other columns are read.
 const MAX_CHOSEN: usize = 10_000;
-/// The maximum number of row groups that are read to bound the first rows.
-const MAX_SAMPLED_ROW_GROUPS: usize = 4;
+/// A quarter of the row groups may be read to bound the first rows, or this many if that is more.
+const MIN_SAMPLED_ROW_GROUPS: usize = 4;
 
 pub(super) fn build(
     table: Arc<Table>,
@@ -297,7 +297,7 @@ impl Scan {
             return Ok(());
         };
         if rows == 0
-            || self.row_groups.len() <= MAX_SAMPLED_ROW_GROUPS
+            || self.row_groups.len() <= MIN_SAMPLED_ROW_GROUPS
             || self.conditions.iter().any(Expr::is_random)
         {
             return Ok(());
@@ -326,19 +326,33 @@ impl Scan {
             outputs: vec![column],
             ..self.with_row_groups(0..0)
         };
-        let mut sample = Batch::of([key.expr.ty], &[]);
-        for (_, number) in candidates.into_iter().take(MAX_SAMPLED_ROW_GROUPS) {
-            let batch = sampler.read(number, context)?;
-            if batch.rows > 0 {
-                sample = Batch::concat(vec![sample, batch]);
-            }
-            if sample.rows >= rows {
-                let values = sample.columns.remove(0).untagged();
-                let first = Order(vec![Order::key(values.clone(), key)?]).first(sample.rows, rows);
-                self.exclude_after(key, column, values.get(first[rows - 1] as usize));
+        let limit = (self.row_groups.len() / 4).max(MIN_SAMPLED_ROW_GROUPS);
+        let mut best = Array::of(key.expr.ty, []);
+        let mut last = Value::Null;
+        for (bound, number) in candidates.into_iter().take(limit) {
+            let may_improve = if key.descending {
+                bound > last
+            } else {
+                bound < last
+            };
+            if !last.is_null() && !may_improve {
                 break;
             }
+            let Some(values) = sampler.read(number, context)?.columns.pop() else {
+                continue;
+            };
+            // Rows with nulls are kept if they come first, so they need no bound.
+            let values = values
+                .validity()
+                .map_or(values.clone(), |valid| values.filter(valid));
+            let values = Array::concat([&best, &values.untagged()]);
+            let order = Order(vec![Order::key(values.clone(), key)?]);
+            best = values.take(&order.first(values.len(), rows)).compact();
+            if best.len() == rows {
+                last = best.get(rows - 1);
+            }
         }
+        self.exclude_after(key, column, last);
         Ok(())
     }
 

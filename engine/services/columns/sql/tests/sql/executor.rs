@@ -141,6 +141,66 @@ fn windows_over_partitions_larger_than_memory_give_the_same_results() {
 }
 
 #[test]
+fn functions_of_repeated_days_and_hours_match_those_of_single_rows() {
+    let mut database = Memory::default();
+    database
+        .run("CREATE TABLE t (time timestamp, zoned timestamptz, zero int)")
+        .unwrap();
+    database.run("SET TIME ZONE 'Asia/Kathmandu'").unwrap();
+    for step in ["0.0007 s", "0.3 s", "7 s", "11 min", "5 h"] {
+        let time = format!("timestamp '1969-12-31 23:59:59.9' + nullif(g, 9) * interval '{step}'");
+        database.run("DELETE FROM t").unwrap();
+        let insert =
+            format!("INSERT INTO t SELECT {time}, {time}, 0 FROM generate_series(1, 400) g");
+        database.run(&insert).unwrap();
+
+        let truncations = [
+            "milliseconds",
+            "second",
+            "Minutes",
+            "hour",
+            "day",
+            "week",
+            "year",
+        ];
+        let templates = ["YYYY-MM", "Dy DDD", "HH12 am", "MI", "SSSS", "MS", "FF6"];
+        for column in ["time", "zoned"] {
+            // A second argument that varies prevents the reuse of results.
+            let varying = |text: &str| format!("'{text}' || repeat('x', zero)");
+            let truncated = truncations.map(|unit| {
+                format!(
+                    "date_trunc('{unit}', {column}), date_trunc({}, {column})",
+                    varying(unit)
+                )
+            });
+            let formatted = templates.map(|template| {
+                format!(
+                    "to_char({column}, '{template}'), to_char({column}, {})",
+                    varying(template)
+                )
+            });
+            let extracted =
+                [("minute", "MI"), ("hour", "HH24"), ("doy", "DDD")].map(|(unit, template)| {
+                    format!(
+                        "extract({unit} FROM {column})::int, to_char({column}, {})::int",
+                        varying(template)
+                    )
+                });
+            for pair in truncated.iter().chain(&formatted).chain(&extracted) {
+                let rows = database
+                    .run(&format!("SELECT {pair} FROM t"))
+                    .expect(pair)
+                    .values;
+                assert!(
+                    rows.iter().all(|row| row[0] == row[1]),
+                    "{pair}, every {step}"
+                );
+            }
+        }
+    }
+}
+
+#[test]
 fn a_range_join_does_not_compare_all_pairs() {
     let mut database = database();
     database.max_steps = Some(500);

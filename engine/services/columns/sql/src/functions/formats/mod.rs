@@ -25,6 +25,7 @@ pub(super) const ALL: &[Function] = &[
     ),
     // The first argument of these three is the session's time zone.
     function(":format_time", &[TEXT, ANY, TEXT], Text, time::to_char)
+        .with_resolution(time::resolution)
         .taking_nulls()
         .making_nulls(),
     function(":parse_date", &[TEXT, TEXT, TEXT], Date, |c| {
@@ -83,7 +84,9 @@ struct Field<'t> {
 
 /// Returns the pattern at the start of a template. It is in one case, except that a name may be capitalized.
 fn pattern<'t>(template: &'t str, patterns: &[&'static str]) -> Option<Field<'t>> {
-    patterns.iter().find_map(|name| {
+    let initial = template.bytes().next()?.to_ascii_uppercase();
+    let mut candidates = patterns.iter().filter(|name| name.as_bytes()[0] == initial);
+    candidates.find_map(|name| {
         let written = template
             .get(..name.len())
             .filter(|written| written.eq_ignore_ascii_case(name))?;

@@ -21,6 +21,32 @@ struct Fields<'z> {
     zone: Option<(&'z SessionZone, i64)>,
 }
 
+/// Returns the length of the smallest unit that a template shows of a timestamp.
+pub(super) fn resolution(call: &Call) -> i64 {
+    let is_local = match call.types[1] {
+        Type::Timestamp => true,
+        Type::TimestampTz => call.session_zone().is_ok_and(SessionZone::is_utc),
+        _ => return 1,
+    };
+    // A zone can change its offset at any second.
+    let longest = if is_local { DAY } else { SECOND };
+
+    let template = call.text(2);
+    let units = items(&template, time_field)
+        .into_iter()
+        .map(|item| match item {
+            Item::Plain(_) | Item::Quoted(_) => DAY,
+            Item::Field(field) => match field.name {
+                "HH24" | "HH12" | "HH" | "AM" | "PM" | "A.M." | "P.M." => HOUR,
+                "MI" => MINUTE,
+                "SS" | "SSSS" | "SSSSS" => SECOND,
+                name if super::parse::fraction_digits(name).is_some() => 1,
+                _ => DAY,
+            },
+        });
+    units.fold(longest, i64::min)
+}
+
 pub(super) fn to_char(call: &mut Call) -> Result<Value> {
     let ty = call.types[1];
     let template = call.text(2);
