@@ -74,13 +74,10 @@ pub(super) fn cast_narrow(array: &Array, from: Type, to: Type) -> Result<Array> 
             Ok(Array::ints(dates.collect()).with_validity(array.validity().cloned()))
         }
         Array::Int(numbers)
-            if from.is_integer()
-                && to.is_integer()
-                && numbers
-                    .non_null_values_iter()
-                    .all(|number| to.holds(number.into())) =>
+            if from.is_number()
+                && let Some(rounded) = to_integers(numbers, from, to) =>
         {
-            Ok(array.clone())
+            Ok(rounded)
         }
         // Valid JSON keeps its text.
         Array::Text(texts)
@@ -97,6 +94,24 @@ pub(super) fn cast_narrow(array: &Array, from: Type, to: Type) -> Result<Array> 
             Ok(results.finish())
         }
     }
+}
+
+/// Rounds numbers to an integer type, with halves away from zero. Returns `None` if that is not possible in 64 bits.
+fn to_integers(numbers: &PrimitiveArray<i64>, from: Type, to: Type) -> Option<Array> {
+    if !to.is_integer() || from.scale() > Type::NARROW_DIGITS {
+        return None;
+    }
+    let unit = power(from.scale()) as i64;
+    let round = |number: &i64| {
+        let rounds_away = 2 * (number % unit).abs() >= unit;
+        number / unit + number.signum() * i64::from(rounds_away)
+    };
+    let rounded = PrimitiveArray::from_vec(numbers.values().iter().map(round).collect());
+    let rounded = rounded.with_validity(numbers.validity().cloned());
+    let fits = rounded
+        .non_null_values_iter()
+        .all(|number| to.holds(number.into()));
+    fits.then_some(Array::Int(rounded))
 }
 
 fn is_json(text: &[u8]) -> bool {

@@ -10,7 +10,7 @@ use super::{
 use crate::{
     Array, Batch, Builder, Result, Subtype, Type, Value,
     expr::Var,
-    plan::{Aggregate, Fold},
+    plan::{Aggregate, Fold, SortKey},
     time::Interval,
 };
 use std::{cmp::Ordering, ops::Range};
@@ -38,7 +38,7 @@ enum State {
     /// The sums of values and of their squares.
     Moments(Vec<[CompensatedSum; 2]>),
     Values(Vec<Value>),
-    /// The group, argument and sort keys of each row.
+    /// The group, argument and other sort keys of each row.
     Rows(Vec<Batch>),
 }
 
@@ -75,6 +75,14 @@ impl CompensatedSum {
         } else {
             self.0
         }
+    }
+}
+
+impl Aggregate {
+    /// Returns 1 if the argument is also the first sort key, which then needs no column of its own, and otherwise 0.
+    fn keys_in_argument(&self) -> usize {
+        let is_same = |key: &SortKey| key.expr == self.argument && !key.expr.is_random();
+        usize::from(self.order.first().is_some_and(is_same))
     }
 }
 
@@ -164,11 +172,8 @@ impl Directory {
         }
         let valid = values.validity().cloned();
         if let State::Rows(rows) = &mut self.state {
-            let keys = self
-                .call
-                .order
-                .iter()
-                .map(|key| key.expr.eval_scaled(batch));
+            let keys = self.call.order.iter().skip(self.call.keys_in_argument());
+            let keys = keys.map(|key| key.expr.eval_scaled(batch));
             let all = Batch {
                 rows: batch.rows,
                 columns: [Ok(numbered()), Ok(values)]
@@ -390,7 +395,7 @@ impl Directory {
             if !batches.is_empty() {
                 let all = Batch::concat(std::mem::take(batches));
                 check_rows(all.rows)?;
-                let keys = all.columns[2..]
+                let keys = all.columns[2 - self.call.keys_in_argument()..]
                     .iter()
                     .zip(&self.call.order)
                     .map(|(array, key)| Order::key(array.clone(), key));

@@ -13,6 +13,8 @@ const SHORT: u32 = 7;
 /// The number of slots from which a table exceeds the cache, and the number of keys that are then loaded together.
 const LARGE: usize = 1 << 16;
 const PRELOADED: usize = 64;
+/// The maximum number of slots per key for which a table is indexed directly. A hash table has two to four.
+const MAX_DIRECT_SLOTS: u64 = 4;
 
 /// A set of keys, each encoded as a fixed number of 64-bit words. Long strings are interned. After the first null,
 /// extra words hold a null mask.
@@ -24,6 +26,8 @@ pub(super) struct Keys {
     marks_nulls: bool,
     /// A hash table of key ids, with linear probing. It stays empty while single-word keys arrive in ascending order.
     slots: Vec<u32>,
+    /// If this is set, `slots` is no hash table, but is indexed by a key's distance from this word.
+    first_word: Option<u64>,
     texts: Texts,
 }
 
@@ -98,6 +102,7 @@ impl Keys {
             let is_new = rows > 0 && std::mem::replace(&mut self.count, 1) == 0;
             return (vec![0; rows], if is_new { vec![0] } else { Vec::new() });
         }
+        assert!(self.first_word.is_none(), "the keys are finished");
         self.prepare_for_nulls(columns);
         let (words, width) = encode(columns, rows, self.marks_nulls, |text| {
             self.texts.insert(text)
@@ -127,14 +132,36 @@ impl Keys {
         }
     }
 
-    /// Builds the hash table, if it has not been needed yet. Must be called before a lookup.
+    /// Ends the insertions, and builds the table for lookups.
     pub fn finish(&mut self) {
+        if self.words.len() == self.count && self.index_directly() {
+            return;
+        }
         if self.slots.is_empty() && !self.words.is_empty() {
             self.rehash(
                 (2 * self.count).next_power_of_two(),
                 self.words.len() / self.count,
             );
         }
+    }
+
+    /// Replaces the hash table of single-word keys by an array, if they are dense, as generated ids are. Returns whether it did.
+    fn index_directly(&mut self) -> bool {
+        let numbers = || self.words.iter().map(|word| word.cast_signed());
+        let Some((min, max)) = numbers().min().zip(numbers().max()) else {
+            return false;
+        };
+        if max.abs_diff(min) >= MAX_DIRECT_SLOTS * self.count as u64 {
+            return false;
+        }
+
+        self.slots.clear();
+        self.slots.resize(max.abs_diff(min) as usize + 1, ABSENT);
+        for (number, id) in numbers().zip(0..) {
+            self.slots[number.abs_diff(min) as usize] = id;
+        }
+        self.first_word = Some(min.cast_unsigned());
+        true
     }
 
     /// Looks up the key id of each row. A key that contains a null never matches.
@@ -160,6 +187,13 @@ impl Keys {
                 .unwrap_or(u64::MAX)
         });
         match width {
+            1 if let Some(first) = self.first_word => {
+                let find = |word: &u64| self.slots.get(word.wrapping_sub(first) as usize);
+                words
+                    .iter()
+                    .map(|word| find(word).map_or(ABSENT, |id| *id))
+                    .collect()
+            }
             1 => self.find_words(&words, 1),
             2 => self.find_words(&words, 2),
             _ => self.find_words(&words, width),

@@ -256,9 +256,7 @@ fn build(mut plan: Plan, needed: &BTreeSet<Id>) -> Input {
         Plan::Window(input, var, _) | Plan::Apply(input, var, _) if !needed.contains(&var.id) => {
             build(*input, needed)
         }
-        Plan::Window(input, var, call) => {
-            window::build(build(*input, &used).gathered(), var, *call)
-        }
+        Plan::Window(input, var, call) => window::build(*input, var, *call, used),
         Plan::Sort(input, keys, limit) => sort::build(build(*input, &used), keys, limit),
         Plan::Limit(input, skipped, limit) => {
             steps::limit(build(*input, &used).gathered(), skipped, limit)

@@ -125,6 +125,7 @@ fn windows_over_partitions_larger_than_memory_give_the_same_results() {
         "last_value(id) OVER (ORDER BY k)",
         "avg(n) OVER (ORDER BY id ROWS 2 PRECEDING)",
         "sum(n) OVER (PARTITION BY id % 2)",
+        "lead(f) OVER (ORDER BY n), rank() OVER (ORDER BY n), rank() OVER (PARTITION BY n)",
         "min(url) OVER (ORDER BY n DESC RANGE BETWEEN 900 PRECEDING AND 40 FOLLOWING)",
         "count(n) OVER (ORDER BY k GROUPS BETWEEN 2 PRECEDING AND 1 FOLLOWING EXCLUDE TIES)",
     ] {

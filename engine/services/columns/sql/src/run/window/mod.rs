@@ -1,7 +1,7 @@
 //! Window functions.
 //!
 //! Rows that fit in memory are sorted there, and keep their order. Others are sorted on disk, and returned in that order.
-//! Either way, one [`Walk`] over the sorted rows computes the results.
+//! Either way, each function is a [`Walk`] over the sorted rows.
 
 mod pages;
 mod sliding;
@@ -15,17 +15,22 @@ use super::{
 };
 use crate::{
     Array, Batch, Result, Type, bits,
-    expr::Var,
-    plan::{Edge, SortKey, Window, WindowFunction},
+    expr::{Id, Var},
+    plan::{Edge, Plan, SortKey, Window, WindowFunction},
 };
 use pages::Pages;
+use std::collections::BTreeSet;
 use walk::Walk;
 
 const PURPOSE: &str = "a window function";
 
+/// Window functions that sort their rows in the same way.
 struct Windowed {
-    window: Window,
-    ty: Type,
+    /// The functions with their result types.
+    functions: Vec<(Window, Type)>,
+    /// The keys of the partition, and then those of the order.
+    keys: Vec<SortKey>,
+    partition_keys: usize,
     state: State,
     memory: Reservation,
 }
@@ -33,22 +38,55 @@ struct Windowed {
 enum State {
     Unread(Input),
     InMemory(Slices),
-    /// The sorted rows that have not been returned, and the walk that has reached the first of them.
-    OnDisk(Run, Box<Walk>),
+    /// The sorted rows that have not been returned, and the walks that have reached the first of them.
+    OnDisk(Run, Vec<Walk>),
 }
 
-pub(super) fn build(input: Input, result: Var, mut window: Window) -> Input {
-    window
-        .exprs()
-        .for_each(|expr| *expr = resolve_columns(expr.clone(), &input.columns));
-    let columns = [&input.columns[..], &[result]].concat();
+/// Builds the operator for a window function, and for those directly below it that can share its sort. `used` has the
+/// columns that are needed of the result, and by the function.
+pub(super) fn build(mut plan: Plan, result: Var, window: Window, mut used: BTreeSet<Id>) -> Input {
+    let keys = window.keys();
+    let partition_keys = window.partition.len();
+    let mut functions = vec![(result, window)];
+    let mut operands = functions[0].1.columns();
+    plan = loop {
+        match plan {
+            Plan::Window(input, var, _) if !used.contains(&var.id) => plan = *input,
+            Plan::Window(input, var, mut window)
+                if window.partition.len() == partition_keys
+                    && window.keys() == keys
+                    && !operands.contains(&var.id) =>
+            {
+                operands.extend(window.columns());
+                used.extend(&operands);
+                functions.push((var, *window));
+                plan = *input;
+            }
+            other => break other,
+        }
+    };
+
+    let input = super::build(plan, &used).gathered();
+    let mut columns = input.columns.clone();
+    let functions: Vec<_> = functions
+        .into_iter()
+        .map(|(var, mut window)| {
+            columns.push(var);
+            for expr in window.exprs() {
+                *expr = resolve_columns(expr.clone(), &input.columns);
+            }
+            (window, var.ty)
+        })
+        .collect();
+    let step = Windowed {
+        keys: functions[0].0.keys(),
+        partition_keys,
+        functions,
+        state: State::Unread(input),
+        memory: Reservation::new(PURPOSE),
+    };
     Input {
-        step: Box::new(Windowed {
-            window,
-            ty: result.ty,
-            state: State::Unread(input),
-            memory: Reservation::new(PURPOSE),
-        }),
+        step: Box::new(step),
         columns,
     }
 }
@@ -62,9 +100,11 @@ impl Step for Windowed {
                 Some(Batch::default())
             }
             State::InMemory(slices) => slices.next(),
-            State::OnDisk(run, walk) => match run.read(context)? {
+            State::OnDisk(run, walks) => match run.read(context)? {
                 Some(mut batch) => {
-                    batch.columns.push(walk.results(batch.rows, context)?);
+                    for walk in walks {
+                        batch.columns.push(walk.results(batch.rows, context)?);
+                    }
                     Some(batch)
                 }
                 None => None,
@@ -81,7 +121,7 @@ impl Step for Windowed {
 impl Windowed {
     fn consume(&mut self, mut input: Input, context: &mut Context<'_>) -> Result<State> {
         // Sorting on disk evaluates the keys several times.
-        let may_spill = !self.keys().iter().any(|key| key.expr.is_random());
+        let may_spill = !self.keys.iter().any(|key| key.expr.is_random());
         let bytes_per_row = self.bytes_per_row();
         match input.read_all(context, &mut self.memory, bytes_per_row, may_spill)? {
             (batches, None) => self.compute(Batch::concat(batches), context),
@@ -92,65 +132,50 @@ impl Windowed {
         }
     }
 
-    /// Returns the keys by which the rows are sorted: those of the partition, and then those of the order.
-    fn keys(&self) -> Vec<SortKey> {
-        let partition = self.window.partition.iter().cloned();
-        let partition = partition.map(SortKey::ascending);
-        partition.chain(self.window.order.iter().cloned()).collect()
-    }
-
-    /// Returns the memory that a row needs besides its own: for sorting, for sorted copies of its operands, and for its result.
+    /// Returns the memory that a row needs besides its own: for sorting, for all results, and for one walk at a time.
     fn bytes_per_row(&self) -> usize {
-        let width = |ty: Type| {
-            if ty.is_wide() || ty.is_string() {
-                16
-            } else {
-                8
-            }
-        };
-        let window = &self.window;
-        let arguments = window.arguments.iter().map(|argument| width(argument.ty));
-        let bytes = Order::BYTES_PER_ROW + arguments.sum::<usize>() + 2 * width(self.ty);
-
-        // A frame that shrinks towards the end of the partition holds a partial aggregate for each of its rows.
-        let shrinks = window.frame[1] == Edge::Rows(i64::MAX)
-            && (window.frame[0] != Edge::Rows(i64::MIN) || window.exclusion.is_some());
-        match window.function {
-            WindowFunction::Fold(_) if shrinks => bytes + size_of::<sliding::Partial>(),
-            _ => bytes,
-        }
+        let results = self.functions.iter().map(|(_, ty)| width(*ty));
+        let walks = self
+            .functions
+            .iter()
+            .map(|(window, ty)| window.walk_bytes(*ty));
+        Order::BYTES_PER_ROW + results.sum::<usize>() + walks.max().unwrap_or(0)
     }
 
     fn compute(&self, mut all: Batch, context: &mut Context<'_>) -> Result<State> {
-        let order = Order::of(&self.keys(), &all)?;
+        let order = Order::of(&self.keys, &all)?;
         let sorted = order.sort(all.rows);
-        let page = self.page(&all, &order, &sorted)?;
-        let mut walk = Walk::new(self.window.clone(), self.ty, Pages::in_memory(page));
-        let results = walk.results(all.rows, context)?;
-        drop(walk);
-
+        let starts = self.starts(&order, &sorted);
         let mut ranks = vec![0; all.rows];
-        for (row, rank) in sorted.into_iter().zip(0..) {
-            ranks[row as usize] = rank;
+        for (row, rank) in sorted.iter().zip(0..) {
+            ranks[*row as usize] = rank;
         }
-        all.columns.push(results.take(&ranks));
+
+        for (window, ty) in &self.functions {
+            let pages = Pages::in_memory(window.page(&starts, &all, &sorted)?);
+            let results = Walk::new(window.clone(), *ty, pages).results(all.rows, context)?;
+            all.columns.push(results.take(&ranks));
+        }
         Ok(State::InMemory(Slices::of(all)))
     }
 
-    /// Sorts the rows, and writes them and their pages to `file`.
+    /// Sorts the rows, and writes them and the pages of each function to `file`.
     fn spill(
         &self,
         mut input: Input,
         file: &SpillFile,
         context: &mut Context<'_>,
     ) -> Result<State> {
-        let keys = self.keys();
-        if !keys.is_empty() {
-            input = sort::build_resolved(input, keys.clone(), None);
+        if !self.keys.is_empty() {
+            input = sort::build_resolved(input, self.keys.clone(), None);
         }
 
         let mut rows = file.run();
-        let mut pages = Pages::on_disk(file.run());
+        let mut pages: Vec<_> = self
+            .functions
+            .iter()
+            .map(|_| Pages::on_disk(file.run()))
+            .collect();
         let mut last_row = input.empty();
         while let Some(batch) = input.next(context)? {
             rows.write(&batch, context)?;
@@ -158,40 +183,78 @@ impl Windowed {
             let skipped = last_row.rows;
             let both = Batch::concat(vec![last_row, batch]);
             let indexes: Vec<u32> = (0..both.rows as u32).collect();
-            let page = self.page(&both, &Order::of(&keys, &both)?, &indexes)?;
-            pages.write(&page.slice(skipped, usize::MAX), context)?;
+            let starts = self.starts(&Order::of(&self.keys, &both)?, &indexes);
+            for ((window, _), pages) in self.functions.iter().zip(&mut pages) {
+                let page = window.page(&starts, &both, &indexes)?;
+                pages.write(&page.slice(skipped, usize::MAX), context)?;
+            }
             last_row = both.slice(both.rows - 1, 1).compact();
         }
-        let walk = Walk::new(self.window.clone(), self.ty, pages);
-        Ok(State::OnDisk(rows, Box::new(walk)))
+
+        let walks = self.functions.iter().zip(pages);
+        let walks = walks.map(|((window, ty), pages)| Walk::new(window.clone(), *ty, pages));
+        Ok(State::OnDisk(rows, walks.collect()))
     }
 
-    /// Returns the columns of [`Pages`] for the `sorted` rows of a batch, whose keys are `order`.
-    fn page(&self, batch: &Batch, order: &Order, sorted: &[u32]) -> Result<Batch> {
-        let mut columns = Vec::new();
+    /// Returns the columns that mark where partitions and groups of peers start among the `sorted` rows.
+    fn starts(&self, order: &Order, sorted: &[u32]) -> [Array; 2] {
         let mut is_start = vec![false; sorted.len()];
-        let (partition, peers) = order.0.split_at(self.window.partition.len());
-        for keys in [partition, peers] {
+        let (partition, peers) = order.0.split_at(self.partition_keys);
+        [partition, peers].map(|keys| {
             for key in keys {
                 key.mark_changes(sorted, &mut is_start);
             }
-            columns.push(Array::bools(bits(&is_start, |is_start| *is_start)));
-        }
+            Array::bools(bits(&is_start, |is_start| *is_start))
+        })
+    }
+}
 
-        for argument in &self.window.arguments {
+impl Window {
+    /// Returns the keys by which the rows are sorted.
+    fn keys(&self) -> Vec<SortKey> {
+        let partition = self.partition.iter().cloned().map(SortKey::ascending);
+        partition.chain(self.order.iter().cloned()).collect()
+    }
+
+    fn columns(&mut self) -> BTreeSet<Id> {
+        self.exprs().flat_map(|expr| expr.columns()).collect()
+    }
+
+    /// Returns the memory that a walk needs for each row: for sorted copies of its arguments and of its result.
+    fn walk_bytes(&self, result: Type) -> usize {
+        let arguments = self.arguments.iter().map(|argument| width(argument.ty));
+        let bytes = arguments.sum::<usize>() + width(result);
+
+        // A frame that shrinks towards the end of the partition holds a partial aggregate for each of its rows.
+        let shrinks = self.frame[1] == Edge::Rows(i64::MAX)
+            && (self.frame[0] != Edge::Rows(i64::MIN) || self.exclusion.is_some());
+        match self.function {
+            WindowFunction::Fold(_) if shrinks => bytes + size_of::<sliding::Partial>(),
+            _ => bytes,
+        }
+    }
+
+    /// Returns the columns of [`Pages`] for the `sorted` rows of a batch.
+    fn page(&self, starts: &[Array], batch: &Batch, sorted: &[u32]) -> Result<Batch> {
+        let mut columns = starts.to_vec();
+        for argument in &self.arguments {
             columns.push(argument.eval_scaled(batch)?.take(sorted));
         }
-        if self
-            .window
-            .frame
-            .iter()
-            .any(|edge| matches!(edge, Edge::Reach(_)))
-        {
-            columns.push(self.window.order[0].expr.eval(batch)?.take(sorted));
+        if self.frame.iter().any(|edge| matches!(edge, Edge::Reach(_))) {
+            columns.push(self.order[0].expr.eval(batch)?.take(sorted));
         }
         Ok(Batch {
             rows: sorted.len(),
             columns,
         })
+    }
+}
+
+/// Returns the bytes of a value in an array. Strings share their buffers with the argument.
+fn width(ty: Type) -> usize {
+    if ty.is_wide() || ty.is_string() {
+        16
+    } else {
+        8
     }
 }

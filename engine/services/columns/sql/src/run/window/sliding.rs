@@ -47,7 +47,9 @@ impl Partial {
                 self.scale.max(other.scale),
             ),
             (Fold::Max, one, two) => value_of(if one > two { self } else { other }),
-            (_, one, two) => value_of(if one <= two { self } else { other }),
+            (Fold::Min, one, two) => value_of(if one <= two { self } else { other }),
+            // The other folds need only the type of the values.
+            _ => value_of(self),
         };
         Partial {
             value,
