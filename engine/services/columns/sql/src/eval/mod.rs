@@ -7,7 +7,9 @@ mod pattern;
 mod posix;
 
 use crate::{
-    Array, Batch, Bitmap, Builder, ErrorKind, Result, Subtype, Type, Value, bits,
+    Array, Batch, Bitmap, Builder, ErrorKind, Result, Subtype, Type, Value,
+    array::ViewCache,
+    bits,
     expr::{Arithmetic, Comparison, Expr, Kind, Op},
 };
 pub(crate) use arithmetic::{division_by_zero, round_division};
@@ -396,6 +398,18 @@ fn among(array: &Array, ty: Type, values: &[Value]) -> Bitmap {
                 .binary_search_by_key(&i128::from(*number), Value::int)
                 .is_ok()
         }),
+        Array::Text(texts) => {
+            let mut known = ViewCache::default();
+            let is_listed = |row| {
+                values
+                    .binary_search_by_key(&texts.value(row), Value::bytes)
+                    .is_ok()
+            };
+            let views = texts.views().iter().enumerate();
+            views
+                .map(|(row, view)| *known.get(view, || is_listed(row)))
+                .collect()
+        }
         _ => (0..array.len())
             .map(|row| {
                 values

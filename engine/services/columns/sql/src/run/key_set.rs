@@ -4,7 +4,7 @@ use std::sync::Arc;
 /// The maximum size of a set, in bits.
 const MAX_BITS: u64 = 1 << 25;
 /// The maximum number of keys in a list. With more, searching it costs as much as the join.
-const MAX_LISTED: usize = 1024;
+const MAX_LISTED: usize = 128;
 
 /// A filter over the keys of one side of a join, which lets scans on the other side skip row groups and drop rows early.
 pub(super) enum KeySet {
