@@ -67,7 +67,7 @@ pub trait Clock: Send + Sync + 'static {
     fn unix_time(&self) -> UnixTime;
 
     /// Returns a future that completes at the first poll at or after `deadline` on the monotonic clock, or immediately
-    /// if that has passed. Dropping it cancels the timer.
+    /// if that has passed. It stays ready if it is polled again. Dropping it cancels the timer.
     fn sleep_until(&self, deadline: Moment) -> Sleep;
 }
 

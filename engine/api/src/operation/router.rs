@@ -85,8 +85,9 @@ impl Router {
 
     /// Returns the 404 for `path`, with the most similar route if one is close.
     fn not_found(&self, path: &str) -> Problem {
-        let routes = self.routes.iter();
-        let nearest = routes
+        let nearest = self
+            .routes
+            .iter()
             .filter_map(|route| Some((distance(route.template, path)?, route.template)))
             .min();
         let suggestion = nearest.map_or_else(String::new, |(_, template)| {

@@ -14,6 +14,7 @@ table! { "clock":
     clones_see_the_same_clock,
     a_sleep_is_never_early,
     a_sleep_that_is_over_is_ready_at_its_first_poll,
+    a_finished_sleep_stays_ready,
     a_sleep_wakes_the_last_task_that_polled_it,
     a_dropped_sleep_wakes_nobody,
     sleeps_run_beside_each_other,
@@ -50,6 +51,13 @@ async fn now_never_goes_backwards(site: Site) {
         }
         site.host.sleep(Duration::from_micros(100)).await;
     }
+}
+
+async fn a_finished_sleep_stays_ready(site: Site) {
+    let mut sleep = site.host.sleep(TICK);
+    sleep.as_mut().await;
+    let polled = sleep.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+    assert!(polled.is_ready(), "sleep_until: stays ready");
 }
 
 async fn clones_see_the_same_clock(site: Site) {

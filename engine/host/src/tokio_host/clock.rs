@@ -1,9 +1,10 @@
 use crate::{Clock, Moment, Sleep, UnixTime};
+use pin_project_lite::pin_project;
 use rustix::time::{ClockId, clock_gettime};
 use std::{
-    future::{Future, poll_fn},
-    pin::pin,
-    task::Poll,
+    future::Future,
+    pin::Pin,
+    task::{Context, Poll},
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 use tokio::runtime::Handle;
@@ -53,25 +54,41 @@ impl Clock for TokioClock {
 
     /// The runtime's timers pause during system suspend, so a sleep may complete late by the suspended time.
     fn sleep_until(&self, deadline: Moment) -> Sleep {
-        let clock = self.clone();
-        Box::pin(async move {
-            let remaining = deadline.since(clock.now());
-            if remaining.is_zero() {
-                return;
-            }
-            let mut timer = pin!({
-                let _entered = clock.runtime.enter();
-                tokio::time::sleep_until((Instant::now() + remaining).into())
-            });
-            poll_fn(|cx| {
-                // Check the clock first: the timer wheel has millisecond granularity, and the timer returns `Pending`
-                // past its deadline if the task has exhausted its cooperative budget.
-                if clock.now() >= deadline {
-                    return Poll::Ready(());
-                }
-                timer.as_mut().poll(cx)
-            })
-            .await;
+        Box::pin(TokioSleep {
+            clock: self.clone(),
+            deadline,
+            timer: None,
         })
+    }
+}
+
+pin_project! {
+    struct TokioSleep {
+        clock: TokioClock,
+        deadline: Moment,
+        // Many sleeps are never polled, so the timer is created at the first poll.
+        #[pin]
+        timer: Option<tokio::time::Sleep>,
+    }
+}
+
+impl Future for TokioSleep {
+    type Output = ();
+
+    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+        let mut this = self.project();
+        // Check the clock first: the timer wheel has millisecond granularity, and the timer returns `Pending` past its
+        // deadline if the task has exhausted its cooperative budget.
+        let remaining = this.deadline.since(this.clock.now());
+        if remaining.is_zero() {
+            return Poll::Ready(());
+        }
+
+        if this.timer.is_none() {
+            let _entered = this.clock.runtime.enter();
+            let timer = tokio::time::sleep_until((Instant::now() + remaining).into());
+            this.timer.set(Some(timer));
+        }
+        this.timer.as_pin_mut().expect("it was just set").poll(cx)
     }
 }
