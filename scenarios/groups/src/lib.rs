@@ -11,7 +11,7 @@ mod ending;
 
 use drills::DrillContext;
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario,
+    FullLane, Planted, Run, Scenario,
     Switch::Replica,
     cluster::{self, Process},
     describe,

@@ -8,7 +8,7 @@ mod corruption;
 use holdfast_harness::{
     Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
-    describe, planted_bugs,
+    planted_bugs,
     record::{cpu_ns, own_bug},
 };
 use holdfast_host::Disk;
@@ -75,7 +75,7 @@ const BUGS: &[Planted] = planted_bugs! {
 
 impl Scenario for SegmentFiles {
     fn info(&self) -> ScenarioInfo {
-        describe(
+        holdfast_harness::describe(
             NAME,
             "segments: commits are atomic and durable across power failures",
             &["lost or partial commits", "orphaned files"],

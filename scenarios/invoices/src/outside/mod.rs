@@ -24,7 +24,6 @@ use serde_json::{Value, json};
 use std::{
     net::{Ipv4Addr, SocketAddr},
     sync::{Arc, Mutex, MutexGuard},
-    time::Duration,
 };
 
 pub const WEB: &str = "http://outside";
