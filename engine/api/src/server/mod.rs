@@ -41,14 +41,13 @@ use hyper::{
 use overflow::Overflow;
 use std::{
     convert::Infallible,
-    future::{Future, poll_fn},
+    future::Future,
     net::SocketAddr,
     pin::{Pin, pin},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    task::Poll,
     time::Duration,
 };
 use tokio::{
@@ -333,15 +332,13 @@ impl Connection {
             connection.graceful_shutdown();
         });
         // hyper would wait for the rest of a head. A connection without any request yet is safe to close.
-        let mut stopping = pin!(async {
-            drop(phases.wait_for(|phase| *phase != Phase::Serving).await);
-        });
-        let unused_at_shutdown = poll_fn(|cx| {
+        let unused_at_shutdown = async {
+            let stopping = phases.wait_for(|phase| *phase != Phase::Serving).await;
+            drop(stopping);
             if responder.has_request() {
-                return Poll::Pending;
+                std::future::pending::<()>().await;
             }
-            stopping.as_mut().poll(cx)
-        });
+        };
         match first(served, unused_at_shutdown).await {
             First::One(ended) => ended,
             First::Other(()) => Ok(()),
