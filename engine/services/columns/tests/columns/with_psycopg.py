@@ -103,7 +103,7 @@ with refused(errors.DatabaseError, "are retained"):
 db.execute("create table big order by id as select g as id, g % 1000 as k, 'row ' || g as t from generate_series(1, 300000) g")
 assert "1 read" in db.execute("explain analyze select * from big where id between 5 and 9").fetchall()[-2][0]
 with refused(errors.OutOfMemory, "columns.query_bytes"):
-    db.execute("select g, count(*) over () from generate_series(1, 100000000) g")
+    db.execute("select percentile_disc(0.5) within group (order by g) from generate_series(1, 100000000) g")
 ENDLESS = "select count(*) from generate_series(1, 1000000000000) g where g % 7 = 9"
 timer = threading.Timer(1, db.cancel)
 timer.start()
