@@ -14,7 +14,7 @@ use tracing::{
 /// The number of events from each file and line.
 static COUNTS: Mutex<BTreeMap<(&str, u32), u64>> = Mutex::new(BTreeMap::new());
 
-/// A subscriber without spans. madsim enters one at each poll, and a registry of them would take a fifth of a seed's time.
+/// A subscriber without spans. madsim enters one at each poll, and a registry of them would take over a tenth of a seed's time.
 struct Counter;
 
 impl Subscriber for Counter {
