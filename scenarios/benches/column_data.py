@@ -65,8 +65,9 @@ def one_of(column: str, *values: str) -> str:
 
 
 def everyday_tables() -> dict[str, str]:
-    """Returns the query that generates each table of `everyday.sql`: a year of events in order of arrival, and users."""
+    """Returns the query that generates each table of `everyday.sql`: a year of events as they arrived, and users."""
     browser = one_of("browser", "chrome", "safari", "firefox", "edge")
+    properties = f"json_object('width', 1024 + {skewed('width', 900)}, 'browser', {browser}, 'seq', i % 977)"
     events = {
         "id": "i",
         "time": f"TIMESTAMP '2026-01-01' + to_seconds(i * 3 + {uniform('delay', 60)})",
@@ -76,7 +77,7 @@ def everyday_tables() -> dict[str, str]:
         "url": url("url"),
         "amount": f"({skewed('amount', 100_000)} * 0.01)::decimal(10, 2)",
         "latency": f"-100 * ln((1 + {uniform('latency', 10**9)}) / 1e9)",
-        "properties": f"json_object('width', 1024 + {skewed('width', 900)}, 'browser', {browser}, 'seq', i % 977)::text",
+        "properties": f"{properties}::text",
     }
     values = ", ".join(f'{value} AS "{name}"' for name, value in events.items())
     return {
