@@ -375,8 +375,17 @@ impl RestClient {
         // An earlier attempt may have booked the entry.
         let entry =
             entry.filter(|_| !response.is_retry || !response.body()["transaction"].is_null());
-        let expected =
-            json!({"closed_until": self.books.closed_until.map(date), "transaction": entry});
+        // The workload leaves nothing unfinished, but a fault can interrupt the checks for that.
+        let warnings = &response.body()["warnings"];
+        let is_interrupted = matches!(
+            warnings.as_array().map(Vec::as_slice),
+            Some([Value::String(warning)]) if warning.starts_with("the checks did not finish")
+        );
+        let expected = json!({
+            "closed_until": self.books.closed_until.map(date),
+            "transaction": entry,
+            "warnings": is_interrupted.then_some(warnings),
+        });
         response.expect(&Ok(without_nulls(expected)))
     }
 

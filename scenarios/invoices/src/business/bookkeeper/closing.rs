@@ -315,8 +315,14 @@ impl Bookkeeper {
                 reply => break reply?,
             }
         };
+        // A retry finds the books closed. If a fault then interrupts the checks, that is only a warning.
+        let warnings = items(&reply["warnings"]);
+        let is_interrupted = matches!(
+            warnings,
+            [Value::String(warning)] if warning.starts_with("the checks did not finish")
+        );
         ensure(
-            items(&reply["warnings"]).is_empty() != is_unfinished,
+            warnings.is_empty() != is_unfinished || is_interrupted,
             "closed-period",
             || format!("expected warnings exactly for an unfinished month, got {reply}"),
         )
