@@ -58,7 +58,7 @@ pub(crate) fn members(json: &str) -> Option<Vec<(String, &str)>> {
     )
 }
 
-/// Returns the last member of an object that has this name, or `None` for other JSON. It allocates nothing.
+/// Returns the last member of an object that has this name, or `None` for other JSON. It does not collect the other members.
 pub(crate) fn member<'j>(json: &'j str, name: &[u8]) -> Option<&'j str> {
     let mut deserializer = serde_json::Deserializer::from_str(json);
     let found = deserializer.deserialize_map(Member(name)).ok()?;
