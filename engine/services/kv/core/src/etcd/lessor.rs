@@ -7,6 +7,7 @@
 use crate::store::Leases;
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 
@@ -14,26 +15,40 @@ use std::{
 pub struct Lessor {
     /// The last stamp processed.
     seen: u64,
+    /// The last checkpoint processed.
+    checkpoint_token: Arc<()>,
     /// The stamp and deadline of each lease.
     ends: BTreeMap<i64, (u64, Duration)>,
     queue: BTreeSet<(Duration, i64)>,
 }
 
 impl Lessor {
-    /// Records new grants and renewals. `now` must be read after `leases`. Each TTL is extended by `drift_ppm`, since
-    /// this clock may run fast.
+    /// Records new grants, renewals and checkpoints. `now` must be read after `leases`. Each TTL is extended by
+    /// `drift_ppm`, since this clock may run fast.
     pub fn observe(&mut self, leases: &Leases, now: Duration, drift_ppm: u32) {
         if leases.last_stamp() < self.seen {
             return;
         }
+        let deadline = |left: u64| {
+            let margin = Duration::from_micros(left.saturating_mul(drift_ppm.into()));
+            now + Duration::from_secs(left) + margin
+        };
         for (id, lease) in leases.stamped_after(self.seen) {
-            let margin = Duration::from_micros(lease.left.saturating_mul(drift_ppm.into()));
-            let end = now + Duration::from_secs(lease.left) + margin;
-            self.forget(id);
-            self.ends.insert(id, (lease.stamp, end));
-            self.queue.insert((end, id));
+            self.schedule(id, lease.stamp, deadline(lease.left));
         }
         self.seen = leases.last_stamp();
+
+        // A node that restarts from an old state starts its timers before it applies the later checkpoints.
+        if !Arc::ptr_eq(&self.checkpoint_token, leases.checkpoint_token()) {
+            self.checkpoint_token = leases.checkpoint_token().clone();
+            for (id, lease) in leases.stamped_after(0) {
+                let end = deadline(lease.left);
+                if self.ends.get(&id).is_some_and(|(_, known)| end < *known) {
+                    self.schedule(id, lease.stamp, end);
+                }
+            }
+        }
+
         // Prune revoked leases, which would otherwise remain until their deadline.
         if self.ends.len() > 2 * leases.len() + 1024 {
             self.ends.retain(|id, _| leases.get(*id).is_some());
@@ -49,6 +64,12 @@ impl Lessor {
     /// Skips all grants and renewals so far.
     pub fn overlook(&mut self, leases: &Leases) {
         self.seen = self.seen.max(leases.last_stamp());
+    }
+
+    fn schedule(&mut self, id: i64, stamp: u64, end: Duration) {
+        self.forget(id);
+        self.ends.insert(id, (stamp, end));
+        self.queue.insert((end, id));
     }
 
     fn forget(&mut self, id: i64) {

@@ -8,6 +8,7 @@ use holdfast_etcd::Error;
 use holdfast_planted::planted;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[doc(hidden)]
@@ -29,6 +30,9 @@ pub struct Leases {
     all: OrdMap<i64, Lease>,
     by_stamp: OrdMap<u64, i64>,
     last_stamp: u64,
+    /// Replaced at each checkpoint. It is an identity and not a counter, so that reading a snapshot changes it too.
+    #[serde(skip)]
+    checkpoint_token: Arc<()>,
 }
 
 impl Leases {
@@ -51,6 +55,10 @@ impl Leases {
 
     pub fn last_stamp(&self) -> u64 {
         self.last_stamp
+    }
+
+    pub(crate) fn checkpoint_token(&self) -> &Arc<()> {
+        &self.checkpoint_token
     }
 
     /// Returns the leases granted or renewed after a stamp.
@@ -100,6 +108,7 @@ impl Leases {
     pub fn checkpoint(&mut self, id: i64, stamp: u64, left: u64) {
         if let Some(lease) = self.all.get_mut(&id).filter(|lease| lease.stamp == stamp) {
             lease.left = lease.left.min(left);
+            self.checkpoint_token = Arc::default();
         }
     }
 

@@ -191,6 +191,29 @@ fn lease_ttl_resumes_from_the_last_checkpoint_after_a_restart() {
 }
 
 #[test]
+fn checkpoint_applied_after_a_restart_shortens_the_lease() {
+    let at = Duration::from_secs;
+    for is_from_snapshot in [false, true] {
+        let mut leases = Kv::new().metadata.leases.clone();
+        leases.grant(1, 700).expect("granted");
+        leases.grant(2, 700).expect("granted");
+        let mut lessor = Lessor::default();
+        lessor.observe(&leases, at(0), 0);
+
+        leases.checkpoint(1, 1, 100);
+        leases.checkpoint(2, 2, 699);
+        if is_from_snapshot {
+            let bytes = postcard::to_allocvec(&leases).expect("encoded");
+            leases = postcard::from_bytes(&bytes).expect("decoded");
+        }
+        lessor.observe(&leases, at(5), 0);
+        assert_eq!(lessor.left(1, at(5)), Some(at(100)));
+        assert_eq!(lessor.left(2, at(5)), Some(at(695)), "never extended");
+        assert_eq!(lessor.due(&leases, at(105), 9), [(1, 1)]);
+    }
+}
+
+#[test]
 fn permissions_cover_a_range_only_if_the_grants_leave_no_gap() {
     let mut users = Users::default();
     let mut change = |change| users.apply(change).expect("it is valid");
