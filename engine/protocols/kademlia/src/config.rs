@@ -18,7 +18,8 @@ pub struct Config {
     /// The number of disjoint paths per lookup, at most [`MAX_PATHS`]. A malicious node can mislead only the path that
     /// it is on (S/Kademlia, section 4.4).
     pub paths: usize,
-    /// The maximum number of queries per lookup, across all paths.
+    /// The maximum number of queries per lookup, across all paths. Each nonexistent contact that a malicious node returns
+    /// costs one, so raise it with `paths` where such nodes are expected.
     pub lookup_queries: usize,
     /// The maximum number of concurrent lookups. Further ones are rejected.
     pub lookups: usize,

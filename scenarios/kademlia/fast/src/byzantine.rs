@@ -76,6 +76,15 @@ impl Lie {
         Lie::Overlong,
     ];
 
+    /// Returns whether the node responds to a lookup with nonexistent contacts. A behaviour that is not about lookups
+    /// does so too.
+    pub(crate) fn returns_bogus_contacts(self) -> bool {
+        !matches!(
+            self,
+            Lie::Sybil | Lie::Misname | Lie::Elsewhere | Lie::Overlong | Lie::Silent
+        )
+    }
+
     /// Returns the name used in records and marks.
     pub fn name(self) -> &'static str {
         match self {
@@ -326,10 +335,7 @@ impl Adversary for ByzantineNodes {
         let contacts;
         let mut length = 0;
         if let Some(target) = target {
-            if !matches!(
-                lie,
-                Lie::Sybil | Lie::Misname | Lie::Elsewhere | Lie::Overlong
-            ) {
+            if lie.returns_bogus_contacts() {
                 lie = Lie::Bogus;
             }
             if lie == Lie::Overlong && self.rng.chance(0.5) {
