@@ -59,6 +59,22 @@ pub(super) struct Served {
     pub revision: u64,
     /// The last of its processes that has served the model.
     pub incarnation: Option<u32>,
+    /// The number of disk rollbacks in the run before `revision` was served.
+    pub rollbacks: u64,
+}
+
+impl Served {
+    /// Forgets the revision if a disk has been rolled back since, because a node cannot know what its disk has lost.
+    pub fn after_rollbacks(self, rollbacks: u64) -> Served {
+        if rollbacks <= self.rollbacks {
+            return self;
+        }
+        Served {
+            revision: 0,
+            rollbacks,
+            ..self
+        }
+    }
 }
 
 #[derive(Default)]

@@ -413,6 +413,11 @@ fn incarnation(client: &TestClient, node: usize) -> u32 {
     client.world.incarnation(node) + client.world.tasks_started(node, "models") as u32
 }
 
+fn rollbacks(client: &TestClient) -> u64 {
+    let faults = client.world.counts().faults;
+    faults.get("rollback").copied().unwrap_or(0)
+}
+
 /// Sends requests to one node at once, and checks the replies. Returns the lowest revision among them, if there are any.
 async fn send_burst(
     client: &mut TestClient,
@@ -423,11 +428,13 @@ async fn send_burst(
     client.requests += burst.len() as u64;
     let before = *lock(history).nodes.entry(node).or_default();
     let incarnation = incarnation(client, node);
+    let rollbacks_before = rollbacks(client);
     let replies = burst
         .into_iter()
         .map(|request| infer(client, history, (node, before), request));
     let replies = Vec::from_iter(join_all(replies).await.into_iter().flatten());
     let lowest = replies.iter().map(|exchange| exchange.revision).min();
+    let before = before.after_rollbacks(rollbacks(client));
     for exchange in replies {
         let revision = exchange.revision;
         let observed = before.revision.max(exchange.request.min_revision);
@@ -439,7 +446,10 @@ async fn send_burst(
 
         let mut history = lock(history);
         let served = history.nodes.entry(node).or_default();
-        served.revision = served.revision.max(revision);
+        *served = served.after_rollbacks(rollbacks_before);
+        if served.rollbacks == rollbacks_before {
+            served.revision = served.revision.max(revision);
+        }
         served.incarnation = served.incarnation.max(Some(incarnation));
         if history.routes.contains_key(&revision) {
             history.check(client, &exchange)?;
