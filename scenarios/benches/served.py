@@ -18,6 +18,11 @@ def row(name: str, value: float, unit: str, note: str = "") -> Row:
     return {"name": name, "value": value, "unit": unit, "note": note}
 
 
+def compared(name: str, value: float, unit: str, peer: tuple[str, float], note: str = "") -> Row:
+    """Returns a row with the name and the value of a peer."""
+    return {**row(name, value, unit, note), "rival": peer[0], "rival_value": peer[1], "ratio": value / peer[1]}
+
+
 def minilm() -> Path:
     """Downloads the embedding model, unless it is cached, and returns its directory."""
     from huggingface_hub import hf_hub_download  # type: ignore[import-not-found]

@@ -26,7 +26,9 @@ const COUNTED: &[&str] = &[
     "SELECT count(*) FROM links_jobs",
     "SELECT count(*) FROM links_targets",
     "SELECT count(*) FROM links_links",
-    "SELECT count(*) FROM audit",
+    "SELECT count(*) FROM links_packed",
+    // The operator's actions enter the table some time after they end, possibly after the restart.
+    "SELECT count(*) FROM audit WHERE service <> 'admin'",
 ];
 
 /// Runs all checks. Returns the number of links checked.

@@ -32,6 +32,8 @@ pub use command::{
 pub use compat::*;
 pub use config::{LinksSection, SiteSection};
 pub use holdfast_api::time;
+#[doc(hidden)]
+pub use holdfast_links_state::packed::PackedLinks;
 pub use holdfast_links_state::query;
 pub use holdfast_planted::links::Mutant;
 pub use holdfast_web::address;

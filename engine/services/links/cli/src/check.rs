@@ -461,7 +461,11 @@ async fn propose(
         }
     }
     loop {
-        let proposed = match tables.propose::<Links>(None, command).await {
+        let proposal = async {
+            holdfast_links::api::prepare_job(tables).await?;
+            tables.propose::<Links>(None, command).await
+        };
+        let proposed = match proposal.await {
             // In both cases the command was not applied, so it is safe to retry.
             Err(CallError::Request(RequestError::Rejected(
                 Rejection::NoLeader | Rejection::Overloaded,

@@ -23,7 +23,7 @@ use holdfast_api::{
     table::Call,
     units::parse_duration,
 };
-use holdfast_tables::CallError;
+use holdfast_tables::{CallError, TablesHandle};
 use http::{HeaderValue, Response, StatusCode, header};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -58,6 +58,8 @@ pub(super) async fn create_job(mut call: Call<'_>) -> Result<Response<ReplyBody>
     let body = call.json_body().await?;
     let command = Command::Create(new_job(decode(&body)?)?);
     let caller = call.caller(&body)?;
+    let prepared = prepare_job(&call.backend.tables).await;
+    prepared.map_err(|error| call.backend.not_applied(error))?;
     let applied = call.backend.propose_to::<Links>(caller, &command).await?;
     let (job, is_replayed) = changed(applied)?;
     let mut response = job_reply(&job, is_replayed);
@@ -66,6 +68,21 @@ pub(super) async fn create_job(mut call: Call<'_>) -> Result<Response<ReplyBody>
     let location = HeaderValue::from_str(&location).expect("a path of ASCII");
     response.headers_mut().insert(header::LOCATION, location);
     Ok(response)
+}
+
+/// Records the data version of a single member, which lets the next job pack its links. A cluster records its version by
+/// itself.
+#[doc(hidden)]
+pub async fn prepare_job(tables: &TablesHandle) -> Result<(), CallError> {
+    let is_alone = tables.standing().borrow().is_alone;
+    if !is_alone {
+        return Ok(());
+    }
+    match tables.record_version().await {
+        // Another member has just been added.
+        Err(CallError::NotUpgraded) => Ok(()),
+        result => result,
+    }
 }
 
 /// Lists jobs.

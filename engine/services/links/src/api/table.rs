@@ -2,7 +2,7 @@
 
 use super::types::{JobEvent, JobReply, JobsReply, LinksReport, NewJobRequest, ResultsReply};
 use super::{events, report};
-use crate::{CheckJob, Links};
+use crate::{CheckJob, Links, PackedLinks};
 use holdfast_api::{
     ProblemKind as P, Scope,
     backend::{COMMAND, READ},
@@ -67,6 +67,7 @@ const DEFINITION: Service = Service {
         let mutant = planted.get();
         services
             .with(Links { mutant })
+            .with(PackedLinks)
             .coupled(&[holdfast_tables::OUTBOX, "links"])
     }),
     page: Some(include_str!("../console.js")),

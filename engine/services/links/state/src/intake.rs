@@ -3,7 +3,9 @@
 use crate::{
     CheckJob, Mutant, Verdict,
     command::{Checked, Found, FoundTarget, Onward, Scope, Task, authority},
-    identity::{PointsTo, identity},
+    identity::PointsTo,
+    link::{LinkRow, StoredLink},
+    packed::{self, PackedRow, Waiting},
 };
 use holdfast_planted::planted;
 use holdfast_tables::{Change, Reader, SqlError, params};
@@ -15,12 +17,19 @@ use holdfast_web::{
 use std::{collections::BTreeMap, time::Duration};
 use url::Url;
 
+/// The reason of a link whose target lacks its fragment.
+const NO_SUCH_FRAGMENT: &str = "no_such_fragment";
+
 /// Writes results into a job's tables. The counts are written by [`finish`](Intake::finish).
 pub struct Intake<'c, 'a> {
     pub change: &'c Change<'a>,
     pub number: i64,
     pub job: &'c CheckJob,
     mutant: Option<Mutant>,
+    /// Whether working links are [packed].
+    is_packed: bool,
+    /// The highest id of any link.
+    last_link: i64,
     scope: Scope,
     planned: u64,
     pub pending: i64,
@@ -70,11 +79,19 @@ impl<'c, 'a> Intake<'c, 'a> {
             subdomains: job.options.subdomains,
             path_prefix: job.options.path_prefix.clone(),
         };
+        let is_packed = packed::is_enabled(**change)?;
+        let sql = "SELECT coalesce(max(id), 0) FROM links_links";
+        let mut last_link: i64 = change.one(sql, [], |row| row.get(0))?;
+        if is_packed {
+            last_link = last_link.max(packed::last_id(**change)?);
+        }
         Ok(Intake {
             change,
             number,
             job,
             mutant,
+            is_packed,
+            last_link,
             scope,
             planned: planned.cast_unsigned(),
             pending: 0,
@@ -168,19 +185,66 @@ impl<'c, 'a> Intake<'c, 'a> {
             params![target, checked.verdict.name(), is_broken],
         )?;
         self.count(checked.verdict, updated_links as i64);
-        if let (false, Some(names)) = (is_broken, names) {
+        // Fragments are checked only against these.
+        let names = names.filter(|_| !is_broken && self.job.options.fragments);
+        if let Some(names) = names {
             let pointing = self.change.all(
                 "SELECT id, fragment FROM links_links WHERE target = ?1 AND fragment IS NOT NULL",
                 [target],
                 |row| Ok((row.get::<_, i64>(0)?, row.get::<_, String>(1)?)),
             )?;
             for (link, fragment) in pointing {
-                if self.job.options.fragments && !self.has_name(names, &fragment) {
+                if !self.has_name(names, &fragment) {
                     self.miss_fragment(link, checked.verdict)?;
                 }
             }
         }
+        if self.is_packed {
+            self.resolve_waiting(target, checked.verdict, names.map(Vec::as_slice))?;
+        }
         Ok(true)
+    }
+
+    /// Counts the packed links to a target that has just got its verdict, and gives a row to each that is not alive.
+    fn resolve_waiting(
+        &mut self,
+        target: i64,
+        verdict: Verdict,
+        names: Option<&[String]>,
+    ) -> Result<(), SqlError> {
+        for waiting in Waiting::take(self.change, self.number, target)? {
+            let fragment = waiting.fragment.as_deref();
+            let is_missing = names
+                .zip(fragment)
+                .is_some_and(|(names, fragment)| !self.has_name(names, fragment));
+            let verdict = if is_missing {
+                Verdict::FragmentMissing
+            } else {
+                verdict
+            };
+            self.count(verdict, 1);
+            if verdict == Verdict::Alive {
+                continue;
+            }
+
+            let row = PackedRow::containing(**self.change, self.number, waiting.id)?;
+            let page_key = self.key_of(row.source)?;
+            let target_key = self.key_of(target)?;
+            let link_row = LinkRow {
+                job: self.number,
+                source: Some((row.source, &page_key)),
+                points_to: PointsTo::Url(&target_key, fragment),
+                verdict: Some(verdict),
+                reason: is_missing.then_some(NO_SUCH_FRAGMENT),
+            };
+            link_row.insert(self.change, &row.link(waiting.id))?;
+        }
+        Ok(())
+    }
+
+    fn key_of(&self, target: i64) -> Result<String, SqlError> {
+        let sql = "SELECT key FROM links_targets WHERE id = ?1";
+        self.change.one(sql, [target], |row| row.get(0))
     }
 
     /// Adds `links`, which may be negative, to the count for a verdict.
@@ -194,8 +258,8 @@ impl<'c, 'a> Intake<'c, 'a> {
     /// Marks a link as having a missing fragment. `verdict` is its target's verdict.
     fn miss_fragment(&mut self, link: i64, verdict: Verdict) -> Result<(), SqlError> {
         self.change.execute(
-            "UPDATE links_links SET verdict = ?2, reason = 'no_such_fragment', broken = 1 WHERE id = ?1",
-            params![link, Verdict::FragmentMissing.name()],
+            "UPDATE links_links SET verdict = ?2, reason = ?3, broken = 1 WHERE id = ?1",
+            params![link, Verdict::FragmentMissing.name(), NO_SUCH_FRAGMENT],
         )?;
         self.count(verdict, -1);
         self.count(Verdict::FragmentMissing, 1);
@@ -228,18 +292,20 @@ impl<'c, 'a> Intake<'c, 'a> {
         }
         self.pages += u64::from(checked.is_page);
         self.skipped += u64::from(checked.left_out);
+        let mut to_pack = Vec::new();
         for found in &checked.links {
-            self.add_link(Some(page), depth + 1, found)?;
+            to_pack.extend(self.add_link(Some(page), depth + 1, found)?);
         }
-        Ok(())
+        packed::insert(self.change, self.number, page.target, &to_pack)
     }
 
-    fn add_link(
+    /// Counts a link and adds its target. Stores the link in a row, or returns it to be packed with its page.
+    fn add_link<'f>(
         &mut self,
         source: Option<Page<'_>>,
         depth: u32,
-        found: &Found,
-    ) -> Result<(), SqlError> {
+        found: &'f Found,
+    ) -> Result<Option<StoredLink<'f>>, SqlError> {
         let url = match &found.target {
             FoundTarget::Web { url, .. } => Url::parse(url).ok(),
             FoundTarget::Other(_) | FoundTarget::Invalid(_) => None,
@@ -286,15 +352,42 @@ impl<'c, 'a> Intake<'c, 'a> {
             && self.job.options.fragments
             && self.lacks_name(known.id, fragment)?
         {
-            link_verdict = Some((Verdict::FragmentMissing, "no_such_fragment".into()));
+            link_verdict = Some((Verdict::FragmentMissing, NO_SUCH_FRAGMENT.into()));
         }
         let verdict = match &link_verdict {
             Some((verdict, _)) => Some(*verdict),
             None => target.as_ref().and_then(|known| known.verdict),
         };
-        let broken = verdict.map(Verdict::is_broken);
-        let kind = serde_json::to_value(found.kind).ok();
-        let kind = kind.as_ref().and_then(|kind| kind.as_str());
+        self.links += 1;
+        if let Some(verdict) = verdict {
+            self.count(verdict, 1);
+        }
+
+        self.last_link += 1;
+        let link = StoredLink {
+            id: self.last_link,
+            ordinal: found.ordinal,
+            line: found.line,
+            column: found.column,
+            kind: found.kind,
+            element: &found.element,
+            text: &found.text,
+            raw: &found.raw,
+            target: target.map(|known| known.id),
+            url: own_url,
+            fragment: fragment_of,
+        };
+        if self.is_packed && source.is_some() && matches!(verdict, None | Some(Verdict::Alive)) {
+            if let (None, Some(target)) = (verdict, link.target) {
+                let waiting = Waiting {
+                    id: link.id,
+                    fragment: link.fragment.map(str::to_owned),
+                };
+                waiting.insert(self.change, self.number, target)?;
+            }
+            return Ok(Some(link));
+        }
+
         let key = url.as_ref().map(urls::key);
         let points_to = match (&key, &found.target) {
             (Some(key), FoundTarget::Web { fragment, .. }) => {
@@ -302,37 +395,15 @@ impl<'c, 'a> Intake<'c, 'a> {
             }
             _ => PointsTo::Text(&found.raw),
         };
-        let page = source.map(|page| page.key);
-        let identity = identity(page, kind.unwrap_or_default(), &points_to);
-        self.change.execute(
-            "INSERT INTO links_links
-                (job, source, ordinal, line, col, kind, element, text, raw, target, url, fragment, verdict, reason,
-                 broken, identity)
-             VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16)",
-            params![
-                self.number,
-                source.map(|page| page.target),
-                found.ordinal,
-                found.line,
-                found.column,
-                kind,
-                found.element,
-                found.text,
-                found.raw,
-                target.as_ref().map(|known| known.id),
-                own_url,
-                fragment_of,
-                verdict.map(Verdict::name),
-                link_verdict.as_ref().map(|(_, reason)| reason),
-                broken,
-                identity
-            ],
-        )?;
-        self.links += 1;
-        if let Some(verdict) = verdict {
-            self.count(verdict, 1);
-        }
-        Ok(())
+        let row = LinkRow {
+            job: self.number,
+            source: source.map(|page| (page.target, page.key)),
+            points_to,
+            verdict,
+            reason: link_verdict.as_ref().map(|(_, reason)| reason.as_str()),
+        };
+        row.insert(self.change, &link)?;
+        Ok(None)
     }
 
     fn lacks_name(&self, target: i64, fragment: &str) -> Result<bool, SqlError> {

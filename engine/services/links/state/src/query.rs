@@ -1,10 +1,11 @@
 //! Queries on the service's tables.
 
 use crate::{
-    CheckJob, JobId, LinkResult, Redirect, Status, Timings, Verdict,
-    command::is_complete,
+    CheckJob, JobId, LinkResult, Status, Verdict,
     compare::{Comparison, ComparisonCounts, NotCompared},
-    userinfo,
+    link::parse_kind,
+    packed::{self, PackedRow, Waiting},
+    results::{Results, select_links},
 };
 use holdfast_tables::{Reader, Row, SqlError, params};
 use holdfast_web::LinkKind;
@@ -80,18 +81,20 @@ pub(crate) fn by_id(reader: Reader<'_>, id: JobId) -> Result<Option<(i64, CheckJ
     reader.first(select_job!("WHERE job.id = ?1"), [id.0.to_be_bytes()], job)
 }
 
-/// Returns the kind of the first link to a target, or that of an anchor if only redirects lead to it.
-pub(crate) fn kind_of(reader: Reader<'_>, target: i64) -> Result<LinkKind, SqlError> {
+/// Returns the kind of the first link to a pending target, or that of an anchor if only redirects lead to it.
+pub(crate) fn kind_of(reader: Reader<'_>, job: i64, target: i64) -> Result<LinkKind, SqlError> {
     let name: Option<String> = reader.first(
         "SELECT kind FROM links_links WHERE target = ?1 ORDER BY id LIMIT 1",
         [target],
         |row| row.get(0),
     )?;
+    if name.is_none()
+        && packed::is_enabled(reader)?
+        && let Some(id) = Waiting::first(reader, job, target)?
+    {
+        return Ok(PackedRow::containing(reader, job, id)?.link(id).kind);
+    }
     Ok(name.map_or(LinkKind::Anchor, parse_kind))
-}
-
-fn parse_kind(name: String) -> LinkKind {
-    serde_json::from_value(name.into()).unwrap_or(LinkKind::OtherLink)
 }
 
 /// Reads one job.
@@ -151,74 +154,6 @@ pub enum Filter {
     NewlyBroken,
 }
 
-macro_rules! select_result {
-    ($rest:literal) => {
-        concat!(
-            "SELECT link.id, source.url, link.ordinal, link.line, link.col, link.kind, link.element, link.text,
-                link.raw, coalesce(link.url, target.url), link.fragment, target.final_url, target.status, target.redirects,
-                link.verdict, coalesce(link.reason, target.reason), target.detail,
-                target.attempts, target.wait_ms, target.head_ms, target.total_ms, target.checked_at
-             FROM links_links AS link
-                LEFT JOIN links_targets AS source ON source.id = link.source
-                LEFT JOIN links_targets AS target ON target.id = link.target ",
-            $rest
-        )
-    };
-}
-
-fn result(id: JobId, row: &Row<'_>) -> Result<LinkResult, SqlError> {
-    let redact = |url: String| userinfo::without(&url).into_owned();
-    let raw: String = row.get(8)?;
-    let url: Option<String> = row.get::<_, Option<String>>(9)?.map(redact);
-    let fragment: Option<String> = row.get(10)?;
-    let target = match (url, fragment) {
-        (Some(url), Some(fragment)) => format!("{url}#{fragment}"),
-        (Some(url), None) => url,
-        (None, _) => raw.clone(),
-    };
-    let verdict: Option<String> = row.get(14)?;
-    let kind = parse_kind(row.get(5)?);
-    let raw = if raw.is_empty() && is_complete(kind) {
-        target.clone()
-    } else {
-        redact(raw)
-    };
-    let redirects: Option<String> = row.get(13)?;
-    let redirects = redirects.filter(|text| !text.is_empty());
-    let mut redirects: Vec<Redirect> = redirects.map_or_else(Vec::new, |text| json(&text));
-    for hop in &mut redirects {
-        hop.url = redact(std::mem::take(&mut hop.url));
-    }
-    let small =
-        |column| -> Result<u32, SqlError> { Ok(row.get::<_, Option<u32>>(column)?.unwrap_or(0)) };
-    Ok(LinkResult {
-        id: count(row, 0)?,
-        job: id,
-        source: row.get::<_, Option<String>>(1)?.map(redact),
-        ordinal: row.get(2)?,
-        line: row.get(3)?,
-        column: row.get(4)?,
-        kind,
-        element: row.get(6)?,
-        text: row.get(7)?,
-        raw,
-        target,
-        final_url: row.get::<_, Option<String>>(11)?.map(redact),
-        status: row.get(12)?,
-        redirects,
-        verdict: verdict.and_then(|name| Verdict::named(&name)),
-        reason: row.get::<_, Option<String>>(15)?.unwrap_or_default(),
-        detail: row.get::<_, Option<String>>(16)?.unwrap_or_default(),
-        attempts: small(17)?,
-        timings: Timings {
-            wait_ms: small(18)?,
-            head_ms: small(19)?,
-            total_ms: small(20)?,
-        },
-        checked_at: maybe(row, 21)?,
-    })
-}
-
 /// Lists a job's results with ids greater than `after`, in id order. Returns `None` if the job does not exist.
 pub fn results(
     reader: Reader<'_>,
@@ -231,32 +166,33 @@ pub fn results(
         return Ok(None);
     };
     let after = after.cast_signed();
-    let limit = limit.min(MAX_PAGE + 1) as i64;
-    let read = |row: &Row<'_>| result(id, row);
-    let page = params![number, after, limit];
-    let found = match filter {
+    let limit = limit.min(MAX_PAGE + 1);
+    let mut results = Results::new(reader, id);
+    let read = |row: &Row<'_>| results.of_row(row);
+    let page = params![number, after, limit as i64];
+    let mut found = match filter {
         Filter::All => reader.all(
-            select_result!("WHERE link.job = ?1 AND link.id > ?2 ORDER BY link.id LIMIT ?3"),
+            select_links!("WHERE link.job = ?1 AND link.id > ?2 ORDER BY link.id LIMIT ?3"),
             page,
             read,
         ),
         Filter::Broken => reader.all(
-            select_result!(
+            select_links!(
                 "WHERE link.job = ?1 AND link.broken = 1 AND link.id > ?2 ORDER BY link.id LIMIT ?3"
             ),
             page,
             read,
         ),
         Filter::Verdict(verdict) => reader.all(
-            select_result!(
+            select_links!(
                 "WHERE link.job = ?1 AND link.verdict = ?4 AND link.id > ?2
                  ORDER BY link.id LIMIT ?3"
             ),
-            params![number, after, limit, verdict.name()],
+            params![number, after, limit as i64, verdict.name()],
             read,
         ),
         Filter::NewlyBroken => reader.all(
-            select_result!(
+            select_links!(
                 "WHERE link.job = ?1 AND link.broken = 1 AND link.id > ?2
                     AND NOT EXISTS (
                         SELECT 1 FROM links_links AS was
@@ -268,8 +204,17 @@ pub fn results(
             page,
             read,
         ),
-    };
-    found.map(Some)
+    }?;
+
+    if matches!(filter, Filter::All | Filter::Verdict(Verdict::Alive))
+        && packed::is_enabled(reader)?
+    {
+        let is_wanted = |result: &LinkResult| filter == Filter::All || result.verdict.is_some();
+        found.extend(results.packed(number, after, limit, is_wanted)?);
+        found.sort_by_key(|result| result.id);
+        found.truncate(limit);
+    }
+    Ok(Some(found))
 }
 
 /// Returns a job's number of results per verdict; results without one count as `pending`. The counts are maintained in

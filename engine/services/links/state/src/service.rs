@@ -5,7 +5,7 @@ use crate::{
         authority,
     },
     intake::Intake,
-    query,
+    packed, query,
     sweep::sweep,
 };
 use holdfast_planted::planted;
@@ -419,7 +419,7 @@ fn resume(
     }
     intake.enqueue_pending(|reader, target| {
         if is_upgraded {
-            query::kind_of(reader, target)
+            query::kind_of(reader, number, target)
         } else {
             Ok(LinkKind::Anchor)
         }
@@ -433,6 +433,9 @@ fn resume(
 /// Deletes the results of a failed job, so that it starts over. It has read no page, so there are few.
 fn clear_results(change: &Change<'_>, number: i64) -> Result<(), SqlError> {
     change.execute("DELETE FROM links_links WHERE job = ?1", [number])?;
+    if packed::is_enabled(**change)? {
+        change.execute("DELETE FROM links_packed WHERE job = ?1", [number])?;
+    }
     change.execute("DELETE FROM links_targets WHERE job = ?1", [number])?;
     change.execute("DELETE FROM links_verdicts WHERE job = ?1", [number])?;
     change.execute(

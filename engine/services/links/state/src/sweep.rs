@@ -1,5 +1,6 @@
 //! Removes the rows of deleted jobs, which are no longer visible, in batches so that no command takes long.
 
+use crate::packed;
 use holdfast_tables::{Change, Reader, SqlError, params};
 
 /// The maximum work per command, measured in link rows; see [`Deletion::weight`].
@@ -42,6 +43,20 @@ const DELETIONS: [Deletion; 5] = [
     },
 ];
 
+/// The deletions from the tables of [`packed`] links.
+const PACKED_DELETIONS: [Deletion; 2] = [
+    Deletion {
+        sql: "DELETE FROM links_packed WHERE last IN
+            (SELECT last FROM links_packed WHERE job = ?1 ORDER BY last LIMIT ?2)",
+        weight: 4,
+    },
+    Deletion {
+        sql: "DELETE FROM links_waiting WHERE job = ?1 AND (target, first) IN
+            (SELECT target, first FROM links_waiting WHERE job = ?1 ORDER BY target, first LIMIT ?2)",
+        weight: 1,
+    },
+];
+
 /// Whether any rows of deleted jobs remain.
 pub fn is_due(reader: Reader<'_>) -> Result<bool, SqlError> {
     reader.one("SELECT EXISTS (SELECT 1 FROM links_deleted)", [], |row| {
@@ -51,6 +66,7 @@ pub fn is_due(reader: Reader<'_>) -> Result<bool, SqlError> {
 
 /// Removes one batch of rows. Returns whether none remain.
 pub fn sweep(change: &Change<'_>) -> Result<bool, SqlError> {
+    let is_packed = packed::is_enabled(**change)?;
     let mut left = SWEEP_ROWS;
     loop {
         let job: Option<i64> = change.first(
@@ -59,7 +75,10 @@ pub fn sweep(change: &Change<'_>) -> Result<bool, SqlError> {
             |row| row.get(0),
         )?;
         let Some(job) = job else { return Ok(true) };
-        for deletion in &DELETIONS {
+        for deletion in DELETIONS
+            .iter()
+            .chain(PACKED_DELETIONS.iter().filter(|_| is_packed))
+        {
             let limit = left / deletion.weight;
             let removed = change.execute(deletion.sql, params![job, limit as i64])?;
             if removed == limit {

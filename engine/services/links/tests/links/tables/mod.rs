@@ -3,6 +3,7 @@
 
 mod comparison;
 mod deletion;
+mod packed;
 mod redirects;
 mod resume;
 mod world;

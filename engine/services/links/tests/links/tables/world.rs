@@ -3,7 +3,7 @@
 use holdfast_host::{Disk, Host, UnixTime, tokio_host};
 use holdfast_links::{
     CheckJob, Checked, Command, Found, FoundTarget, JobId, LinkResult, Links, LinksError,
-    MAX_REDIRECTS, Onward, Outcome, Redirect, Task, Timings, Verdict, query,
+    MAX_REDIRECTS, Onward, Outcome, PackedLinks, Redirect, Task, Timings, Verdict, query,
 };
 use holdfast_replica::{DiskCommand, DiskMachine};
 use holdfast_tables::{End, Reader, Services, SqlError, Tables, TablesOptions};
@@ -63,6 +63,8 @@ enum Reply {
 pub enum Resource {
     /// A page with links.
     Page(Vec<String>),
+    /// A document with these anchors, in order.
+    Anchors(Vec<String>),
     /// A status alone.
     Status(u16),
     /// A redirect.
@@ -107,7 +109,7 @@ impl<'d> World<'d> {
             mutant: None,
             witness: None,
         };
-        let services = Services::new().with(Links::default());
+        let services = Services::new().with(Links::default()).with(PackedLinks);
         let rng = ChaCha8Rng::seed_from_u64(7);
         let tables = Tables::open(disk, NOW, services, options, rng).expect("it opens");
         let mut world = World {
@@ -286,6 +288,10 @@ impl<'d> World<'d> {
 fn found(task: &Task, url: &str, redirects: Vec<Redirect>, resource: &Resource) -> Checked {
     match resource {
         Resource::Status(200) => verdict_of(redirects, url),
+        Resource::Anchors(names) => Checked {
+            names: Some(names.clone()),
+            ..verdict_of(redirects, url)
+        },
         Resource::Status(status) => Checked {
             status: Some(*status),
             ..checked(of_status(*status), &format!("status_{status}"), redirects)
