@@ -1,5 +1,5 @@
 //! Benchmarks the ledger: its rules alone, and a complete node accessed over TigerBeetle's protocol, compared with the
-//! raw disk.
+//! raw disk. The load has the shape of `tigerbeetle benchmark`: one client, and random values in all indexed fields.
 
 use crate::{
     groups::configs,
@@ -26,8 +26,7 @@ use std::{
 const ACCOUNTS: u64 = 10_000;
 /// The number of batches for the rules-only benchmark.
 const BATCHES: u64 = 250;
-/// The number of clients that send batches back to back, and for how long.
-const CLIENTS: u64 = 4;
+/// The time for which the client sends batches back to back.
 const TIME: Duration = Duration::from_secs(10);
 /// The duration of each raw disk measurement, taken before and after the run.
 const TURN: Duration = Duration::from_secs(3);
@@ -49,7 +48,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
         let limit = median(vec![before, disk(&dir)?]);
         let name = format!("durable transfers, {nodes} node(s)");
         let note = format!(
-            "{CLIENTS} clients, batches of {MAX_RESULTS}, {ACCOUNTS} accounts, {} s, all on one disk",
+            "one client, batches of {MAX_RESULTS}, random user data, {ACCOUNTS} accounts, {} s, all on one disk",
             TIME.as_secs()
         );
         let baseline = ("raw write and fsync of the same bytes", limit);
@@ -103,7 +102,8 @@ fn rules() -> BenchRow {
         }
     });
     let rate = (BATCHES * MAX_RESULTS as u64) as f64 / seconds;
-    let note = format!("batches of {MAX_RESULTS}, {ACCOUNTS} accounts, history in memory");
+    let note =
+        format!("batches of {MAX_RESULTS}, {ACCOUNTS} accounts, history in memory and not indexed");
     plain_row("ledger rules only", rate, "transfers per CPU second", &note)
 }
 
@@ -120,32 +120,22 @@ async fn durable(host: &Host, directory: &Path, nodes: usize) -> Result<f64> {
         listeners.push((listener.ip().to_string(), listener.port()));
         running.push(Node::launch(host.clone(), config).await?);
     }
-    let client = |id: u64| Client::register(host, listeners.clone(), 0, TIMEOUT, id.into());
-    let turned_away = |eviction| format!("a client was evicted: {eviction:?}");
-    let mut first = client(1).await.map_err(turned_away)?;
+    let evicted = |eviction| format!("the client was evicted: {eviction:?}");
+    let client = Client::register(host, listeners, 0, TIMEOUT, 1).await;
+    let mut client = client.map_err(evicted)?;
     for accounts in accounts().chunks(MAX_RESULTS) {
-        first.create_accounts(accounts).await.map_err(turned_away)?;
+        client.create_accounts(accounts).await.map_err(evicted)?;
     }
+
     let began = Instant::now();
-    let mut clients = Vec::new();
-    for number in 0..CLIENTS {
-        let mut client = client(number + 2).await.map_err(turned_away)?;
-        clients.push(tokio::spawn(async move {
-            let mut rng = ChaCha8Rng::seed_from_u64(number);
-            let mut done = 0;
-            while began.elapsed() < TIME {
-                let transfers = batch(&mut rng, done * CLIENTS + number);
-                let results = client.create_transfers(&transfers).await?;
-                let mut statuses = results.iter().map(|result| result.status);
-                assert!(statuses.all(|status| status == TransferStatus::Created));
-                done += 1;
-            }
-            Ok(done)
-        }));
-    }
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
     let mut batches = 0;
-    for client in clients {
-        batches += client.await?.map_err(turned_away)?;
+    while began.elapsed() < TIME {
+        let transfers = batch(&mut rng, batches);
+        let results = client.create_transfers(&transfers).await.map_err(evicted)?;
+        let mut statuses = results.iter().map(|result| result.status);
+        assert!(statuses.all(|status| status == TransferStatus::Created));
+        batches += 1;
     }
     let rate = (batches * MAX_RESULTS as u64) as f64 / began.elapsed().as_secs_f64();
     for node in running {
@@ -187,9 +177,12 @@ fn batch(rng: &mut ChaCha8Rng, number: u64) -> Vec<Transfer> {
             id: id.into(),
             debit_account_id: (debit + 1).into(),
             credit_account_id: (credit + 1).into(),
-            amount: (rng.next_u64() % 1_000).into(),
+            amount: (1 + rng.next_u64() % 20_000).into(),
+            user_data_128: u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64()),
+            user_data_64: rng.next_u64(),
+            user_data_32: rng.next_u32(),
             ledger: 1,
-            code: 1,
+            code: (rng.next_u32() as u16).max(1),
             ..Transfer::default()
         }
     };

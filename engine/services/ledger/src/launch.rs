@@ -2,12 +2,13 @@
 
 use crate::{
     Books, BooksOptions, LedgerConfig, LedgerHandle, Mutant, TigerBeetleServer, api::SERVICE,
+    jobs::run_jobs,
 };
 use holdfast_api::launch::{
     GroupSpec, Launcher, Manifest, NodeSettings, ResetTime, Setup, StartContext, StateKind, Step,
     TimeReset,
 };
-use holdfast_host::{BoxFuture, Disk, Listener, ListenerSocket, Stream};
+use holdfast_host::{BoxFuture, Disk, Listener, ListenerSocket, Stream, race::both};
 use ipnet::IpNet;
 use std::{error::Error, io, net::SocketAddr};
 
@@ -137,7 +138,8 @@ fn start(section: &LedgerConfig, context: &mut StartContext) {
             },
         )
     };
-    let (group, mut local) = context.add_group(&GROUP, open, Books::next_expiry);
+    let subscribe = |books: &Books| (books.next_expiry(), books.background_jobs());
+    let (group, mut local) = context.add_group(&GROUP, open, subscribe);
     context.add_part(LedgerHandle::new(group.group, hooks.mutant));
 
     let host = context.setup.host.clone();
@@ -146,7 +148,7 @@ fn start(section: &LedgerConfig, context: &mut StartContext) {
     let metrics = context.backend().metrics.clone();
     let mut listener = context.setup.resources.remove::<TigerBeetleListener>();
     context.spawn("ledger", async move {
-        while let Some((books, next_expiry)) = local.start().await {
+        while let Some((books, (next_expiry, jobs))) = local.start().await {
             let server = TigerBeetleServer {
                 host: host.clone(),
                 books,
@@ -155,12 +157,14 @@ fn start(section: &LedgerConfig, context: &mut StartContext) {
                 cluster,
                 mutant: hooks.mutant,
             };
+            let jobs = run_jobs(&host, jobs);
             match &mut listener {
                 Some(listener) => {
                     tracing::info!(clients = %listener.local_addr(), "the ledger is listening for TigerBeetle clients");
-                    local.run_until_restart(server.serve_on(listener, metrics.clone())).await;
+                    let serving = server.serve_on(listener, metrics.clone());
+                    local.run_until_restart(both(serving, jobs)).await;
                 }
-                None => local.run_until_restart(server.end_reservations()).await,
+                None => local.run_until_restart(both(server.end_reservations(), jobs)).await,
             }
         }
     });

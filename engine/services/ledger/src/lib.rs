@@ -15,6 +15,7 @@ mod client;
 mod compat;
 mod frame;
 mod handle;
+mod jobs;
 mod launch;
 mod section;
 mod server;

@@ -72,16 +72,7 @@ impl SegmentReader {
         let content = (self.segment.length - first * block).min(count * block);
         let mut bytes = vec![0; content as usize + count as usize * CHECKSUM];
         let at = self.start + SEGMENT_MAGIC.len() as u64 + first * stride as u64;
-        match read_exact_at(disk, self.file, at, &mut bytes) {
-            Ok(()) => {}
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                return Err(corrupt(self.segment.file_name(), "it is truncated"));
-            }
-            Err(error) if holdfast_host::is_corruption(&error) => {
-                return Err(corrupt(self.segment.file_name(), "the disk cannot read it"));
-            }
-            Err(error) => return Err(error.into()),
-        }
+        self.fill(disk, at, &mut bytes)?;
         let mut skipped = (offset % block) as usize;
         let mut filled = 0;
         for start in (0..bytes.len()).step_by(stride) {
@@ -103,6 +94,41 @@ impl SegmentReader {
         }
         bytes.truncate((end - offset) as usize);
         Ok(bytes)
+    }
+
+    /// Fills `bytes` with the content at `offset`, without verifying it. This reads less than a block, for a caller that has a
+    /// checksum of its own.
+    #[doc(hidden)]
+    pub fn read_unverified(
+        &self,
+        disk: &mut dyn Disk,
+        mut offset: u64,
+        mut bytes: &mut [u8],
+    ) -> Result<(), SegmentsError> {
+        let block = BLOCK_BYTES as u64;
+        while !bytes.is_empty() {
+            let length = bytes.len().min((block - offset % block) as usize);
+            let (piece, rest) = bytes.split_at_mut(length);
+            let checksums = offset / block * CHECKSUM as u64;
+            let at = self.start + SEGMENT_MAGIC.len() as u64 + offset + checksums;
+            self.fill(disk, at, piece)?;
+            offset += length as u64;
+            bytes = rest;
+        }
+        Ok(())
+    }
+
+    /// Fills `bytes` from the offset `at` of the file.
+    fn fill(&self, disk: &mut dyn Disk, at: u64, bytes: &mut [u8]) -> Result<(), SegmentsError> {
+        read_exact_at(disk, self.file, at, bytes).map_err(|error| {
+            if error.kind() == io::ErrorKind::UnexpectedEof {
+                corrupt(self.segment.file_name(), "it is truncated")
+            } else if holdfast_host::is_corruption(&error) {
+                corrupt(self.segment.file_name(), "the disk cannot read it")
+            } else {
+                error.into()
+            }
+        })
     }
 
     pub(crate) fn block(&self, disk: &mut dyn Disk, number: u64) -> Result<Vec<u8>, SegmentsError> {

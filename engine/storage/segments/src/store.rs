@@ -11,7 +11,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io,
     ops::Deref,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::Arc,
 };
 
@@ -176,14 +176,22 @@ impl Segments {
         disk: &mut dyn Disk,
         mut writer: Writer,
     ) -> Result<Segment, SegmentsError> {
-        let ended = writer.end(disk).and_then(|segment| {
-            disk.sync(writer.file)?;
-            Ok(segment)
-        });
+        let sealed = writer.seal(disk);
         disk.close(writer.file);
-        let segment = ended?;
-        let path = self.options.directory.join(segment.file_name());
-        disk.rename(&writer.path, &path)?;
+        let segment = sealed?;
+        self.adopt(disk, &writer.path, segment)?;
+        Ok(segment)
+    }
+
+    /// Finishes a segment whose writer has been [sealed](Writer::seal) and closed, given the writer's path.
+    #[doc(hidden)]
+    pub fn adopt(
+        &mut self,
+        disk: &mut dyn Disk,
+        temporary: &Path,
+        segment: Segment,
+    ) -> Result<(), SegmentsError> {
+        disk.rename(temporary, &self.path(segment))?;
         // Protect an existing segment too, because the versions that reference it may be dropped before the next
         // commit.
         self.uncommitted.insert(segment);
@@ -193,7 +201,7 @@ impl Segments {
             self.has_failed |= synced.is_err() && !planted!(self.options.mutant, SyncedAgain);
             synced?;
         }
-        Ok(segment)
+        Ok(())
     }
 
     /// Releases a finished but uncommitted segment that no commit will reference.
@@ -335,6 +343,12 @@ impl Segments {
         named
             .filter(|segment| !self.on_disk.contains(segment))
             .collect()
+    }
+
+    /// Returns the store's directory.
+    #[doc(hidden)]
+    pub fn directory(&self) -> &Path {
+        &self.options.directory
     }
 
     /// Returns the path of a segment's file, whose bytes another store can [copy](Self::copy).

@@ -1,7 +1,10 @@
 use crate::{BLOCK_BYTES, Segment, format::SEGMENT_MAGIC};
 use holdfast_host::{Disk, FileId, write_all_at};
 use ring::digest::{Context, SHA256};
-use std::{fmt, io, path::PathBuf};
+use std::{
+    fmt, io,
+    path::{Path, PathBuf},
+};
 
 /// The number of bytes written between syncs of a growing file, so that no single sync takes long.
 const SYNC_BYTES: u64 = 16 << 20;
@@ -72,11 +75,26 @@ impl Writer {
         Ok(())
     }
 
-    /// Writes the remaining data and returns the segment.
-    pub(crate) fn end(&mut self, disk: &mut dyn Disk) -> io::Result<Segment> {
+    /// Returns the temporary path of the file.
+    #[doc(hidden)]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Closes the file without removing it.
+    #[doc(hidden)]
+    pub fn close(self, disk: &mut dyn Disk) {
+        disk.close(self.file);
+    }
+
+    /// Writes and syncs the remaining data, and returns the segment for the store to
+    /// [adopt](crate::Segments::adopt). This needs no access to the store, so it can run on another thread.
+    #[doc(hidden)]
+    pub fn seal(&mut self, disk: &mut dyn Disk) -> io::Result<Segment> {
         if !self.block.is_empty() {
             self.end_block(disk)?;
         }
+        disk.sync(self.file)?;
         let hash = self.hash.clone().finish();
         Ok(Segment {
             hash: hash.as_ref().try_into().expect("SHA-256 has 32 bytes"),

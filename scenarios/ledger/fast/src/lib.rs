@@ -6,6 +6,7 @@ mod checks;
 mod expected;
 pub mod frame;
 pub mod generate;
+mod jobs;
 mod marks;
 pub mod model;
 pub mod request;

@@ -8,6 +8,7 @@ const EVENTS: &[&str] = &[
     "client-evicted",
     "copied",
     "damaged-file-mended",
+    "job-delayed",
     "killed",
     "power-cut",
     "power-cut-in-a-start",

@@ -53,6 +53,7 @@ impl World {
         self.machine
             .trace
             .record(self.machine.now, 0, 1, applied, *possible.end());
+        self.take_jobs(&books);
         self.books = Some(books);
 
         let batch = self.machine.draws.magnitude(1, 30) as usize;
@@ -220,6 +221,7 @@ impl World {
             self.describe(|| "continue on the other replica".to_owned());
             self.machine.disk = disk;
             books = copy;
+            self.take_jobs(&books);
         }
         self.books = Some(books);
         self.check_state()

@@ -4,6 +4,7 @@ use crate::{
     BOOKS,
     expected::{Checked, Entry, violation},
     generate::Generator,
+    jobs::Jobs,
     marks,
     model::{MAX_TIMESTAMP, Model, SECOND},
     sessions::Sessions,
@@ -23,6 +24,8 @@ const IDENTITY: u64 = 7;
 const STEP_NS: u64 = SECOND / 10;
 /// The [`Domain::Workload`] entity of the choices after the last step.
 const FINAL_CHECKS: u64 = 1;
+/// The entity of the choice of [`Rates::job`].
+const JOB_RATE: u64 = 2;
 /// The maximum number of steps in a run with large batches, each of which makes all later steps slow.
 const BULK_STEPS: u64 = 40;
 
@@ -36,6 +39,8 @@ pub(crate) struct Rates {
     pub crowd: f64,
     /// Of expiring the reservations that are due. If it is low, they stay open after their deadlines.
     pub expiry: f64,
+    /// Of running each waiting job, and of delivering each result. If it is 0, jobs run in the commands.
+    pub job: f64,
 }
 
 pub(crate) struct World {
@@ -48,6 +53,7 @@ pub(crate) struct World {
     pub epoch: u64,
     /// `None` from the time the process exits until it restarts.
     pub books: Option<Books>,
+    pub jobs: Option<Jobs>,
     pub model: Model,
     pub sessions: Sessions,
     pub generator: Generator,
@@ -89,6 +95,7 @@ impl World {
             crowd: if rng.chance(0.1) { 0.03 } else { 0.0 },
             expiry: *rng.pick(&[0.05, 0.3, 0.8]),
             io_error: *rng.pick(&[0.0, 0.0, 0.2]),
+            job: *SeededRng::new(seed, Domain::Workload, JOB_RATE).pick(&[0.0, 0.2, 0.6, 1.0]),
         };
         // Only large files are written in several operations.
         if rates.bulk > 0.0 {
@@ -110,6 +117,7 @@ impl World {
             rates,
             epoch,
             books: None,
+            jobs: None,
             model: Model::default(),
             sessions: Sessions::default(),
             generator,
@@ -181,6 +189,7 @@ impl World {
             _ => self.books = None,
         }
 
+        self.advance_jobs();
         if self.machine.disk.power_failed() {
             self.books = None;
         } else {

@@ -16,6 +16,8 @@ mod request;
 mod sessions;
 
 pub use archive::Whole;
+#[doc(hidden)]
+pub use archive::{FinishedJob, Job};
 pub use books::{Books, BooksOptions};
 pub use execute::{Change, results};
 #[doc(hidden)]

@@ -15,6 +15,7 @@ mod events;
 mod fields;
 mod filter;
 mod history;
+mod indexes;
 mod invariants;
 mod ledger;
 mod limits;

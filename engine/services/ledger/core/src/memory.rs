@@ -1,18 +1,13 @@
 //! An in-memory history.
 
 use crate::{
-    Event, Found, History, Ledger, Order, Outcome, Query, Side, Transfer,
+    Event, Found, History, Ledger, Outcome, Query, Transfer,
     digest::{Digest, hash},
     events::{Events, Packed, unpack},
-    fields::{Candidates, Fields},
-    list::List,
+    indexes::LazyIndexes,
     positions::Positions,
 };
-use std::{
-    hint::black_box,
-    iter,
-    ops::{Range, RangeInclusive},
-};
+use std::{hint::black_box, ops::RangeInclusive};
 
 /// The tag bit for a position in the second of two lists.
 const SECOND: u32 = 1 << 31;
@@ -35,19 +30,8 @@ pub struct Memory {
     ends: Positions,
     /// The ids of all accounts, by number.
     pub(crate) accounts: Vec<u128>,
-    /// For each account, its transfers as `2 * index`, plus 1 for a credit. Excludes the newest transfers.
-    of_account: Vec<List>,
-    /// The number of transfers indexed in `of_account`.
-    listed: usize,
-    fields: Fields,
+    indexes: LazyIndexes,
 }
-
-/// The number of transfers indexed by account in one batch. Queries scan those not yet indexed.
-const INDEX_BATCH_SIZE: usize = 1 << 13;
-
-/// The number of account groups used while indexing. A group's lists are close together in memory, so appending group
-/// by group is faster than random access to all lists.
-const GROUPS: usize = 64;
 
 impl Ledger<Memory> {
     /// Estimates the memory of the accounts, the open reservations and the history. Indexes by field are not included.
@@ -56,11 +40,10 @@ impl Ledger<Memory> {
         let events = history.transfers.heap_bytes()
             + history.expiries.heap_bytes()
             + size_of_val(&*history.burnt);
-        let lists = size_of_val(&*history.of_account) + 2 * history.listed * size_of::<u32>();
         let indexes = history.ids.heap_bytes()
             + history.ends.heap_bytes()
             + size_of_val(&*history.accounts)
-            + lists;
+            + history.indexes.heap_bytes();
         self.accounts.heap_bytes()
             + self.reservations.len() * size_of::<Transfer>()
             + events
@@ -120,74 +103,18 @@ impl Memory {
         id.copied().unwrap_or_default()
     }
 
-    /// Returns the indexes in `range` of the transfers that may match a query, in its order.
-    fn positions(
-        &self,
-        query: &Query,
-        range: Range<usize>,
-    ) -> Box<dyn Iterator<Item = usize> + '_> {
-        let fields = self.fields.shortest(&query.keys);
-        match (fields, query.account) {
-            (Candidates::Nothing, _) => Box::new(iter::empty()),
-            (Candidates::Of(list), Some((account, _))) if list.len() < self.count(account) => {
-                Box::new(list.within(range, query.order))
+    /// Like [`History::find`], for a part that was split off from `accounts`.
+    #[doc(hidden)]
+    #[inline]
+    pub fn find_with_accounts(&self, id: u128, accounts: &Memory) -> Found {
+        match self.position(id) {
+            None => Found::Nothing,
+            Some(position) if position & SECOND != 0 => Found::Burnt,
+            Some(position) => {
+                let packed = self.transfers.packed(position as usize);
+                Found::Transfer(accounts.unpack(packed).transfer)
             }
-            (_, Some((account, side))) => self.positions_of(account, side, range, query.order),
-            (Candidates::Of(list), None) => Box::new(list.within(range, query.order)),
-            (Candidates::All, None) => query.order.walk(range),
         }
-    }
-
-    /// Returns the number of indexed transfers of an account.
-    fn count(&self, account: u32) -> usize {
-        self.of_account.get(account as usize).map_or(0, List::len)
-    }
-
-    /// Returns the indexes in `range` of the transfers that involve an account.
-    fn positions_of(
-        &self,
-        account: u32,
-        side: Side,
-        range: Range<usize>,
-        order: Order,
-    ) -> Box<dyn Iterator<Item = usize> + '_> {
-        let listed = self.of_account.get(account as usize).into_iter();
-        let listed =
-            listed.flat_map(move |list| list.within(range.start * 2..range.end * 2, order));
-        let listed = listed.filter(move |entry| match side {
-            Side::Debit => entry % 2 == 0,
-            Side::Credit => entry % 2 == 1,
-            Side::Either => true,
-        });
-        let listed = listed.map(|entry| entry / 2);
-        let newest = order.walk(range.start.max(self.listed)..range.end);
-        let newest = newest.filter(move |position| {
-            let (debit, credit) = self.transfers.accounts(*position);
-            (side != Side::Credit && debit == account) || (side != Side::Debit && credit == account)
-        });
-        match order {
-            Order::OldestFirst => Box::new(listed.chain(newest)),
-            Order::NewestFirst => Box::new(newest.chain(listed)),
-        }
-    }
-
-    /// Indexes the newest transfers by account.
-    #[cold]
-    fn list(&mut self) {
-        self.of_account
-            .resize_with(self.accounts.len(), List::default);
-        let width = self.accounts.len().div_ceil(GROUPS) as u32;
-        let mut groups = vec![Vec::new(); GROUPS];
-        for position in self.listed..self.transfers.len() {
-            let (debit, credit) = self.transfers.accounts(position);
-            let entry = position as u32 * 2;
-            groups[(debit / width) as usize].push((debit, entry));
-            groups[(credit / width) as usize].push((credit, entry + 1));
-        }
-        for (account, entry) in groups.into_iter().flatten() {
-            self.of_account[account as usize].push(entry);
-        }
-        self.listed = self.transfers.len();
     }
 
     fn transfer(&self, position: usize) -> Event {
@@ -246,11 +173,7 @@ impl History for Memory {
         if transfer.pending_id != 0 {
             self.ends.insert(transfer.pending_id, position);
         }
-        self.fields.add(&transfer.keys(), position);
         self.transfers.push(event);
-        if self.transfers.len() - self.listed == INDEX_BATCH_SIZE {
-            self.list();
-        }
     }
 
     fn burn(&mut self, id: u128) {
@@ -261,11 +184,7 @@ impl History for Memory {
 
     #[inline]
     fn find(&self, id: u128) -> Found {
-        match self.position(id) {
-            None => Found::Nothing,
-            Some(position) if position & SECOND != 0 => Found::Burnt,
-            Some(position) => Found::Transfer(self.transfer(position as usize).transfer),
-        }
+        self.find_with_accounts(id, self)
     }
 
     fn outcome(&self, pending_id: u128) -> Option<Outcome> {
@@ -286,7 +205,8 @@ impl History for Memory {
     fn transfers(&self, query: &Query, show: &mut dyn FnMut(&Event)) {
         let from = self.transfers.before(*query.times.start());
         let to = self.transfers.before(query.times.end().saturating_add(1));
-        let events = self
+        let indexes = self.indexes.for_query(query, &self.transfers);
+        let events = indexes
             .positions(query, from..to)
             .map(|position| self.transfer(position));
         let matching = events.filter(|event| query.has(event));

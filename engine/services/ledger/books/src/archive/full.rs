@@ -4,7 +4,7 @@ use holdfast_ledger::{Event, Found, History, Memory, Order, Outcome, Query, Tran
 use holdfast_segments::SegmentsError;
 use std::{cell::RefCell, ops::RangeInclusive};
 
-/// The full history of a ledger: the newest part in memory and the rest on disk.
+/// The full history of a ledger: the newest parts in memory and the rest on disk.
 pub struct Whole<'a> {
     recent: Memory,
     archive: &'a Archive,
@@ -25,7 +25,22 @@ impl<'a> Whole<'a> {
 
     /// Returns the in-memory part, and the error that invalidated the results, if any.
     pub(crate) fn end(self) -> (Memory, Option<SegmentsError>) {
+        let disk = self.disk.into_inner();
+        self.archive.window.borrow_mut().release(disk);
         (self.recent, self.failed.into_inner())
+    }
+
+    /// Returns the parts in memory, oldest first.
+    fn in_memory(&self) -> impl DoubleEndedIterator<Item = &Memory> {
+        let frozen = self.archive.frozen.iter().map(|frozen| &*frozen.history);
+        frozen.chain([&self.recent])
+    }
+
+    /// Fills in the account ids of an event in memory, which only the newest part knows.
+    fn with_accounts(&self, mut event: Event) -> Event {
+        event.transfer.debit_account_id = self.recent.account(event.debit_account_number);
+        event.transfer.credit_account_id = self.recent.account(event.credit_account_number);
+        event
     }
 
     fn with_archive<T>(
@@ -58,18 +73,19 @@ impl History for Whole<'_> {
 
     #[inline]
     fn find(&self, id: u128) -> Found {
-        match self.recent.find(id) {
-            Found::Nothing => {
-                let found = self.with_archive(|disk, archive| archive.find(disk, id, &self.recent));
-                // After an error every id is reported as burnt, so that no more transfers are created.
-                found.unwrap_or(Found::Burnt)
+        for part in self.in_memory() {
+            match part.find_with_accounts(id, &self.recent) {
+                Found::Nothing => {}
+                found => return found,
             }
-            found => found,
         }
+        let found = self.with_archive(|disk, archive| archive.find(disk, id, &self.recent));
+        // After an error every id is reported as burnt, so that no more transfers are created.
+        found.unwrap_or(Found::Burnt)
     }
 
     fn outcome(&self, pending_id: u128) -> Option<Outcome> {
-        let recent = self.recent.outcome(pending_id);
+        let recent = self.in_memory().find_map(|part| part.outcome(pending_id));
         recent.or_else(|| {
             let old = self.with_archive(|disk, archive| archive.outcome(disk, pending_id));
             // After an error the reservation counts as ended, so that it cannot be released twice.
@@ -85,36 +101,28 @@ impl History for Whole<'_> {
     }
 
     fn transfers(&self, query: &Query, show: &mut dyn FnMut(&Event)) {
-        let old = |limit: usize, show: &mut dyn FnMut(&Event)| {
-            let query = Query {
-                limit,
-                ..query.clone()
-            };
-            let shown = self
-                .with_archive(|disk, archive| archive.transfers(disk, &query, &self.recent, show));
-            shown.unwrap_or(0)
-        };
-        let recent = |limit: usize, show: &mut dyn FnMut(&Event)| {
-            let query = Query {
-                limit,
-                ..query.clone()
-            };
+        // `None` stands for the parts on disk.
+        let mut parts = Vec::from_iter([None].into_iter().chain(self.in_memory().map(Some)));
+        if query.order == Order::NewestFirst {
+            parts.reverse();
+        }
+        let mut rest = query.clone();
+        for part in parts {
             let mut shown = 0;
-            self.recent.transfers(&query, &mut |event| {
-                show(event);
+            let mut count = |event: &Event| {
+                show(&self.with_accounts(*event));
                 shown += 1;
-            });
-            shown
-        };
-        let shown = match query.order {
-            Order::OldestFirst => old(query.limit, show),
-            Order::NewestFirst => recent(query.limit, show),
-        };
-        if shown < query.limit {
-            match query.order {
-                Order::OldestFirst => recent(query.limit - shown, show),
-                Order::NewestFirst => old(query.limit - shown, show),
             };
+            match part {
+                Some(part) => part.transfers(&rest, &mut count),
+                None => {
+                    self.with_archive(|disk, archive| archive.transfers(disk, &rest, &mut count));
+                }
+            }
+            if shown >= rest.limit {
+                return;
+            }
+            rest.limit -= shown;
         }
     }
 
@@ -127,8 +135,11 @@ impl History for Whole<'_> {
             });
             found.extend(old.unwrap_or_default());
         }
-        self.recent
-            .events(times, limit, &mut |event| found.push(*event));
+        for part in self.in_memory() {
+            part.events(times.clone(), limit, &mut |event| {
+                found.push(self.with_accounts(*event));
+            });
+        }
         found.sort_unstable_by_key(|event| event.timestamp);
         found.iter().take(limit).for_each(show);
     }
@@ -139,6 +150,6 @@ impl History for Whole<'_> {
 
     #[inline]
     fn expect(&self, transfers: &[Transfer]) {
-        self.recent.expect(transfers);
+        self.in_memory().for_each(|part| part.expect(transfers));
     }
 }

@@ -1,4 +1,4 @@
-//! Incremental merging of indexes, so that no request waits for a whole merge.
+//! Merges indexes.
 
 use super::{
     pairs::{Pair, rank},
@@ -7,8 +7,11 @@ use super::{
 use crate::Mutant;
 use holdfast_host::Disk;
 use holdfast_planted::planted;
-use holdfast_segments::{Segments, SegmentsError};
+use holdfast_segments::{SegmentsError, Writer};
+use std::{io, path::Path, sync::Arc};
 
+/// The number of pairs that a merge copies between two checks for cancellation.
+const PAIRS_PER_CHECK: usize = 1 << 16;
 /// The number of indexes per merge.
 pub(super) const MERGE_FAN_IN: usize = 8;
 
@@ -43,18 +46,10 @@ pub(super) fn next_due(sizes: &[u32], is_started: impl Fn(usize) -> bool) -> Opt
     None
 }
 
-/// A merge in progress.
-#[derive(Debug)]
-pub(super) struct Merge {
-    /// The position of the first record that the inputs cover.
-    pub base: u64,
-    inputs: Vec<Input>,
-    builder: Builder,
-}
-
 /// The remaining pairs of one input index.
-#[derive(Debug, Default)]
-struct Input {
+struct Input<'a> {
+    run: &'a Run,
+    directory: &'a Path,
     /// The offset added to each position.
     shift: u32,
     /// The next block to read.
@@ -63,17 +58,15 @@ struct Input {
     next: Option<Pair>,
 }
 
-impl Input {
+impl Input<'_> {
     #[inline]
-    fn advance(
-        &mut self,
-        disk: &mut dyn Disk,
-        segments: &Segments,
-        run: &Run,
-    ) -> Result<(), SegmentsError> {
+    fn advance(&mut self, disk: &mut dyn Disk) -> Result<(), SegmentsError> {
         self.next = self.pairs.next();
         if self.next.is_none() {
-            self.pairs = run.pairs(disk, segments, self.block)?.into_iter();
+            self.pairs = self
+                .run
+                .pairs(disk, self.directory, self.block)?
+                .into_iter();
             self.block += BLOCKS_PER_READ;
             self.next = self.pairs.next();
         }
@@ -84,87 +77,77 @@ impl Input {
     }
 }
 
-impl Merge {
-    /// Starts merging `runs`.
-    pub fn begin(
-        disk: &mut dyn Disk,
-        segments: &mut Segments,
-        runs: &[Run],
-        mutant: Option<Mutant>,
-    ) -> Result<Merge, SegmentsError> {
-        let base = runs[0].info.base;
-        let mut inputs = Vec::with_capacity(runs.len());
-        for run in runs {
-            let mut input = Input {
-                shift: if planted!(mutant, PlacesNotMoved) {
-                    0
-                } else {
-                    u32::try_from(run.info.base - base).expect("larger indexes are not merged")
-                },
-                ..Input::default()
-            };
-            input.advance(disk, segments, run)?;
-            inputs.push(input);
-        }
-        Ok(Merge {
-            base,
-            inputs,
-            builder: Builder::joining(disk, segments, runs)?,
-        })
-    }
-
-    /// Copies up to `pairs` pairs. `runs` must be the merge's original inputs. Returns true once all pairs are copied.
-    pub fn step(
-        &mut self,
-        disk: &mut dyn Disk,
-        segments: &Segments,
-        runs: &[Run],
-        pairs: usize,
-    ) -> Result<bool, SegmentsError> {
-        // An input's number takes the unused low bits, so that finding the smallest pair needs no branch.
-        let head = |number: usize, input: &Input| {
-            input
-                .next
-                .map_or(u128::MAX, |pair| rank(pair) | number as u128)
+/// Writes the index that replaces `runs`, whose files are in `directory`.
+pub(super) fn merge(
+    disk: &mut dyn Disk,
+    writer: &mut Writer,
+    directory: &Path,
+    runs: &[Arc<Run>],
+    mutant: Option<Mutant>,
+    is_cancelled: impl Fn() -> bool,
+) -> Result<Run, SegmentsError> {
+    let base = runs[0].info.base;
+    let mut inputs = Vec::with_capacity(runs.len());
+    for run in runs {
+        let mut input = Input {
+            run,
+            directory,
+            shift: if planted!(mutant, PlacesNotMoved) {
+                0
+            } else {
+                u32::try_from(run.info.base - base).expect("larger indexes are not merged")
+            },
+            block: 0,
+            pairs: std::vec::IntoIter::default(),
+            next: None,
         };
-        let mut heads: [u128; MERGE_FAN_IN] = std::array::from_fn(|at| head(at, &self.inputs[at]));
-        let smallest =
-            |heads: &[u128; MERGE_FAN_IN]| heads.iter().copied().fold(u128::MAX, u128::min);
-        // The current input, and the smallest head of the others. Starting at 0 makes the first step select an input.
-        let mut number = 0;
-        let mut others = 0;
-        for _ in 0..pairs {
-            // Equal keys are adjacent in an input, so it often stays the smallest.
-            let current = head(number, &self.inputs[number]);
-            if current >= others {
-                heads[number] = current;
-                number = smallest(&heads) as usize % MERGE_FAN_IN;
-                heads[number] = u128::MAX;
-                others = smallest(&heads);
-            }
-            let input = &mut self.inputs[number];
-            let Some(pair) = input.next else {
-                return Ok(true);
-            };
-            self.builder.add(disk, pair)?;
-            input.advance(disk, segments, &runs[number])?;
+        input.advance(disk)?;
+        inputs.push(input);
+    }
+
+    let mut builder = Builder::joining(writer, runs);
+    while !is_cancelled() {
+        if copy_pairs(disk, &mut inputs, &mut builder)? {
+            return builder.finish(disk);
         }
-        Ok(false)
     }
+    Err(io::Error::from(io::ErrorKind::Interrupted).into())
+}
 
-    /// Returns the merged index that replaces the inputs.
-    pub fn finish(
-        self,
-        disk: &mut dyn Disk,
-        segments: &mut Segments,
-    ) -> Result<Run, SegmentsError> {
-        self.builder.finish(disk, segments)
+/// Copies up to [`PAIRS_PER_CHECK`] pairs in order. Returns true once all pairs are copied.
+fn copy_pairs(
+    disk: &mut dyn Disk,
+    inputs: &mut [Input<'_>],
+    builder: &mut Builder<'_>,
+) -> Result<bool, SegmentsError> {
+    // An input's number takes the unused low bits, so that finding the smallest pair needs no branch.
+    let head = |number: usize, input: &Input<'_>| {
+        input
+            .next
+            .map_or(u128::MAX, |pair| rank(pair) | number as u128)
+    };
+    let mut heads: [u128; MERGE_FAN_IN] = std::array::from_fn(|at| head(at, &inputs[at]));
+    let smallest = |heads: &[u128; MERGE_FAN_IN]| heads.iter().copied().fold(u128::MAX, u128::min);
+    // The current input, and the smallest head of the others. Starting at 0 makes the first step select an input.
+    let mut number = 0;
+    let mut others = 0;
+    for _ in 0..PAIRS_PER_CHECK {
+        // Equal keys are adjacent in an input, so it often stays the smallest.
+        let current = head(number, &inputs[number]);
+        if current >= others {
+            heads[number] = current;
+            number = smallest(&heads) as usize % MERGE_FAN_IN;
+            heads[number] = u128::MAX;
+            others = smallest(&heads);
+        }
+        let input = &mut inputs[number];
+        let Some(pair) = input.next else {
+            return Ok(true);
+        };
+        builder.add(disk, pair)?;
+        input.advance(disk)?;
     }
-
-    /// Aborts the merge.
-    pub fn abandon(self, disk: &mut dyn Disk, segments: &mut Segments) {
-        self.builder.abandon(disk, segments);
-    }
+    Ok(false)
 }
 
 #[cfg(test)]

@@ -4,36 +4,38 @@
 
 mod filter;
 mod full;
+mod job;
+mod maintenance;
 mod merge;
 mod pairs;
 mod part;
 mod query;
 mod run;
 mod unsorted;
+mod window;
 
 use crate::Mutant;
 pub use full::Whole;
 use holdfast_host::Disk;
-use holdfast_ledger::Memory;
-use holdfast_planted::planted;
 use holdfast_raft::Index;
 use holdfast_replica::SegmentFiles;
 use holdfast_segments::{Options, SegmentReader, Segments, SegmentsError, Writer};
-use merge::{MERGE_FAN_IN, Merge};
-use part::{LastPage, Part, PartInfo};
-use run::{Builder, Kind, Run, RunInfo};
+pub use job::{FinishedJob, Job};
+use maintenance::{Frozen, Merging};
+use part::{Part, PartInfo};
+use run::{Run, RunInfo};
 use serde::{Deserialize, Serialize};
 use std::{
     cell::RefCell,
+    collections::VecDeque,
     error::Error,
     io::{self, Read, Write},
     path::Path,
+    sync::{Arc, OnceLock},
 };
-use unsorted::Unsorted;
+use tokio::sync::mpsc;
+use window::Window;
 
-/// The number of pairs that each merge copies per new record. Every record adds fewer, so a merge finishes before the
-/// next one of its size is due.
-const MERGE_PAIRS_PER_RECORD: usize = 16;
 /// The size of each read of the state, in bytes.
 const READ_BYTES: usize = 256 << 10;
 
@@ -43,9 +45,12 @@ pub(crate) struct Archive {
     segments: Segments,
     parts: Vec<Part>,
     /// The indexes, which cover consecutive ranges of parts.
-    runs: Vec<Run>,
-    merges: Vec<Merge>,
-    last_page: RefCell<LastPage>,
+    runs: Vec<Arc<Run>>,
+    /// The parts that follow `parts`, oldest first.
+    frozen: VecDeque<Frozen>,
+    merges: Vec<Merging>,
+    runner: OnceLock<mpsc::UnboundedSender<Job>>,
+    window: RefCell<Window>,
     mutant: Option<Mutant>,
 }
 
@@ -70,8 +75,10 @@ impl Archive {
             segments,
             parts: Vec::new(),
             runs: Vec::new(),
+            frozen: VecDeque::new(),
             merges: Vec::new(),
-            last_page: RefCell::default(),
+            runner: OnceLock::new(),
+            window: RefCell::default(),
             mutant,
         };
         let state = archive.load(disk, read)?;
@@ -101,7 +108,7 @@ impl Archive {
         }
         for (segment, info) in runs.iter().zip(note.runs) {
             let run = Run::open(disk, &self.segments, *segment, info)?;
-            self.runs.push(run);
+            self.runs.push(Arc::new(run));
         }
         let reader = self.segments.read(disk, *state)?;
         let mut source = Source {
@@ -117,104 +124,19 @@ impl Archive {
         if let Some(error) = failed {
             return Err(error);
         }
-        // Merges in progress are not part of a version, so they start over.
-        self.begin_merges(disk)?;
         read.map(Some)
             .map_err(|error| corrupt(error.to_string()).into())
     }
 
-    /// Writes a part of the history, and its index.
-    pub fn add(&mut self, disk: &mut dyn Disk, history: &Memory) -> Result<(), SegmentsError> {
-        let base = self
-            .parts
-            .last()
-            .map_or(0, |part| part.info.base + part.len());
-        let part = Part::write(disk, &mut self.segments, base, history)?;
-        let mut pairs = Unsorted::with_capacity(part.len() as usize);
-        let mut position = 0;
-        let mut ids = 0;
-        let mut smallest = u128::MAX;
-        let mut largest = 0;
-        let mut note = |id: u128| {
-            (smallest, largest) = (id.min(smallest), id.max(largest));
-            ids += 1;
-        };
-        // Positions must follow the order of the records in the part: transfers, expiries, burnt ids.
-        for event in history.packed_transfers() {
-            note(pairs.add_event(event, position));
-            position += 1;
-        }
-        for event in history.packed_expiries() {
-            pairs.add_event(event, position);
-            position += 1;
-        }
-        for id in history.burnt() {
-            note(*id);
-            if !planted!(self.mutant, BurntIdsForgotten) {
-                pairs.add(Kind::Id, 0, *id, position);
-            }
-            position += 1;
-        }
-        let indexed = position - u32::from(planted!(self.mutant, LastOfPartNotFound));
-        let range = smallest..=largest;
-        let mut builder = Builder::begin(disk, &mut self.segments, (base, 1), ids, range)?;
-        for pair in pairs.sorted().filter(|pair| pair.1 < indexed) {
-            builder.add(disk, pair)?;
-        }
-        let run = builder.finish(disk, &mut self.segments)?;
-        self.parts.push(part);
-        self.runs.push(run);
-        self.begin_merges(disk)
-    }
-
-    /// Starts a merge wherever there are enough indexes of the same size.
-    fn begin_merges(&mut self, disk: &mut dyn Disk) -> Result<(), SegmentsError> {
-        let bases: Vec<_> = self.runs.iter().map(|run| run.info.base).collect();
-        let mergeable = &self.runs[merge::count_final(&bases)..];
-        loop {
-            let sizes: Vec<_> = mergeable.iter().map(|run| run.info.parts).collect();
-            let is_started = |first: usize| {
-                let base = mergeable[first].info.base;
-                self.merges.iter().any(|merge| merge.base == base)
-            };
-            let Some(first) = merge::next_due(&sizes, is_started) else {
-                return Ok(());
-            };
-            let runs = &mergeable[first..first + MERGE_FAN_IN];
-            let merge = Merge::begin(disk, &mut self.segments, runs, self.mutant)?;
-            self.merges.push(merge);
-        }
-    }
-
-    /// Advances the merges in proportion to the number of new records.
-    pub fn merge(&mut self, disk: &mut dyn Disk, records: usize) -> Result<(), SegmentsError> {
-        let mut number = 0;
-        while let Some(merge) = self.merges.get_mut(number) {
-            // The inputs are found by their base, because other merges shift the indexes in `runs`.
-            let is_first = |run: &Run| run.info.base == merge.base;
-            let first = self.runs.iter().position(is_first);
-            let first = first.expect("indexes stay until they are merged");
-            let runs = &self.runs[first..first + MERGE_FAN_IN];
-            if !merge.step(disk, &self.segments, runs, records * MERGE_PAIRS_PER_RECORD)? {
-                number += 1;
-                continue;
-            }
-            let merge = self.merges.remove(number);
-            let merged = merge.finish(disk, &mut self.segments)?;
-            let old = self.runs.splice(first..first + MERGE_FAN_IN, [merged]);
-            old.for_each(|run| self.segments.forget(run.segment));
-            self.begin_merges(disk)?;
-        }
-        Ok(())
-    }
-
-    /// Durably commits the archive, together with the state produced by `write`.
+    /// Durably commits the archive, together with the state produced by `write`. Merges in progress are not part of a
+    /// version, so they start over after a restart.
     pub fn commit(
         &mut self,
         disk: &mut dyn Disk,
         applied: Index,
         write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     ) -> Result<(), SegmentsError> {
+        self.adopt_parts(disk, 0)?;
         let mut writer = self.segments.create(disk)?;
         let written = write(&mut Sink {
             disk,
@@ -260,12 +182,10 @@ impl Archive {
 
     /// Closes all files.
     pub fn close(&mut self, disk: &mut dyn Disk) {
-        for merge in self.merges.drain(..) {
-            merge.abandon(disk, &mut self.segments);
-        }
+        self.discard_jobs(disk);
         self.runs.clear();
         self.parts.clear();
-        *self.last_page.get_mut() = LastPage::default();
+        self.window.take().release(disk);
     }
 }
 

@@ -1,13 +1,12 @@
 //! An on-disk part of the history: its transfers, expiries and burnt ids.
 
+use super::window::{PAGE, SLICE, Slices, Window};
 use holdfast_host::Disk;
 use holdfast_ledger::{Memory, Packed};
-use holdfast_segments::{Segment, Segments, SegmentsError};
+use holdfast_segments::{Segment, Segments, SegmentsError, Writer};
 use serde::{Deserialize, Serialize};
-use std::ops::Range;
+use std::{cell::OnceCell, ops::Range};
 
-/// The number of events in a page.
-const PAGE: usize = 128;
 /// The size of an entry in the page directory, in bytes.
 const ENTRY: usize = 12;
 /// The size of an id, in bytes.
@@ -35,25 +34,19 @@ pub(super) struct Part {
     pages: Vec<Page>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 struct Page {
     start: u32,
     /// The timestamp of its first event.
     time: u64,
+    /// Known once this process has written or read the page.
+    slices: OnceCell<Slices>,
 }
 
 /// A record of a part.
 pub(super) enum Record<'a> {
     Event(Packed<'a>),
     Burnt(u128),
-}
-
-/// A cache of the most recently read page.
-#[derive(Debug, Default)]
-pub(super) struct LastPage {
-    /// The part's base, and the number of the page.
-    key: (u64, usize),
-    bytes: Vec<u8>,
 }
 
 /// The two kinds of events. Each is stored in timestamp order.
@@ -64,32 +57,32 @@ pub(super) enum Events {
 }
 
 impl Part {
-    /// Writes a part.
+    /// Writes and syncs a part.
     pub fn write(
         disk: &mut dyn Disk,
-        segments: &mut Segments,
+        writer: &mut Writer,
         base: u64,
         history: &Memory,
     ) -> Result<Part, SegmentsError> {
-        let mut writer = segments.create(disk)?;
         let mut pages = Vec::new();
         let mut bytes = Vec::new();
         let mut at = 0;
         let mut last = [0; 2];
-        let transfers = history.packed_transfers().enumerate();
-        let expiries = history.packed_expiries().enumerate();
-        let transfers = transfers.map(|event| (Events::Transfers, event));
-        let expiries = expiries.map(|event| (Events::Expiries, event));
-        for (kind, (number, event)) in transfers.chain(expiries) {
-            let time = event.timestamp();
-            if number.is_multiple_of(PAGE) {
+        let transfers = Vec::from_iter(history.packed_transfers());
+        let expiries = Vec::from_iter(history.packed_expiries());
+        for (kind, events) in [(Events::Transfers, transfers), (Events::Expiries, expiries)] {
+            for page in events.chunks(PAGE) {
+                page.iter().for_each(|event| bytes.extend(event.bytes()));
+                pages.push(Page {
+                    start: at,
+                    time: page[0].timestamp(),
+                    slices: Slices::of(&bytes).into(),
+                });
                 writer.write(disk, &bytes)?;
+                at += bytes.len() as u32;
                 bytes.clear();
-                pages.push(Page { start: at, time });
             }
-            bytes.extend(event.bytes());
-            at += event.bytes().len() as u32;
-            last[kind as usize] = time;
+            last[kind as usize] = events.last().map_or(0, |event| event.timestamp());
         }
         for id in history.burnt() {
             bytes.extend(id.to_le_bytes());
@@ -109,7 +102,7 @@ impl Part {
                 bytes: at,
                 last,
             },
-            segment: segments.finish(disk, writer)?,
+            segment: writer.seal(disk)?,
             pages,
         })
     }
@@ -132,6 +125,7 @@ impl Part {
             Page {
                 start: u32::from_le_bytes(start.try_into().expect("four bytes")),
                 time: u64::from_le_bytes(time.try_into().expect("eight bytes")),
+                slices: OnceCell::new(),
             }
         });
         Ok(Part {
@@ -180,7 +174,7 @@ impl Part {
         &self,
         disk: &mut dyn Disk,
         segments: &Segments,
-        last: &'a mut LastPage,
+        window: &'a mut Window,
         number: u32,
     ) -> Result<Record<'a>, SegmentsError> {
         let events = if number < self.info.transfers {
@@ -197,10 +191,16 @@ impl Part {
             let id = u128::from_le_bytes(id.try_into().map_err(|_| self.truncated_error())?);
             return Ok(Record::Burnt(id));
         }
-        let page = pages.start + within / PAGE;
-        self.load(disk, segments, last, page)?;
-        let mut events = Packed::all(&last.bytes);
-        let event = events.nth(within % PAGE);
+        let number = pages.start + within / PAGE;
+        let page = self.page_bytes(number);
+        let known = &self.pages[number].slices;
+        if known.get().is_none() {
+            window.load(disk, segments, self, &page)?;
+        }
+        let slices = known.get_or_init(|| Slices::of(window.events(&page)));
+        let slice = slices.get(page.start, within % PAGE / SLICE);
+        window.load_slice(disk, segments, self, &slice)?;
+        let event = Packed::all(window.events(&slice.0)).nth(within % SLICE);
         Ok(Record::Event(event.ok_or_else(|| self.truncated_error())?))
     }
 
@@ -209,7 +209,7 @@ impl Part {
         &self,
         disk: &mut dyn Disk,
         segments: &Segments,
-        last: &mut LastPage,
+        window: &mut Window,
         events: Events,
         time: u64,
     ) -> Result<u32, SegmentsError> {
@@ -218,27 +218,17 @@ impl Part {
         let Some(page) = before.checked_sub(1) else {
             return Ok(first);
         };
-        self.load(disk, segments, last, pages.start + page)?;
-        let earlier = Packed::all(&last.bytes).take_while(|event| event.timestamp() < time);
+        let bytes = self.page_bytes(pages.start + page);
+        window.load(disk, segments, self, &bytes)?;
+        let earlier =
+            Packed::all(window.events(&bytes)).take_while(|event| event.timestamp() < time);
         Ok(first + (page * PAGE + earlier.count()) as u32)
     }
 
-    fn load(
-        &self,
-        disk: &mut dyn Disk,
-        segments: &Segments,
-        last: &mut LastPage,
-        page: usize,
-    ) -> Result<(), SegmentsError> {
-        let key = (self.info.base, page);
-        if last.key != key || last.bytes.is_empty() {
-            let start = self.pages[page].start as usize;
-            let next = self.pages.get(page + 1).map(|page| page.start);
-            let end = next.unwrap_or(self.info.bytes) as usize;
-            last.bytes = segments.read_range(disk, self.segment, start as u64, end - start)?;
-            last.key = key;
-        }
-        Ok(())
+    /// Returns the offsets of a page in the part.
+    fn page_bytes(&self, page: usize) -> Range<usize> {
+        let next = self.pages.get(page + 1).map(|page| page.start);
+        self.pages[page].start as usize..next.unwrap_or(self.info.bytes) as usize
     }
 
     fn truncated_error(&self) -> SegmentsError {

@@ -68,8 +68,8 @@ impl Archive {
             .partition_point(|part| part.info.base <= position);
         let part = &self.parts[after - 1];
         let number = (position - part.info.base) as u32;
-        let last = &mut self.last_page.borrow_mut();
-        Ok(read(part.read(disk, &self.segments, last, number)?))
+        let window = &mut self.window.borrow_mut();
+        Ok(read(part.read(disk, &self.segments, window, number)?))
     }
 
     /// Passes each record with `key` to `show` until it returns a value. Keys can collide, so `show` must check the
@@ -150,14 +150,13 @@ impl Archive {
         Ok(None)
     }
 
-    /// Calls `show` for each transfer that matches a query, and returns their count.
+    /// Calls `show` for each transfer that matches a query. The events have no account ids.
     pub fn transfers(
         &self,
         disk: &mut dyn Disk,
         query: &Query,
-        accounts: &Memory,
         show: &mut dyn FnMut(&Event),
-    ) -> Result<usize, SegmentsError> {
+    ) -> Result<(), SegmentsError> {
         let mut lists = lists(query);
         let from = query.times.start();
         let to = query.times.end().saturating_add(1);
@@ -165,7 +164,7 @@ impl Archive {
         let mut shown = 0;
         let mut take = |record: Record<'_>| {
             if let Record::Event(event) = record {
-                let event = event.unpack(|number| accounts.account(number));
+                let event = event.unpack(|_| 0);
                 // The range also covers expiries and burnt ids, and index keys can collide, so each record is checked.
                 if !event.is_expiry() && query.has(&event) {
                     show(&event);
@@ -190,7 +189,7 @@ impl Archive {
                     break;
                 }
             }
-            return Ok(shown);
+            return Ok(());
         }
         for number in 0..self.runs.len() {
             let run = if forwards {
@@ -208,11 +207,11 @@ impl Archive {
             while let Some(position) = next.find(disk, &self.segments, run, &mut lists)? {
                 let position = base + u64::from(position);
                 if self.record(disk, position, &mut take)?.is_break() {
-                    return Ok(shown);
+                    return Ok(());
                 }
             }
         }
-        Ok(shown)
+        Ok(())
     }
 
     /// Returns the number of parts.
@@ -244,8 +243,8 @@ impl Archive {
                 .last()
                 .map_or(0, |part| part.info.base + part.len()));
         };
-        let last = &mut self.last_page.borrow_mut();
-        let number = part.since(disk, &self.segments, last, kind, time)?;
+        let window = &mut self.window.borrow_mut();
+        let number = part.since(disk, &self.segments, window, kind, time)?;
         Ok(part.info.base + u64::from(number))
     }
 
@@ -261,11 +260,11 @@ impl Archive {
         let mut found = Vec::new();
         let start = *times.start();
         let late = self.parts.iter().filter(|part| part.last(kind) >= start);
-        let last = &mut self.last_page.borrow_mut();
+        let window = &mut self.window.borrow_mut();
         for part in late {
-            let first = part.since(disk, &self.segments, last, kind, start)?;
+            let first = part.since(disk, &self.segments, window, kind, start)?;
             for number in first..part.numbers(kind).end {
-                let record = part.read(disk, &self.segments, last, number)?;
+                let record = part.read(disk, &self.segments, window, number)?;
                 let Record::Event(event) = record else {
                     break;
                 };

@@ -6,9 +6,9 @@ use super::{
 };
 use holdfast_host::Disk;
 use holdfast_ledger::Order;
-use holdfast_segments::{Segment, Segments, SegmentsError, Writer};
+use holdfast_segments::{Segment, SegmentReader, Segments, SegmentsError, Writer};
 use serde::{Deserialize, Serialize};
-use std::ops::RangeInclusive;
+use std::{ops::RangeInclusive, path::Path, sync::Arc};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The number of hash bits in a key.
@@ -119,7 +119,7 @@ impl Run {
         // Id keys sort first.
         while run.firsts.get(from).is_some_and(is_id) {
             for pair in run
-                .pairs(disk, segments, from)?
+                .pairs(disk, segments.directory(), from)?
                 .iter()
                 .take_while(|pair| is_id(pair))
             {
@@ -140,12 +140,12 @@ impl Run {
     pub fn pairs(
         &self,
         disk: &mut dyn Disk,
-        segments: &Segments,
+        directory: &Path,
         block: usize,
     ) -> Result<Vec<Pair>, SegmentsError> {
         let firsts = self.firsts.iter().skip(block).take(BLOCKS_PER_READ);
         let length = firsts.len() * BLOCK;
-        let reader = segments.read(disk, self.segment)?;
+        let reader = SegmentReader::open(disk, directory, self.segment)?;
         let blocks = reader.read(disk, (block * BLOCK) as u64, length);
         reader.close(disk);
         let blocks = blocks?;
@@ -202,25 +202,23 @@ impl Run {
 }
 
 /// An index that is being written.
-#[derive(Debug)]
-pub(super) struct Builder {
-    writer: Writer,
+pub(super) struct Builder<'a> {
+    writer: &'a mut Writer,
     packer: Packer,
     ids: IdFilter,
     info: RunInfo,
 }
 
-impl Builder {
+impl<'a> Builder<'a> {
     /// Starts an index over `parts` parts from record `base`, with `ids` ids, all within `range`.
     pub fn begin(
-        disk: &mut dyn Disk,
-        segments: &mut Segments,
+        writer: &'a mut Writer,
         (base, parts): (u64, u32),
         ids: usize,
         range: RangeInclusive<u128>,
-    ) -> Result<Builder, SegmentsError> {
-        Ok(Builder {
-            writer: segments.create(disk)?,
+    ) -> Self {
+        Builder {
+            writer,
             packer: Packer::default(),
             ids: IdFilter::new(ids),
             info: RunInfo {
@@ -231,22 +229,18 @@ impl Builder {
                 smallest_id: *range.start(),
                 largest_id: *range.end(),
             },
-        })
+        }
     }
 
     /// Starts an index that replaces `runs`.
-    pub fn joining(
-        disk: &mut dyn Disk,
-        segments: &mut Segments,
-        runs: &[Run],
-    ) -> Result<Builder, SegmentsError> {
+    pub fn joining(writer: &'a mut Writer, runs: &[Arc<Run>]) -> Self {
         let infos = || runs.iter().map(|run| &run.info);
         let parts = infos().map(|info| info.parts).sum();
         let ids = infos().map(|info| info.ids as usize).sum();
         let smallest = infos().map(|info| info.smallest_id).min();
         let largest = infos().map(|info| info.largest_id).max();
         let range = smallest.unwrap_or(u128::MAX)..=largest.unwrap_or(0);
-        Builder::begin(disk, segments, (runs[0].info.base, parts), ids, range)
+        Builder::begin(writer, (runs[0].info.base, parts), ids, range)
     }
 
     /// Adds the next pair.
@@ -261,12 +255,8 @@ impl Builder {
         Ok(())
     }
 
-    /// Finishes the index.
-    pub fn finish(
-        mut self,
-        disk: &mut dyn Disk,
-        segments: &mut Segments,
-    ) -> Result<Run, SegmentsError> {
+    /// Finishes and syncs the index.
+    pub fn finish(mut self, disk: &mut dyn Disk) -> Result<Run, SegmentsError> {
         if let Some(block) = self.packer.end() {
             self.writer.write(disk, &block)?;
         }
@@ -277,7 +267,7 @@ impl Builder {
             list.extend(position.to_le_bytes());
         }
         self.writer.write(disk, &list)?;
-        let segment = segments.finish(disk, self.writer)?;
+        let segment = self.writer.seal(disk)?;
         let info = RunInfo {
             blocks: firsts.len() as u32,
             ..self.info
@@ -288,10 +278,5 @@ impl Builder {
             firsts,
             ids: self.ids,
         })
-    }
-
-    /// Discards the unfinished index.
-    pub fn abandon(self, disk: &mut dyn Disk, segments: &mut Segments) {
-        segments.abandon(disk, self.writer);
     }
 }

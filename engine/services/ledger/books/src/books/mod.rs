@@ -3,7 +3,7 @@ mod reset_time;
 use crate::Whole;
 use crate::{
     Mutant,
-    archive::Archive,
+    archive::{Archive, Job},
     execute::{Entry, Response, Stamp},
     operation::decode_all,
     sessions::Sessions,
@@ -24,7 +24,7 @@ use std::{
     path::{Path, PathBuf},
     sync::Arc,
 };
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 
 /// The number of new records that triggers writing a part of the history.
 const PART: usize = 1 << 16;
@@ -156,6 +156,16 @@ impl Books {
         self.next_expiry.subscribe()
     }
 
+    /// Returns the jobs that write and merge files, for the caller to run beside the commands. Unless this is called, a
+    /// job runs in the command that starts it.
+    ///
+    /// # Panics
+    /// Panics if it is called twice.
+    #[doc(hidden)]
+    pub fn background_jobs(&self) -> mpsc::UnboundedReceiver<Job> {
+        self.archive.background_jobs()
+    }
+
     fn publish_expiry(&self) {
         let next = self.in_memory().next_expiry().unwrap_or(0);
         self.next_expiry.send_if_modified(|known| {
@@ -197,7 +207,6 @@ impl Books {
         now: UnixTime,
         command: &DiskCommand,
     ) -> Result<Response, SegmentsError> {
-        let before = self.records();
         let mutant = self.options.mutant;
         // The time is the log entry's, not this node's, so that every replica and every replay assigns the same
         // timestamps.
@@ -245,9 +254,7 @@ impl Books {
             // Every replica skips such an entry alike. An error would stop all of them, again at each replay.
             Err(_) => Response::Nothing,
         };
-        let new = self.records() - before;
-        // The work is paid per record, so no request waits for a whole merge.
-        self.archive.merge(disk, new)?;
+        self.archive.maintain(disk)?;
         // This is checked after each command, not each batch. Batches differ between replicas, and parts must not.
         if self.records() >= self.options.part {
             let mut part = None;
@@ -256,7 +263,7 @@ impl Books {
                 part = Some(recent.split_off());
                 recent
             }));
-            self.archive.add(disk, &part.expect("it was split off"))?;
+            self.archive.add(disk, part.expect("it was split off"))?;
         }
         Ok(response)
     }

@@ -67,13 +67,13 @@ impl Books {
             for event in &events {
                 recent.append(&redating.redate(*event));
             }
-            self.archive_if_full(disk, &mut recent, events.len())?;
+            self.archive_if_full(disk, &mut recent)?;
         }
 
         for part in 0..original.archive.part_count() {
             let ids = original.archive.burnt_ids(disk, part)?;
             ids.iter().for_each(|id| recent.burn(*id));
-            self.archive_if_full(disk, &mut recent, ids.len())?;
+            self.archive_if_full(disk, &mut recent)?;
         }
         let original_ledger = original.in_memory();
         for id in original_ledger.history().burnt() {
@@ -91,11 +91,9 @@ impl Books {
         &mut self,
         disk: &mut dyn Disk,
         recent: &mut Memory,
-        new_records: usize,
     ) -> Result<(), SegmentsError> {
-        self.archive.merge(disk, new_records)?;
         if recent.counts().iter().sum::<usize>() >= self.options.part {
-            self.archive.add(disk, &recent.split_off())?;
+            self.archive.add(disk, recent.split_off())?;
         }
         Ok(())
     }
