@@ -3,6 +3,7 @@
 use crate::{
     Mutant, differences,
     error::{encode_error, unreadable},
+    fingerprints::Fingerprints,
 };
 use data_encoding::BASE64;
 use holdfast_host::Disk;
@@ -30,7 +31,7 @@ use polars_parquet::{
     },
 };
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeSet, io::Cursor, ops::Range, path::Path};
+use std::{collections::BTreeSet, io::Cursor, ops::Range, path::Path, sync::OnceLock};
 
 /// The key of the metadata entry that holds information for which Parquet has no field.
 const NOTE: &str = "holdfast";
@@ -66,6 +67,8 @@ pub(crate) struct Chunk {
     compression: Compression,
     has_differences: bool,
     pub zone: Zone,
+    /// Computed by the first lookup of a key.
+    fingerprints: OnceLock<Fingerprints>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -344,6 +347,7 @@ impl File {
                     has_differences: chunk.dictionary_page_offset().is_none()
                         && chunk.physical_type() == PhysicalType::Int64,
                     zone,
+                    fingerprints: OnceLock::new(),
                 });
             groups.push(Group {
                 rows: rows..rows + group.num_rows(),
@@ -375,6 +379,21 @@ impl File {
 
     pub(crate) fn column_index(&self, id: u32) -> Option<usize> {
         self.columns.iter().position(|(own, ..)| *own == id)
+    }
+
+    /// Returns the fingerprints of a text column in a row group.
+    pub(crate) fn fingerprints(
+        &self,
+        files: &mut dyn Files,
+        group: usize,
+        column: usize,
+    ) -> Result<&Fingerprints> {
+        let cached = &self.groups[group].chunks[column].fingerprints;
+        if let Some(fingerprints) = cached.get() {
+            return Ok(fingerprints);
+        }
+        let array = self.read(files, group, column, None)?;
+        Ok(cached.get_or_init(|| Fingerprints::of(&array)))
     }
 
     pub(crate) fn read(

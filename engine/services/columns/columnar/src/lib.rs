@@ -19,6 +19,7 @@ mod draft;
 mod error;
 mod exchange;
 mod file;
+mod fingerprints;
 mod ids;
 mod merge;
 mod mutant;

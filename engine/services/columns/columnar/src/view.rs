@@ -2,7 +2,8 @@
 
 use crate::{Column, Ids, Schema, Table, table::Part};
 use holdfast_sql::{
-    self as sql, Array, Bitmap, ErrorKind, Files, Moment, Name, Result, Rows, Subtype, Zone, bits,
+    self as sql, Array, Bitmap, ErrorKind, Files, Moment, Name, Result, Rows, Subtype, Value, Zone,
+    bits,
 };
 use std::{
     ops::Range,
@@ -11,6 +12,8 @@ use std::{
 
 /// The largest bitmap of a part's ids, relative to its rows. Merges of a table with many deletions leave wide gaps.
 const MAX_BITS_PER_ROW: u64 = 64;
+/// The maximum number of row groups of a table whose keys have fingerprints, which take 128 MiB per column.
+const MAX_FINGERPRINTED_ROW_GROUPS: usize = 512;
 
 #[derive(Debug)]
 pub(crate) struct View {
@@ -21,6 +24,8 @@ pub(crate) struct View {
     deleted: Arc<Ids>,
     /// The subtypes of the leading columns.
     subtypes: Vec<Subtype>,
+    /// The ids of the columns that belong to a key.
+    key_columns: Vec<u32>,
 }
 
 #[derive(Debug)]
@@ -65,6 +70,7 @@ impl View {
             next_row,
             deleted,
             subtypes: Vec::new(),
+            key_columns: Vec::new(),
         })
     }
 
@@ -79,11 +85,17 @@ impl View {
             .iter()
             .map(|column| column.field.clone())
             .collect();
+        let keys = schema.details.keys.iter();
+        let key_columns = keys.flat_map(|key| key.columns.iter().copied()).collect();
         sql::Table {
             name: name.to_string(),
             fields,
             hidden: 1,
-            rows: Arc::new(View { subtypes, ..self }),
+            rows: Arc::new(View {
+                subtypes,
+                key_columns,
+                ..self
+            }),
         }
     }
 
@@ -117,6 +129,31 @@ impl Rows for View {
     fn zone(&self, row_group: usize, column: usize) -> Option<Zone> {
         let RowGroup { part, group, .. } = &self.row_groups[row_group];
         Some(part.zone(*group, &self.columns[column]))
+    }
+
+    fn may_contain(
+        &self,
+        files: &mut dyn Files,
+        row_group: usize,
+        column: usize,
+        values: &[Value],
+    ) -> Result<bool> {
+        let RowGroup { part, group, .. } = &self.row_groups[row_group];
+        let column = &self.columns[column];
+        let zone = part.zone(*group, column);
+        // An unknown upper bound is null, which sorts above all values.
+        let values = &values[values.partition_point(|value| *value < zone.least)..];
+        let values = &values[..values.partition_point(|value| *value <= zone.most)];
+        if !values.is_empty()
+            && row_group < MAX_FINGERPRINTED_ROW_GROUPS
+            && self.key_columns.contains(&column.id)
+            && let Some(file) = part.file()
+            && let Some(index) = file.column_index(column.id)
+        {
+            let fingerprints = file.fingerprints(files, *group, index)?;
+            return Ok(values.iter().any(|value| fingerprints.may_contain(value)));
+        }
+        Ok(!values.is_empty())
     }
 
     fn visible(&self, files: &mut dyn Files, row_group: usize) -> Result<Option<Bitmap>> {

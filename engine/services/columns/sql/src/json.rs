@@ -103,14 +103,29 @@ pub(crate) fn elements(json: &str) -> Option<Vec<&str>> {
 
 /// Returns a string without its quotes, null for `null`, and other JSON as it is.
 pub(crate) fn unquoted(json: &str) -> Value {
-    match json.trim_ascii() {
-        "null" => Value::Null,
-        // Parsing would only build an error.
-        json if !json.starts_with('"') => json.into(),
-        json => serde_json::from_str::<String>(json)
-            .unwrap_or_else(|_| json.to_owned())
-            .into(),
-    }
+    unquoted_text(json).map_or(Value::Null, |text| text.into_owned().into())
+}
+
+/// Like [`unquoted`], and copies only a string that has escapes.
+pub(crate) fn unquoted_text(json: &str) -> Option<Cow<'_, str>> {
+    let json = json.trim_ascii();
+    Some(
+        match json
+            .strip_prefix('"')
+            .and_then(|rest| rest.strip_suffix('"'))
+        {
+            None if json == "null" => return None,
+            None => json.into(),
+            Some(text)
+                if text
+                    .bytes()
+                    .all(|byte| !matches!(byte, b'\\' | b'"' | ..b' ')) =>
+            {
+                text.into()
+            }
+            Some(_) => serde_json::from_str::<String>(json).map_or(json.into(), Cow::Owned),
+        },
+    )
 }
 
 /// Returns the type name that `json_typeof` reports.

@@ -107,6 +107,20 @@ pub(crate) enum JoinKind {
 }
 
 impl JoinKind {
+    /// Returns the kind that gives the same rows if the sides are swapped.
+    pub fn swapped(self) -> Option<JoinKind> {
+        Some(match self {
+            JoinKind::Inner | JoinKind::Full => self,
+            JoinKind::Left => JoinKind::Right,
+            JoinKind::Right => JoinKind::Left,
+            JoinKind::Semi => JoinKind::RightSemi,
+            JoinKind::RightSemi => JoinKind::Semi,
+            JoinKind::Anti => JoinKind::RightAnti,
+            JoinKind::RightAnti => JoinKind::Anti,
+            JoinKind::Single | JoinKind::Mark(_) => return None,
+        })
+    }
+
     pub fn shows_left(self) -> bool {
         !matches!(self, JoinKind::RightSemi | JoinKind::RightAnti)
     }

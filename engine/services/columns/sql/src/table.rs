@@ -86,6 +86,18 @@ pub trait Rows: Debug + Send + Sync {
         None
     }
 
+    /// Returns false if a text column has none of these values in a row group. It may return true without looking.
+    #[doc(hidden)]
+    fn may_contain(
+        &self,
+        _files: &mut dyn Files,
+        _row_group: usize,
+        _column: usize,
+        _values: &[Value],
+    ) -> Result<bool> {
+        Ok(true)
+    }
+
     /// Returns the rows of a row group that are visible in this version, or `None` if all are.
     fn visible(&self, _files: &mut dyn Files, _row_group: usize) -> Result<Option<Bitmap>> {
         Ok(None)
@@ -231,6 +243,17 @@ impl Rows for Projected {
 
     fn zone(&self, row_group: usize, column: usize) -> Option<Zone> {
         self.0.zone(row_group, self.1[column].0)
+    }
+
+    fn may_contain(
+        &self,
+        files: &mut dyn Files,
+        row_group: usize,
+        column: usize,
+        values: &[Value],
+    ) -> Result<bool> {
+        self.0
+            .may_contain(files, row_group, self.1[column].0, values)
     }
 
     fn visible(&self, files: &mut dyn Files, row_group: usize) -> Result<Option<Bitmap>> {

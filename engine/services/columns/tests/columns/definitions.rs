@@ -81,6 +81,26 @@ fn constraints_are_enforced() {
 }
 
 #[test]
+fn text_keys_are_checked_against_the_rows_in_files() {
+    let Some((_node, mut client, _)) = connect("text-keys") else {
+        return;
+    };
+    script(&mut client, "
+        CREATE TABLE t (id uuid PRIMARY KEY, mail text UNIQUE, n int)
+        INSERT INTO t SELECT md5(g::text)::uuid, nullif(g % 100000, 0) || '@' || g, g FROM generate_series(1, 140000) g
+        INSERT INTO t VALUES (md5('new')::uuid, 'new', 0)
+        INSERT INTO t VALUES (md5('7')::uuid, 'other', 0) !! t_pkey
+        INSERT INTO t VALUES (md5('other')::uuid, '39999@139999', 0) !! t_mail_key
+        INSERT INTO t SELECT md5(g::text)::uuid, NULL, g FROM generate_series(140000, 141000) g !! t_pkey
+        INSERT INTO t SELECT md5(g::text)::uuid, NULL, g FROM generate_series(140001, 141000) g
+        SELECT sum(n) FROM t WHERE mail IN ('7@7', '1@100001', 'absent', NULL) => 100008
+        SELECT count(*) FROM t WHERE mail <> '7@7' AND mail NOT IN ('8@8', '9@9') => 139997
+        DELETE FROM t WHERE id = md5('7')::uuid
+        INSERT INTO t VALUES (md5('7')::uuid, '7@7', 0)
+    ");
+}
+
+#[test]
 fn views_track_table_changes_and_dependencies() {
     let Some((_node, mut client, mut other)) = connect("views") else {
         return;

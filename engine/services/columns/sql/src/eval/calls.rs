@@ -4,18 +4,20 @@ use super::{MAX_TEXT_BYTES, check_finite};
 use crate::{
     Array, Batch, Builder, ErrorKind, ExternalFunction, Result, Type, Value,
     expr::Expr,
-    functions::{Call, Function},
+    functions::{Call, Extract, Function},
     scale::untagged,
 };
-use polars_arrow::array::PrimitiveArray;
+use polars_arrow::array::{BinaryViewArray, MutableBinaryViewArray, PrimitiveArray};
 use polars_compute::min_max::MinMaxKernel;
+use std::borrow::Cow;
 
-/// Returns the result of a function for each row.
+/// Returns the result of a function for each row, passed through `convert`, which must treat each row by itself.
 pub(super) fn call(
     function: &Function,
     arguments: &[Expr],
     ty: Type,
     batch: &Batch,
+    convert: &dyn Fn(Array) -> Result<Array>,
 ) -> Result<Array> {
     let mut arrays = arguments
         .iter()
@@ -46,13 +48,35 @@ pub(super) fn call(
         && let Some(distinct) = Distinct::of(numbers, (function.resolution)(&call))
     {
         *array = array.take(&distinct.rows);
-        let results = call_each(function, &mut call, &arrays, ty)?.take(&distinct.indexes);
+        let results =
+            convert(call_each(function, &mut call, &arrays, ty)?)?.take(&distinct.indexes);
         if let Array::Text(texts) = &results {
             check_size(function, texts.total_bytes_len())?;
         }
         return Ok(results);
     }
-    call_each(function, &mut call, &arrays, ty)
+    if let Some(extract) = function.extract
+        && let [Array::Text(texts), others @ ..] = &arrays[..]
+        && others
+            .iter()
+            .all(|other| other.len() == 1 && !other.is_null(0))
+    {
+        return convert(extract_each(extract, &call, texts));
+    }
+    convert(call_each(function, &mut call, &arrays, ty)?)
+}
+
+fn extract_each(extract: Extract, call: &Call, texts: &BinaryViewArray) -> Array {
+    let mut results = MutableBinaryViewArray::<[u8]>::with_capacity(texts.len());
+    for text in texts {
+        let text = text.map(|bytes| {
+            // Strict validation is much faster.
+            str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::Borrowed)
+        });
+        let result = text.as_deref().and_then(|text| extract(call, text));
+        results.push(result.as_deref().map(str::as_bytes));
+    }
+    Array::Text(results.freeze())
 }
 
 /// Runs a function for each row of `arrays`. `call` holds the values of the first.
@@ -119,9 +143,18 @@ impl Distinct {
         let null_slot = count as usize;
         let mut slots = vec![Array::NO_ROW; null_slot + 1];
         let mut rows = Vec::new();
+        // Rows in time order stay in one interval for long, which saves the division.
+        let mut last = (0, i128::from(first) * i128::from(width));
         let indexes = numbers.iter().zip(0..).map(|(number, row)| {
             let slot = number.map_or(null_slot, |number| {
-                (number.div_euclid(width) - first) as usize
+                if !(0..i128::from(width)).contains(&(i128::from(*number) - last.1)) {
+                    let interval = number.div_euclid(width);
+                    last = (
+                        (interval - first) as usize,
+                        i128::from(interval) * i128::from(width),
+                    );
+                }
+                last.0
             });
             if slots[slot] == Array::NO_ROW {
                 slots[slot] = rows.len() as u32;

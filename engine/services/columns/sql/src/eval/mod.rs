@@ -110,6 +110,27 @@ impl Expr {
         }))
     }
 
+    fn compute_cast(&self, operand: &Expr, batch: &Batch) -> Result<Array> {
+        let from = operand.sql_type();
+        let convert = |input: Array| {
+            let untagged = input.clone().untagged();
+            let result = cast::cast_narrow(&untagged, from.ty, self.ty)?;
+            let scaled = if operand.subtype == Subtype::Numeric {
+                input
+            } else {
+                untagged
+            };
+            Ok(self.with_scales(result, |row| from.scale_of(scaled.int_at(row))))
+        };
+        match &operand.kind {
+            // A function runs once for repeated arguments, and so does its cast.
+            Kind::Call(Op::Function(function), arguments) => {
+                calls::call(function, arguments, operand.ty, batch, &convert)
+            }
+            _ => convert(operand.compute_node(batch)?),
+        }
+    }
+
     /// Computes values that may be tagged with their scales.
     fn compute_node(&self, batch: &Batch) -> Result<Array> {
         let (op, arguments) = match &self.kind {
@@ -145,12 +166,7 @@ impl Expr {
                 &arguments[1].compute(batch)?,
             )),
             Op::Arithmetic(op) => self.compute_arithmetic(*op, arguments, batch),
-            Op::Cast => {
-                let input = arguments[0].compute_scaled(batch)?;
-                let from = arguments[0].sql_type();
-                let result = cast::cast_narrow(&input.clone().untagged(), from.ty, self.ty)?;
-                Ok(self.with_scales(result, |row| from.scale_of(input.int_at(row))))
-            }
+            Op::Cast => self.compute_cast(&arguments[0], batch),
             Op::TryCast => {
                 let values: Vec<Value> = first()?
                     .values()
@@ -173,7 +189,7 @@ impl Expr {
             }
             Op::Matches(pattern) => first().map(|array| tested(&array, pattern.matches(&array))),
             Op::Among(keys) => first().map(|array| tested(&array, keys.contains(&array))),
-            Op::Function(function) => calls::call(function, arguments, self.ty, batch),
+            Op::Function(function) => calls::call(function, arguments, self.ty, batch, &Ok),
             Op::External(function) => calls::call_external(function, arguments, batch),
             Op::Let(number) => {
                 let mut batch = batch.clone();

@@ -8,6 +8,7 @@ use crate::{
     json::{self, Json},
     list,
 };
+use std::borrow::Cow;
 
 const JSON: ParameterType = ParameterType::Type(Type::Json);
 
@@ -27,16 +28,9 @@ pub(super) const ALL: &[Function] = &[
     .keeping_scale()
     .taking_nulls(),
     function(":json_member", &[JSON, ANY], Type::Json, |c| {
-        let text = c.text(0);
-        // As in PostgreSQL, a `jsonb` scalar acts as an array with one element.
-        let is_scalar = c.sql_type(0) == SqlType::JSONB && !text.starts_with(['[', '{']);
-        Ok(if is_scalar && matches!(c.values[1], Value::Int(0 | -1)) {
-            Some(&*text)
-        } else {
-            member(&text, &c.values[1])
-        }
-        .into())
+        Ok(member_of_value(c, &c.text(0)).into())
     })
+    .extracting(|c, text| member_of_value(c, text).map(Cow::Borrowed))
     .making_nulls(),
     function(":json_path", &[JSON, TEXTS], Type::Json, |c| {
         let text = c.text(0);
@@ -68,6 +62,7 @@ pub(super) const ALL: &[Function] = &[
     function(":json_text", &[JSON], Text, |c| {
         Ok(json::unquoted(&c.text(0)))
     })
+    .extracting(|_, text| json::unquoted_text(text))
     .making_nulls(),
     function(":json_scalar", &[JSON], Text, |c| {
         match json::type_name(&c.text(0)) {
@@ -220,6 +215,16 @@ pub(super) fn member<'j>(text: &'j str, key: &Value) -> Option<&'j str> {
             .and_then(|elements| Some(elements[index(*position, elements.len())?])),
         name => json::member(text, name.bytes()),
     }
+}
+
+/// Evaluates `->` for a value, with the call's key.
+fn member_of_value<'j>(call: &Call, text: &'j str) -> Option<&'j str> {
+    // As in PostgreSQL, a `jsonb` scalar acts as an array with one element.
+    let is_scalar = call.sql_type(0) == SqlType::JSONB && !text.starts_with(['[', '{']);
+    if is_scalar && matches!(call.values[1], Value::Int(0 | -1)) {
+        return Some(text);
+    }
+    member(text, &call.values[1])
 }
 
 /// Follows one element of a path.

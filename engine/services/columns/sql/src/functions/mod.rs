@@ -76,7 +76,12 @@ pub(crate) struct Function {
     /// argument that varies. They lie between the multiples of that width.
     pub resolution: fn(&Call) -> i64,
     pub run: Run,
+    /// A faster form of `run` for a column of strings, if the other arguments are constants and not null.
+    pub extract: Option<Extract>,
 }
+
+/// Returns the result for a string as the first argument, usually as a part of that string.
+pub(crate) type Extract = for<'t> fn(&Call, &'t str) -> Option<Cow<'t, str>>;
 
 type Run = fn(&mut Call) -> Result<Value>;
 
@@ -104,6 +109,7 @@ const fn function(
         keeps_scale: false,
         resolution: |_| 1,
         run,
+        extract: None,
     }
 }
 
@@ -184,6 +190,13 @@ impl Function {
 
     const fn with_resolution(self, resolution: fn(&Call) -> i64) -> Function {
         Function { resolution, ..self }
+    }
+
+    const fn extracting(self, extract: Extract) -> Function {
+        Function {
+            extract: Some(extract),
+            ..self
+        }
     }
 
     const fn making_nulls(self) -> Function {

@@ -174,8 +174,7 @@ fn outer_join(join: Join, conditions: Vec<Expr>) -> Plan {
         on,
     } = join;
     if kind == JoinKind::Full {
-        return optimize(left)
-            .join(kind, optimize(right), conjuncts(on))
+        return on_smaller_side(optimize(left), kind, optimize(right), conjuncts(on))
             .filter(conditions);
     }
     let of_left = left.ids();
@@ -188,16 +187,15 @@ fn outer_join(join: Join, conditions: Vec<Expr>) -> Plan {
         .partition(|condition| condition.columns().is_subset(&of_right) && !condition.is_random());
     let left = push(left, early);
     let right = push(right, on_right);
-    let swapped = match kind {
-        _ if estimate::rows(&left) * 2.0 >= estimate::rows(&right) => None,
-        JoinKind::Left => Some(JoinKind::Right),
-        JoinKind::Semi => Some(JoinKind::RightSemi),
-        JoinKind::Anti => Some(JoinKind::RightAnti),
-        _ => None,
-    };
-    match swapped {
-        Some(kind) => right.join(kind, left, on),
-        None => left.join(kind, right, on),
+    on_smaller_side(left, kind, right, on).filter(late)
+}
+
+/// Joins two plans, with the left one on the right if it is much smaller. The hash table is built on the right.
+fn on_smaller_side(left: Plan, kind: JoinKind, right: Plan, on: Vec<Expr>) -> Plan {
+    match kind.swapped() {
+        Some(swapped) if estimate::rows(&left) * 2.0 < estimate::rows(&right) => {
+            right.join(swapped, left, on)
+        }
+        _ => left.join(kind, right, on),
     }
-    .filter(late)
 }

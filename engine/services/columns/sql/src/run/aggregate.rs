@@ -1,7 +1,8 @@
 //! Hash aggregation: groups rows by key, and folds each group.
 //!
-//! If the groups are few, each part of the input is aggregated separately, and the results are merged in order. If they do
-//! not fit in memory, the rows of new groups are divided into partitions on disk, which are aggregated afterwards.
+//! If the groups are few, each part of the input is aggregated separately, and the results are merged in order. Otherwise the
+//! groups are divided into [shards](super::shards), one per thread. If they do not fit in memory, the rows of new groups are
+//! divided into partitions on disk, which are aggregated afterwards.
 
 use super::{
     Context, Input, KeySet, Reservation, Step, eval_all,
@@ -9,6 +10,7 @@ use super::{
     keys::ABSENT,
     parallel::{Part, Pool, drain},
     resolve_columns, resolve_keys,
+    shards::Shards,
     spill::{Partitions, SpillFile},
 };
 use crate::{
@@ -18,12 +20,19 @@ use crate::{
 };
 use std::sync::Arc;
 
+/// The number of rows that threads add to the shards at a time. A smaller input is aggregated by one thread.
+const ROUND_ROWS: usize = 1 << 17;
+/// The memory that a round may take for each row, as groups and as input. It limits the rounds of a small budget.
+const BUDGET_PER_ROUND_ROW: usize = 2048;
+/// The maximum size of a round's input, as a fraction of the budget.
+const ROUNDS_PER_BUDGET: usize = 32;
+
 struct Aggregate {
     grouping: Arc<Grouping>,
     /// The rows that remain, in sets of whole groups, each with the number of times that it has been divided.
     inputs: Vec<(Input, u64)>,
     /// The groups that are being returned.
-    groups: Option<Groups>,
+    groups: Option<Shards>,
     memory: Reservation,
 }
 
@@ -79,14 +88,30 @@ impl Aggregate {
         !self.has_random_key() && self.grouping.calls.iter().all(is_mergeable)
     }
 
-    /// Aggregates parts separately, for as long as that condenses them and memory suffices.
+    /// Returns the number of shards for a large input.
+    fn shard_count(&self, context: &Context<'_>) -> usize {
+        let is_random = |(_, call): &(_, plan::Aggregate)| {
+            call.argument.is_random() || call.order.iter().any(|key| key.expr.is_random())
+        };
+        let is_serial = self.grouping.keys.is_empty()
+            || self.has_random_key()
+            || self.grouping.calls.iter().any(is_random);
+        if is_serial {
+            1
+        } else {
+            1 + context.files.workers()
+        }
+    }
+
+    /// Aggregates parts separately, for as long as that condenses them and memory suffices. If the first part shows that
+    /// shards suit the input better, adds nothing and returns the rows of that part.
     fn merge_parts(
         &mut self,
         input: &mut Input,
         groups: &mut Groups,
         context: &mut Context<'_>,
-    ) -> Result<()> {
-        let mut pool: Pool<(Groups, Option<Part>)> = Pool::default();
+    ) -> Result<Option<Vec<Batch>>> {
+        let mut pool: Pool<(Groups, Option<Part>, Option<Vec<Batch>>)> = Pool::default();
         // Only the first part decides, so that the result does not depend on the number of parts in flight.
         let mut is_first = true;
         let mut continues = true;
@@ -94,17 +119,25 @@ impl Aggregate {
             pool.fill(context, |context| {
                 let part = continues.then(|| input.step.next_part(context))??;
                 let mut partial = Groups::new(&self.grouping);
+                let mut batches = (is_first && self.shard_count(context) > 1).then(Vec::new);
                 Some(Box::new(move |context| {
+                    let mut rows = 0;
                     let unfinished = drain(part, context, |batch| {
+                        rows += batch.rows;
+                        batches.take_if(|_| rows > ROUND_ROWS);
+                        batches.iter_mut().for_each(|all| all.push(batch.clone()));
                         partial.add(&batch).map(|()| batch.rows)
                     })?;
-                    Ok((partial, unfinished))
+                    Ok((partial, unfinished, batches))
                 }))
             });
-            let Some((partial, unfinished)) = pool.pop(context)? else {
-                return Ok(());
+            let Some((partial, unfinished, batches)) = pool.pop(context)? else {
+                return Ok(None);
             };
             continues &= !std::mem::take(&mut is_first) || partial.is_condensed();
+            if !continues && unfinished.is_none() && batches.is_some() {
+                return Ok(batches);
+            }
             groups.merge(partial)?;
 
             let mut rest = unfinished.map(|step| Input {
@@ -120,40 +153,67 @@ impl Aggregate {
         }
     }
 
+    /// Aggregates the first rows, which decide on the number of shards.
+    fn begin(&mut self, input: &mut Input, context: &mut Context<'_>) -> Result<Shards> {
+        let mut shards = Shards::new(&self.grouping, 1);
+        let first = if self.is_mergeable() && input.step.fork(context)? {
+            self.merge_parts(input, &mut shards.all[0], context)?
+        } else {
+            (self.shard_count(context) > 1).then(Vec::new)
+        };
+        if let Some(mut batches) = first {
+            if read_round(input, &mut batches, context)? {
+                shards = Shards::new(&self.grouping, self.shard_count(context));
+            }
+            shards.add(batches, context)?;
+        }
+        Ok(shards)
+    }
+
     fn consume(
         &mut self,
         mut input: Input,
         level: u64,
         context: &mut Context<'_>,
-    ) -> Result<Groups> {
-        let mut groups = Groups::new(&self.grouping);
-        if self.is_mergeable() && input.step.fork(context)? {
-            self.merge_parts(&mut input, &mut groups, context)?;
-        }
-
+    ) -> Result<Shards> {
+        let mut shards = self.begin(&mut input, context)?;
         let mut overflow: Option<Partitions> = None;
-        while let Some(batch) = input.next(context)? {
-            match &mut overflow {
-                None => groups.add(&batch)?,
-                Some(partitions) => self.add_or_spill(&batch, &mut groups, partitions, context)?,
-            }
-            groups
-                .directories
-                .iter_mut()
-                .try_for_each(|directory| directory.flush(context))?;
-            self.memory.resize(context.budget, groups.size())?;
-
+        loop {
+            self.memory.resize(context.budget, shards.size())?;
             if overflow.is_none()
+                && shards.size() > 0
                 && self.memory.should_spill(context.budget)
                 && !self.has_random_key()
                 && let Some(file) = SpillFile::create(context)
             {
-                groups.known.finish();
-                groups
-                    .directories
-                    .iter_mut()
-                    .for_each(|directory| directory.spill_to(&file));
+                for groups in &mut shards.all {
+                    groups.known.finish();
+                    let directories = groups.directories.iter_mut();
+                    directories.for_each(|directory| directory.spill_to(&file));
+                }
                 overflow = Some(Partitions::new(&file, level));
+            }
+
+            let Some(batch) = input.next(context)? else {
+                break;
+            };
+            match (&mut overflow, &mut shards.all[..]) {
+                (None, [only]) => only.add(&batch)?,
+                (None, _) => {
+                    let mut batches = vec![batch];
+                    read_round(&mut input, &mut batches, context)?;
+                    shards.add(batches, context)?;
+                }
+                (Some(partitions), [only]) => {
+                    self.add_or_spill(&batch, only, partitions, context)?;
+                }
+                (Some(partitions), _) => {
+                    for (slice, groups) in shards.split(&batch)?.iter().zip(&mut shards.all) {
+                        if slice.batch.rows > 0 {
+                            self.add_or_spill(&slice.batch, groups, partitions, context)?;
+                        }
+                    }
+                }
             }
         }
 
@@ -163,12 +223,13 @@ impl Aggregate {
             .filter(|run| !run.is_empty());
         self.inputs
             .extend(runs.map(|run| (run.into_input(&input.columns), level + 1)));
-        groups
-            .directories
+        let directories = shards
+            .all
             .iter_mut()
-            .for_each(|directory| directory.forget_seen());
-        self.memory.resize(context.budget, groups.size())?;
-        groups.end(context).map(|()| groups)
+            .flat_map(|groups| &mut groups.directories);
+        directories.for_each(|directory| directory.forget_seen());
+        self.memory.resize(context.budget, shards.size())?;
+        shards.end(context).map(|()| shards)
     }
 
     /// Adds the rows of the groups that are in memory, and writes the others to disk.
@@ -191,8 +252,31 @@ impl Aggregate {
             context,
         )?;
         numbers.retain(|number| *number != ABSENT);
-        groups.add_to(&batch.filter(&!&is_new), &numbers)
+        groups.add_to(&batch.filter(&!&is_new), &numbers)?;
+        let mut directories = groups.directories.iter_mut();
+        directories.try_for_each(|directory| directory.flush(context))
     }
+}
+
+/// Adds batches until they fill a round. Returns false if the input ends before that.
+fn read_round(
+    input: &mut Input,
+    batches: &mut Vec<Batch>,
+    context: &mut Context<'_>,
+) -> Result<bool> {
+    let limit = context.budget.limit();
+    let mut rows: usize = batches.iter().map(|batch| batch.rows).sum();
+    let mut bytes: usize = batches.iter().map(Batch::size).sum();
+    while rows < ROUND_ROWS.min(limit / BUDGET_PER_ROUND_ROW) && bytes < limit / ROUNDS_PER_BUDGET {
+        let Some(batch) = input.next(context)? else {
+            // An operator must not be polled after its end.
+            drop(input.take());
+            return Ok(false);
+        };
+        rows += batch.rows;
+        bytes += batches.push_mut(batch).size();
+    }
+    Ok(true)
 }
 
 impl Step for Aggregate {

@@ -53,22 +53,31 @@ impl Groups {
         self.sizes.len() as u64 <= 64 + self.sizes.iter().sum::<u64>() / 8
     }
 
-    /// Returns the group of each row of keys.
-    fn insert(&mut self, keys: &Batch) -> Result<Vec<u32>> {
+    /// Returns the group of each row of keys, and the rows that begin a group.
+    fn insert(&mut self, keys: &Batch) -> Result<(Vec<u32>, Vec<u32>)> {
         let (numbers, new) = self.known.insert(&keys.columns, keys.rows);
         if !new.is_empty() {
             self.key_bytes += self.keys.push_back_mut(keys.take(&new).compact()).size();
         }
         self.sizes.resize(self.known.count(), 0);
-        check_rows(self.known.count()).map(|()| numbers)
+        check_rows(self.known.count()).map(|()| (numbers, new))
     }
 
     pub fn add(&mut self, batch: &Batch) -> Result<()> {
-        let numbers = self.insert(&Batch {
+        let keys = Batch {
             rows: batch.rows,
             columns: eval_outputs(&self.grouping.keys, batch)?,
-        })?;
-        self.add_to(batch, &numbers)
+        };
+        self.add_keyed(&keys, batch).map(drop)
+    }
+
+    /// Adds rows, given their keys. Returns the rows that begin a group.
+    pub fn add_keyed(&mut self, keys: &Batch, batch: &Batch) -> Result<Vec<u32>> {
+        if batch.rows == 0 {
+            return Ok(Vec::new());
+        }
+        let (numbers, new) = self.insert(keys)?;
+        self.add_to(batch, &numbers).map(|()| new)
     }
 
     /// Adds each row to an existing group.
@@ -86,7 +95,7 @@ impl Groups {
     pub fn merge(&mut self, other: Groups) -> Result<()> {
         let mut numbers = Vec::new();
         for keys in &other.keys {
-            numbers.extend(self.insert(keys)?);
+            numbers.extend(self.insert(keys)?.0);
         }
         for (group, size) in numbers.iter().zip(other.sizes) {
             self.sizes[*group as usize] += size;

@@ -1,9 +1,14 @@
 //! Hash joins of all kinds. In a join without equality conditions, all rows share one key.
 //!
+//! The hash table is built on the right side, where the optimizer puts the one that it estimates to be smaller. If that turns
+//! out to be wrong, the sides are swapped.
+//!
 //! If the right side does not fit in memory, both sides are divided into partitions on disk, which are joined one by one.
 
 use super::{
     BATCH_ROWS, Context, Input, KeySet, Reservation, Step, eval_all,
+    join_side::Side,
+    memory::check_rows,
     parallel::Part,
     probe::{BuildSide, Prober, Spec, paired},
     ranges::Inequalities,
@@ -13,6 +18,7 @@ use super::{
 use crate::{
     Array, Batch, Result,
     expr::{Comparison, Expr, Id, Op, Var},
+    optimize::estimated_rows,
     plan::{self, JoinKind, Plan},
 };
 use std::{
@@ -26,8 +32,13 @@ const BYTES_PER_ROW: usize = 24;
 /// The maximum size of a left side whose keys restrict the right side.
 const MAX_PREVIEW_BYTES: usize = 4 << 20;
 
+/// The number of right rows from which a wrong estimate is worth correcting.
+const MIN_ROWS_TO_SWAP: usize = 1 << 16;
+
 struct Join {
     spec: Arc<Spec>,
+    /// The same join with its sides swapped, and the number of right rows from which the left side should be smaller.
+    swapped: Option<(Arc<Spec>, usize)>,
     /// Whether the right side computes groups, of which only those with a partner are needed.
     previews_left: bool,
     /// The pairs of left and right rows that remain, each with the number of times that it has been divided.
@@ -49,6 +60,7 @@ pub(super) fn build(join: plan::Join, needed: &BTreeSet<Id>, used: &BTreeSet<Id>
     let of_right = join.right.ids();
     let previews_left =
         matches!(join.kind, JoinKind::Single | JoinKind::Left) && is_grouped(&join.right);
+    let max_right_rows = MIN_ROWS_TO_SWAP.max((2.0 * estimated_rows(&join.left)) as usize);
     let left = super::build(join.left, used);
     let right = super::build(join.right, used);
     let both = [&left.columns[..], &right.columns].concat();
@@ -65,6 +77,7 @@ pub(super) fn build(join: plan::Join, needed: &BTreeSet<Id>, used: &BTreeSet<Id>
         }
     }
     let inequalities = Inequalities::among(&others, &left.columns, &right.columns);
+    let swapped_inequalities = Inequalities::among(&others, &right.columns, &left.columns);
     let among = |ids: &BTreeSet<Id>| -> (Vec<usize>, Vec<Var>) {
         both.iter()
             .copied()
@@ -97,7 +110,9 @@ pub(super) fn build(join: plan::Join, needed: &BTreeSet<Id>, used: &BTreeSet<Id>
         outputs,
         no_left_rows: left.empty(),
     };
+    let swapped = spec.swapped(swapped_inequalities, right.empty());
     let step = Join {
+        swapped: swapped.map(|spec| (Arc::new(spec), max_right_rows)),
         previews_left: previews_left && !spec.left_keys.is_empty() && !spec.is_random(),
         spec: Arc::new(spec),
         inputs: vec![(left, right, 0)],
@@ -112,20 +127,34 @@ pub(super) fn build(join: plan::Join, needed: &BTreeSet<Id>, used: &BTreeSet<Id>
 impl Join {
     /// Reads right sides until one fits in memory, and starts to join it. Returns false if none remains.
     fn start(&mut self, context: &mut Context<'_>) -> Result<bool> {
-        let spec = &self.spec;
         while let Some((mut left, mut right, level)) = self.inputs.pop() {
             if std::mem::take(&mut self.previews_left) {
-                left = restrict_right(spec, left, &mut right, context)?;
+                left = restrict_right(&self.spec, left, &mut right, context)?;
             }
-            let mut right = right.gathered();
-            let mut memory = Reservation::new("a join");
+            let bytes_per_row = BYTES_PER_ROW + 8 * self.spec.right_keys.len();
+            let mut right = Side::new(right, bytes_per_row);
+            if let Some((swapped, max_right_rows)) = self.swapped.take()
+                && right.read_to(max_right_rows, context)?
+            {
+                let mut other = Side::new(left, bytes_per_row);
+                if other.ends_before(&mut right, context)? {
+                    std::mem::swap(&mut other, &mut right);
+                    self.spec = swapped;
+                }
+                left = other.into_input();
+            }
+
+            let spec = &self.spec;
+            let Side {
+                input: mut right,
+                mut batches,
+                mut memory,
+                ..
+            } = right;
             let may_spill = level < MAX_LEVELS && !spec.right_keys.is_empty() && !spec.is_random();
-            let (batches, file) = right.read_all(
-                context,
-                &mut memory,
-                BYTES_PER_ROW + 8 * spec.right_keys.len(),
-                may_spill,
-            )?;
+            let (rest, file) = right.read_all(context, &mut memory, bytes_per_row, may_spill)?;
+            batches.extend(rest);
+            check_rows(batches.iter().map(|batch| batch.rows).sum())?;
             if let Some(file) = file {
                 let rights = right.partition(
                     batches,

@@ -3,18 +3,20 @@ use std::sync::Arc;
 
 /// The maximum size of a set, in bits.
 const MAX_BITS: u64 = 1 << 25;
-/// The maximum number of keys in a list. With more, searching it costs as much as the join.
-const MAX_LISTED: usize = 128;
+/// The maximum number of keys in a list. With more, few row groups are without any of them.
+const MAX_LISTED: usize = 1 << 14;
+/// The maximum number of listed keys that each row is tested against. With more, that costs as much as the join.
+const MAX_TESTED: usize = 128;
 
 /// A filter over the keys of one side of a join, which lets scans on the other side skip row groups and drop rows early.
 pub(super) enum KeySet {
     Integers(Arc<IntegerSet>),
-    /// A few strings, in ascending order.
+    /// Strings, in ascending order.
     Listed(Arc<[Value]>),
 }
 
 impl KeySet {
-    /// Builds the set. Returns `None` unless the keys are integers or a few strings.
+    /// Builds the set. Returns `None` unless the keys are integers or few enough strings.
     pub fn of(array: &Array) -> Option<KeySet> {
         if !matches!(array, Array::Text(_)) {
             return IntegerSet::of(array).map(|set| KeySet::Integers(Arc::new(set)));
@@ -27,11 +29,11 @@ impl KeySet {
         })
     }
 
-    /// Returns the test for membership.
-    pub fn test(&self) -> Op {
+    /// Returns the test for membership, unless it is too slow.
+    pub fn test(&self) -> Option<Op> {
         match self {
-            KeySet::Integers(set) => Op::Among(set.clone()),
-            KeySet::Listed(keys) => Op::In(keys.clone()),
+            KeySet::Integers(set) => Some(Op::Among(set.clone())),
+            KeySet::Listed(keys) => (keys.len() <= MAX_TESTED).then(|| Op::In(keys.clone())),
         }
     }
 
@@ -102,9 +104,19 @@ impl IntegerSet {
         let Array::Int(values) = array else {
             unreachable!("both sides of a join have the same type");
         };
+        if self.span < MAX_BITS {
+            // The bits after the span are clear, so one comparison checks both ends of it.
+            let min = self.min;
+            let words = &self.words[..];
+            return bits(values.values(), |value| {
+                let distance = value.wrapping_sub(min) as u64;
+                let word = words.get((distance / 64) as usize).unwrap_or(&0);
+                word >> (distance % 64) & 1 == 1
+            });
+        }
         bits(values.values(), |value| {
             let distance = value.wrapping_sub(self.min) as u64;
-            let bit = self.bit(distance.min(self.span));
+            let bit = self.bit(distance);
             (distance <= self.span) & (self.words[bit / 64] >> (bit % 64) & 1 == 1)
         })
     }

@@ -17,7 +17,7 @@ const MAX_STEPS: usize = 256;
 const MAX_BYTES: usize = 8 << 20;
 
 pub(super) type Part = Box<dyn Step>;
-type Work<T> = Box<dyn FnOnce(&mut Context<'_>) -> Result<T> + Send>;
+pub(super) type Work<T> = Box<dyn FnOnce(&mut Context<'_>) -> Result<T> + Send>;
 
 enum Slot<T> {
     Waiting(Work<T>),
@@ -193,6 +193,17 @@ impl<T: Send + 'static> Pool<T> {
             }
         }
     }
+}
+
+/// Runs work on all threads, and returns the results in order.
+pub(super) fn run_all<T: Send + 'static>(
+    mut work: impl Iterator<Item = Work<T>>,
+    context: &mut Context<'_>,
+) -> Result<Vec<T>> {
+    let mut pool = Pool::default();
+    pool.window = usize::MAX / 2;
+    pool.fill(context, |_| work.next());
+    std::iter::from_fn(|| pool.pop(context).transpose()).collect()
 }
 
 /// Passes the batches of a part to `take`, which returns their memory. Returns the part if it has not finished.

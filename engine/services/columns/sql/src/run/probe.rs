@@ -33,6 +33,26 @@ impl Spec {
         matches!(self.kind, Inner | Right | Semi | RightSemi | RightAnti)
     }
 
+    /// Returns the join of the right side with the left that has the same rows and columns, if there is one.
+    pub fn swapped(&self, inequalities: Inequalities, no_right_rows: Batch) -> Option<Spec> {
+        let left_width = self.no_left_rows.columns.len();
+        let right_width = no_right_rows.columns.len();
+        let moved = |indexes: &[usize]| {
+            let moved =
+                |index: &usize| index.checked_sub(left_width).unwrap_or(index + right_width);
+            indexes.iter().map(moved).collect()
+        };
+        Some(Spec {
+            kind: self.kind.swapped().filter(|_| !self.is_random())?,
+            left_keys: self.right_keys.clone(),
+            right_keys: self.left_keys.clone(),
+            inequalities,
+            residue: (self.residue.as_ref()).map(|(test, indexes)| (test.clone(), moved(indexes))),
+            outputs: moved(&self.outputs),
+            no_left_rows: no_right_rows,
+        })
+    }
+
     pub fn is_random(&self) -> bool {
         let residue = self.residue.iter().map(|(condition, _)| condition);
         self.left_keys

@@ -14,6 +14,8 @@ use std::{collections::BTreeSet, ops::Range, sync::Arc};
 struct Scan {
     table: Arc<Table>,
     conditions: Vec<Expr>,
+    /// Text columns, each with the sorted values outside which no row is needed.
+    lookups: Vec<(usize, Arc<[Value]>)>,
     /// The indexes of the output columns in the table.
     outputs: Vec<usize>,
     /// The row groups that remain.
@@ -60,6 +62,7 @@ pub(super) fn build(
         step: Box::new(Scan {
             row_groups: 0..table.rows.pieces(),
             table,
+            lookups: conditions.iter().filter_map(lookup).collect(),
             conditions,
             outputs,
             ready: Slices::default(),
@@ -67,6 +70,19 @@ pub(super) fn build(
             chosen: None,
         }),
         columns,
+    }
+}
+
+/// Returns the column and the values, if a condition holds only for certain strings.
+fn lookup(condition: &Expr) -> Option<(usize, Arc<[Value]>)> {
+    match (condition.bound(), &condition.kind) {
+        (Some((column, Comparison::Equal, value @ Value::Text(_))), _) => {
+            Some((column, [value.clone()].into()))
+        }
+        (_, Kind::Call(Op::In(values), of)) if of[0].ty.is_string() => {
+            Some((of[0].column()?, values.clone()))
+        }
+        _ => None,
     }
 }
 
@@ -183,6 +199,12 @@ impl RowGroupReader<'_> {
 impl Scan {
     fn read(&self, number: usize, context: &mut Context<'_>) -> Result<Batch> {
         let rows = &self.table.rows;
+        for (column, values) in &self.lookups {
+            if !rows.may_contain(context.files, number, *column, values)? {
+                return Ok(Batch::default());
+            }
+        }
+
         let width = self.table.fields.len();
         let mask = match &self.chosen {
             None => rows.visible(context.files, number)?,
@@ -282,6 +304,7 @@ impl Scan {
         Scan {
             table: self.table.clone(),
             conditions: self.conditions.clone(),
+            lookups: self.lookups.clone(),
             outputs: self.outputs.clone(),
             row_groups,
             ready: Slices::default(),
@@ -460,8 +483,14 @@ impl Step for Scan {
 
     fn restrict(&mut self, column: usize, keys: &KeySet) {
         let id = self.outputs[column];
+        if let KeySet::Listed(values) = keys {
+            self.lookups.push((id, values.clone()));
+        }
+        let Some(test) = keys.test() else {
+            return;
+        };
         let condition = Expr::test(
-            keys.test(),
+            test,
             vec![
                 Var {
                     id,

@@ -117,13 +117,7 @@ impl Partitions {
     }
 
     pub fn add(&mut self, batch: &Batch, keys: &[Array], context: &mut Context<'_>) -> Result<()> {
-        let mut rows = vec![Vec::new(); PARTITIONS];
-        for row in 0..batch.rows {
-            let hash = keys.iter().fold(self.level + 1, |before, key| {
-                hash(&[before, word(key, row)])
-            });
-            rows[(hash >> 32) as usize % PARTITIONS].push(row as u32);
-        }
+        let rows = divide(keys, batch.rows, self.level + 1, PARTITIONS);
         let mut filled = self
             .runs
             .iter_mut()
@@ -131,6 +125,28 @@ impl Partitions {
             .filter(|(_, rows)| !rows.is_empty());
         filled.try_for_each(|(run, rows)| run.write(&batch.take(&rows), context))
     }
+}
+
+/// Divides rows into `count` lists by the hash of their keys.
+pub(super) fn divide(keys: &[Array], rows: usize, seed: u64, count: usize) -> Vec<Vec<u32>> {
+    let mut hashes = vec![seed; rows];
+    for key in keys {
+        let hashes = hashes.iter_mut();
+        match key {
+            Array::Int(numbers) if key.validity().is_none() => hashes
+                .zip(numbers.values().iter())
+                .for_each(|(all, number)| *all = hash(&[*all, *number as u64])),
+            _ => hashes
+                .enumerate()
+                .for_each(|(row, all)| *all = hash(&[*all, word(key, row)])),
+        }
+    }
+
+    let mut lists = vec![Vec::new(); count];
+    for (hash, row) in hashes.into_iter().zip(0..) {
+        lists[((hash >> 32) as u32 % count as u32) as usize].push(row);
+    }
+    lists
 }
 
 /// Returns a word that is the same for equal values.

@@ -66,6 +66,54 @@ fn spilling_does_not_change_a_result() {
 }
 
 #[test]
+fn threads_do_not_change_the_order_of_many_groups() {
+    let mut database = database();
+    for sql in [
+        "SELECT url, count(*), sum(f) FROM t GROUP BY 1",
+        "SELECT n, k, min(url) FROM t GROUP BY 1, 2",
+        "SELECT k, count(DISTINCT n), percentile_cont(0.3) WITHIN GROUP (ORDER BY f) FROM t GROUP BY 1",
+        "SELECT (id % 9 / 2.0)::numeric, string_agg(id::text, ',') FROM t GROUP BY 1",
+        "SELECT id > 0, count(DISTINCT k) FROM t GROUP BY 1",
+    ] {
+        let [serial, parallel] = [0, 2].map(|workers| {
+            database.workers = workers;
+            database.run(sql).expect(sql).values
+        });
+        assert!(!serial.is_empty() && serial == parallel, "{sql}");
+    }
+}
+
+#[test]
+fn join_builds_on_the_smaller_side_despite_a_wrong_estimate() {
+    let mut database = Memory::default();
+    let small = "(SELECT nullif(g, 5) AS k FROM generate_series(-9, 3000) g) a";
+    // The planner expects each condition to drop most rows.
+    let misleading = "WHERE g % 2 < 2 AND g % 3 < 3 AND g % 5 < 5 AND g % 7 < 7 AND g % 11 < 11 AND g % 13 < 13 \
+                      AND g % 17 < 17 AND g % 19 < 19";
+    for query in [
+        "SELECT count(*), sum(a.k), sum(g) FROM A JOIN B ON a.k = b.k AND g > a.k",
+        "SELECT count(*), sum(a.k), sum(g) FROM A LEFT JOIN B ON a.k = b.k AND g > a.k",
+        "SELECT count(*), sum(a.k), sum(g) FROM A FULL JOIN B ON a.k = b.k",
+        "SELECT count(*), sum(k) FROM A WHERE EXISTS (SELECT 1 FROM B WHERE a.k = b.k)",
+        "SELECT count(*), sum(k) FROM A WHERE NOT EXISTS (SELECT 1 FROM B WHERE a.k = b.k AND g > 199000)",
+    ] {
+        let [expected, actual] =
+            [("", None), (misleading, Some(8 << 20))].map(|(filter, max_bytes)| {
+                let large = format!(
+                    "(SELECT g % 5000 AS k, g FROM generate_series(1, 400000) g {filter}) b"
+                );
+                let sql = query
+                    .replace(" A ", &format!(" {small} "))
+                    .replace(" B ", &format!(" {large} "));
+                database.max_bytes = max_bytes;
+                database.run(&sql).expect(query).values
+            });
+        assert_eq!(actual, expected, "{query}");
+        assert_eq!(database.spilled.take(), 0, "{query}");
+    }
+}
+
+#[test]
 fn top_n_matches_a_full_sort() {
     let mut database = database();
     for order in [
