@@ -20,7 +20,7 @@ use std::{
     pin::pin,
     sync::{
         Arc, Mutex, MutexGuard,
-        atomic::{AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     task::Poll,
     time::Duration,
@@ -148,6 +148,8 @@ struct Reserved {
     /// The bytes that the request needs.
     bytes: AtomicU64,
     source: Mutex<Source>,
+    /// Whether the request only waits for its body.
+    is_receiving: AtomicBool,
 }
 
 struct Charged {
@@ -175,6 +177,7 @@ impl Reservation {
             service,
             bytes: AtomicU64::new(0),
             source: Mutex::new(Source::Pool(0)),
+            is_receiving: AtomicBool::new(false),
         }))
     }
 
@@ -186,6 +189,23 @@ impl Reservation {
     /// Whether the request is large enough to delay other tasks on its thread.
     pub(crate) fn is_large(&self) -> bool {
         self.bytes() > LARGE_BYTES
+    }
+
+    /// Whether the request's next step should leave the runtime's thread.
+    pub(crate) fn needs_own_thread(&self) -> bool {
+        self.is_large() && !self.0.is_receiving.load(Relaxed)
+    }
+
+    /// Receives the request's body on the runtime's thread. A change of thread for each frame would cost more than the frame.
+    pub(crate) async fn receive<F: Future + Unpin>(&self, receiving: F) -> F::Output {
+        self.0.is_receiving.store(true, Relaxed);
+        let body = receiving.await;
+        self.0.is_receiving.store(false, Relaxed);
+        if self.is_large() {
+            // The dispatcher continues a large request on another thread.
+            yield_once().await;
+        }
+        body
     }
 
     /// Reserves `bytes` more, and waits briefly if they are not available.

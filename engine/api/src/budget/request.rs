@@ -21,7 +21,7 @@ pub(crate) async fn offloaded<F: Future>(
     mut handler: Pin<&mut F>,
 ) -> F::Output {
     poll_fn(|cx| {
-        if !memory.is_large() {
+        if !memory.needs_own_thread() {
             return handler.as_mut().poll(cx);
         }
         let mut polled = Poll::Pending;

@@ -102,7 +102,8 @@ impl Upload {
             return Err(too_large(limit));
         }
         if announced == 0 {
-            self.reserve(host, chunk.len()).await?;
+            // Boxed, because the futures of all handlers would otherwise have room for it.
+            Box::pin(self.reserve(host, chunk.len())).await?;
         }
         all.reserve_exact(announced.saturating_sub(all.len()));
         all.extend_from_slice(chunk);
@@ -142,8 +143,12 @@ impl Upload {
         timeout: Duration,
     ) -> Result<Bytes, Problem> {
         let announced = self.begin(host, limit).await?;
-        let read = host
-            .timeout(timeout, pin!(self.read_frames(host, announced, limit)))
+        let memory = self.memory(host).clone();
+        let read = memory
+            .receive(pin!(host.timeout(
+                timeout,
+                pin!(self.read_frames(host, announced, limit))
+            )))
             .await;
         match read {
             Ok(read) => Ok(self.await_turn(host, read?).await),

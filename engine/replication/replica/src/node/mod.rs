@@ -62,10 +62,8 @@ impl NodeState {
         let remaining = until.since(host.now());
         if !remaining.is_zero() {
             let mut pause = self.paused_until.subscribe();
-            // The timeout ends the pause too.
-            let _ = host
-                .timeout(remaining, pause.wait_for(Option::is_none))
-                .await;
+            // The timeout ends the pause too. Boxed, because every proposal would otherwise move this large future.
+            let _ = Box::pin(host.timeout(remaining, pause.wait_for(Option::is_none))).await;
         }
     }
 }
