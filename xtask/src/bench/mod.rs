@@ -11,7 +11,7 @@ use programs::Builder;
 use std::path::Path;
 
 /// The name and description of each benchmark.
-pub const BENCHES: [(&str, &str); 34] = [
+pub const BENCHES: [(&str, &str); 36] = [
     (
         "together",
         "all services on one cluster: idle memory and CPU; each service under mixed load and alone",
@@ -60,7 +60,8 @@ pub const BENCHES: [(&str, &str); 34] = [
     ("groups", "the cost of 100 idle Raft groups on three nodes"),
     (
         "ledger",
-        "the ledger: transfers in the state machine alone, and durable on one and three nodes, vs. the raw disk",
+        "the ledger: transfers in the state machine alone, and durable on one and three nodes, vs. the raw disk; \
+         vs. TigerBeetle if HOLDFAST_TIGERBEETLE is the path of its binary",
     ),
     (
         "snapshots",
@@ -133,6 +134,10 @@ pub const BENCHES: [(&str, &str); 34] = [
         "model serving: trees and networks vs. ONNX Runtime; server CPU time per request; batching vs. full batches",
     ),
     (
+        "convolutions",
+        "CPU time of a request to ResNet-18 and MobileNetV3, vs. ONNX Runtime",
+    ),
+    (
         "embeddings",
         "CPU time of MiniLM at /v1/embeddings, vs. ONNX Runtime; downloads the model",
     ),
@@ -143,6 +148,10 @@ pub const BENCHES: [(&str, &str); 34] = [
     (
         "links",
         "the link checker, vs. lychee and linkchecker on one faulty site",
+    ),
+    (
+        "dense-links",
+        "the link checker on 4,000 pages with 300 links each, vs. lychee",
     ),
 ];
 

@@ -59,7 +59,9 @@ impl Builder<'_> {
             "embeddings" => python(Some(self.declared("openai")?))?,
             "experiments" => python(Some(clients::POLARS))?,
             "invoices" => python(Some(self.declared("saxonche")?))?,
-            "models" => python(Some(self.declared("onnxruntime")?))?,
+            "dense-links" => self.with_baseline(python(None)?, "--lychee", clients::LYCHEE)?,
+            "ledger" => return Ok(vec![benches()?, python(None)?]),
+            "models" | "convolutions" => python(Some(self.declared("onnxruntime")?))?,
             "payouts" => python(Some(self.declared("wsgidav")?))?,
             "site-search" => python(Some(clients::PAGEFIND))?,
             "opensearch" => {

@@ -187,6 +187,12 @@ impl Writer {
         put_bytes(&mut self.fields, 12, encode_spec(spec));
     }
 
+    /// Adds an input to the graph.
+    #[doc(hidden)]
+    pub fn input(&mut self, spec: &Spec) {
+        put_bytes(&mut self.fields, 11, encode_spec(spec));
+    }
+
     /// Whether [`File::rewrite`] is writing a subgraph, whose outputs are fixed by its node.
     pub fn is_subgraph(&self) -> bool {
         self.is_subgraph

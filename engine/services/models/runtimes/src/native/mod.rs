@@ -1,15 +1,19 @@
 //! The built-in runtime.
 
+mod depthwise;
 mod forms;
 mod graph;
 mod rewrite;
 mod values;
 
 use crate::{guard::guarded, operator::MissingOperator, pool::IdlePool};
+use depthwise::{Cut, Depthwise};
 use graph::Facts;
-use holdfast_onnx::{Description, File, describe};
+use holdfast_onnx::{Description, File, Node, Writer, describe};
 use holdfast_tensor::{Failed, Model, ModelError, Runtime, Signature, Spec, Tensor};
-use rten::{LoadError, LoadErrorKind, ModelOptions, NodeId, RunOptions, ThreadPool, Value};
+use rten::{
+    LoadError, LoadErrorKind, ModelOptions, NodeId, RunOptions, ThreadPool, Value, ValueOrView,
+};
 use rten_tensor::AsView as _;
 use std::sync::Arc;
 
@@ -42,23 +46,47 @@ impl Rten {
         Rten { pools }
     }
 
-    fn prepare(&self, file: &[u8], description: Description) -> Result<Network, ModelError> {
+    fn prepare(&self, file: &[u8], description: &Description) -> Result<Network, ModelError> {
         let file = File::read(file)?;
-        let mut watched = Vec::new();
         let facts = Facts::of(&file)?;
+        let mut cuts = Vec::new();
+        let may_cut = depthwise::allows_cuts(&file);
+        let mut network = self.build(&file, &facts, description, &mut |node, out| {
+            may_cut
+                && Cut::of(node, &facts, out)
+                    .map(|cut| cuts.push(cut))
+                    .is_some()
+        })?;
+        let Some(stages) = cuts.iter().map(|cut| cut.resolve(&network.model)).collect() else {
+            // Some weights are not constant or not valid, so rten gets the whole graph.
+            return self.build(&file, &facts, description, &mut |_, _| false);
+        };
+        network.stages = stages;
+        Ok(network)
+    }
+
+    /// Loads the graph without the nodes for which `cut` returns true.
+    fn build(
+        &self,
+        file: &File,
+        facts: &Facts,
+        description: &Description,
+        cut: &mut dyn FnMut(&Node, &mut Writer) -> bool,
+    ) -> Result<Network, ModelError> {
+        let mut watched = Vec::new();
         let file = file.rewrite(&mut |node, out| {
             if facts.may_overflow(node) && !out.is_subgraph() {
                 let title = format!("node {} ({})", node.title(), node.operator);
                 watched.push((rewrite::watch_magnitude(node, out), title));
             }
-            rewrite::replace(node, &facts, out).is_some()
+            cut(node, out) || rewrite::replace(node, facts, out).is_some()
         })?;
         let (magnitudes, watched): (Vec<_>, _) = watched.into_iter().unzip();
 
         let mut options = ModelOptions::with_all_ops();
         let model = options.prepack_weights(true).load(file);
-        let model = model.map_err(|error| load_error(&error, &description))?;
-        let signature = description.signature;
+        let model = model.map_err(|error| load_error(&error, description))?;
+        let signature = description.signature.clone();
         let nodes = |specs: &[Spec]| -> Result<Vec<NodeId>, ModelError> {
             specs.iter().map(|spec| node(&model, spec)).collect()
         };
@@ -66,6 +94,7 @@ impl Rten {
             inputs: nodes(&signature.inputs)?,
             outputs: [nodes(&signature.outputs)?, nodes(&magnitudes)?].concat(),
             watched,
+            stages: Vec::new(),
             model,
             signature,
             pools: self.pools.clone(),
@@ -81,7 +110,7 @@ impl Runtime for Rten {
     fn load(&self, file: &[u8]) -> Result<Box<dyn Model>, ModelError> {
         let description = describe(file)?;
         let network = guarded(NAME, ModelError::Unsupported, || {
-            self.prepare(file, description)
+            self.prepare(file, &description)
         })?;
         Ok(Box::new(network))
     }
@@ -140,18 +169,50 @@ struct Network {
     outputs: Vec<NodeId>,
     /// The nodes whose integer results may overflow.
     watched: Vec<String>,
+    /// The convolutions that have been cut out of the model, in the order of the graph.
+    stages: Vec<Depthwise>,
     pools: Arc<Pools>,
 }
 
 impl Network {
+    fn run_stages(
+        &self,
+        mut values: Vec<(NodeId, ValueOrView<'_>)>,
+        options: &RunOptions,
+    ) -> Result<Vec<Value>, Failed> {
+        let failed = |error: rten::RunError| Failed(error.to_string());
+        for (number, stage) in self.stages.iter().enumerate() {
+            let later = self.stages[number..].iter().map(|stage| stage.input);
+            let mut needed = Vec::from_iter(later.chain(self.outputs.iter().copied()));
+            needed.sort_unstable();
+            needed.dedup();
+            // This computes what it can, and returns the values that the rest of the graph reads.
+            let computed = self
+                .model
+                .partial_run(values, &needed, Some(options.clone()));
+            let mut computed = computed.map_err(failed)?;
+
+            let input = computed.iter().find(|(node, _)| *node == stage.input);
+            let (_, input) = input.ok_or_else(|| Failed("a convolution has no input".into()))?;
+            computed.push((stage.output, stage.run(input)?));
+            values = Vec::from_iter(
+                computed
+                    .into_iter()
+                    .map(|(node, value)| (node, value.into())),
+            );
+        }
+        let results = self.model.run(values, &self.outputs, Some(options.clone()));
+        results.map_err(failed)
+    }
+
     fn compute(&self, inputs: &[Tensor], pool: Arc<ThreadPool>) -> Result<Vec<Tensor>, Failed> {
         let feeds = self.inputs.iter().zip(&self.signature.inputs).zip(inputs);
         let feeds = feeds
             .map(|((node, spec), tensor)| Ok((*node, values::input(spec, tensor)?)))
             .collect::<Result<_, Failed>>()?;
-        let options = RunOptions::default().with_thread_pool(Some(pool));
-        let results = self.model.run(feeds, &self.outputs, Some(options));
-        let mut results = results.map_err(|error| Failed(error.to_string()))?;
+        let options = RunOptions::default().with_thread_pool(Some(pool.clone()));
+        // All stages run in the pool, so that they need no further changes of thread.
+        let mut results = pool.run(|| self.run_stages(feeds, &options))?;
         let magnitudes = results.split_off(self.signature.outputs.len());
         for (magnitude, node) in magnitudes.into_iter().zip(&self.watched) {
             if matches!(magnitude, Value::FloatTensor(all) if all.iter().any(|value| *value >= i32::MAX as f32))

@@ -4,6 +4,7 @@
     reason = "tests read files, and call from several threads"
 )]
 
+mod depthwise;
 mod files;
 mod forms;
 mod library;
