@@ -9,6 +9,7 @@ use holdfast_api::Problem;
 use holdfast_crdt::{Document, Edit};
 use holdfast_host::Host;
 use rand_chacha::rand_core::RngCore;
+use ring::digest::{Context, SHA256};
 
 /// An author id is replaced beyond this clock value, so that no change overflows the clock's 32 bits.
 pub(crate) const MAX_CLOCK: u32 = u32::MAX / 2;
@@ -26,6 +27,16 @@ type MakeChanges = dyn Fn(&mut Edit<'_>) -> Result<(), Problem> + Send + Sync;
 /// Generates a new random author id.
 pub(crate) fn new_author(host: &Host) -> u64 {
     host.rng("document").next_u64() >> 11
+}
+
+/// Derives a node's author id in one document. With one id for all, its edits of two documents would have the same ids,
+/// and merging a copy back into its original would corrupt both.
+pub(crate) fn author_in(document: &str, seed: u64) -> u64 {
+    let mut hash = Context::new(&SHA256);
+    hash.update(&seed.to_le_bytes());
+    hash.update(document.as_bytes());
+    let bytes = hash.finish().as_ref().first_chunk().copied();
+    u64::from_le_bytes(bytes.expect("a digest has 32 bytes")) >> 11
 }
 
 /// Applies the changes. Returns their update, if they have an effect.

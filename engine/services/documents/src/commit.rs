@@ -5,7 +5,7 @@
 
 use crate::{
     Command, Documents, DocumentsError, Rooms,
-    apply::{Changes, MAX_CLOCK, apply, new_author},
+    apply::{Changes, MAX_CLOCK, apply, author_in, new_author},
     cache::View,
     extended::{Extended, ExtendedCommand},
     lifecycle::{Lifecycle, LifecycleCommand},
@@ -316,7 +316,7 @@ impl Committer {
     }
 
     fn author(&self) -> u64 {
-        self.rooms.author().load(Ordering::Relaxed)
+        author_in(&self.name, self.rooms.author().load(Ordering::Relaxed))
     }
 
     fn replace_author(&self) {

@@ -60,7 +60,7 @@ struct Shared {
     max_open_size: AtomicUsize,
     last_member: AtomicU64,
     unauthenticated: Listeners,
-    /// The author id for edits that go through the log. No other writer uses it.
+    /// The seed of the author ids for edits that go through the log. No other writer uses them.
     author: AtomicU64,
     /// The key that signs tokens, once it has been read.
     secret: OnceLock<Vec<u8>>,

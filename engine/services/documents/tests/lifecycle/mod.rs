@@ -32,6 +32,32 @@ fn set(document: &mut Document, key: &str, value: &Any) -> Vec<u8> {
 }
 
 #[test]
+fn an_edited_copy_merges_back_into_its_original() {
+    let Some(engine) = Engine::start("documents-fork") else {
+        return;
+    };
+    let write = |name: &str, change: Value| {
+        let change = json!({"write": change}).to_string();
+        engine.out(&["documents", "edit", name, &change]);
+    };
+    let merge = |source: &str, target: &str| {
+        let line = format!("GET /v1/document-updates/{source}");
+        let export = request(engine.port, &line, &[], b"").body;
+        assert_eq!(import(&engine, target, &export), 204);
+    };
+
+    write("list", json!({"text": "milk"}));
+    merge("list", "copy");
+    write("list", json!({"text": "oat ", "at": 0}));
+    write("copy", json!({"text": ", tea"}));
+    merge("copy", "list");
+    merge("list", "copy");
+    for name in ["list", "copy"] {
+        assert_eq!(content(&engine, name)["text"], "oat milk, tea");
+    }
+}
+
+#[test]
 fn deleted_document_can_be_recreated_from_its_initial_update_or_an_export() {
     let Some(engine) = Engine::start("documents-generations") else {
         return;
