@@ -3,7 +3,8 @@ use bytes::Bytes;
 use holdfast_api::DiskGroup;
 use holdfast_host::{Execution, Host};
 use holdfast_ledger::Ledger;
-use holdfast_replica::{Consistency, DiskMachineError, RequestError};
+use holdfast_ledger_books::Counts;
+use holdfast_replica::{Consistency, DiskAccess, DiskMachineError, RequestError};
 use std::{any::Any, panic::AssertUnwindSafe, sync::Arc};
 use tokio::sync::Mutex;
 
@@ -55,6 +56,16 @@ impl LedgerHandle {
     ) -> Result<Result<T, DiskMachineError>, RequestError> {
         self.read_as(host, Execution::Blocking, consistency, read)
             .await
+    }
+
+    /// Counts the objects of this node's replica, if it is running.
+    pub(crate) async fn counts(&self) -> Option<Counts> {
+        let books = self.group.begun()?;
+        let counts = books.call(Consistency::Stale, |access: DiskAccess<'_>| {
+            let machine: &mut dyn Any = access.machine;
+            machine.downcast_mut::<Books>()?.counts()
+        });
+        counts.await.ok()?
     }
 
     pub(crate) async fn read_as<T: Send + 'static>(

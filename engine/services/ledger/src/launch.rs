@@ -140,7 +140,7 @@ fn start(section: &LedgerConfig, context: &mut StartContext) {
     };
     let subscribe = |books: &Books| (books.next_expiry(), books.background_jobs());
     let (group, mut local) = context.add_group(&GROUP, open, subscribe);
-    context.add_part(LedgerHandle::new(group.group, hooks.mutant));
+    context.add_service(LedgerHandle::new(group.group, hooks.mutant));
 
     let host = context.setup.host.clone();
     let members = context.cluster.members();

@@ -17,6 +17,7 @@ mod frame;
 mod handle;
 mod jobs;
 mod launch;
+mod metrics;
 mod section;
 mod server;
 

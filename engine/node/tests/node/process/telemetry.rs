@@ -91,6 +91,25 @@ fn requests_are_counted_by_service() {
 }
 
 #[test]
+fn the_ledger_reports_its_accounts_and_transfers() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let engine = start(&directory, &["ledger.enabled=true"]);
+    for command in [
+        "ledger open 1",
+        "ledger open 2",
+        "ledger transfer 10 --debit 1 --credit 2 --amount 5",
+        "ledger transfer 11 --debit 1 --credit 2 --amount 5",
+        "ledger transfer 12 --debit 1 --credit 2 --amount 5 --kind pending",
+    ] {
+        engine.out(&Vec::from_iter(command.split(' ')));
+    }
+
+    assert_eq!(engine.metric("holdfast_ledger_accounts"), 2.0);
+    assert_eq!(engine.metric("holdfast_ledger_transfers_total"), 3.0);
+    assert_eq!(engine.metric("holdfast_ledger_pending_transfers"), 1.0);
+}
+
+#[test]
 #[cfg(all(feature = "columns", feature = "search"))]
 fn search_and_the_column_store_report_their_contents_and_definitions() {
     let directory = tempfile::tempdir().expect("a directory");

@@ -18,6 +18,8 @@ mod sessions;
 pub use archive::Whole;
 #[doc(hidden)]
 pub use archive::{FinishedJob, Job};
+#[doc(hidden)]
+pub use books::Counts;
 pub use books::{Books, BooksOptions};
 pub use execute::{Change, results};
 #[doc(hidden)]

@@ -75,6 +75,18 @@ impl<H: History> Ledger<H> {
         &self.history
     }
 
+    /// Returns the number of accounts.
+    #[doc(hidden)]
+    pub fn account_count(&self) -> usize {
+        self.accounts.all().len()
+    }
+
+    /// Returns the number of open reservations.
+    #[doc(hidden)]
+    pub fn reservation_count(&self) -> usize {
+        self.reservations.len()
+    }
+
     /// Returns the open reservations in id order, starting at `from`.
     pub fn open_reservations(&self, from: u128) -> impl Iterator<Item = &Transfer> {
         self.reservations.from(from)

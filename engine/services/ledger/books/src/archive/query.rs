@@ -219,6 +219,16 @@ impl Archive {
         self.parts.len()
     }
 
+    /// Returns the number of transfers, including those of parts that are still being written.
+    pub fn transfer_count(&self) -> u64 {
+        let written = self
+            .parts
+            .iter()
+            .map(|part| part.numbers(Events::Transfers).len());
+        let frozen = self.frozen.iter().map(|part| part.history.counts()[0]);
+        written.chain(frozen).map(|count| count as u64).sum()
+    }
+
     /// Returns the burnt ids in a part.
     pub fn burnt_ids(&self, disk: &mut dyn Disk, part: usize) -> Result<Vec<u128>, SegmentsError> {
         let part = &self.parts[part];

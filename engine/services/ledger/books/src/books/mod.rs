@@ -1,4 +1,7 @@
+mod counts;
 mod reset_time;
+
+pub use counts::Counts;
 
 use crate::Whole;
 use crate::{
