@@ -203,7 +203,7 @@ fn checkpoint_applied_after_a_restart_shortens_the_lease() {
         leases.checkpoint(1, 1, 100);
         leases.checkpoint(2, 2, 699);
         if is_from_snapshot {
-            let bytes = postcard::to_allocvec(&leases).expect("encoded");
+            let bytes = postcard::to_vec(&leases).expect("encoded");
             leases = postcard::from_bytes(&bytes).expect("decoded");
         }
         lessor.observe(&leases, at(5), 0);
