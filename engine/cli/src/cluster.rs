@@ -316,7 +316,7 @@ fn print(connection: &Connection, reply: &ClusterReply) -> Result<(), Failure> {
         return Ok(print_json(reply)?);
     }
     let mut out = io::stdout().lock();
-    writeln!(out, "NODE  ROLE     ADDRESS                BEHIND  STATE")?;
+    writeln!(out, "NODE  ROLE     ADDRESS                LAG     STATE")?;
     for member in &reply.members {
         let behind = member.behind.map_or("-".to_owned(), |b| b.to_string());
         let state = match (Some(member.node) == reply.leader, member.answers) {

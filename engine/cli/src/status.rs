@@ -215,8 +215,8 @@ fn print_table(responses: &Responses) -> io::Result<()> {
                 let mut row = [const { String::new() }; 10];
                 row[0].clone_from(endpoint);
                 row[2] = match error.problem_kind() {
-                    Some(_) => "refused".to_owned(),
-                    None => "no response".to_owned(),
+                    Some(_) => "rejected".to_owned(),
+                    None => "unreachable".to_owned(),
                 };
                 rows.push(row);
                 continue;
@@ -250,7 +250,7 @@ fn print_table(responses: &Responses) -> io::Result<()> {
     }
     println!();
     let header = [
-        "GROUP", "NODE", "ROLE", "TERM", "LEADER", "COMMIT", "APPLIED", "RESTS",
+        "GROUP", "NODE", "ROLE", "TERM", "LEADER", "COMMIT", "APPLIED", "STATE",
     ];
     let mut rows = vec![header.map(str::to_owned)];
     rows.extend(groups.iter().map(|(node, group)| {
@@ -262,7 +262,12 @@ fn print_table(responses: &Responses) -> io::Result<()> {
             leader(group.leader),
             group.commit.to_string(),
             group.applied.to_string(),
-            if group.rests { "yes" } else { "no" }.to_owned(),
+            match group.leader {
+                _ if group.rests => "idle",
+                Some(_) => "active",
+                None => "no leader",
+            }
+            .to_owned(),
         ]
     }));
     print_rows(&rows)?;

@@ -344,12 +344,14 @@ async fn refill(starter: &Starter, name: &str, reason: &str) -> Result<(), Start
         "moving the data to `quarantine`; the other members will send a new copy"
     );
     let data = starter.data.clone();
-    let name = name.to_owned();
+    let group = name.to_owned();
     let reason = reason.to_owned();
     let moved = starter
         .host
-        .blocking(move |disk| quarantine::move_group(disk, &data, &name, &reason));
-    Ok(moved.await?)
+        .blocking(move |disk| quarantine::move_group(disk, &data, &group, &reason));
+    moved.await?;
+    starter.groups.record_repair(&starter.host, name);
+    Ok(())
 }
 
 /// Returns whether this node knows of no other member.

@@ -3,9 +3,9 @@
 
 use crate::{
     backup::{Captured, GroupCapture},
-    wire::GroupReply,
+    wire::{GroupReply, overview::Repair},
 };
-use holdfast_api::{Problem, ProblemKind, backend::unread};
+use holdfast_api::{Problem, ProblemKind, backend::unread, rfc3339};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::Kv;
 use holdfast_replica::{
@@ -43,6 +43,7 @@ pub struct Groups {
     corruptions: Arc<Mutex<BTreeMap<String, String>>>,
     /// The groups that the node should run, whether or not they have started.
     required: Arc<Mutex<BTreeMap<String, StartCondition>>>,
+    last_repair: Arc<Mutex<Option<Repair>>>,
 }
 
 /// The condition under which a node should run a group.
@@ -61,6 +62,7 @@ impl Default for Groups {
             restarts: Arc::default(),
             corruptions: Arc::default(),
             required: Arc::default(),
+            last_repair: Arc::default(),
         }
     }
 }
@@ -145,6 +147,19 @@ impl<S: StateMachine> Group for ReplicaHandle<S> {
 impl Groups {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Arc<dyn Group>>> {
         self.by_name.lock().expect("no panic under this lock")
+    }
+
+    /// Records that this node's copy of a group has just been moved to `quarantine`.
+    pub fn record_repair(&self, host: &Host, group: &str) {
+        *self.last_repair.lock().expect("no panic under this lock") = Some(Repair {
+            time: rfc3339(host.unix_time()),
+            group: group.to_owned(),
+        });
+    }
+
+    pub(crate) fn last_repair(&self) -> Option<Repair> {
+        let repair = self.last_repair.lock();
+        repair.expect("no panic under this lock").clone()
     }
 
     /// Returns the status of each group, omitting groups that do not respond.

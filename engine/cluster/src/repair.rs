@@ -78,8 +78,8 @@ pub fn is_possible(config: &Config) -> bool {
 }
 
 /// Repairs the first group if it was marked as corrupt while it ran, or if the identity file is missing. `host` connects
-/// to the other members.
-pub async fn before_start(host: &Host, config: &Config) -> Result<(), DataDirError> {
+/// to the other members. Returns whether it has moved the group's data.
+pub async fn before_start(host: &Host, config: &Config) -> Result<bool, DataDirError> {
     let data = config.node.data.clone();
     let found = host.blocking(move |disk| -> io::Result<_> {
         let replica = replica_of(&data);
@@ -91,7 +91,8 @@ pub async fn before_start(host: &Host, config: &Config) -> Result<(), DataDirErr
     // Opening the directory reports its errors.
     match found.await.unwrap_or((false, None)) {
         (true, _) if is_possible(config) => {
-            first_group(host, config, "the identity file is missing").await
+            first_group(host, config, "the identity file is missing").await?;
+            Ok(true)
         }
         (_, Some((Mark::Corrupt, reason))) => {
             // Another member may have stopped for a repair at the same time.
@@ -108,9 +109,10 @@ pub async fn before_start(host: &Host, config: &Config) -> Result<(), DataDirErr
                     Mark::clear(disk, &replica_of(data))
                 }
             })
-            .await
+            .await?;
+            Ok(can_refill)
         }
-        _ => Ok(()),
+        _ => Ok(false),
     }
 }
 

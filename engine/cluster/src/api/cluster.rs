@@ -1,6 +1,7 @@
 //! Lists the members of the cluster, and adds, replaces and removes them.
 
 use super::{Call, Problem, ProblemKind, State, json_reply, to_problem};
+use crate::maintenance::Period;
 use crate::wire::cluster::{ClusterMember, ClusterReply, MemberRequest};
 use holdfast_api::{Query, ReplyBody};
 use holdfast_raft::Waiting;
@@ -19,11 +20,19 @@ impl State {
     }
 
     pub(super) async fn overview(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-        Query::parse(call.head.uri.query())?.finish()?;
+        let mut query = Query::parse(call.head.uri.query())?;
+        let period = match query.text("period")?.as_deref() {
+            None | Some("5m") => Period::FiveMinutes,
+            Some("1h") => Period::Hour,
+            Some(_) => return Err(Problem::bad_request("`period` must be `5m` or `1h`")),
+        };
+        query.finish()?;
+
         let status = self.replica.status().await.map_err(to_problem)?;
-        let overview =
-            self.maintenance
-                .overview(&self.about.cluster, status.id, reply(&status).members);
+        let members = reply(&status).members;
+        let overview = self
+            .maintenance
+            .overview(&self.about.cluster, status.id, members, period);
         Ok(json_reply(&overview.await))
     }
 

@@ -165,7 +165,12 @@ const CLUSTER: Operation = Operation {
 
 const OVERVIEW: Operation = Operation {
     id: "clusterOverview",
-    summary: "Show the health, replication lag and recent load of all members",
+    summary: "Show the health, replication lag, recent load and events of all members",
+    parameters: &[Parameter::query(
+        "period",
+        Kind::Choice(&["5m", "1h"]),
+        "The time that `history` covers. The default is `5m`.",
+    )],
     reply: Reply::json::<Overview>(
         "The overview. Any member can provide it, also without a quorum.",
     ),

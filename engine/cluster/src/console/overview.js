@@ -1,34 +1,56 @@
-// The cluster's members, groups, alarms and load.
+// The cluster's members, groups, alarms, events and load.
 
 import { lineChart } from "./chart.js";
+import { eventsCard, nodeLink } from "./events.js";
 import { approximate, bytes, count, duration, time } from "./format.js";
 import { get, send } from "./http.js";
-import { badge, button, card, columns, confirmed, heading, h, loader, notice, prose, quiet, stats, table, toast } from "./ui.js";
+import { alarmNotices, lagOf, memberState, nodeView, optionalBytes } from "./node.js";
+import { badge, button, card, columns, confirmed, heading, h, link, loader, notice, prose, quiet, stats, table, tabs, toast } from "./ui.js";
 
 /**
  * @typedef {{version: string, uptime_ms: number, alarms: {name: string, detail: string}[], last_backup?: string,
- *   last_scrub?: string, resident_bytes?: number, free_bytes?: number}} Health
+ *   last_scrub?: string, resident_bytes?: number, free_bytes?: number, last_repair?: {time: string, group: string},
+ *   disk_bytes: Record<string, number>, memory_bytes: Record<string, number>}} Health
  * @typedef {{node: number, address: string, role: string, is_reachable: boolean, health?: Health}} Member
  * @typedef {{name: string, term: number, leader: number | null, commit: number, is_quiesced: boolean,
  *   replicas: {node: number, is_reachable: boolean | null, behind: number | null}[]}} Group
  * @typedef {{rate: number, errors: number, p99: number}} Load
  * @typedef {{time_ms: number, services: Record<string, Load>, resident_bytes: Record<string, number>,
  *   disk_bytes: Record<string, number>, memory_bytes: Record<string, number>}} Sample
- * @typedef {{cluster: string, node: number, members: Member[], groups: Group[], history: Sample[]}} Overview
+ * @typedef {{cluster: string, node: number, members: Member[], groups: Group[], history: Sample[],
+ *   events: import("./events.js").ClusterEvent[]}} Overview
  */
 
 const POLL_MS = 3000;
 /** The number of lines in a chart. Those with the highest peaks are drawn. */
 const MAX_SERIES = 8;
+/** The number of events on the first page. */
+const RECENT_EVENTS = 5;
 
 /** @type {import("./ui.js").Page} */
-export function page(main, signal) {
+export function page(main, signal, [view, id]) {
+  const isHour = view === "hour";
   const content = loader(async () => {
     /** @type {Overview} */
-    const overview = await get("/v1/cluster/overview");
-    return [summary(overview), alarms(overview), members(overview), charts(overview), groups(overview)];
+    const overview = await get("/v1/cluster/overview", { period: isHour ? "1h" : undefined });
+    if (view === "node") return nodeView(overview, id);
+    if (view === "events") return eventsCard(overview.events);
+
+    const { events } = overview;
+    return [
+      summary(overview),
+      quorumNotice(overview),
+      overview.members.map(alarmNotices),
+      members(overview),
+      eventsCard(events.slice(0, RECENT_EVENTS), events.length > RECENT_EVENTS && h("p", {}, link(`All ${events.length} events`, "cluster", "events"))),
+      tabs([["Five minutes", "cluster"], ["One hour", "cluster", "hour"]], isHour ? "One hour" : "Five minutes"),
+      charts(overview),
+      groups(overview),
+    ];
   });
-  main.append(heading("Overview"), content);
+  if (view === "events") main.append(heading("Cluster events", { parent: link("Overview", "cluster"), about: "What this node has observed since it started." }));
+  else if (view !== "node") main.append(heading("Overview"));
+  main.append(content);
   content.poll(signal, POLL_MS);
 }
 
@@ -51,10 +73,23 @@ function summary({ cluster, members: all, groups: [main], history }) {
   ]);
 }
 
-/** @param {Overview} overview */
-const alarms = (overview) =>
-  overview.members.flatMap(({ node, health }) => (health?.alarms ?? []).map(({ name, detail }) =>
-    notice("bad", h("strong", {}, `${name} on node ${node}: `), prose(detail))));
+/**
+ * Explains a loss of quorum. During a membership change, both the old and the new voters need a majority.
+ * @param {Overview} overview
+ */
+function quorumNotice({ members: all, node }) {
+  const configurations = ["leaving", "coming"].map((other) => all.filter(({ role }) => role === "voter" || role === other));
+  const voters = configurations.find((some) => some.length > 0 && 2 * some.filter((member) => member.is_reachable).length <= some.length);
+  if (!voters) return null;
+
+  const down = voters.filter((member) => !member.is_reachable).map((member) => `node ${member.node} (${member.address})`);
+  return notice("bad",
+    h("strong", {}, `No quorum: node ${node} cannot reach ${new Intl.ListFormat("en").format(down)}.\n`),
+    `Its writes and linearizable reads fail until ${Math.floor(voters.length / 2) + 1} of the ${voters.length} voters are connected. `,
+    "Start those members or repair the network, and the cluster resumes by itself. If only this node is cut off, the others still work.\n",
+    prose("Only if they are lost for good, stop all nodes and run `engine cluster recover --data DIR` on each. It changes nothing, and shows which has the most data. "),
+    "Then follow “Recover from loss of quorum” in the manual.");
+}
 
 /**
  * Returns one line per name.
@@ -113,16 +148,12 @@ const transfer = async (to) => {
   toast(`Leadership is being transferred to node ${to}.`);
 };
 
-/** @param {number | undefined} size */
-const optionalBytes = (size) => size !== undefined && bytes(size);
-
 /** @param {Overview} overview */
 function members(overview) {
   const leader = overview.groups[0]?.leader;
   return card("Members", table("Members", [
-    ["Node", ({ node }) => [`Node ${node}`, node === overview.node && quiet(" (this one)")], "nowrap"],
-    ["State", ({ node, role, is_reachable }) =>
-      (is_reachable ? badge(node === leader ? "leader" : role, node === leader ? "info" : "good") : badge("unreachable", "bad"))],
+    ["Node", ({ node }) => [nodeLink(node), node === overview.node && quiet(" (this one)")], "nowrap"],
+    ["State", (member) => memberState(member, leader)],
     ["Peer address", ({ address }) => address, "nowrap"],
     ["Version", ({ health }) => health?.version],
     ["Uptime", ({ health }) => health && duration(Math.round(health.uptime_ms / 1000)), "number"],
@@ -136,11 +167,7 @@ function members(overview) {
 }
 
 /** @type {(member: Member) => import("./ui.js").Column<Group>} */
-const lag = ({ node }) => [`Lag of node ${node}`, ({ replicas }) => {
-  const replica = replicas.find((one) => one.node === node);
-  if (replica?.is_reachable === false) return badge("unreachable", "bad");
-  return typeof replica?.behind === "number" ? count(replica.behind) : "–";
-}, "number"];
+const lag = ({ node }) => [`Lag of node ${node}`, (group) => lagOf(group, node), "number"];
 
 /** @param {Overview} overview */
 function groups(overview) {

@@ -8,12 +8,32 @@ use holdfast_api::metrics::Latencies;
 use std::collections::{BTreeMap, VecDeque};
 
 const MAX_SAMPLES: usize = 60;
-/// The uptime up to which all requests of a member that was not sampled before count as recent.
+/// The uptime, for each poll of a sample, up to which all requests of a member that was not sampled before count as recent.
 const MAX_FIRST_INTERVAL_MS: u64 = 10_000;
+
+/// The time that a history covers.
+#[derive(Clone, Copy, Default)]
+pub(crate) enum Period {
+    #[default]
+    FiveMinutes,
+    Hour,
+}
+
+impl Period {
+    /// The members are polled every five seconds.
+    fn polls_per_sample(self) -> u64 {
+        match self {
+            Period::FiveMinutes => 1,
+            Period::Hour => 12,
+        }
+    }
+}
 
 /// The latest samples, and the summaries from which the next one is computed.
 #[derive(Default)]
 pub(crate) struct History {
+    period: Period,
+    polls: u64,
     samples: VecDeque<LoadSample>,
     previous: BTreeMap<u64, Summary>,
 }
@@ -27,21 +47,34 @@ struct Rates {
 }
 
 impl History {
+    pub fn new(period: Period) -> History {
+        History {
+            period,
+            ..History::default()
+        }
+    }
+
     pub fn samples(&self) -> Vec<LoadSample> {
         self.samples.iter().cloned().collect()
     }
 
-    /// Adds a sample. `own_id` is the ID of this node.
-    pub fn add(&mut self, time_ms: u64, own_id: u64, summaries: BTreeMap<u64, Summary>) {
+    /// Adds the results of a poll. `own_id` is the ID of this node.
+    pub fn add(&mut self, time_ms: u64, own_id: u64, summaries: &BTreeMap<u64, Summary>) {
+        let polls_per_sample = self.period.polls_per_sample();
+        self.polls += 1;
+        if !self.polls.is_multiple_of(polls_per_sample) {
+            return;
+        }
+
         let mut services: BTreeMap<&String, Rates> = BTreeMap::new();
-        for (node, summary) in &summaries {
+        for (node, summary) in summaries {
             // The counters of a member that has restarted begin at zero.
             let uptime_ms = summary.health.uptime_ms;
             let previous = self
                 .previous
                 .get(node)
                 .filter(|previous| previous.health.uptime_ms <= uptime_ms);
-            if previous.is_none() && uptime_ms > MAX_FIRST_INTERVAL_MS {
+            if previous.is_none() && uptime_ms > MAX_FIRST_INTERVAL_MS * polls_per_sample {
                 continue;
             }
             let elapsed_ms = uptime_ms - previous.map_or(0, |previous| previous.health.uptime_ms);
@@ -85,7 +118,7 @@ impl History {
                 .map(|health| health.memory_bytes.clone())
                 .unwrap_or_default(),
         });
-        self.previous = summaries;
+        self.previous.clone_from(summaries);
     }
 }
 
@@ -140,14 +173,14 @@ mod tests {
         history.add(
             0,
             1,
-            [(1, summary(10_000, 100, 0)), (2, summary(90_000, 900, 7))].into(),
+            &[(1, summary(10_000, 100, 0)), (2, summary(90_000, 900, 7))].into(),
         );
         history.add(
             5000,
             1,
-            [(1, summary(14_000, 140, 4)), (2, summary(2_000, 10, 0))].into(),
+            &[(1, summary(14_000, 140, 4)), (2, summary(2_000, 10, 0))].into(),
         );
-        history.add(10_000, 1, [(1, summary(20_000, 140, 4))].into());
+        history.add(10_000, 1, &[(1, summary(20_000, 140, 4))].into());
 
         let samples = history.samples();
         assert_eq!(
@@ -161,9 +194,25 @@ mod tests {
     }
 
     #[test]
+    fn a_sample_of_the_hour_averages_a_minute() {
+        let mut history = History::new(Period::Hour);
+        for poll in 1..=30 {
+            // All requests arrive before the first poll.
+            let summaries = [(1, summary(poll * 5000, 600, 0))].into();
+            history.add(poll * 5000, 1, &summaries);
+        }
+
+        let samples = history.samples();
+        let times = Vec::from_iter(samples.iter().map(|sample| sample.time_ms));
+        assert_eq!(times, [60_000, 120_000]);
+        assert_eq!(samples[0].services["kv"].rate, 10.0);
+        assert!(samples[1].services.is_empty());
+    }
+
+    #[test]
     fn only_the_latest_samples_are_retained() {
         let mut history = History::default();
-        (0..100).for_each(|time_ms| history.add(time_ms, 1, BTreeMap::new()));
+        (0..100).for_each(|time_ms| history.add(time_ms, 1, &BTreeMap::new()));
         assert_eq!(history.samples()[0].time_ms, 40);
     }
 }

@@ -3,6 +3,7 @@
 
 mod alarms;
 mod clocks;
+mod events;
 mod history;
 mod integrity;
 mod leadership;
@@ -12,6 +13,7 @@ mod space;
 mod split_brain;
 
 pub(crate) use alarms::Reading;
+pub(crate) use history::Period;
 
 use crate::{
     Catalog, Mutant,
@@ -23,7 +25,6 @@ use crate::{
     wire::Alarm,
 };
 use alarms::SLOW_WRITE;
-use history::History;
 use holdfast_api::{
     budget::Budgets,
     lifecycle::{HealthCheck, Lifecycle},
@@ -34,7 +35,7 @@ use holdfast_host::{Host, Moment, Supervisor, UnixTime, race::both};
 use holdfast_kv::{Kv, api::Keeper};
 use holdfast_planted::{minority, planted};
 use holdfast_replica::{Consistency, ReplicaHandle};
-use overview::Findings;
+use overview::{Findings, Observations};
 use split_brain::SplitBrainDetector;
 use std::{
     convert::Infallible,
@@ -97,7 +98,7 @@ pub struct Maintenance {
     started_at: Moment,
     pub(crate) start_time: UnixTime,
     findings: Arc<Mutex<Findings>>,
-    history: Arc<Mutex<History>>,
+    observations: Arc<Mutex<Observations>>,
 }
 
 impl Maintenance {
@@ -129,7 +130,7 @@ impl Maintenance {
             started_at: starter.host.now(),
             start_time: starter.host.unix_time(),
             findings: Arc::default(),
-            history: Arc::default(),
+            observations: Arc::default(),
         }
     }
 
@@ -137,8 +138,8 @@ impl Maintenance {
         self.findings.lock().expect("no panic under this lock")
     }
 
-    fn history(&self) -> MutexGuard<'_, History> {
-        self.history.lock().expect("no panic under this lock")
+    fn observations(&self) -> MutexGuard<'_, Observations> {
+        self.observations.lock().expect("no panic under this lock")
     }
 
     /// Registers a started service for health checks and shutdown.
@@ -180,10 +181,7 @@ impl Maintenance {
             self.keeper.run().await;
         });
         let compaction = supervision::run_task(&self.host, "kv", "kv-compaction", compaction);
-        let sample = |node, summaries| {
-            let time_ms = self.host.unix_time().as_nanos() / 1_000_000;
-            self.history().add(time_ms, node, summaries);
-        };
+        let sample = |node, summaries| self.observe(node, &summaries);
         let budgets = Box::pin(both(self.watch_space(), self.agreement.run(sample)));
         let watches = both(both(self.watch(), self.watch_disk()), budgets);
         both(both(compaction, Box::pin(self.scrub())), watches).await;

@@ -1,6 +1,6 @@
 //! Summarises a node for the other members, and combines their summaries into an overview of the cluster.
 
-use super::{Maintenance, Reading};
+use super::{Maintenance, Period, Reading, events::EventLog, history::History};
 use crate::{
     process,
     summary::{Requests, Summary},
@@ -28,7 +28,34 @@ pub(crate) struct Findings {
     pub memory_bytes: BTreeMap<String, u64>,
 }
 
+/// What this node has learned from the members' summaries since it started.
+pub(super) struct Observations {
+    five_minutes: History,
+    hour: History,
+    events: EventLog,
+}
+
+impl Default for Observations {
+    fn default() -> Self {
+        Observations {
+            five_minutes: History::new(Period::FiveMinutes),
+            hour: History::new(Period::Hour),
+            events: EventLog::default(),
+        }
+    }
+}
+
 impl Maintenance {
+    /// Records the results of a poll of the members. `node` is the ID of this node.
+    pub(super) fn observe(&self, node: u64, summaries: &BTreeMap<u64, Summary>) {
+        let time_ms = self.host.unix_time().as_nanos() / 1_000_000;
+        let voters = self.replica.cluster().borrow().members.clone();
+        let mut observations = self.observations();
+        observations.five_minutes.add(time_ms, node, summaries);
+        observations.hour.add(time_ms, node, summaries);
+        observations.events.observe(time_ms, &voters, summaries);
+    }
+
     pub(super) async fn summary(&self, reading: &Reading) -> Summary {
         let resident_bytes = process::resident_bytes(&self.host).await;
         let alarms = reading.alarms().into_iter().take(MAX_ALARMS).map(truncated);
@@ -58,6 +85,7 @@ impl Maintenance {
                 alarms: alarms.collect(),
                 last_backup: findings.last_backup.map(rfc3339),
                 last_scrub: findings.last_scrub.map(rfc3339),
+                last_repair: self.groups.last_repair(),
                 resident_bytes,
                 free_bytes: reading.free_bytes,
                 disk_bytes: findings.disk_bytes.clone(),
@@ -74,6 +102,7 @@ impl Maintenance {
         cluster: &str,
         node: u64,
         members: Vec<ClusterMember>,
+        period: Period,
     ) -> Overview {
         let mut summaries = self.agreement.query_summaries().await;
         summaries.insert(node, Some(self.summary(&self.read(None).await).await));
@@ -87,12 +116,18 @@ impl Maintenance {
             address: member.address,
             role: member.role,
         });
+        let observations = self.observations();
+        let history = match period {
+            Period::FiveMinutes => &observations.five_minutes,
+            Period::Hour => &observations.hour,
+        };
         Overview {
             cluster: cluster.to_owned(),
             node,
             members: members.collect(),
             groups: newest_groups(summaries.values().flatten()),
-            history: self.history().samples(),
+            history: history.samples(),
+            events: observations.events.events(),
         }
     }
 }
@@ -132,7 +167,9 @@ fn group(name: &str, status: &Status) -> GroupOverview {
 }
 
 /// Returns each group as of its latest term, preferring the leader's report.
-fn newest_groups<'a>(summaries: impl Iterator<Item = &'a Summary>) -> Vec<GroupOverview> {
+pub(super) fn newest_groups<'a>(
+    summaries: impl Iterator<Item = &'a Summary>,
+) -> Vec<GroupOverview> {
     let mut groups: Vec<&GroupOverview> = summaries.flat_map(|summary| &summary.groups).collect();
     groups.sort_by_key(|group| {
         let freshness = (group.term, !group.replicas.is_empty(), group.commit);

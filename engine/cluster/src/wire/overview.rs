@@ -19,8 +19,63 @@ pub struct Overview {
     pub members: Vec<MemberOverview>,
     /// The Raft groups. The first is `main`.
     pub groups: Vec<GroupOverview>,
-    /// The load of the last five minutes, oldest first.
+    /// The load of the last five minutes, or of the last hour if that was requested. The oldest sample is first.
     pub history: Vec<LoadSample>,
+    /// The last 200 events that the responding node has observed since it started, newest first.
+    pub events: Vec<ClusterEvent>,
+}
+
+/// A change in the state of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct ClusterEvent {
+    /// The time at which the responding node observed it, in milliseconds since the Unix epoch.
+    pub time_ms: u64,
+    /// The kind of change.
+    pub kind: EventKind,
+    /// The ID of the member that it concerns.
+    pub node: u64,
+    /// A description.
+    pub detail: String,
+}
+
+/// The kind of a [`ClusterEvent`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum EventKind {
+    /// A member became the leader of one or more groups.
+    Election,
+    /// A voter was added, removed or moved.
+    Membership,
+    /// A member started.
+    Start,
+    /// A member became unreachable, or reachable again.
+    Reachability,
+    /// A member raised an alarm.
+    Alarm,
+    /// An alarm ended.
+    AlarmCleared,
+    /// A member completed a backup.
+    Backup,
+    /// A member began to replace corrupt data.
+    Repair,
+    /// An event of a later release.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+/// The replacement of a member's corrupt copy of a group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Repair {
+    /// The time at which the copy was moved to `quarantine`.
+    pub time: String,
+    /// The group's name.
+    pub group: String,
 }
 
 /// One member of a cluster.
@@ -59,6 +114,9 @@ pub struct MemberHealth {
     /// The time at which the last complete scrub since the node started has ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_scrub: Option<String>,
+    /// The last repair since the node started.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_repair: Option<Repair>,
     /// The resident memory of the process.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resident_bytes: Option<u64>,
@@ -104,7 +162,7 @@ pub struct ReplicaOverview {
     pub behind: Option<u64>,
 }
 
-/// The load of a cluster during about five seconds.
+/// The load of a cluster during about five seconds, or a minute.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[non_exhaustive]

@@ -77,7 +77,7 @@ impl Node {
         if config.cluster.peers.is_empty() && !config.services.discovers_members() {
             config.cluster.peers = known_peers::last_configured(&host, &config.node).await;
         }
-        repair::before_start(&among_peers, &config).await?;
+        let mut is_repaired = repair::before_start(&among_peers, &config).await?;
         loop {
             let inputs = (
                 configured_members.clone(),
@@ -95,6 +95,12 @@ impl Node {
             {
                 Err(error) if error.is_corruption() && repair::is_possible(&config) => {
                     repair::first_group(&among_peers, &config, &error.to_string()).await?;
+                    is_repaired = true;
+                }
+                Ok(node) if is_repaired => {
+                    let groups = &node.parts.api.maintenance.groups;
+                    groups.record_repair(&host, "main");
+                    return Ok(node);
                 }
                 started => return started,
             }

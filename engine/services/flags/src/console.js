@@ -1,6 +1,6 @@
 // Product > Feature flags
 
-import { count, percent, plain, time } from "../../../cluster/src/console/format.js";
+import { count, counted, percent, plain, time } from "../../../cluster/src/console/format.js";
 import { get, path, send } from "../../../cluster/src/console/http.js";
 import {
   badge, button, card, columns, confirmed, empty, facts, field, fill, form, formDialog, h, heading, input, link, list, loader, navigate, notice, quiet, row, select,
@@ -24,7 +24,36 @@ const announce = ({ version, doubts }) =>
   toast([`Version ${version} is active.`, ...doubts.map(({ reason }) => reason)].join("\n"), doubts.length ? "warn" : "good");
 
 /** @param {Flag} flag */
-const state = ({ is_on }) => (is_on ? badge("on", "good") : badge("off"));
+const state = ({ is_on }) => (is_on ? badge("enabled") : badge("disabled", "warn"));
+
+/**
+ * Describes the shares of a `fractional` rule, or returns "" for any other.
+ * @param {any} rule
+ */
+function shares(rule) {
+  /** @type {[string, number?][]} */
+  const weights = Array.isArray(rule?.fractional) ? rule.fractional.filter(Array.isArray) : [];
+  if (weights.some(([variant, weight = 1]) => typeof variant !== "string" || typeof weight !== "number")) return "";
+  const total = weights.reduce((sum, [, weight = 1]) => sum + weight, 0);
+  return total > 0 ? weights.map(([variant, weight = 1]) => `${percent(weight / total)} ${variant}`).join(", ") : "";
+}
+
+/**
+ * Describes what a flag serves, and to what share of the users.
+ * @param {Flag} flag
+ * @param {any} targeting Absent unless the set has flagd's format.
+ */
+function served({ is_on, has_rules, default_variant }, targeting) {
+  const fallback = "the caller's default";
+  if (!is_on) return quiet(fallback);
+  if (has_rules && !targeting) return "by rules";
+
+  const { rules, rest } = splitRules(targeting ?? {});
+  const variant = rest ?? default_variant ?? fallback;
+  const others = typeof variant === "string" ? `${percent(1)} ${variant}` : shares(rest);
+  if (!others) return "by rules";
+  return rules.length ? `${counted(rules.length, "rule")}, then ${others}` : others;
+}
 
 /**
  * @param {string} set
@@ -60,12 +89,13 @@ async function browse(main, wanted) {
 
   const refresh = async () => void (await Promise.all([flags.refresh(), versions.refresh()]));
   const flags = loader(async () => {
-    /** @type {{flags: Flag[]}} */
-    const reply = await get("/v1/flags", { set });
+    /** @type {[{flags: Flag[]}, {definition: string}]} */
+    const [reply, { definition }] = await Promise.all([get("/v1/flags", { set }), get("/v1/flags/definition", { set })]);
+    const definitions = JSON.parse(definition.trimStart()).flags;
     return table("Flags", [
       ["Flag", ({ flag }) => link(flag, "flags", "ask", set, flag), "wide"],
       ["State", state],
-      ["Serves", (flag) => (flag.has_rules ? "by rules" : flag.default_variant), "nowrap"],
+      ["Serves", (flag) => served(flag, definitions?.[flag.flag]?.targeting)],
       ["Variants", ({ variants }) => variants.join(", ")],
       ["", (flag) => switchButton(set, flag, refresh), "number"],
     ], reply.flags);
@@ -197,10 +227,7 @@ async function changesView(set, definition, contexts) {
  */
 function restView(rest, flag) {
   if (rest === null || typeof rest === "string") return quiet(`Everyone else gets ${rest ?? flag.default_variant ?? "their code's default"}.`);
-  /** @type {[string, number?][]} */
-  const shares = rest.fractional?.filter(Array.isArray) ?? [];
-  const total = shares.reduce((sum, [, weight = 1]) => sum + weight, 0);
-  if (total > 0) return quiet(`Everyone else is split: ${shares.map(([variant, weight = 1]) => `${percent(weight / total)} ${variant}`).join(", ")}.`);
+  if (shares(rest)) return quiet(`Everyone else is split: ${shares(rest)}.`);
   return h("details", {}, h("summary", { class: "quiet" }, "Everyone else follows rules that only the flag file can change"), h("pre", {}, JSON.stringify(rest, null, 1)));
 }
 

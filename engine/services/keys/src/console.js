@@ -2,11 +2,53 @@
 
 import { time } from "../../../cluster/src/console/format.js";
 import { get, path, send } from "../../../cluster/src/console/http.js";
-import { badge, button, card, confirmed, empty, field, fill, formDialog, h, heading, input, list, notice, select, toast } from "../../../cluster/src/console/ui.js";
+import { badge, button, card, confirmed, empty, field, fill, formDialog, h, heading, input, list, notice, row, select, toast } from "../../../cluster/src/console/ui.js";
 
 /** @typedef {{id: string, name: string, scopes: string[], created_at: string, expires_at?: string, revoked_at?: string}} Key */
 
 const DAY_MS = 86_400_000;
+/** The services whose scopes can be limited to names with a prefix. */
+const WITH_PREFIX = ["kv", "documents", "search", "columns", "flags", "models"];
+/** The scopes of operations that the OpenAPI document does not list. */
+const UNLISTED = ["flags:evaluate", "models:infer"];
+
+/** Returns the scopes of this node's services, and their wildcards. */
+async function availableScopes() {
+  /** @type {{paths: Record<string, Record<string, {security?: {bearer?: string[]}[]}>>}} */
+  const { paths } = await get("/openapi.json");
+  const listed = Object.values(paths).flatMap(Object.values).flatMap((operation) => operation.security?.[0]?.bearer ?? []);
+  const services = listed.filter((scope) => scope.endsWith(":write")).map((scope) => scope.split(":")[0]).filter((name) => listed.includes(`${name}:read`));
+  const unlisted = UNLISTED.filter((scope) => services.includes(scope.split(":")[0]));
+  return [...new Set(["*", "*:read", ...listed, ...unlisted, ...services.map((name) => `${name}:*`)])].toSorted();
+}
+
+/**
+ * @param {string[]} available
+ * @param {() => void} [remove]
+ */
+function scopeEditor(available, remove) {
+  const prefix = input({ disabled: true });
+  const scope = select([["", "Choose…"], ...available], "", { required: true });
+  scope.addEventListener("change", () => prefix.toggleAttribute("disabled", !WITH_PREFIX.includes(scope.value.split(":")[0])));
+  const element = h("fieldset", { class: "row" }, h("legend", {}, "Access"), field("Scope", scope), field("Only names that start with", prefix), remove && button("Remove", remove));
+  return { element, read: () => (prefix.value && !prefix.disabled ? `${scope.value}:${prefix.value}` : scope.value) };
+}
+
+/** @param {string[]} available */
+function scopesEditor(available) {
+  const editors = new Set([scopeEditor(available)]);
+  const shown = h("div", { class: "stack" }, [...editors].map((editor) => editor.element));
+  const add = () => {
+    const editor = scopeEditor(available, () => {
+      editors.delete(editor);
+      editor.element.remove();
+    });
+    editors.add(editor);
+    shown.append(editor.element);
+  };
+  const element = h("div", { class: "stack whole" }, shown, row(button("Add scope", add)));
+  return { element, read: () => [...editors].map((editor) => editor.read()) };
+}
 
 /** @param {Key} key */
 function state({ revoked_at, expires_at }) {
@@ -39,14 +81,14 @@ export function page(main) {
   }, () => empty("No API keys yet", 'Keys take effect on nodes that have `auth.mode = "keys"`.'));
 
   const secret = h("div", { role: "status" });
-  const create = () => {
+  const create = async () => {
     const name = input({ required: true });
-    const scopes = input({ required: true, placeholder: "kv:read search:*" });
+    const scopes = scopesEditor(await availableScopes());
     const lifetime = select([["", "Never"], ["1", "In a day"], ["30", "In 30 days"], ["365", "In a year"]]);
-    const fields = [field("Name", name), field("Scopes", scopes, "Separated by spaces. `*` grants all."), field("Expires", lifetime)];
+    const fields = [field("Name", name), field("Expires", lifetime), scopes.element];
     formDialog("New API key", fields, "Create", async () => {
       const expires_at = lifetime.value ? new Date(Date.now() + Number(lifetime.value) * DAY_MS).toISOString() : undefined;
-      const { key } = await send("POST", "/v1/keys", { name: name.value, scopes: scopes.value.trim().split(/\s+/), expires_at });
+      const { key } = await send("POST", "/v1/keys", { name: name.value, scopes: scopes.read(), expires_at });
       fill(secret, notice("good", h("strong", {}, "Copy the key now. It is not shown again.\n"), h("code", {}, key)));
       await keys.refresh();
     });

@@ -393,7 +393,7 @@ fn status_reports_reachable_and_unreachable_endpoints() {
         "{table}"
     );
     assert!(
-        lines[1].contains("leader") && lines[2].contains("no response"),
+        lines[1].contains("leader") && lines[2].contains("unreachable"),
         "{table}"
     );
     let json = status(&["--json"]);

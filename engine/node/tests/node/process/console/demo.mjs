@@ -30,6 +30,13 @@ test("the first page is small, and shows every member and the load", async () =>
   await main.locator(".card").filter({ hasText: "Memory by service" }).locator(".legend").getByText("models").waitFor();
   await cell("ledger").waitFor();
   await inspect("overview");
+
+  await follow("One hour");
+  await main.locator("[aria-current]").getByText("One hour").waitFor();
+  await inspect("overview-hour");
+  await follow("Node 3");
+  await main.getByRole("list", { name: "Disk space by service" }).getByText("ledger").waitFor();
+  await inspect("node");
 });
 
 test("SQL: browse the schema, query, chart, download and import", async () => {
@@ -208,6 +215,9 @@ test("flags: create, target, preview who changes, and ramp", async () => {
   await type("User and attributes", "ann, country=NL");
   await click("Evaluate");
   await sees("TARGETING_MATCH");
+  await follow(await main.locator(".parent").textContent());
+  await cell("1 rule, then 25\u00a0% on, 75\u00a0% off").waitFor();
+  await inspect("flags-served");
   await click("Switch off banner");
   await confirm("Switch it off");
   await main.getByRole("button", { name: "Switch on banner" }).waitFor();
@@ -391,8 +401,9 @@ test("Gnutella: peers, a search and a download", async (context) => {
 test("API keys: create and revoke", async () => {
   await open("keys");
   await click("New key");
+  await page.locator("dialog[open]").waitFor();
   await type("Name", MARKUP);
-  await type("Scopes", "kv:read");
+  await choose("Scope", "kv:read");
   await inspect("key-dialog");
   await confirm("Create");
   await cell("active").waitFor();
@@ -410,6 +421,10 @@ test("a backup and a leadership transfer are shown and audited", async () => {
   await main.getByRole("button", { name: "Make leader" }).first().click();
   await confirm("Transfer leadership");
   await sees("Leadership is being transferred");
+  await open("cluster/events");
+  await cell("Completed a backup").waitFor();
+  await main.getByRole("row").filter({ hasText: "Became the leader of main" }).first().waitFor();
+  await inspect("events");
 
   for (let attempt = 0; attempt < 300 && !(await isAudited("transferLeadership")); attempt++) await page.waitForTimeout(200);
   await open("audit");

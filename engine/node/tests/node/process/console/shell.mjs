@@ -1,7 +1,7 @@
 // Sign-in, the keyboard, themes, API keys and the explorer, on a node that requires keys.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { click, confirm, inspect, main, MARKUP, page, sees, type, url } from "./support.mjs";
+import { choose, click, confirm, inspect, main, MARKUP, page, sees, type, url } from "./support.mjs";
 
 const statusWith = async (key) => (await fetch(`${url}v1/kv/range?prefix=a`, { headers: { Authorization: `Bearer ${key}` } })).status;
 const background = () => page.evaluate(() => getComputedStyle(document.body).backgroundColor);
@@ -29,10 +29,15 @@ test("a deep link leads through the sign-in, by keyboard alone", async () => {
 
 test("a key that the console creates is accepted until it is revoked", async () => {
   await click("New key");
+  await page.locator("dialog[open]").waitFor();
+  await choose("Scope", "status:read");
   await type("Name", MARKUP);
-  await type("Scopes", "kv:read");
+  await click("Add scope");
+  await choose("Scope", "kv:read");
+  await type("Only names that start with", "a");
   await confirm("Create");
   const key = await main.getByRole("status").locator("code").textContent();
+  await sees("kv:read:a");
   assert.equal(await statusWith(key), 200);
   await click(`Revoke ${MARKUP}`);
   await confirm("Revoke key");
@@ -74,6 +79,21 @@ test("the explorer runs any operation, also from an old link", async () => {
   await inspect("explorer-form");
   await page.goto(`${url}#records/listAudit`);
   await sees("keysRevoke");
+});
+
+test("a loss of quorum names the members that are down", async () => {
+  await page.route("**/v1/cluster/overview*", async (route) => {
+    const overview = await (await route.fetch()).json();
+    const down = [2, 3].map((node) => ({ node, address: `node-${node}:7481`, role: "voter", is_reachable: false }));
+    await route.fulfill({ json: { ...overview, members: [...overview.members, ...down] } });
+  });
+  await page.goto(`${url}#cluster`);
+  await sees("No quorum: node 1 cannot reach node 2 (node-2:7481) and node 3 (node-3:7481).");
+  await sees("until 2 of the 3 voters are connected");
+  await inspect("no-quorum");
+  await page.goto(`${url}#cluster/node/2`);
+  await sees("It does not respond to node 1.");
+  await page.unrouteAll({ behavior: "wait" });
 });
 
 test("the theme is remembered, and signing out forgets the key", async () => {
