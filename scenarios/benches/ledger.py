@@ -1,6 +1,6 @@
 """One ledger node beside one TigerBeetle replica, both under TigerBeetle's own `benchmark` client, in alternating rounds.
 
-HOLDFAST_TIGERBEETLE is the path of a `tigerbeetle` 0.17 binary.
+HOLDFAST_TIGERBEETLE_BINARY is the path of a `tigerbeetle` 0.17 binary.
 """
 
 import json
@@ -47,9 +47,9 @@ def theirs(program: str) -> list[float]:
 
 
 def main() -> None:
-    path = os.environ.get("HOLDFAST_TIGERBEETLE")
+    path = os.environ.get("HOLDFAST_TIGERBEETLE_BINARY")
     if not path:
-        print("SKIPPED: TigerBeetle, because HOLDFAST_TIGERBEETLE is not set", file=sys.stderr)
+        print("SKIPPED: TigerBeetle, because HOLDFAST_TIGERBEETLE_BINARY is not set", file=sys.stderr)
         print("[]")
         return
 

@@ -42,7 +42,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     post(&mut connection, "document-updates/large", &board)?;
 
     let note = format!(
-        "{:.1} MB; median of {ROUNDS} rounds of {EDITS_PER_ROUND} requests; target: 2×",
+        "{:.1} MB; median of {ROUNDS} rounds of {EDITS_PER_ROUND} requests",
         board.len() as f64 / 1e6
     );
     let mut rows = Vec::new();

@@ -132,7 +132,7 @@ async fn measure(host: &Host, directory: &Path) -> Result<Vec<BenchRow>> {
         "node memory",
         engine.peak()? / 1e6,
         "MB peak",
-        &format!("while running a job of {count} links and reading all its results; target: 300"),
+        &format!("while running a job of {count} links and reading all its results"),
     ));
     rows.push(plain_row(
         "job",
@@ -213,7 +213,7 @@ fn spread(name: &str, times: &[Timing], note: &str) -> Vec<BenchRow> {
         .max_by(|left, other| left.wall.total_cmp(&other.wall))
         .expect("a page was read");
     let of_slowest = format!(
-        "of which the node spent {:.1} ms running and {:.1} ms waiting for a core; target: 20",
+        "of which the node spent {:.1} ms running and {:.1} ms waiting for a core",
         slowest.ran, slowest.waited
     );
     let row =

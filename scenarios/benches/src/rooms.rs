@@ -84,7 +84,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     };
     let note = format!(
         "{} clients in {ROOMS} rooms, each typing two characters per second for {seconds} s, {location}, using {:.1} s of \
-         CPU; {} edit deliveries; target: 50 ms (p99)",
+         CPU; {} edit deliveries",
         ROOMS * CLIENTS,
         measured.clients,
         measured.sights.len(),
@@ -99,7 +99,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
             compared.node,
             "s",
             ("y-websocket", baseline.node),
-            "y-websocket stores nothing; target: 1×",
+            "y-websocket stores nothing",
         ),
         plain_row(
             "edit propagation latency, median",

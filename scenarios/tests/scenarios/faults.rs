@@ -1,4 +1,4 @@
-//! Seeds generate each form of a fault that `sim/README.md` describes, and it takes effect in a run. `faults.toml` has the
+//! Seeds generate each form of a fault that `sim/REFERENCE.md` describes, and it takes effect in a run. `faults.toml` has the
 //! runs and the evidence.
 #![allow(
     clippy::disallowed_methods,
@@ -63,7 +63,7 @@ fn evidence() -> Evidence {
 
 /// Returns the manual's paragraph or table that starts with this text.
 fn paragraph(start: &str) -> String {
-    let manual = read("../sim/README.md");
+    let manual = read("../sim/REFERENCE.md");
     let found = manual.split("\n\n").find(|text| text.starts_with(start));
     found.expect(start).to_owned()
 }

@@ -61,7 +61,7 @@ pub const BENCHES: [(&str, &str); 36] = [
     (
         "ledger",
         "the ledger: transfers in the state machine alone, and durable on one and three nodes, vs. the raw disk; \
-         vs. TigerBeetle if HOLDFAST_TIGERBEETLE is the path of its binary",
+         vs. TigerBeetle if HOLDFAST_TIGERBEETLE_BINARY is the path of its binary",
     ),
     (
         "snapshots",
@@ -178,7 +178,7 @@ pub struct Arguments {
     /// Print one JSON document instead of a table
     #[arg(long)]
     pub json: bool,
-    /// Also replace the benchmark's results in reports/README.md
+    /// Also replace the benchmark's results in its page of reports/
     #[arg(long, requires = "name")]
     pub record: bool,
     /// The benchmark's own options, as shown in the list

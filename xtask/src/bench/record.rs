@@ -1,4 +1,4 @@
-//! Writes a benchmark's results into its block of `reports/README.md`.
+//! Writes a benchmark's results into its block, in one of the pages of `reports`.
 
 use crate::{XtaskError, cargo};
 use holdfast_record::worker::BenchRow;
@@ -18,12 +18,21 @@ pub(super) struct Block {
 impl Block {
     /// Fails if the benchmark has no block.
     pub fn find(root: &Path, name: &str) -> Result<Block, XtaskError> {
-        let block = Block {
-            page: root.join("reports/README.md"),
-            marker: format!("<!-- bench {name} -->"),
-        };
-        block.range_in(&crate::read_text(&block.page)?)?;
-        Ok(block)
+        let marker = format!("<!-- bench {name} -->");
+        let entries = std::fs::read_dir(root.join("reports"));
+        for entry in entries.map_err(XtaskError::io("list reports"))? {
+            let page = entry.map_err(XtaskError::io("list reports"))?.path();
+            if page.extension().is_none_or(|extension| extension != "md") {
+                continue;
+            }
+            let text = crate::read_text(&page)?;
+            if text.contains(&marker) {
+                let block = Block { page, marker };
+                block.range_in(&text)?;
+                return Ok(block);
+            }
+        }
+        Err(missing_block(&marker))
     }
 
     fn range_in(&self, page: &str) -> Result<Range<usize>, XtaskError> {
@@ -32,20 +41,21 @@ impl Block {
             let end = start + page[start..].find("<!--")?;
             page[end..].starts_with(END).then_some(start..end)
         });
-        range.ok_or_else(|| {
-            let marker = &self.marker;
-            XtaskError::Usage(format!(
-                "--record needs the lines `{marker}` and `{END}` in reports/README.md"
-            ))
-        })
+        range.ok_or_else(|| missing_block(&self.marker))
     }
 
     pub fn replace(&self, caption: &str, rows: &[BenchRow]) -> Result<(), XtaskError> {
         let mut page = crate::read_text(&self.page)?;
         let block = format!("\n{caption}\n\n{}", markdown(rows));
         page.replace_range(self.range_in(&page)?, &block);
-        std::fs::write(&self.page, page).map_err(XtaskError::io("write reports/README.md"))
+        std::fs::write(&self.page, page).map_err(XtaskError::io("write the report"))
     }
+}
+
+fn missing_block(marker: &str) -> XtaskError {
+    XtaskError::Usage(format!(
+        "--record needs the lines `{marker}` and `{END}` in a page of reports/"
+    ))
 }
 
 /// States the command, commit and processor of a run.
@@ -163,7 +173,8 @@ mod tests {
     fn report(text: &str) -> tempfile::TempDir {
         let root = tempfile::tempdir().unwrap();
         std::fs::create_dir(root.path().join("reports")).unwrap();
-        std::fs::write(root.path().join("reports/README.md"), text).unwrap();
+        std::fs::write(root.path().join("reports/README.md"), "Summary").unwrap();
+        std::fs::write(root.path().join("reports/area.md"), text).unwrap();
         root
     }
 

@@ -125,21 +125,21 @@ impl Measure {
 
     fn note(self, options: &Options) -> String {
         match self {
-            Measure::Puts => "256 clients on 16 connections, 256-byte values, 20,000 keys; target: 3 times etcd's throughput at half its p99"
+            Measure::Puts => "256 clients on 16 connections, 256-byte values, 20,000 keys"
                 .into(),
-            Measure::Reads => "linearizable, 64 clients on 16 connections; target: 2.5 times etcd's throughput"
+            Measure::Reads => "linearizable, 64 clients on 16 connections"
                 .into(),
             Measure::Watchers => "10,000 watchers on 100 connections, 1,000 events per second, each delivered to 50 watchers, none missed; \
              target: 300 MB"
                 .into(),
             Measure::Compaction => format!(
-                "{} puts per second while compacting {} MB of {}-byte versions; target: 2 times the p99 without compaction",
+                "{} puts per second while compacting {} MB of {}-byte versions",
                 compaction::RATE,
                 options.history_megabytes,
                 options.history_value_bytes
             ),
             Measure::Large => format!(
-                "{} MB of {}-byte key-value pairs; target: 10,000 MB with at most 1,000 MB of memory",
+                "{} MB of {}-byte key-value pairs",
                 options.store_megabytes,
                 large::PAIR_BYTES
             ),

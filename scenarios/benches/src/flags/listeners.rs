@@ -32,7 +32,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let delays = runtime.block_on(measure(engine.address))?;
     let note = format!(
-        "{LISTENERS} connections to one node, {SWITCHES} flag changes, measured from the start of the request; target: 100 ms (p99)"
+        "{LISTENERS} connections to one node, {SWITCHES} flag changes, measured from the start of the request"
     );
     Ok(vec![
         plain_row(
