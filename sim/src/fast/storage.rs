@@ -413,6 +413,8 @@ impl<W: Workload> Cluster<W> {
     fn stored<T>(&mut self, node: u32, result: Result<T, StoreError>) -> Option<T> {
         let machine = &mut self.nodes[node as usize];
         if machine.disk.power_failed() {
+            // An error of the same operation must not be blamed on the next process.
+            machine.errors_seen = machine.disk.counts().errors;
             self.mark("power-failed-in-a-storage-operation");
             self.crash(node, Crash::Power);
             return None;
