@@ -229,6 +229,10 @@ fn build_and_run(root: &Path, arguments: &Arguments) -> Result<Outcome, XtaskErr
             (None, Some(plan)) => Some(one::scenario_of(plan)?),
             (scenario, _) => scenario.clone(),
         };
+        if let (Some(name), Some(plan), None) = (&scenario, &arguments.replay, &arguments.mutant) {
+            let build = stages::smallest_build(name, arguments.lane.or_else(|| one::lane_of(plan)));
+            return run_with(&build.compile(root, level, output)?[0], root, arguments);
+        }
         // Without a scenario, the bug is planted in all of them.
         let mutant = scenario.as_ref().and(arguments.mutant.as_deref());
         let worker = build::worker(root, scenario.as_deref(), mutant, level, output)?;

@@ -5,7 +5,7 @@ use super::{Arguments, Target, known, reproduce};
 use crate::XtaskError;
 use crate::worker::{AfterFailure, Job, Order, Worker, read_timeline, timeline_file};
 use holdfast_record::worker::ScenarioInfo;
-use holdfast_record::{SeedRecord, text::decode};
+use holdfast_record::{Lane, SeedRecord, text::decode};
 use std::path::Path;
 use std::time::Instant;
 
@@ -92,14 +92,28 @@ pub(super) fn replay(
 
 /// Returns the scenario that a plan was generated for. Only the worker parses the rest of the plan.
 pub(super) fn scenario_of(plan: &Path) -> Result<String, XtaskError> {
+    let json = read_plan(plan)?;
+    let name = json.get("scenario").and_then(|name| name.as_str());
+    name.map(String::from).ok_or_else(|| {
+        XtaskError::Usage(format!(
+            "{} has no \"scenario\" field: specify the scenario on the command line",
+            plan.display()
+        ))
+    })
+}
+
+/// Returns the lane of a plan, or `None` if the plan is invalid. The worker reports why.
+pub(super) fn lane_of(plan: &Path) -> Option<Lane> {
+    match read_plan(plan).ok()?.get("lane") {
+        Some(lane) => lane.as_str()?.parse().ok(),
+        None => Some(Lane::Fast),
+    }
+}
+
+fn read_plan(plan: &Path) -> Result<serde_json::Value, XtaskError> {
     let operation = format!("read the plan {}", plan.display());
     let bytes = std::fs::read(plan).map_err(XtaskError::io(operation))?;
     let problem = |reason: String| XtaskError::Usage(format!("{} {reason}", plan.display()));
     let text = decode(bytes).map_err(|reason| problem(format!("is not a text file: {reason}")))?;
-    let json: serde_json::Value =
-        serde_json::from_str(&text).map_err(|e| problem(format!("is not valid JSON: {e}")))?;
-    let name = json.get("scenario").and_then(|name| name.as_str());
-    name.map(String::from).ok_or_else(|| {
-        problem("has no \"scenario\" field: specify the scenario on the command line".into())
-    })
+    serde_json::from_str(&text).map_err(|e| problem(format!("is not valid JSON: {e}")))
 }

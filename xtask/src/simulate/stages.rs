@@ -14,10 +14,7 @@ pub(super) type Stage = (Build, f64);
 /// Returns the stages of a run without a planted bug. A worker runs the lanes that no earlier one had.
 pub(super) fn stages(arguments: &Arguments) -> Vec<Stage> {
     let (last, fast_share) = match arguments.scenario.as_deref() {
-        Some(name) if arguments.lane == Some(Lane::Fast) && CORE.contains(&name) => {
-            return vec![(Build::FastLanes(vec![name.to_owned()]), 1.0)];
-        }
-        Some(name) => return vec![(Build::of(name), 1.0)],
+        Some(name) => return vec![(smallest_build(name, arguments.lane), 1.0)],
         None if arguments.selects_core() => (Build::core(), FAST_SHARE_OF_CORE),
         // The gate has no time limit.
         None if arguments.gate => return vec![(Build::core(), 1.0), (Build::All, 1.0)],
@@ -40,6 +37,15 @@ pub(super) fn stages(arguments: &Arguments) -> Vec<Stage> {
         stages.push((last, (1.0 - fast_share * CORE.len() as f64) / workers));
     }
     stages
+}
+
+/// Returns the smallest build that can run a scenario in one lane, or in both.
+pub(super) fn smallest_build(scenario: &str, lane: Option<Lane>) -> Build {
+    if lane == Some(Lane::Fast) && CORE.contains(&scenario) {
+        Build::FastLanes(vec![scenario.to_owned()])
+    } else {
+        Build::of(scenario)
+    }
 }
 
 #[cfg(test)]
