@@ -10,6 +10,8 @@ pub const ACCOUNTS: u128 = 300;
 const BATCH: u128 = 100;
 /// Enough for two levels of merged indexes.
 const BATCHES: u128 = 1_200;
+/// Later jobs are left unfinished, so the files include the inputs of the last merge.
+const LAST_COMMAND_WITH_JOBS: u64 = 2_340;
 const PART: usize = 1_000;
 const SECOND: u64 = 1_000_000_000;
 
@@ -57,6 +59,7 @@ fn run(disk: &mut dyn Disk) -> (u64, Vec<String>) {
         ..BooksOptions::new("books".into(), 1)
     };
     let mut books = Books::open(disk, options).unwrap();
+    let mut jobs = books.background_jobs();
     let mut index = 0;
     let mut responses = Vec::new();
     let mut apply = |change: Change<'_>| {
@@ -68,6 +71,11 @@ fn run(disk: &mut dyn Disk) -> (u64, Vec<String>) {
         };
         let now = UnixTime::from_nanos(command.time);
         responses.extend(books.apply_batch(disk, now, &[command]).unwrap());
+        while index <= LAST_COMMAND_WITH_JOBS
+            && let Ok(job) = jobs.try_recv()
+        {
+            job.run(disk).deliver();
+        }
     };
 
     let account = |id| Account {
