@@ -8,6 +8,7 @@ use holdfast_onnx::{File, Node, Writer};
 use holdfast_tensor::{DataType, Failed, Spec};
 use rten::{NodeId, Value};
 use rten_tensor::{AsView as _, Layout as _, Tensor};
+use std::collections::BTreeSet;
 
 /// The number of results that are summed together. They fit in vector registers.
 const LANES: usize = 16;
@@ -48,7 +49,13 @@ pub(super) struct Cut {
 
 impl Cut {
     /// Cuts a node out of the graph, or returns `None` without writing if it is not such a convolution.
-    pub fn of(node: &Node, facts: &Facts, out: &mut Writer) -> Option<Cut> {
+    /// `outputs` has the names of the graph's outputs, which rten requires to be unique.
+    pub fn of(
+        node: &Node,
+        facts: &Facts,
+        outputs: &mut BTreeSet<String>,
+        out: &mut Writer,
+    ) -> Option<Cut> {
         let is_depthwise = node.domain.is_empty()
             && node.operator == "Conv"
             && matches!(facts.shape(node, 1)?, [Some(channels @ 2..), Some(1), _, _] if node.int("group") == Some(*channels))
@@ -74,7 +81,11 @@ impl Cut {
             shape: None,
             labels: Vec::new(),
         };
-        cut.inputs.iter().for_each(|name| out.output(&spec(name)));
+        for name in &cut.inputs {
+            if outputs.insert(name.clone()) {
+                out.output(&spec(name));
+            }
+        }
         out.input(&spec(&cut.output));
         Some(cut)
     }

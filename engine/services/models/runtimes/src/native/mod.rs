@@ -51,18 +51,28 @@ impl Rten {
         let facts = Facts::of(&file)?;
         let mut cuts = Vec::new();
         let may_cut = depthwise::allows_cuts(&file);
-        let mut network = self.build(&file, &facts, description, &mut |node, out| {
+        let outputs = description.signature.outputs.iter();
+        let mut outputs = outputs.map(|spec| spec.name.clone()).collect();
+        let built = self.build(&file, &facts, description, &mut |node, out| {
             may_cut
-                && Cut::of(node, &facts, out)
+                && Cut::of(node, &facts, &mut outputs, out)
                     .map(|cut| cuts.push(cut))
                     .is_some()
-        })?;
-        let Some(stages) = cuts.iter().map(|cut| cut.resolve(&network.model)).collect() else {
-            // Some weights are not constant or not valid, so rten gets the whole graph.
-            return self.build(&file, &facts, description, &mut |_, _| false);
-        };
-        network.stages = stages;
-        Ok(network)
+        });
+        if cuts.is_empty() {
+            return built;
+        }
+
+        let staged = built.ok().and_then(|network| {
+            let stages = cuts.iter().map(|cut| cut.resolve(&network.model));
+            let stages = stages.collect::<Option<_>>()?;
+            Some(Network { stages, ..network })
+        });
+        // If some weights are not constant or the file is invalid, rten gets the whole graph.
+        staged.map_or_else(
+            || self.build(&file, &facts, description, &mut |_, _| false),
+            Ok,
+        )
     }
 
     /// Loads the graph without the nodes for which `cut` returns true.
