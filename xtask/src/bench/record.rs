@@ -232,7 +232,8 @@ mod tests {
     fn every_benchmark_has_a_block_in_the_report() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         for (name, _) in crate::bench::BENCHES {
-            assert!(Block::find(&root, name).is_ok(), "{name}");
+            // `lanes` compares two builds of the simulator, which is of use only during development.
+            assert_eq!(Block::find(&root, name).is_ok(), name != "lanes", "{name}");
         }
     }
 }
