@@ -87,14 +87,20 @@ class Graph:
     def conv(self, x: Value, channels: int, size: int, stride: int = 1, then: str = "", groups: int = 1) -> Value:
         shape = (channels, x[1] // groups, size, size)
         inputs = [x[0], self.weights(shape, math.prod(shape[1:]) ** -0.5), self.weights([channels], 0.1)]
-        y = self.apply("Conv", inputs, kernel_shape=[size] * 2, strides=[stride] * 2, pads=[size // 2] * 4, group=groups)
+        y = self.apply(
+            "Conv", inputs, kernel_shape=[size] * 2, strides=[stride] * 2, pads=[size // 2] * 4, group=groups
+        )
         return self.apply(then, [y]) if then else y, channels
 
     def pool(self, x: Value) -> Value:
         return self.apply("GlobalAveragePool", [x[0]]), x[1]
 
     def dense(self, x: Value, channels: int) -> Value:
-        inputs = [self.apply("Flatten", [x[0]]), self.weights([channels, x[1]], x[1] ** -0.5), self.weights([channels], 0.1)]
+        inputs = [
+            self.apply("Flatten", [x[0]]),
+            self.weights([channels, x[1]], x[1] ** -0.5),
+            self.weights([channels], 0.1),
+        ]
         return self.apply("Gemm", inputs, transB=1), channels
 
     def file(self, output: Value) -> bytes:
@@ -133,7 +139,9 @@ def infer(connection: http.client.HTTPConnection, name: str, image: bytes) -> by
     """Returns the scores of an image. Both are binary tensors."""
     tensor = {"name": "image", "datatype": "FP32", "shape": IMAGE, "parameters": {"binary_data_size": len(image)}}
     head = json.dumps({"inputs": [tensor], "parameters": {"binary_data_output": True}}).encode()
-    connection.request("POST", f"/v2/models/{name}/infer", head + image, {"Inference-Header-Content-Length": str(len(head))})
+    connection.request(
+        "POST", f"/v2/models/{name}/infer", head + image, {"Inference-Header-Content-Length": str(len(head))}
+    )
     response = connection.getresponse()
     body = response.read()
     assert response.status == 200, body
@@ -166,7 +174,9 @@ def compare(node: Node, label: str, path: Path, runtime: str) -> Row:
             session.run(None, {"image": image})
         theirs.append((time.process_time() - before) / requests * 1e3)
     note = f"one client, binary tensors, default settings; medians of {ROUNDS} rounds"
-    return compared(f"{label}, {runtime}", statistics.median(ours), "CPU ms", ("ONNX Runtime", statistics.median(theirs)), note)
+    return compared(
+        f"{label}, {runtime}", statistics.median(ours), "CPU ms", ("ONNX Runtime", statistics.median(theirs)), note
+    )
 
 
 def main() -> None:

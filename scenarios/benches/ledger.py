@@ -1,4 +1,4 @@
-"""One ledger node beside one TigerBeetle replica, both under TigerBeetle's own `benchmark` client, in alternating rounds.
+"""One ledger node beside one TigerBeetle replica, in alternating rounds of TigerBeetle's own `benchmark` client.
 
 HOLDFAST_TIGERBEETLE_BINARY is the path of a `tigerbeetle` 0.17 binary.
 """

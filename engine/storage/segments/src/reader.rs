@@ -108,10 +108,10 @@ impl SegmentReader {
         let block = BLOCK_BYTES as u64;
         while !bytes.is_empty() {
             let length = bytes.len().min((block - offset % block) as usize);
-            let (piece, rest) = bytes.split_at_mut(length);
+            let (chunk, rest) = bytes.split_at_mut(length);
             let checksums = offset / block * CHECKSUM as u64;
             let at = self.start + SEGMENT_MAGIC.len() as u64 + offset + checksums;
-            self.fill(disk, at, piece)?;
+            self.fill(disk, at, chunk)?;
             offset += length as u64;
             bytes = rest;
         }

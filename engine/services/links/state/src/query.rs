@@ -209,8 +209,8 @@ pub fn results(
     if matches!(filter, Filter::All | Filter::Verdict(Verdict::Alive))
         && packed::is_enabled(reader)?
     {
-        let is_wanted = |result: &LinkResult| filter == Filter::All || result.verdict.is_some();
-        found.extend(results.packed(number, after, limit, is_wanted)?);
+        let is_requested = |result: &LinkResult| filter == Filter::All || result.verdict.is_some();
+        found.extend(results.packed(number, after, limit, is_requested)?);
         found.sort_by_key(|result| result.id);
         found.truncate(limit);
     }

@@ -113,14 +113,14 @@ impl<'a> Results<'a> {
         Ok(result)
     }
 
-    /// Returns the first `limit` results after the id `after` that are packed, not superseded and accepted by `is_wanted`.
+    /// Returns the first `limit` results after the id `after` that are packed, not superseded and accepted by `is_requested`.
     /// `job` is the job's number.
     pub fn packed(
         &mut self,
         job: i64,
         mut after: i64,
         limit: usize,
-        is_wanted: impl Fn(&LinkResult) -> bool,
+        is_requested: impl Fn(&LinkResult) -> bool,
     ) -> Result<Vec<LinkResult>, SqlError> {
         let mut results = Vec::new();
         while results.len() < limit
@@ -137,7 +137,7 @@ impl<'a> Results<'a> {
             )?);
             for link in links.iter().filter(|link| !superseded.contains(&link.id)) {
                 let result = self.of_link(&source, link)?;
-                if is_wanted(&result) {
+                if is_requested(&result) {
                     results.push(result);
                 }
             }
