@@ -78,8 +78,14 @@ pub fn is_possible(config: &Config) -> bool {
 }
 
 /// Repairs the first group if it was marked as corrupt while it ran, or if the identity file is missing. `host` connects
-/// to the other members. Returns whether it has moved the group's data.
-pub async fn before_start(host: &Host, config: &Config) -> Result<bool, DataDirError> {
+/// to the other members.
+pub async fn before_start(host: &Host, config: &Config) -> Result<(), DataDirError> {
+    quarantine_before_start(host, config).await.map(drop)
+}
+
+/// Like [`before_start`], but returns whether it has moved the group's data.
+#[doc(hidden)]
+pub async fn quarantine_before_start(host: &Host, config: &Config) -> Result<bool, DataDirError> {
     let data = config.node.data.clone();
     let found = host.blocking(move |disk| -> io::Result<_> {
         let replica = replica_of(&data);

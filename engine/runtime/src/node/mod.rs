@@ -77,7 +77,7 @@ impl Node {
         if config.cluster.peers.is_empty() && !config.services.discovers_members() {
             config.cluster.peers = known_peers::last_configured(&host, &config.node).await;
         }
-        let mut is_repaired = repair::before_start(&among_peers, &config).await?;
+        let mut is_repaired = repair::quarantine_before_start(&among_peers, &config).await?;
         loop {
             let inputs = (
                 configured_members.clone(),

@@ -86,6 +86,9 @@ pub struct Books {
     pub invariant_mutant: Option<InvariantMutant>,
 }
 
+// The channels to the jobs prevent the automatic implementation. Jobs share only immutable parts and indexes.
+impl std::panic::UnwindSafe for Books {}
+
 /// The state as read from disk.
 struct State {
     applied: Index,
