@@ -38,7 +38,7 @@ def measure(command: list[str]) -> tuple[float, float]:
         output.seek(0)
         reported = sum(f"page-{PAGES}.html" in line for line in output)
     assert reported == PAGES // PAGES_PER_BROKEN_LINK, f"{command[0]} reported {reported} broken links"
-    return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024
+    return usage.ru_utime + usage.ru_stime, usage.ru_maxrss * 1024 / 1e6
 
 
 def main() -> None:
