@@ -8,7 +8,7 @@ use crate::{
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 const MAX_EVENTS: usize = 200;
-/// The uptime up to which a member that was not observed before has just started.
+/// The maximum uptime at which a member's first report counts as a start.
 const MAX_START_UPTIME_MS: u64 = 15_000;
 
 /// The latest events, and the observations from which the next ones are derived.

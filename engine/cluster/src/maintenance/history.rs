@@ -8,7 +8,7 @@ use holdfast_api::metrics::Latencies;
 use std::collections::{BTreeMap, VecDeque};
 
 const MAX_SAMPLES: usize = 60;
-/// The uptime, for each poll of a sample, up to which all requests of a member that was not sampled before count as recent.
+/// The maximum uptime at which a member's first sample counts its requests. It is multiplied by the polls per sample.
 const MAX_FIRST_INTERVAL_MS: u64 = 10_000;
 
 /// The time that a history covers.

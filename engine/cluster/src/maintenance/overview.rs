@@ -28,7 +28,7 @@ pub(crate) struct Findings {
     pub memory_bytes: BTreeMap<String, u64>,
 }
 
-/// What this node has learned from the members' summaries since it started.
+/// The cluster's load histories and event log, computed from the members' summaries.
 pub(super) struct Observations {
     five_minutes: History,
     hour: History,

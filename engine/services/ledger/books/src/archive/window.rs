@@ -16,7 +16,7 @@ pub(super) const SLICE: usize = 32;
 /// The number of events in a page.
 pub(super) const PAGE: usize = SLICES * SLICE;
 
-/// Where the slices of a page end, and their checksums. They exist only in memory, so the file format does not depend on them.
+/// The end offsets and checksums of a page's slices. They exist only in memory, so the file format does not depend on them.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Slices {
     /// Offsets in the page, which is smaller than 64 KiB.
@@ -55,7 +55,7 @@ fn checksum(bytes: &[u8]) -> u32 {
     xxh3_64(bytes) as u32
 }
 
-/// The bytes of a part that were read and verified last.
+/// A buffer of the most recently read and verified bytes of a part.
 #[derive(Debug, Default)]
 pub(super) struct Window {
     /// The part's base.
