@@ -150,6 +150,7 @@ impl Groups {
     }
 
     /// Records that this node's copy of a group has just been moved to `quarantine`.
+    #[doc(hidden)]
     pub fn record_repair(&self, host: &Host, group: &str) {
         *self.last_repair.lock().expect("no panic under this lock") = Some(Repair {
             time: rfc3339(host.unix_time()),

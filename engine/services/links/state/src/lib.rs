@@ -9,6 +9,7 @@ pub mod identity;
 mod intake;
 pub mod job;
 mod link;
+#[doc(hidden)]
 pub mod packed;
 pub mod query;
 pub mod redirects;
