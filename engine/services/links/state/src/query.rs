@@ -42,7 +42,7 @@ fn maybe(row: &Row<'_>, column: usize) -> Result<Option<u64>, SqlError> {
 }
 
 /// Parses JSON that this service wrote.
-fn json<T: DeserializeOwned + Default>(text: &str) -> T {
+pub(crate) fn json<T: DeserializeOwned + Default>(text: &str) -> T {
     serde_json::from_str(text).unwrap_or_default()
 }
 

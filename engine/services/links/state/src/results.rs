@@ -5,6 +5,7 @@ use crate::{
     command::is_complete,
     link::{StoredLink, parse_kind},
     packed::PackedRow,
+    query::json,
     userinfo,
 };
 use holdfast_tables::{Reader, Row, SqlError};
@@ -48,7 +49,7 @@ impl Target {
         reader.first(sql, [id], |row| {
             let mut redirects: Vec<Redirect> = match text(row, 3)? {
                 "" => Vec::new(),
-                json => serde_json::from_str(json).unwrap_or_default(),
+                text => json(text),
             };
             for hop in &mut redirects {
                 hop.url = redact(&hop.url);
