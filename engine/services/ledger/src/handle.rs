@@ -63,7 +63,7 @@ impl LedgerHandle {
         let books = self.group.begun()?;
         let counts = books.call(Consistency::Stale, |access: DiskAccess<'_>| {
             let machine: &mut dyn Any = access.machine;
-            machine.downcast_mut::<Books>()?.counts()
+            machine.downcast_mut::<Books>().map(|books| books.counts())
         });
         counts.await.ok()?
     }

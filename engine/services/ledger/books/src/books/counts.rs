@@ -16,13 +16,13 @@ pub struct Counts {
 impl Books {
     /// Counts the ledger's objects, without reading the disk.
     #[doc(hidden)]
-    pub fn counts(&self) -> Option<Counts> {
-        let ledger = self.ledger.as_ref()?;
+    pub fn counts(&self) -> Counts {
+        let ledger = self.in_memory();
         let [in_memory, ..] = ledger.history().counts();
-        Some(Counts {
+        Counts {
             accounts: ledger.account_count() as u64,
             transfers: self.archive.transfer_count() + in_memory as u64,
             pending_transfers: ledger.reservation_count() as u64,
-        })
+        }
     }
 }
