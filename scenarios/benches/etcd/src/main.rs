@@ -129,8 +129,7 @@ impl Measure {
                 .into(),
             Measure::Reads => "linearizable, 64 clients on 16 connections"
                 .into(),
-            Measure::Watchers => "10,000 watchers on 100 connections, 1,000 events per second, each delivered to 50 watchers, none missed; \
-             target: 300 MB"
+            Measure::Watchers => "10,000 watchers on 100 connections, 1,000 events per second, each delivered to 50 watchers, none missed"
                 .into(),
             Measure::Compaction => format!(
                 "{} puts per second while compacting {} MB of {}-byte versions",
