@@ -64,13 +64,15 @@ pub(super) struct Served {
 }
 
 impl Served {
-    /// Forgets the revision if a disk has been rolled back since, because a node cannot know what its disk has lost.
-    pub fn after_rollbacks(self, rollbacks: u64) -> Served {
+    /// Forgets the revision if the node has restarted and a disk has been rolled back since, because a node cannot know what
+    /// its disk has lost.
+    pub fn after_rollbacks(self, rollbacks: u64, incarnation: u32) -> Served {
         if rollbacks <= self.rollbacks {
             return self;
         }
+        let has_restarted = self.incarnation != Some(incarnation);
         Served {
-            revision: 0,
+            revision: if has_restarted { 0 } else { self.revision },
             rollbacks,
             ..self
         }

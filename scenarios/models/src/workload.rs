@@ -434,7 +434,7 @@ async fn send_burst(
         .map(|request| infer(client, history, (node, before), request));
     let replies = Vec::from_iter(join_all(replies).await.into_iter().flatten());
     let lowest = replies.iter().map(|exchange| exchange.revision).min();
-    let before = before.after_rollbacks(rollbacks(client));
+    let before = before.after_rollbacks(rollbacks(client), self::incarnation(client, node));
     for exchange in replies {
         let revision = exchange.revision;
         let observed = before.revision.max(exchange.request.min_revision);
@@ -446,7 +446,7 @@ async fn send_burst(
 
         let mut history = lock(history);
         let served = history.nodes.entry(node).or_default();
-        *served = served.after_rollbacks(rollbacks_before);
+        *served = served.after_rollbacks(rollbacks_before, incarnation);
         if served.rollbacks == rollbacks_before {
             served.revision = served.revision.max(revision);
         }
