@@ -242,7 +242,8 @@ impl Restore {
 
     fn report(&self, head: &Head) {
         let Some(directory) = &self.data else {
-            return println!("the backup is intact: {}", describe(head));
+            println!("the backup is intact: {}", describe(head));
+            return println!("written by data version {}", head.data_version);
         };
         let name = self.cluster_name.as_ref().unwrap_or(&head.cluster);
         let data = quoted(&directory.to_string_lossy());

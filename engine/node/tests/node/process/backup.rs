@@ -161,6 +161,8 @@ fn a_backup_that_cannot_be_used_changes_nothing() {
             .contains("may lack writes")
     );
     node.out(&["backup", &file]);
+    let version = format!("data version {}", holdfast_replica::DATA_VERSION);
+    assert!(succeed(Command::new(ENGINE).args(["restore", &file, "--check"])).contains(&version));
     let good = fs::read(&file).expect("there");
     let changed = |at: usize| {
         let mut bytes = good.clone();
