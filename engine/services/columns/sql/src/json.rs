@@ -109,23 +109,19 @@ pub(crate) fn unquoted(json: &str) -> Value {
 /// Like [`unquoted`], and copies only a string that has escapes.
 pub(crate) fn unquoted_text(json: &str) -> Option<Cow<'_, str>> {
     let json = json.trim_ascii();
-    Some(
-        match json
-            .strip_prefix('"')
-            .and_then(|rest| rest.strip_suffix('"'))
-        {
-            None if json == "null" => return None,
-            None => json.into(),
-            Some(text)
-                if text
-                    .bytes()
-                    .all(|byte| !matches!(byte, b'\\' | b'"' | ..b' ')) =>
-            {
-                text.into()
-            }
-            Some(_) => serde_json::from_str::<String>(json).map_or(json.into(), Cow::Owned),
-        },
-    )
+    let Some(text) = json
+        .strip_prefix('"')
+        .and_then(|rest| rest.strip_suffix('"'))
+    else {
+        return (json != "null").then_some(json.into());
+    };
+    if text
+        .bytes()
+        .all(|byte| !matches!(byte, b'\\' | b'"' | ..b' '))
+    {
+        return Some(text.into());
+    }
+    Some(serde_json::from_str::<String>(json).map_or(json.into(), Cow::Owned))
 }
 
 /// Returns the type name that `json_typeof` reports.

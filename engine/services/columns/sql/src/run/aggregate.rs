@@ -269,8 +269,6 @@ fn read_round(
     let mut bytes: usize = batches.iter().map(Batch::size).sum();
     while rows < ROUND_ROWS.min(limit / BUDGET_PER_ROUND_ROW) && bytes < limit / ROUNDS_PER_BUDGET {
         let Some(batch) = input.next(context)? else {
-            // An operator must not be polled after its end.
-            drop(input.take());
             return Ok(false);
         };
         rows += batch.rows;

@@ -34,8 +34,6 @@ impl Side {
                 return Ok(false);
             }
             let Some(batch) = self.input.next(context)? else {
-                // An operator must not be polled after its end.
-                drop(self.input.take());
                 self.is_complete = true;
                 return Ok(false);
             };

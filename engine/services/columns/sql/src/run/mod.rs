@@ -101,13 +101,17 @@ struct Input {
 }
 
 impl Input {
-    /// Returns the next non-empty batch.
+    /// Returns the next non-empty batch. At its end, the operator is dropped, so that it is never polled again.
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
         loop {
             context.check()?;
             match self.step.next(context)? {
                 Some(batch) if batch.rows == 0 => {}
-                batch => return Ok(batch),
+                Some(batch) => return Ok(Some(batch)),
+                None => {
+                    self.step = Box::new(Empty);
+                    return Ok(None);
+                }
             }
         }
     }
