@@ -233,9 +233,10 @@ impl Files {
                 .notes
                 .iter()
                 .for_each(|note| eprintln!("{}: {note}", file.display()));
+            let noun = if receipt.rows == 1 { "row" } else { "rows" };
             writeln!(
                 io::stdout(),
-                "{}: {} rows stored, {} skipped",
+                "{}: {} {noun} stored, {} skipped",
                 file.display(),
                 receipt.rows,
                 receipt.skipped

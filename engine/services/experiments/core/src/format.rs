@@ -11,6 +11,12 @@ pub(crate) fn count(number: u64) -> String {
     groups.collect::<Vec<_>>().join(",")
 }
 
+/// Formats a number of units: `1 unit`, `2,000 units`.
+pub(crate) fn unit_count(number: u64) -> String {
+    let noun = if number == 1 { "unit" } else { "units" };
+    format!("{} {noun}", count(number))
+}
+
 /// Formats a number with three significant digits, or with all its integer digits.
 pub(crate) fn number(value: f64) -> String {
     let size = value.abs();

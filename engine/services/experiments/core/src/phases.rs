@@ -2,7 +2,7 @@
 
 use crate::{
     Design, Join, SLOTS, Share,
-    format::{count, moment, percent},
+    format::{moment, percent, unit_count},
     join::Unit,
     quantity::DAY,
 };
@@ -359,10 +359,10 @@ impl Join {
                 .filter(|unit| unit.time < end.unwrap_or(i64::MAX) && unit.time + longest > *begin);
             let until = end.map_or(String::new(), |end| format!(" until {}", moment(end)));
             warnings.push(format!(
-                "The experiment was paused from {}{until}, while its flag was off. That overlaps the windows of {} units, \
+                "The experiment was paused from {}{until}, while its flag was off. That overlaps the windows of {}, \
                  which makes effects look smaller.",
                 moment(*begin),
-                count(affected.count() as u64)
+                unit_count(affected.count() as u64)
             ));
         }
         warnings

@@ -3,7 +3,7 @@
 use crate::{
     Design,
     contrast::family,
-    format::{count, percent},
+    format::{count, percent, unit_count},
     plan::{Correction, Kind, Method, Metric, Role},
     quantity::DAY,
 };
@@ -229,7 +229,7 @@ impl Sizing {
         }
         let max_units = self.needs.iter().map(|need| need.units).max();
         if let Some(planned) = self.units.filter(|planned| Some(*planned) < max_units) {
-            let _ = writeln!(text, "warning: the plan has only {} units", count(planned));
+            let _ = writeln!(text, "warning: the plan has only {}", unit_count(planned));
         }
         if self.is_clustered && max_units.is_some() {
             text.push_str("warning: this estimate assumes independent units; if units within a cluster are correlated, many times \

@@ -5,7 +5,7 @@ use crate::{
     compare::results,
     contrast::contrasts,
     design::Fold,
-    format::{count, moment, percent},
+    format::{count, moment, percent, unit_count},
     plan::{Direction, Method, Role},
     report::{Comparison, Decision, MetricResult, Split, Status, VariantShare, VariantValue},
     text::change,
@@ -232,8 +232,8 @@ impl Join {
                 .count();
             if cut * 20 > self.units.len() {
                 warnings.push(format!(
-                    "The windows of {} units extend past the last event ({}). If the files end there, pass that time as --as-of.",
-                    count(cut as u64),
+                    "The windows of {} extend past the last event ({}). If the files end there, pass that time as --as-of.",
+                    unit_count(cut as u64),
                     moment(last)
                 ));
             }

@@ -208,7 +208,8 @@ pub(super) fn show_apply(reply: &InForceReply) -> String {
     } else {
         format!("`{}` is unchanged at version {}", reply.set, reply.version)
     };
-    let _ = writeln!(text, ": {} flags", reply.count);
+    let noun = if reply.count == 1 { "flag" } else { "flags" };
+    let _ = writeln!(text, ": {} {noun}", reply.count);
     if !reply.switched_on.is_empty() {
         let _ = writeln!(text, "re-enabled: {}", reply.switched_on.join(", "));
     }
