@@ -36,22 +36,25 @@ pub struct Memory {
 impl Ledger<Memory> {
     /// Estimates the memory of the accounts, the open reservations and the history. Indexes by field are not included.
     pub fn memory_bytes(&self) -> usize {
-        let history = &self.history;
-        let events = history.transfers.heap_bytes()
-            + history.expiries.heap_bytes()
-            + size_of_val(&*history.burnt);
-        let indexes = history.ids.heap_bytes()
-            + history.ends.heap_bytes()
-            + size_of_val(&*history.accounts)
-            + history.indexes.heap_bytes();
         self.accounts.heap_bytes()
             + self.reservations.len() * size_of::<Transfer>()
-            + events
-            + indexes
+            + self.history.heap_bytes()
     }
 }
 
 impl Memory {
+    /// Estimates the memory of this history. Indexes by field are not included.
+    #[doc(hidden)]
+    pub fn heap_bytes(&self) -> usize {
+        let events =
+            self.transfers.heap_bytes() + self.expiries.heap_bytes() + size_of_val(&*self.burnt);
+        let indexes = self.ids.heap_bytes()
+            + self.ends.heap_bytes()
+            + size_of_val(&*self.accounts)
+            + self.indexes.heap_bytes();
+        events + indexes
+    }
+
     /// Removes and returns everything but the accounts. Later additions continue the removed part: the digest covers
     /// both.
     pub fn split_off(&mut self) -> Memory {

@@ -52,25 +52,44 @@ pub fn transfer(number: u128) -> Transfer {
     }
 }
 
-/// Returns a hash of all responses, and the names of the files, which are hashes of their contents.
-fn run(disk: &mut dyn Disk) -> (u64, Vec<String>) {
+fn accounts() -> Vec<Account> {
+    let account = |id| Account {
+        id,
+        ledger: 1,
+        code: 1,
+        ..Account::default()
+    };
+    Vec::from_iter((1..=ACCOUNTS).map(account))
+}
+
+fn open(disk: &mut dyn Disk) -> Books {
     let options = BooksOptions {
         part: PART,
         ..BooksOptions::new("books".into(), 1)
     };
-    let mut books = Books::open(disk, options).unwrap();
+    Books::open(disk, options).unwrap()
+}
+
+/// Applies a change as the log's entry `index`, and returns its response.
+fn apply(books: &mut Books, disk: &mut dyn Disk, index: u64, change: Change<'_>) -> Vec<u8> {
+    let command = DiskCommand {
+        index,
+        time: index * SECOND,
+        payload: change.encode(),
+    };
+    let now = UnixTime::from_nanos(command.time);
+    books.apply_batch(disk, now, &[command]).unwrap().concat()
+}
+
+/// Returns a hash of all responses, and the names of the files, which are hashes of their contents.
+fn run(disk: &mut dyn Disk) -> (u64, Vec<String>) {
+    let mut books = open(disk);
     let mut jobs = books.background_jobs();
     let mut index = 0;
     let mut responses = Vec::new();
     let mut apply = |change: Change<'_>| {
         index += 1;
-        let command = DiskCommand {
-            index,
-            time: index * SECOND,
-            payload: change.encode(),
-        };
-        let now = UnixTime::from_nanos(command.time);
-        responses.extend(books.apply_batch(disk, now, &[command]).unwrap());
+        responses.extend(apply(&mut books, disk, index, change));
         while index <= LAST_COMMAND_WITH_JOBS
             && let Ok(job) = jobs.try_recv()
         {
@@ -78,14 +97,7 @@ fn run(disk: &mut dyn Disk) -> (u64, Vec<String>) {
         }
     };
 
-    let account = |id| Account {
-        id,
-        ledger: 1,
-        code: 1,
-        ..Account::default()
-    };
-    let accounts = Vec::from_iter((1..=ACCOUNTS).map(account));
-    apply(Change::Accounts(&accounts));
+    apply(Change::Accounts(&accounts()));
     // The last batches repeat the first, whose ids are on disk by then.
     for batch in (0..BATCHES).chain(0..3) {
         let numbers = batch * BATCH..(batch + 1) * BATCH;
@@ -96,7 +108,7 @@ fn run(disk: &mut dyn Disk) -> (u64, Vec<String>) {
     books.save(disk).unwrap();
     let mut names = disk.list("books".as_ref()).unwrap();
     names.retain(|name| name.starts_with("segment-"));
-    (xxh3_64(&responses.concat()), names)
+    (xxh3_64(&responses), names)
 }
 
 #[test]
@@ -109,4 +121,25 @@ fn the_same_commands_give_the_same_files_and_responses() {
     let files = xxh3_64(names.concat().as_bytes());
     assert_eq!(responses, 457_398_341_263_008_582);
     assert_eq!((names.len(), files), (136, 15_466_199_757_624_817_819));
+}
+
+#[test]
+fn the_memory_estimate_includes_parts_until_they_are_written() {
+    let directory = tempfile::tempdir().unwrap();
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
+
+    let (waiting, written) = runtime.block_on(host.blocking(|disk: &mut dyn Disk| {
+        let mut books = open(disk);
+        let mut jobs = books.background_jobs();
+        let transfers = Vec::from_iter((0..2 * PART as u128).map(transfer));
+        apply(&mut books, disk, 1, Change::Accounts(&accounts()));
+        apply(&mut books, disk, 2, Change::Transfers(&transfers));
+        let waiting = books.cached_bytes();
+
+        jobs.try_recv().unwrap().run(disk).deliver();
+        apply(&mut books, disk, 3, Change::Expiry);
+        (waiting, books.cached_bytes())
+    }));
+    assert!(waiting > written + 20 * PART, "{waiting}, {written}");
 }

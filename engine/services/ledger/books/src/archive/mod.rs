@@ -160,6 +160,14 @@ impl Archive {
         Ok(())
     }
 
+    /// Estimates the memory of the parts that are not yet written.
+    pub fn frozen_bytes(&self) -> usize {
+        self.frozen
+            .iter()
+            .map(|part| part.history.heap_bytes())
+            .sum()
+    }
+
     pub fn segments(&mut self) -> &mut Segments {
         &mut self.segments
     }

@@ -182,7 +182,7 @@ impl Books {
     }
 
     fn in_memory(&self) -> &Ledger<Memory> {
-        self.ledger.as_ref().expect("nobody works with it")
+        self.ledger.as_ref().expect("the ledger is not borrowed")
     }
 
     /// Runs `with_history` on the ledger, with access to its full history.
@@ -191,7 +191,7 @@ impl Books {
         disk: &mut dyn Disk,
         work: impl FnOnce(&mut Ledger<Whole<'_>>, &mut Sessions) -> T,
     ) -> Result<T, SegmentsError> {
-        let ledger = self.ledger.take().expect("nobody works with it");
+        let ledger = self.ledger.take().expect("the ledger is not borrowed");
         let mut ledger = ledger.map_history(|recent| Whole::new(recent, &self.archive, disk));
         ledger.mutant = self.invariant_mutant;
         // A read that panics must leave the ledger in place for the next command.
@@ -251,7 +251,7 @@ impl Books {
                 )
             })?,
             Ok(Entry::Limit(limits)) => {
-                let ledger = self.ledger.as_mut().expect("nobody works with it");
+                let ledger = self.ledger.as_mut().expect("the ledger is not borrowed");
                 if let Some(limits) = limits.first_chunk() {
                     ledger.limit(BalanceLimits::from_bytes(limits));
                 }
@@ -264,7 +264,7 @@ impl Books {
         // This is checked after each command, not each batch. Batches differ between replicas, and parts must not.
         if self.records() >= self.options.part {
             let mut part = None;
-            let ledger = self.ledger.take().expect("nobody works with it");
+            let ledger = self.ledger.take().expect("the ledger is not borrowed");
             self.ledger = Some(ledger.map_history(|mut recent| {
                 part = Some(recent.split_off());
                 recent
@@ -375,7 +375,7 @@ impl SegmentMachine for Books {
     }
 
     fn cached_bytes(&self) -> usize {
-        self.in_memory().memory_bytes()
+        self.in_memory().memory_bytes() + self.archive.frozen_bytes()
     }
 
     fn last_applied(&self) -> Index {
@@ -411,7 +411,7 @@ impl SegmentMachine for Books {
         };
         let ledger = self.ledger.as_ref();
         let sessions = &self.sessions;
-        let ledger = ledger.expect("nobody works with it");
+        let ledger = ledger.expect("the ledger is not borrowed");
         let mutant = self.options.mutant;
         // The index is committed atomically with the state. After a crash, replay then neither skips nor repeats a
         // command.
