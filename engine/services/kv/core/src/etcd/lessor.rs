@@ -15,7 +15,7 @@ use std::{
 pub struct Lessor {
     /// The last stamp processed.
     seen: u64,
-    /// The last checkpoint processed.
+    /// The token of the leases when their checkpoints were last processed.
     checkpoint_token: Arc<()>,
     /// The stamp and deadline of each lease.
     ends: BTreeMap<i64, (u64, Duration)>,
