@@ -17,6 +17,7 @@ from served import Node, Row, compared
 
 os.environ["ORT_DISABLE_TELEMETRY"] = "1"
 import numpy as np  # type: ignore[import-not-found]
+import onnx  # type: ignore[import-not-found]
 import onnxruntime as ort  # type: ignore[import-not-found]
 
 IMAGE = (1, 3, 224, 224)
@@ -41,47 +42,23 @@ MOBILE_BLOCKS = [
 Value = tuple[str, int]
 
 
-def varint(number: int) -> bytes:
-    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
-
-
-def field(number: int, value: int | str | bytes) -> bytes:
-    """Encodes one field of Protocol Buffers."""
-    if isinstance(value, int):
-        return varint(number << 3) + varint(value)
-    data = value.encode() if isinstance(value, str) else value
-    return varint(number << 3 | 2) + varint(len(data)) + data
-
-
-def value_info(name: str, shape: Sequence[int]) -> bytes:
-    dimensions = b"".join(field(1, field(1, size)) for size in shape)
-    return field(1, name) + field(2, field(1, field(1, 1) + field(2, dimensions)))
-
-
 class Graph:
-    """Writes an ONNX file."""
+    """Builds an ONNX model."""
 
     def __init__(self) -> None:
-        self.fields: list[bytes] = []
+        self.nodes: list[onnx.NodeProto] = []
+        self.initializers: list[onnx.TensorProto] = []
         self.rng = np.random.default_rng(1)
 
     def weights(self, shape: Sequence[int], deviation: float) -> str:
-        name = f"w{len(self.fields)}"
-        data = (self.rng.standard_normal(shape) * deviation).astype(np.float32).tobytes()
-        dimensions = b"".join(field(1, size) for size in shape)
-        self.fields.append(field(5, dimensions + field(2, 1) + field(8, name) + field(9, data)))
+        name = f"w{len(self.initializers)}"
+        data = (self.rng.standard_normal(shape) * deviation).astype(np.float32)
+        self.initializers.append(onnx.numpy_helper.from_array(data, name))
         return name
 
     def apply(self, operator: str, inputs: Sequence[str], **attributes: int | list[int]) -> str:
-        output = f"v{len(self.fields)}"
-        node = b"".join(field(1, name) for name in inputs) + field(2, output) + field(4, operator)
-        for name, value in attributes.items():
-            if isinstance(value, int):
-                encoded = field(3, value) + field(20, 2)
-            else:
-                encoded = b"".join(field(8, item) for item in value) + field(20, 7)
-            node += field(5, field(1, name) + encoded)
-        self.fields.append(field(1, node))
+        output = f"v{len(self.nodes)}"
+        self.nodes.append(onnx.helper.make_node(operator, inputs, [output], **attributes))
         return output
 
     def conv(self, x: Value, channels: int, size: int, stride: int = 1, then: str = "", groups: int = 1) -> Value:
@@ -104,8 +81,11 @@ class Graph:
         return self.apply("Gemm", inputs, transB=1), channels
 
     def file(self, output: Value) -> bytes:
-        ends = field(11, value_info("image", IMAGE)) + field(12, value_info(output[0], [1, CLASSES]))
-        return field(1, 9) + field(7, b"".join(self.fields) + field(2, "network") + ends) + field(8, field(2, 18))
+        image = onnx.helper.make_tensor_value_info("image", onnx.TensorProto.FLOAT, IMAGE)
+        scores = onnx.helper.make_tensor_value_info(output[0], onnx.TensorProto.FLOAT, [1, CLASSES])
+        graph = onnx.helper.make_graph(self.nodes, "network", [image], [scores], self.initializers)
+        model = onnx.helper.make_model(graph, ir_version=9, opset_imports=[onnx.helper.make_opsetid("", 18)])
+        return bytes(model.SerializeToString())
 
 
 def resnet() -> bytes:

@@ -155,6 +155,9 @@ pub const BENCHES: [(&str, &str); 36] = [
     ),
 ];
 
+/// The variable with the path of the ledger's baseline.
+const TIGERBEETLE: &str = "HOLDFAST_TIGERBEETLE_BINARY";
+
 /// The options that may follow `--`, for the benchmarks that have any.
 const OPTIONS: [(&str, &str); 8] = [
     ("together", "[REQUESTS_PER_SECOND]"),
@@ -239,12 +242,17 @@ fn check_options(name: &str, options: &[String]) -> Result<(), XtaskError> {
     Err(XtaskError::Usage(format!("benchmark `{name}` {problem}")))
 }
 
-/// Rejects options that select a part of a benchmark or change its size: such a run must not replace the recorded one.
+/// Rejects a run of a part of a benchmark, or of another size: it must not replace the recorded one.
 fn check_complete(name: &str, options: &[String]) -> Result<(), XtaskError> {
     let is_optional = usage(name).is_some_and(|usage| usage.starts_with('['));
     if is_optional && !options.is_empty() {
         return Err(XtaskError::Usage(format!(
             "--record needs a complete run of `{name}`: omit the options after `--`"
+        )));
+    }
+    if name == "ledger" && std::env::var_os(TIGERBEETLE).is_none_or(|path| path.is_empty()) {
+        return Err(XtaskError::Usage(format!(
+            "--record needs a complete run of `{name}`: set {TIGERBEETLE}"
         )));
     }
     Ok(())

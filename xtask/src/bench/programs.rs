@@ -56,12 +56,13 @@ impl Builder<'_> {
             "together" | "isolation" | "cost" => python(None)?,
             "columns" => python(Some(self.declared("sql")?))?,
             "crawl" => python(Some(clients::SCRAPY))?,
-            "embeddings" => python(Some(self.declared("openai")?))?,
+            // That client comes with onnx and onnxruntime.
+            "convolutions" | "embeddings" => python(Some(self.declared("openai")?))?,
             "experiments" => python(Some(clients::POLARS))?,
             "invoices" => python(Some(self.declared("saxonche")?))?,
             "dense-links" => self.with_baseline(python(None)?, "--lychee", clients::LYCHEE)?,
             "ledger" => return Ok(vec![benches()?, python(None)?]),
-            "models" | "convolutions" => python(Some(self.declared("onnxruntime")?))?,
+            "models" => python(Some(self.declared("onnxruntime")?))?,
             "payouts" => python(Some(self.declared("wsgidav")?))?,
             "site-search" => python(Some(clients::PAGEFIND))?,
             "opensearch" => {
