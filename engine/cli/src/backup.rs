@@ -222,8 +222,9 @@ fn explain(error: ClientError) -> Failure {
 
 /// Summarises the contents of a backup in one line.
 pub fn describe(head: &Head) -> String {
+    let noun = if head.keys == 1 { "key" } else { "keys" };
     let mut parts = vec![
-        format!("{} keys at revision {}", head.keys, head.revision),
+        format!("{} {noun} at revision {}", head.keys, head.revision),
         "tables".to_owned(),
     ];
     parts.extend(head.groups.keys().cloned());

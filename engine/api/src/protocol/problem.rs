@@ -364,7 +364,14 @@ impl fmt::Display for Problem {
             {
                 f.write_str(&self.detail)
             }
-            kind => write!(f, "{}: {}", kind.parts().2, self.detail),
+            kind => {
+                let title = kind.parts().2;
+                let detail = match self.detail.split_once(": ") {
+                    Some((first, rest)) if first.eq_ignore_ascii_case(title) => rest,
+                    _ => &self.detail,
+                };
+                write!(f, "{title}: {detail}")
+            }
         }
     }
 }
@@ -406,6 +413,13 @@ pub struct Document {
 mod tests {
     use super::*;
     use std::collections::BTreeSet;
+
+    #[test]
+    fn the_title_is_shown_once() {
+        let shown = |detail: &str| Problem::new(ProblemKind::NoLeader, detail).to_string();
+        assert_eq!(shown("no leader: no quorum"), "No leader: no quorum");
+        assert_eq!(shown("kv: no quorum"), "No leader: kv: no quorum");
+    }
 
     #[test]
     fn documents_round_trip_and_slugs_are_unique() {
