@@ -159,8 +159,8 @@ function members(overview) {
     ["Uptime", ({ health }) => health && duration(Math.round(health.uptime_ms / 1000)), "number"],
     ["Memory", ({ health }) => optionalBytes(health?.resident_bytes), "number"],
     ["Free disk", ({ health }) => optionalBytes(health?.free_bytes), "number"],
-    ["Last backup", ({ health }) => time(health?.last_backup) || quiet("none"), "nowrap"],
-    ["Last scrub", ({ health }) => time(health?.last_scrub) || quiet("none"), "nowrap"],
+    ["Last backup", ({ health }) => health && (time(health.last_backup) || quiet("none")), "nowrap"],
+    ["Last scrub", ({ health }) => health && (time(health.last_scrub) || quiet("none")), "nowrap"],
     ["", ({ node, role, is_reachable }) => node !== leader && role === "voter" && is_reachable &&
       button("Make leader", () => transfer(node), { "aria-label": `Make leader: node ${node}` })],
   ], overview.members));

@@ -90,6 +90,7 @@ test("a loss of quorum names the members that are down", async () => {
   await page.goto(`${url}#cluster`);
   await sees("No quorum: node 1 cannot reach node 2 (node-2:7481) and node 3 (node-3:7481).");
   await sees("until 2 of the 3 voters are connected");
+  assert.doesNotMatch(await page.getByRole("row", { name: /node-2:7481/ }).first().innerText(), /none/);
   await inspect("no-quorum");
   await page.goto(`${url}#cluster/node/2`);
   await sees("It does not respond to node 1.");
