@@ -8,8 +8,8 @@ use super::{
 use holdfast_columns::{
     Tables,
     columnar::{
-        Command, DiskFiles, Done, Draft, Merge, MergePolicy, Merged, Mutant, Schema, Sizes, Step,
-        StoreOptions,
+        Command, DiskFiles, Done, Draft, KeyMutant, KeyWindow, Merge, MergePolicy, Merged, Mutant,
+        Schema, Sizes, Step, StoreOptions,
     },
     sql::{self, ErrorKind, Moment, Table, Value},
 };
@@ -31,6 +31,8 @@ use std::path::Path;
 pub(super) const MARKS: &[&str] = &[
     "copied",
     "earlier-version-read",
+    "key-kept-for-a-day",
+    "key-kept-in-full-window",
     "killed",
     "merged",
     "power-cut",
@@ -44,12 +46,20 @@ pub(super) const MARKS: &[&str] = &[
 const STEP_NS: u64 = 100_000_000;
 const NOW: UnixTime = UnixTime::from_nanos(0);
 
+const KEY_MUTANTS: [KeyMutant; 2] = [KeyMutant::ExpiresAtMidnight, KeyMutant::EvictsByName];
+
+/// Returns the switch number of a bug in the expiry of idempotency keys.
+pub(super) const fn key_bug(bug: KeyMutant) -> u8 {
+    50 + bug as u8
+}
+
 /// Runs one seed or plan.
 pub(super) fn run(run: &Run) -> Outcome {
     let began = cpu_ns();
     let plan = run.source.steps_plan(NAME);
     let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
     let mut world = World::new(&plan, mutant, run.timeline.then_some(DIRECTORY));
+    world.key_window.mutant = own_bug(run, &KEY_MUTANTS, key_bug);
     let count = world.machine.draws.magnitude(150, 500) as u32;
     let broken = world.run(Steps::new(&plan, count)).err();
     let operations = world.newest();
@@ -70,6 +80,9 @@ pub(super) struct Process {
 pub(super) struct World {
     pub machine: Machine,
     pub options: StoreOptions,
+    pub key_window: KeyWindow,
+    /// The time that has passed besides that of the steps.
+    pub skipped_ns: u64,
     pub log: Vec<DiskCommand>,
     /// The last command known to be durable.
     persisted: u64,
@@ -98,6 +111,7 @@ impl Workload for World {
         let Machine { disk, log, .. } = &mut self.machine;
         log.call(|| "open the tables and replay the log".to_owned());
         let mut tables = Tables::open(disk, self.options.clone())?;
+        tables.store.key_window = self.key_window;
         let applied = tables.applied();
         log.result(|| format!("recovered entry {applied} of {}", self.log.len()));
         if applied < self.persisted {
@@ -177,6 +191,11 @@ impl World {
                 mends: true,
                 mutant,
             },
+            key_window: KeyWindow {
+                keys: rng.magnitude(3, 1_000) as usize,
+                mutant: None,
+            },
+            skipped_ns: 0,
             log: Vec::new(),
             persisted: 0,
             history: vec![State {
@@ -202,6 +221,11 @@ impl World {
         self.history.len() as u64 - 1
     }
 
+    /// Returns the time of the replica's clock.
+    pub fn now(&self) -> u64 {
+        self.machine.now + self.skipped_ns
+    }
+
     fn persist(&mut self, tables: &mut Tables) -> Result<(), Stop> {
         let Machine { disk, log, .. } = &mut self.machine;
         log.call(|| format!("persist up to entry {}", tables.applied()));
@@ -214,7 +238,7 @@ impl World {
         let payload = postcard::to_vec(command).expect("commands encode").into();
         self.log.push(DiskCommand {
             index: self.log.len() as u64 + 1,
-            time: self.machine.now,
+            time: self.now(),
             payload,
         });
     }
@@ -277,6 +301,7 @@ impl World {
                 ..self.options.clone()
             },
         )?;
+        other.store.key_window = self.key_window;
         other.apply(&mut disk, NOW, &self.log)?;
         let directory = Path::new(DIRECTORY);
         self.machine
@@ -299,7 +324,7 @@ impl World {
 
         let version = self.newest().saturating_sub(age);
         let replaced = self.times.get(version as usize + 1);
-        let is_retained = replaced.is_none_or(|at| at + self.history_ns > self.machine.now);
+        let is_retained = replaced.is_none_or(|at| at + self.history_ns > self.now());
         self.machine.log.call(|| format!("open version {version}"));
         let versions = process.tables.store.catalog().find(&name())?.1;
         match versions.view(&name(), Some(Moment::Version(version))) {

@@ -19,7 +19,10 @@ mod writer;
 #[doc(hidden)]
 pub use publish::Publishing;
 
-use holdfast_columns::{SessionMutant, columnar::Mutant};
+use holdfast_columns::{
+    SessionMutant,
+    columnar::{KeyMutant, Mutant},
+};
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, describe, planted_bugs,
 };
@@ -72,6 +75,12 @@ const BUGS: &[Planted] = planted_bugs! {
         "Q13" "own-rows-not-renumbered" "holdfast-columnar" OfScenario(Mutant::OwnRowsNotRenumbered as u8),
             "common positional delete bug: positions computed before a concurrent append",
             "a transaction that deletes its own new rows deletes another transaction's rows instead";
+        "Q20" "insert-keys-expire-at-midnight" "holdfast-columnar" OfScenario(fast::key_bug(KeyMutant::ExpiresAtMidnight)),
+            "common deduplication bug: keys are kept in one partition per day",
+            "a batch that is retried within a day is inserted twice";
+        "Q21" "insert-keys-evicted-by-name" "holdfast-columnar" OfScenario(fast::key_bug(KeyMutant::EvictsByName)),
+            "common cache bug: a sorted map's first entry is taken for its oldest",
+            "one of the newest batches is inserted twice when it is retried";
     }
     "columns" Full {
         "Q14" "stale-table" "holdfast-columns" OfScenario(Mutant::StaleRead as u8),

@@ -10,6 +10,9 @@ use holdfast_columns::{
 };
 use holdfast_worker::machine::{Machine, Stop, abbreviate};
 
+/// The time for which an idempotency key is kept.
+const DAY_NS: u64 = 86_400_000_000_000;
+
 /// The effect of a step on the model.
 enum Effect {
     Insert(Vec<Row>),
@@ -227,7 +230,7 @@ impl World {
         let command = Command::Commit(transaction);
         if succeeds {
             self.history.push(state);
-            self.times.push(self.machine.now);
+            self.times.push(self.now());
             self.committed.push((command.clone(), version));
         }
         let outcome = self.propose(&command, process)?;
@@ -246,12 +249,32 @@ impl World {
         Err(Stop::Broken("isolation", message))
     }
 
-    /// Resends a committed transaction.
+    /// Resends a committed transaction whose key must still be known: often the oldest, and sometimes at its last moment.
     pub(super) fn repeat(&mut self, process: &mut Process) -> Result<(), Stop> {
-        if self.committed.is_empty() {
+        let now = self.now();
+        let last_moment = |version: u64| self.times[version as usize] + DAY_NS - 1_000;
+        let newest = &self.committed[self.committed.len().saturating_sub(self.key_window.keys)..];
+        let known = &newest[newest.partition_point(|(_, version)| last_moment(*version) < now)..];
+        if known.is_empty() {
             return Ok(());
         }
-        let (command, version) = self.machine.draws.pick(&self.committed).clone();
+        let is_oldest = self.machine.draws.chance(0.5);
+        let (command, version) = if is_oldest {
+            known[0].clone()
+        } else {
+            self.machine.draws.pick(known).clone()
+        };
+        if is_oldest && known.len() == self.key_window.keys {
+            self.machine.note("key-kept-in-full-window");
+        }
+        if self.machine.draws.chance(0.1) {
+            let wait_ns = last_moment(version) - now;
+            self.skipped_ns += wait_ns;
+            // The uploads of open transactions would expire.
+            process.writers = Default::default();
+            self.machine.log.call(|| format!("wait {wait_ns} ns"));
+            self.machine.note("key-kept-for-a-day");
+        }
         self.machine.note("sent-again");
         self.machine
             .log

@@ -76,6 +76,29 @@ pub(super) async fn run(owner: &mut Owner) -> Checked {
     for job in &down {
         check_outage(&world, job).await?;
     }
+    // This comes last, because it disturbs the other jobs.
+    if rng.chance(0.3) && !world.is_shared_by_workloads() {
+        resume_after_restart(owner, &mut rng).await?;
+    }
+    Ok(())
+}
+
+/// Interrupts a job as Ctrl-C does: it is paused, stores the results that were in flight, and its process ends. After a
+/// restart, it must fetch nothing twice.
+async fn resume_after_restart(owner: &Owner, rng: &mut SeededRng) -> Checked {
+    let world = &owner.client.world;
+    let mut job = start_calm_job(owner, "interrupted", rng).await?;
+    let running = Duration::from_millis(rng.magnitude(200, 8_000));
+    world.sleep(running).await;
+    job.pause().await?;
+    world.sleep(POLL).await;
+
+    (0..world.plan().nodes).for_each(|node| world.restart(node));
+    owner.web.state().calm_since = Some(world.now() + SETTLING);
+    let snapshot = complete(world, &mut job, rng, 0.0).await?;
+    if check_undisturbed(owner, &job, &snapshot)? {
+        world.mark("resumed-after-restart");
+    }
     Ok(())
 }
 
@@ -157,28 +180,35 @@ async fn crawl_without_faults(
     owner: &Owner,
     rng: &mut SeededRng,
 ) -> Checked<Option<(Job, Snapshot)>> {
-    let world = &owner.client.world;
+    let mut job = start_calm_job(owner, "calm", rng).await?;
+    let snapshot = complete(&owner.client.world, &mut job, rng, 0.6).await?;
+    Ok(check_undisturbed(owner, &job, &snapshot)?.then_some((job, snapshot)))
+}
+
+/// Starts a job that visits a slow site once.
+async fn start_calm_job(owner: &Owner, name: &str, rng: &mut SeededRng) -> Checked<Job> {
     let mut options = Options::draw(rng);
     options.revisits = false;
     options.archive |= rng.chance(0.4);
-    let mut site = generate::mixed(rng, "calm", options);
+    let mut site = generate::mixed(rng, name, options);
     site.latency = Duration::from_millis(150);
+    Job::start(&owner.client, &owner.web, site, rng).await
+}
 
-    let mut job = Job::start(&owner.client, &owner.web, site, rng).await?;
-    let snapshot = complete(world, &mut job, rng, 0.6).await?;
+/// Checks the requests and the archive of a job that ran after the faults. Returns false if it is disturbed or incomplete.
+fn check_undisturbed(owner: &Owner, job: &Job, snapshot: &Snapshot) -> Checked<bool> {
     // A write error from the time of the faults may still have been pending.
     let is_disturbed = job.is_frozen || job.was_stuck;
     if is_disturbed || !snapshot.is_complete() {
-        return Ok(None);
+        return Ok(false);
     }
-    owner.web.with(&job.name, |crawl| -> Checked {
+    owner.web.with(&job.name, |crawl| {
         check_request_counts(crawl)?;
         if crawl.site.options.archive {
-            check_archive(world, crawl, &job.id, &snapshot)?;
+            check_archive(&owner.client.world, crawl, &job.id, snapshot)?;
         }
-        Ok(())
-    })?;
-    Ok(Some((job, snapshot)))
+        Ok(true)
+    })
 }
 
 fn check_request_counts(crawl: &Crawl) -> Checked {

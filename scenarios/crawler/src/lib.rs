@@ -51,6 +51,7 @@ const MARKS: &[&str] = &[
     "frontier-url-leased",
     "outage-during-faults",
     "request-repeated",
+    "resumed-after-restart",
     "revisit-not-modified",
     "site-recrawled",
 ];

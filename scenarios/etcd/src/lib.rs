@@ -45,6 +45,7 @@ use holdfast_sim::{
 };
 use leadership::Leadership;
 use std::{convert::Infallible, future::pending, time::Duration};
+use watchers::StreamLimits;
 
 /// The scenario.
 pub struct Etcd;
@@ -104,7 +105,7 @@ const MUTANTS: [E; 16] = [
     E::RevisionSplit,
 ];
 
-const API_MUTANTS: [A; 8] = [
+const API_MUTANTS: [A; 9] = [
     A::ResetByNewLeader,
     A::NoGracePeriod,
     A::OutageCounted,
@@ -113,6 +114,7 @@ const API_MUTANTS: [A; 8] = [
     A::ExpiryForwarded,
     A::LastCheckpointSkipped,
     A::RevisionOfNewestKey,
+    A::StreamUnbounded,
 ];
 
 /// Returns the switch number of a bug in serving an API.
@@ -194,6 +196,9 @@ const BUGS: &[Planted] = planted_bugs! {
         "E29" "rest-revision-of-newest-key" "holdfast-kv" OfScenario(in_api(A::RevisionOfNewestKey)),
             "common etcd client bug: a key's mod_revision is taken for the store's revision",
             "the REST API reports an earlier revision than the etcd API";
+        "E30" "watch-buffer-unbounded" "holdfast-kv" OfScenario(in_api(A::StreamUnbounded)),
+            "common streaming bug: no backpressure",
+            "a node buffers all events for a watcher that is behind";
     }
 };
 
@@ -328,6 +333,9 @@ impl cluster::Process for Nodes {
             config.etcd.stream_bytes = 64;
         }
         (setup.configure)(&world.plan(), config, &mut rng);
+        world
+            .shared::<StreamLimits>()
+            .set(node, config.etcd.stream_bytes);
 
         let leadership = world.shared::<Leadership>();
         leadership

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use holdfast_etcd::{Message, Method, messages::*};
 use holdfast_harness::cluster::name;
 use holdfast_http::grpc::{Replies, Requests};
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
 /// The watch id of a progress notification for all watchers of a stream.
 const ALL: i64 = -1;
@@ -19,6 +19,22 @@ const ALL: i64 = -1;
 const WATCHES: usize = 5;
 /// The idle time after which a recorder checks that its node is still alive.
 const QUIET: Duration = Duration::from_millis(700);
+
+/// The `etcd.stream_bytes` of each node. It stays empty if the cluster is not this scenario's.
+#[derive(Default)]
+pub struct StreamLimits(Mutex<BTreeMap<u32, u64>>);
+
+impl StreamLimits {
+    pub fn set(&self, node: u32, bytes: u64) {
+        let mut limits = self.0.lock().expect("no panic under this lock");
+        limits.insert(node, bytes);
+    }
+
+    fn get(&self, node: u32) -> u64 {
+        let limits = self.0.lock().expect("no panic under this lock");
+        limits.get(&node).copied().unwrap_or(u64::MAX)
+    }
+}
 
 /// A watch stream that records every response it receives.
 pub struct Stream {
@@ -101,9 +117,24 @@ impl Stream {
             client.world.mark("watch-fragmented");
         } else {
             response.events = std::mem::take(fragments);
+            self.check_buffer(client, &response.events)?;
             self.note(client, &response)?;
         }
         Some(Some(response))
+    }
+
+    /// Checks the size of a response, all of which was in the node's buffer at once. Only its last revision may have filled
+    /// that, since a revision is never split.
+    fn check_buffer(&self, client: &Client, events: &[Event]) -> Option<()> {
+        let last = events.last().map(|last| pair_of(last).mod_revision);
+        let earlier = events
+            .iter()
+            .filter(|event| Some(pair_of(event).mod_revision) != last);
+        let bytes: u64 = earlier.map(|event| event.encoded_len() as u64).sum();
+        let limit = client.world.shared::<StreamLimits>().get(self.node);
+        client.check(bytes < limit, "watch-buffer", || {
+            format!("expected fewer than {limit} bytes before the last revision of a response, got {bytes}")
+        })
     }
 
     fn note(&mut self, client: &Client, response: &WatchResponse) -> Option<()> {

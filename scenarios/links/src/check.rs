@@ -6,13 +6,14 @@ use super::{
     expect::{self, JobContext},
     jobs::Chosen,
     politeness::{self, Conditions},
+    report,
     shared::SharedState,
     site::Sites,
     workload::Ended,
 };
 use holdfast_client::{Client, ClientConfig};
 use holdfast_host::Host;
-use holdfast_links::{CheckJob, LinkResult, query};
+use holdfast_links::{CheckJob, LinkResult, Status, query};
 use holdfast_sim::{
     full::World,
     harness::Look,
@@ -153,7 +154,11 @@ impl Checker<'_> {
         };
         self.report(credentials::check_redacted(&job));
         self.report(rows.iter().try_for_each(credentials::check_redacted));
+        self.report(credentials::check_redacted(&ended.report));
         self.report(expect::check(&context, &job, verdicts, rows));
+        if job.status == Status::Completed {
+            self.report(report::check(&context, rows, &ended.report));
+        }
         for row in rows {
             let Some(verdict) = row.verdict else { continue };
             if verdict != holdfast_links::Verdict::TlsProblem {

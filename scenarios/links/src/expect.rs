@@ -138,7 +138,12 @@ fn authority(url: &Url) -> String {
 }
 
 impl JobContext<'_> {
-    fn is_inside(&self, url: &str) -> bool {
+    /// Whether the job has read every page that it can reach.
+    pub fn reads_all_pages(&self) -> bool {
+        !self.was_cut && self.options.max_depth >= UNBOUNDED_DEPTH
+    }
+
+    pub fn is_inside(&self, url: &str) -> bool {
         let host = Url::parse(url).ok().map(|url| authority(&url));
         host.is_some_and(|host| {
             let mut starts = self

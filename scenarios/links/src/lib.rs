@@ -6,7 +6,8 @@
 //! [constant latency](holdfast_sim::link::Links::steady), so a request's send time follows from its arrival time.
 //!
 //! [`jobs`] generates the workload, [`shared`] holds the shared state, [`workload`] has the clients, and [`site`]
-//! serves the web. [`check`] runs the final checks: [`expect`] for job results, and [`politeness`] for server logs.
+//! serves the web. [`check`] runs the final checks: [`expect`] for job results, [`report`] for their text reports,
+//! and [`politeness`] for server logs.
 
 mod check;
 mod compat;
@@ -15,6 +16,7 @@ mod expect;
 mod jobs;
 mod planted_bugs;
 mod politeness;
+mod report;
 mod requester;
 mod shared;
 mod site;

@@ -14,6 +14,8 @@ pub(super) fn check_bug(run: &Run) -> Option<CheckMutant> {
         CheckMutant::PasswordInReferer,
         CheckMutant::PasswordInDetail,
         CheckMutant::UncheckedReportedAlive,
+        CheckMutant::ScriptPageRead,
+        CheckMutant::ReportCountsOnlyBroken,
     ];
     own_bug(run, &all, |bug| bug as u8)
 }
@@ -75,5 +77,11 @@ pub const BUGS: &[Planted] = planted_bugs! {
         "L11" "unchecked-reported-alive" "holdfast-links" OfScenario(CheckMutant::UncheckedReportedAlive as u8),
             "common link checker bug: whatever is not broken counts as working",
             "a link that could not be checked is reported as alive";
+        "L12" "script-page-read" "holdfast-links" OfScenario(CheckMutant::ScriptPageRead as u8),
+            "common link checker bug: a single-page application has no links, so none is broken",
+            "the report does not say that a page needs JavaScript";
+        "L13" "report-counts-only-broken" "holdfast-links" OfScenario(CheckMutant::ReportCountsOnlyBroken as u8),
+            "common report bug: the summary is computed from the listed rows",
+            "the report does not count the pages that were not read, or the links that were skipped";
     }
 };

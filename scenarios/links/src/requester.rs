@@ -130,13 +130,17 @@ impl Requester {
         &mut self,
         path: &str,
     ) -> Option<Result<T, Rejection>> {
+        let parse = |body: Bytes| serde_json::from_slice(&body).expect("a response in JSON");
+        Some(self.download(path).await?.map(parse))
+    }
+
+    /// Like [`read`](Requester::read), for a body in any format.
+    pub(super) async fn download(&mut self, path: &str) -> Option<Result<Bytes, Rejection>> {
         let (status, _, body) = self
             .attempt(&Method::GET, path, &Bytes::new(), None)
             .await?;
         if status.is_success() {
-            return Some(Ok(
-                serde_json::from_slice(&body).expect("what was asked for, in JSON")
-            ));
+            return Some(Ok(body));
         }
         let detail = String::from_utf8_lossy(&body).into_owned();
         is_definite(status).then_some(Err(Rejection { status, detail }))

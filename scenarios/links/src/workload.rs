@@ -41,6 +41,8 @@ pub(super) struct Ended {
     pub spec: JobSpec,
     /// The job's id.
     pub id: JobId,
+    /// Its text report.
+    pub report: String,
 }
 
 /// The ids of the created jobs, for the reader.
@@ -143,13 +145,31 @@ impl JobClient {
                         self.shared.world.mark("job-completed-after-a-stop");
                     }
                     let spec = self.spec.clone();
-                    return Some(Ended { spec, id });
+                    let report = self.download_report(&path).await?;
+                    return Some(Ended { spec, id, report });
                 }
                 Some(Err(rejection)) => {
                     self.report_rejection("failed to read", &rejection);
                     return None;
                 }
                 _ => self.host.sleep(POLL_INTERVAL).await,
+            }
+        }
+        None
+    }
+
+    /// Downloads the text report of a job that has ended. A fault may break off the response.
+    async fn download_report(&mut self, job_path: &str) -> Option<String> {
+        self.shared.job_ends(self.spec.number);
+        let path = format!("{job_path}/report?format=text");
+        while self.shared.world.now() < self.end {
+            match self.requester.download(&path).await {
+                Some(Ok(body)) => return Some(String::from_utf8_lossy(&body).into_owned()),
+                Some(Err(rejection)) => {
+                    self.report_rejection("failed to download the report of", &rejection);
+                    return None;
+                }
+                None => self.host.sleep(POLL_INTERVAL).await,
             }
         }
         None

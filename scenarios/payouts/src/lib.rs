@@ -53,6 +53,7 @@ const MARKS: &[&str] = &[
     "paid-at-second-attempt",
     "paid-then-rejected",
     "rejected-then-paid",
+    "rename-undone",
     "rerouted",
     "restored",
     "returned",
@@ -141,6 +142,9 @@ const BUGS: &[Planted] = planted_bugs! {
         "P24" "charges-ignored" "holdfast-payouts-state" OfScenario(switch(GuaranteeMutant::ChargesIgnored)),
             "common reconciliation bug: a difference within the tolerance counts as zero",
             "a matched statement line differs from its payouts and charges";
+        "P25" "retried-under-new-name" "holdfast-payouts" OfScenario(switch(GuaranteeMutant::RetriedUnderNewName)),
+            "common upload bug: a retry takes a new name, so that it overwrites nothing",
+            "the bank's duplicate check misses a file that reappears after a power failure";
     }
 };
 

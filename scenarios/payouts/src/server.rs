@@ -40,6 +40,8 @@ pub(super) struct State {
     /// The payout whose events the webhooks reject.
     pub rejected_payout: Option<&'static str>,
     pub dav: WebDav,
+    /// The names of the collected files whose rename was undone, by content.
+    undone: BTreeMap<Bytes, String>,
     /// The bodies that each webhook has received, by path.
     pub webhooks: BTreeMap<String, Vec<Value>>,
 }
@@ -57,6 +59,7 @@ impl BankServer {
         let mut rng = SeededRng::new(seed, Domain::Workload, FAILURES);
         let state = State {
             dav: WebDav::new(*rng.pick(&MISSING_SOURCE), seed.is_multiple_of(2)),
+            undone: BTreeMap::new(),
             rng,
             is_outbox_down: false,
             requests: Vec::new(),
@@ -135,7 +138,39 @@ impl BankServer {
             let statuses = [status, StatusCode::INSUFFICIENT_STORAGE];
             return (*state.rng.pick(&statuses), Bytes::new());
         }
+        let is_handover = head.method == "MOVE" && head.uri.path().starts_with("/out/");
+        if is_handover {
+            return self.hand_over(head);
+        }
         self.lock().dav.execute(head, body)
+    }
+
+    /// Renames a file into the outbox, where the bank collects it. A power failure may then undo the rename, so that the file
+    /// arrives again. The bank discards that copy, which it knows by its name.
+    fn hand_over(&self, head: &Parts) -> Reply {
+        let loses_power = self.fails(0.2);
+        let source = head.uri.path();
+        let State { dav, undone, .. } = &mut *self.lock();
+        let collected = dav.collected.len();
+        let reply = dav.execute(head, Bytes::new());
+        let Some((name, bytes)) = dav.collected.get(collected).cloned() else {
+            return reply;
+        };
+
+        if let Some(first) = undone.remove(&bytes) {
+            dav.collected.pop();
+            if name != first {
+                let message = format!("expected {first} to reappear under its name, got {name}");
+                self.world.fail("same-file", message, None);
+            }
+        }
+        if !loses_power {
+            return reply;
+        }
+        dav.files.insert(source.to_owned(), bytes.clone());
+        undone.insert(bytes, name);
+        self.world.mark("rename-undone");
+        (StatusCode::SERVICE_UNAVAILABLE, Bytes::new())
     }
 
     fn receive_webhook(&self, head: &Parts, body: &[u8]) -> Reply {

@@ -22,4 +22,6 @@ pub enum ApiMutant {
     StreamIgnoresRevocation,
     /// An etcd stream checks only whether its API key was revoked.
     StreamIgnoresExpiry,
+    /// The events for a watch stream are buffered without a limit.
+    StreamUnbounded,
 }

@@ -73,6 +73,10 @@ pub enum CheckMutant {
     PasswordInDetail,
     /// A link that could not be checked is reported as alive.
     UncheckedReportedAlive,
+    /// A page that a script builds counts as read.
+    ScriptPageRead,
+    /// A report leaves out the results that are not broken before it counts them.
+    ReportCountsOnlyBroken,
 }
 
 /// Checks targets, using one HTTP client and one robots.txt cache.
@@ -197,6 +201,9 @@ impl Checker {
             && checked.verdict == Verdict::Unverifiable
         {
             checked.verdict = Verdict::Alive;
+        }
+        if planted!(self.check_mutant, CheckMutant::ScriptPageRead) && checked.reason == SCRIPTED {
+            checked.reason.clear();
         }
         checked.timings.total_ms = millis(self.host.now().since(began));
         End::Done(encoded(&checked))

@@ -1,6 +1,6 @@
 //! A client that publishes a table as `engine columns publish` does, and so races with the leader.
 
-use super::{TABLES, bucket};
+use super::{TABLES, bucket, file_limits};
 use bytes::Bytes;
 use holdfast_columns::{
     api::{SQL_PATH, Show, TableRequest},
@@ -44,9 +44,12 @@ impl TableSource for Remote {
     fn query<'a>(
         &'a mut self,
         sql: &'a str,
-        _: usize,
+        max_bytes: usize,
     ) -> BoxFuture<'a, sql::Result<Option<Vec<u8>>>> {
-        Box::pin(async move { Ok(Some(self.send(sql, "parquet").await?.into())) })
+        Box::pin(async move {
+            let parquet = self.send(sql, "parquet").await?;
+            Ok((parquet.len() <= max_bytes).then(|| parquet.into()))
+        })
     }
 }
 
@@ -64,6 +67,7 @@ async fn publish(client: &mut TestClient, mutant: Option<StepMutant>) -> Option<
     let store = Store::open(&client.host, url.as_ref(), &bucket::section()).await;
     let mut publisher = Publisher::new(&client.host, store.ok()?);
     publisher.step_mutant = mutant;
+    publisher.file_limits = file_limits(&client.world);
     publisher.prepare().await.ok()?;
 
     let mut source = Remote(client.rng.pick(&client.clients).clone());

@@ -14,7 +14,7 @@ use bucket::Bucket;
 use holdfast_columns::{
     SessionMutant,
     api::ChangeReply,
-    publish::{Mutant, StepMutant},
+    publish::{FileLimits, Mutant, StepMutant},
 };
 use holdfast_harness::{
     FullLane, Planted, Run, Scenario, Switch::OfScenario, client::TestClient, cluster, describe,
@@ -22,8 +22,12 @@ use holdfast_harness::{
 };
 use holdfast_node::config::EngineConfig;
 use holdfast_record::worker::ScenarioInfo;
-use holdfast_sim::full::World;
+use holdfast_sim::{
+    draw::{Domain, SeededRng},
+    full::World,
+};
 use holdfast_worker::machine::mismatch;
+use reader::Version;
 use std::{collections::BTreeMap, time::Duration};
 
 /// The scenario.
@@ -36,16 +40,20 @@ const TABLES: [&str; 3] = ["kept", "archived", replacing::TABLE];
 /// The time for the last changes to be published. It covers a connection that has to time out.
 const CATCH_UP: Duration = Duration::from_secs(150);
 const MUTANTS: [Mutant; 2] = [Mutant::CommitErrorIgnored, Mutant::RetentionNotRecorded];
-const STEP_MUTANTS: [StepMutant; 4] = [
+const STEP_MUTANTS: [StepMutant; 6] = [
     StepMutant::ConflictRetried,
     StepMutant::LogReadLate,
     StepMutant::FileNotVerified,
     StepMutant::FilesNotSplit,
+    StepMutant::FileBytesUnlimited,
+    StepMutant::MergedRowsUnlimited,
 ];
 /// The number of the planted bug in `OPTIMIZE TABLE`.
 const REPLACED_ROWS_REMAIN: u8 = 200;
 /// The number of rows that any file may have.
 const SMALL_FILE_ROWS: u64 = 1024;
+/// The [`Domain::Workload`] entity of the random stream for the limits on files.
+const LIMITS: u64 = 1 << 45;
 
 /// Returns the number of a planted bug, which follows those of [`MUTANTS`].
 const fn bug_number(bug: StepMutant) -> u8 {
@@ -78,6 +86,12 @@ const BUGS: &[Planted] = planted_bugs! {
         "PB7" "replaced-rows-remain" "holdfast-columns" OfScenario(REPLACED_ROWS_REMAIN),
             "ClickHouse's OPTIMIZE without FINAL, which may do nothing",
             "replaced rows are still published after OPTIMIZE TABLE";
+        "PB8" "delta-file-bytes-unlimited" "holdfast-columns" OfScenario(bug_number(StepMutant::FileBytesUnlimited)),
+            "common batching bug: a limit on rows stands in for one on bytes",
+            "wide rows give a file that exceeds the size limit";
+        "PB9" "delta-merge-unlimited" "holdfast-columns" OfScenario(bug_number(StepMutant::MergedRowsUnlimited)),
+            "common compaction bug: the writer's limit is not applied to merges",
+            "a merged file exceeds the limit on rows";
     }
 };
 
@@ -120,6 +134,18 @@ impl Scenario for Publishing {
     }
 }
 
+/// Returns the limits on data files. Some seeds lower one of them.
+fn file_limits(world: &World) -> FileLimits {
+    let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, LIMITS);
+    let mut limits = FileLimits::default();
+    match rng.range(0, 4) {
+        0 => limits.rows = rng.range(200, 800),
+        1 => limits.bytes = rng.range(2_500, 6_000) as usize,
+        _ => {}
+    }
+    limits
+}
+
 async fn simulate(world: World, run: Run) -> u64 {
     let keep_local = Duration::from_secs([0, 3, 12][world.plan().seed as usize % 3]);
     let configure = move |_, config: &mut EngineConfig| {
@@ -135,6 +161,7 @@ async fn simulate(world: World, run: Run) -> u64 {
     let of_session = [SessionMutant::ReplacedRowsRemain];
     let planted = cluster::plant(own_bug(&run, &MUTANTS, |bug| bug as u8))
         .with(step_mutant)
+        .with(Some(file_limits(&world)))
         .with(own_bug(&run, &of_session, |_| REPLACED_ROWS_REMAIN));
     holdfast_node_harness::start(&world, planted, configure);
     let bucket = Bucket::start(&world, 0.03);
@@ -209,7 +236,10 @@ async fn write(client: &mut TestClient, bucket: &Bucket, table: &str) -> Option<
             Some(old) => format!("UPDATE {table} SET batch = {new} WHERE batch = {old}"),
             None => {
                 let rows = client.rng.magnitude(1, 1_500);
-                format!("INSERT INTO {table} SELECT {new}, g % 7 FROM generate_series(1, {rows}) g")
+                // These values hardly compress.
+                format!(
+                    "INSERT INTO {table} SELECT {new}, g * 7919 % 100003 FROM generate_series(1, {rows}) g"
+                )
             }
         };
         // A statement does not affect the rows that retention has dropped.
@@ -254,6 +284,22 @@ async fn check_lost_file(
     })
 }
 
+/// Checks the sizes of the files that a Delta version adds.
+fn check_files(client: &TestClient, table: &str, number: usize, version: &Version) -> Option<()> {
+    let limits = file_limits(&client.world);
+    let min_limit = SMALL_FILE_ROWS.max(version.batches.values().sum::<u64>() / 100);
+    version.added.iter().try_for_each(|file| {
+        let subject = || format!("Delta version {number} of `{table}` adds {file:?}");
+        // Rows that retention has dropped never change, so their files may be larger.
+        let is_small = file.rows <= min_limit.max(file.newer_rows) || table == TABLES[1];
+        client.check(is_small, "write-amplification", subject)?;
+        let fits = file.rows <= limits.rows && file.bytes <= limits.bytes;
+        client.check(fits, "file-limits", || {
+            format!("{}, which exceeds {limits:?}", subject())
+        })
+    })
+}
+
 async fn check(
     client: &mut TestClient,
     bucket: &Bucket,
@@ -274,28 +320,14 @@ async fn check(
         let versions = versions.ok()?;
 
         let mut remaining = states;
-        for (
-            number,
-            reader::Version {
-                batches: version,
-                added,
-            },
-        ) in versions.iter().enumerate()
-        {
+        for (number, version) in versions.iter().enumerate() {
+            check_files(client, table, number, version)?;
+            let version = &version.batches;
             let position = remaining.iter().position(|state| state == version);
             client.check(position.is_some(), "model", || {
                 format!("Delta version {number} of `{table}` is no state since the previous version: {}", mismatch(&remaining[0], version))
             })?;
             remaining = &remaining[position?..];
-
-            // Rows that retention has dropped never change, so their files may be larger.
-            let min_limit = SMALL_FILE_ROWS.max(version.values().sum::<u64>() / 100);
-            let is_bounded = added
-                .iter()
-                .all(|(rows, newer_rows)| *rows <= min_limit.max(*newer_rows));
-            client.check(is_bounded || table == TABLES[1], "write-amplification", || {
-                format!("Delta version {number} of `{table}` adds files with these rows and newer rows: {added:?}")
-            })?;
         }
         if bucket
             .lock()

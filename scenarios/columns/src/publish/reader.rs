@@ -24,8 +24,16 @@ fn count(parquet: &[u8]) -> Batches {
 #[derive(Debug)]
 pub(super) struct Version {
     pub batches: Batches,
-    /// For each file that it adds, the number of its rows and of the rows that follow them.
-    pub added: Vec<(u64, u64)>,
+    pub added: Vec<AddedFile>,
+}
+
+/// A data file that a version adds.
+#[derive(Debug)]
+pub(super) struct AddedFile {
+    pub bytes: usize,
+    pub rows: u64,
+    /// The number of rows that follow its own.
+    pub newer_rows: u64,
 }
 
 /// Returns each version of a table, or the name of a missing file.
@@ -45,7 +53,7 @@ pub(super) fn versions(bucket: &State, table: &str) -> Result<Vec<Version>, Stri
     let mut versions = Vec::new();
     for version in 0..bucket.objects.keys().filter(is_entry).count() {
         let entry = read(&format!("_delta_log/{version:020}.json"))?;
-        let mut added: Vec<(u64, u64)> = Vec::new();
+        let mut added = Vec::new();
         for action in serde_json::Deserializer::from_slice(entry).into_iter::<Value>() {
             let action = action.expect("it is JSON");
             if let Some(path) = action["add"]["path"].as_str() {
@@ -53,8 +61,9 @@ pub(super) fn versions(bucket: &State, table: &str) -> Result<Vec<Version>, Stri
                 let start: u64 = start
                     .and_then(|key| key.parse().ok())
                     .expect("it is tagged");
-                let batches = count(read(path)?);
-                added.push((start, batches.values().sum()));
+                let parquet = read(path)?;
+                let batches = count(parquet);
+                added.push((start, parquet.len(), batches.values().sum()));
                 files.insert(path.to_owned(), (start, batches));
             } else if let Some(path) = action["remove"]["path"].as_str() {
                 files.remove(path);
@@ -68,9 +77,11 @@ pub(super) fn versions(bucket: &State, table: &str) -> Result<Vec<Version>, Stri
             let newer = files.values().filter(|(start, _)| *start > key);
             newer.flat_map(|(_, batches)| batches.values()).sum()
         };
-        let added = added
-            .into_iter()
-            .map(|(start, rows)| (rows, rows_after(start)));
+        let added = added.into_iter().map(|(start, bytes, rows)| AddedFile {
+            bytes,
+            rows,
+            newer_rows: rows_after(start),
+        });
         versions.push(Version {
             batches: all,
             added: added.collect(),

@@ -19,6 +19,7 @@ mod text;
 
 pub use crate::compat::web_aliases::*;
 pub use build::resolve;
+pub(crate) use cases::SCRIPT_PAGE;
 pub use expected::{Expectation, Mismatch, Score, Truth, Verdict, normal};
 pub use location::{DECOYS, LINK_LOCATIONS, LinkLocation};
 pub use response::{Body, Fault, Reaction, Reply, Request};

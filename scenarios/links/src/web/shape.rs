@@ -173,6 +173,11 @@ impl Web {
             }
         }
         builder.cross_link(hosts * 3);
+        for site in builder.of_role(Role::Site).into_iter().step_by(3) {
+            if !builder.conduct(site).forbids_all {
+                builder.set(site, &cases::script_page(), site * 100 + 99);
+            }
+        }
         builder.finish(6).into()
     }
 }

@@ -6,15 +6,12 @@ use crate::{
 };
 use holdfast_planted::planted;
 use holdfast_sql::{
-    Batch, Condition, Error, ErrorKind, FileName, Name, Result, statement::suggestion, time::DAY,
+    Batch, Condition, Error, ErrorKind, FileName, Name, Result, statement::suggestion,
 };
 use imbl::{OrdMap, Vector};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, sync::Arc};
 
-/// The retention time of an idempotency key, and the number of keys at which a commit first evicts the oldest. So one key
-/// fewer is certain to be found. Replicas of all versions must evict the same keys.
-const KEYS: (i64, usize) = (DAY, 100_000);
 const MAX_TABLES: usize = 10_000;
 
 /// A snapshot of all tables at one log index.
@@ -139,12 +136,6 @@ impl Catalog {
         files: FindFile<'_>,
         mutant: Option<Mutant>,
     ) -> Result<Done> {
-        while let Some((time, name)) = self.key_times.front().cloned()
-            && (time + KEYS.0 <= now || self.keys.len() >= KEYS.1)
-        {
-            self.key_times.pop_front();
-            self.keys.remove(&name);
-        }
         if let Some(done) = transaction
             .key
             .as_ref()
@@ -345,34 +336,5 @@ impl Change<'_> {
             }
         }
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn idempotency_keys_expire_by_age_and_by_count() {
-        let key = |number: u32| Key {
-            name: number.to_string(),
-            fingerprint: 0,
-        };
-        let is_replayed = |catalog: &mut Catalog, number, now| {
-            let transaction = Transaction {
-                key: Some(key(number)),
-                ..Transaction::default()
-            };
-            let done = catalog.commit(&transaction, now, &|_| None, None);
-            done.unwrap().is_replayed
-        };
-        let mut catalog = Catalog::default();
-        assert!(!is_replayed(&mut catalog, 0, 0));
-        assert!(is_replayed(&mut catalog, 0, DAY - 1));
-        for number in 0..100_000 {
-            assert!(!is_replayed(&mut catalog, number, DAY));
-        }
-        assert!(is_replayed(&mut catalog, 1, DAY), "the 99,999th newest");
-        assert!(!is_replayed(&mut catalog, 0, DAY), "the 100,000th newest");
     }
 }

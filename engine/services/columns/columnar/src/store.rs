@@ -1,7 +1,7 @@
 //! The on-disk tables of one replica.
 
 use crate::{
-    Catalog, Command, DiskFiles, Done, File, Merge, Merged, Mutant, Transaction,
+    Catalog, Command, DiskFiles, Done, File, KeyWindow, Merge, Merged, Mutant, Transaction,
     file::segment_of,
     table::{Data, Part},
     unique,
@@ -100,6 +100,8 @@ pub struct Store {
     /// The total size of the commands that have added rows to the write buffer.
     buffered: usize,
     is_saved: bool,
+    #[doc(hidden)]
+    pub key_window: KeyWindow,
 }
 
 impl Store {
@@ -127,6 +129,7 @@ impl Store {
             files: BTreeMap::new(),
             buffered: 0,
             is_saved: true,
+            key_window: KeyWindow::default(),
         };
         store.load(disk, &store.segments.current())?;
         Ok(store)
@@ -351,6 +354,7 @@ impl Store {
             .flat_map(|upload| upload.files)
             .collect();
         let before = self.catalog.clone();
+        self.key_window.evict(&mut self.catalog, now);
         let mutant = self.options.mutant;
         let done = self.catalog.commit(
             transaction,

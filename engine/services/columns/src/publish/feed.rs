@@ -1,7 +1,7 @@
 //! Publishes the rows of another service.
 
 use super::{
-    MAX_FILE_BYTES, MAX_FILE_ROWS, Published, Publisher, Result,
+    Published, Publisher, Result,
     log::{Commit, DataFile, Definition},
     merge::Limits,
     schema::schema_string,
@@ -108,7 +108,7 @@ impl Publisher {
             Changes::Appended => {
                 commit.has_retention = true;
                 self.append(feed, files.pop(), &mut commit).await?;
-                MAX_FILE_ROWS
+                self.file_limits.rows
             }
             Changes::InPlace => {
                 self.scan(feed, &files, &mut commit).await?;
@@ -117,6 +117,7 @@ impl Publisher {
         };
         let limits = Limits {
             max_rows,
+            max_bytes: self.file_limits.bytes,
             first_mutable: u64::MAX,
             expired_before: 0,
         };
@@ -156,7 +157,7 @@ impl Publisher {
             let mut batches = Vec::new();
             let mut rows = 0;
             let mut bytes = 0;
-            while !is_at_end && rows < MAX_FILE_ROWS && bytes < MAX_FILE_BYTES {
+            while !is_at_end && rows < self.file_limits.rows && bytes < self.file_limits.bytes {
                 let batch = feed.batch(&feed.next_page(&mut cursor).await?);
                 is_at_end = batch.rows == 0 || self.host.now() > deadline;
                 rows += batch.rows as u64;

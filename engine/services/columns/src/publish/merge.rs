@@ -1,7 +1,7 @@
 //! Merges small adjacent data files. It reads the published files, so it also covers rows that the source has dropped.
 
 use super::{
-    MAX_FILE_BYTES, MIN_FILE_ROWS, PublishError, Publisher, Result,
+    MIN_FILE_ROWS, PublishError, Publisher, Result,
     log::{Commit, DataFile},
     statistics,
 };
@@ -18,6 +18,7 @@ const MAX_INPUTS: usize = 64;
 #[derive(Clone, Copy)]
 pub(super) struct Limits {
     pub max_rows: u64,
+    pub max_bytes: usize,
     /// The key from which files may still be rewritten. Those stay small towards the end, where most changes are.
     pub first_mutable: u64,
     /// The time of publication before which retention drops rows, or 0.
@@ -48,7 +49,7 @@ fn choose(files: &[DataFile], limits: Limits) -> Option<&[DataFile]> {
             bytes += file.bytes;
             largest = file.rows.max(largest);
             if rows > limits.max_rows
-                || bytes > MAX_FILE_BYTES as u64
+                || bytes > limits.max_bytes as u64
                 || is_mutable(file) != is_mutable(head)
                 || is_expired(file)
                 || is_mutable(file) && rows > rewritable_rows(table_rows, rows_from_first - rows)

@@ -29,9 +29,24 @@ use std::{io, ops::Range, time::Duration};
 
 /// The number of rows below which files are not split further, and are always worth merging.
 const MIN_FILE_ROWS: u64 = 1024;
-const MAX_FILE_ROWS: u64 = 1 << 20;
-/// The maximum size of a file, which is held in memory. A single row may exceed it.
-const MAX_FILE_BYTES: usize = 64 << 20;
+
+/// The limits on a data file. The simulator lowers them, so that small tables reach them.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
+pub struct FileLimits {
+    pub rows: u64,
+    /// A file is held in memory. A single row may exceed this size.
+    pub bytes: usize,
+}
+
+impl Default for FileLimits {
+    fn default() -> FileLimits {
+        FileLimits {
+            rows: 1 << 20,
+            bytes: 64 << 20,
+        }
+    }
+}
 
 /// A planted bug. It exists only in builds with debug assertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +70,10 @@ pub enum StepMutant {
     FileNotVerified,
     /// The newest files are as large as the oldest.
     FilesNotSplit,
+    /// New files are limited only by their number of rows.
+    FileBytesUnlimited,
+    /// Merged files are limited only by their size.
+    MergedRowsUnlimited,
 }
 
 /// The reason why a table was not published.
@@ -111,6 +130,8 @@ pub struct Publisher {
     mutant: Option<Mutant>,
     #[doc(hidden)]
     pub step_mutant: Option<StepMutant>,
+    #[doc(hidden)]
+    pub file_limits: FileLimits,
 }
 
 impl Publisher {
@@ -125,6 +146,7 @@ impl Publisher {
             is_prepared: false,
             mutant: None,
             step_mutant: None,
+            file_limits: FileLimits::default(),
         }
     }
 

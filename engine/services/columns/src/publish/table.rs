@@ -4,7 +4,7 @@
 //! row count is.
 
 use super::{
-    MAX_FILE_BYTES, MAX_FILE_ROWS, PublishError, Published, Publisher, Result, StepMutant,
+    PublishError, Published, Publisher, Result, StepMutant,
     log::{Commit, DataFile, Definition},
     merge::{Limits, rewritable_rows},
     schema, statistics,
@@ -114,10 +114,12 @@ impl Pass<'_> {
             if rows <= allowed.min(self.max_rows)
                 || planted!(self.publisher.step_mutant, StepMutant::FilesNotSplit)
             {
-                let max_bytes = if rows == 1 {
+                let max_bytes = if rows == 1
+                    || planted!(self.publisher.step_mutant, StepMutant::FileBytesUnlimited)
+                {
                     usize::MAX
                 } else {
-                    MAX_FILE_BYTES
+                    self.publisher.file_limits.bytes
                 };
                 let sql = self.snapshot.select(&columns, &keys);
                 if let Some(parquet) = self.source.query(&sql, max_bytes).await? {
@@ -198,20 +200,23 @@ impl Publisher {
             // Another writer has published a newer version.
             return Err(PublishError::Conflict);
         }
+        let max_rows = self.file_limits.rows;
         let mut pass = Pass {
             publisher: self,
             source,
             snapshot,
             commit,
             newer_rows: 0,
-            max_rows: MAX_FILE_ROWS,
+            max_rows,
         };
         pass.write(first_new..snapshot.table.next_row, None).await?;
         pass.compare(first_key, &files).await?;
 
         let commit = pass.commit;
+        let is_unlimited = planted!(self.step_mutant, StepMutant::MergedRowsUnlimited);
         let limits = Limits {
-            max_rows: MAX_FILE_ROWS,
+            max_rows: if is_unlimited { u64::MAX } else { max_rows },
+            max_bytes: self.file_limits.bytes,
             first_mutable: first_key,
             expired_before: self.expired_before(),
         };

@@ -64,6 +64,7 @@ impl Launcher for PublishLauncher<'_> {
                 let mut publisher = Publisher::new(&host, store);
                 publisher.mutant = context.setup.planted.get();
                 publisher.step_mutant = context.setup.planted.get();
+                publisher.file_limits = context.setup.planted.get().unwrap_or_default();
                 publisher.keep_local = self.section.retention_of(&name);
                 destinations.push(Destination { name, publisher });
             }

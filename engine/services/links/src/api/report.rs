@@ -2,7 +2,7 @@
 
 use super::{filter, job_id, no_job};
 use crate::{
-    ReportStream, query,
+    CheckMutant, ReportStream, query,
     report::{Format, ReportOptions},
 };
 use bytes::Bytes;
@@ -10,6 +10,7 @@ use holdfast_api::{
     BrokenOff, Problem, ProblemKind, Query, ReplyBody, call::consistency, table::Call,
 };
 use holdfast_host::Host;
+use holdfast_planted::planted;
 use holdfast_tables::Reader;
 use http::{HeaderMap, HeaderValue, Response, header};
 use std::time::Duration;
@@ -25,7 +26,11 @@ pub(super) async fn links_report(call: Call<'_>) -> Result<Response<ReplyBody>, 
     let id = job_id(&call)?;
     let mut query = Query::parse(call.head.uri.query())?;
     let consistency = consistency(&mut query)?;
-    let filter = filter(&mut query)?;
+    let mut filter = filter(&mut query)?;
+    let mutant = call.parts.get().copied().flatten();
+    if planted!(mutant, CheckMutant::ReportCountsOnlyBroken) {
+        filter = query::Filter::Broken;
+    }
     let format = query.text("format")?;
     query.finish()?;
     let format = match format {

@@ -2,7 +2,7 @@
 
 use super::types::{JobEvent, JobReply, JobsReply, LinksReport, NewJobRequest, ResultsReply};
 use super::{events, report};
-use crate::{CheckJob, Links, PackedLinks};
+use crate::{CheckJob, CheckMutant, Links, PackedLinks};
 use holdfast_api::{
     ProblemKind as P, Scope,
     backend::{COMMAND, READ},
@@ -70,6 +70,7 @@ const DEFINITION: Service = Service {
             .with(PackedLinks)
             .coupled(&[holdfast_tables::OUTBOX, "links"])
     }),
+    begin: Some(|node| node.parts.insert(node.planted.get::<CheckMutant>())),
     page: Some(include_str!("../console.js")),
     ..Service::BARE
 };

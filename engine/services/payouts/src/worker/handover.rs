@@ -11,7 +11,7 @@ use super::{
     unreserved_in_file,
 };
 use crate::{
-    Mutant,
+    GuaranteeMutant, Mutant,
     command::Order,
     formats,
     interlock::ControlState,
@@ -255,7 +255,11 @@ impl Handover<'_> {
         }
         // Some servers return a status other than 404 when renaming a missing file, so rely on the listing. On a local
         // disk, the fsync must also have succeeded.
-        let moved = self.outbox.rename(&copy, &name).await;
+        let mut moved = self.outbox.rename(&copy, &name).await;
+        let bug = self.context.guarantee_mutant;
+        if planted!(bug, GuaranteeMutant::RetriedUnderNewName) && moved.is_err() {
+            moved = self.outbox.rename(&copy, &format!("{name}.1")).await;
+        }
         let left = self.outbox.list(STAGING).await?;
         let is_left = |path: &str| {
             left.iter()

@@ -40,6 +40,8 @@ pub enum GuaranteeMutant {
     PostedReservationVoided,
     /// P24: the difference between a statement line and its attempt is tolerated, but not counted as charges.
     ChargesIgnored,
+    /// P25: a rename into the outbox that has failed is repeated with another name.
+    RetriedUnderNewName,
 }
 
 impl GuaranteeMutant {
@@ -56,6 +58,7 @@ impl GuaranteeMutant {
         GuaranteeMutant::ReturnSkipsSettlement,
         GuaranteeMutant::PostedReservationVoided,
         GuaranteeMutant::ChargesIgnored,
+        GuaranteeMutant::RetriedUnderNewName,
     ];
 }
 

@@ -10,7 +10,10 @@ mod urls;
 
 pub(super) use robots::{Policy, set as set_robots};
 
-use super::build::{Case, CaseContext, CaseKind, Role};
+use super::{
+    build::{Case, CaseContext, CaseKind, Role},
+    response::Reply,
+};
 
 const fn case(name: &'static str, kind: CaseKind, build: fn(&mut CaseContext<'_>)) -> Case {
     Case {
@@ -49,6 +52,19 @@ impl Case {
 /// Returns the simplest fault, used as filler.
 pub(super) fn plain() -> Case {
     responses::CASES[0]
+}
+
+/// The name of the case [`script_page`].
+pub(crate) const SCRIPT_PAGE: &str = "page-built-by-script";
+
+/// Returns a page whose content a script builds. It has no link to find, so it is not among [`all`] cases.
+pub(super) fn script_page() -> Case {
+    healthy(SCRIPT_PAGE, |s| {
+        let page = s.path(".html");
+        let html =
+            "<!doctype html><title>App</title><div id=\"root\"></div><script>render()</script>";
+        s.own_page(&page, Reply::html(200, html));
+    })
 }
 
 /// Returns all cases.

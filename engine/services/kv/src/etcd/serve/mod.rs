@@ -33,6 +33,7 @@ use holdfast_api::Backend;
 use holdfast_etcd::{Error, Message, Method, messages::*};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_http::grpc::{PREFIX_BYTES, put_prefix};
+use holdfast_planted::planted;
 use holdfast_replica::{
     Consistency, DATA_VERSION, Outcome, Rejection, ReplicaHandle, RequestError,
 };
@@ -155,11 +156,14 @@ impl Etcd {
     /// Like [`new`](Etcd::new), with a planted bug.
     #[doc(hidden)]
     pub fn with_mutant(parts: EtcdParts, api_mutant: Option<ApiMutant>) -> Etcd {
-        let bounds = Bounds {
+        let mut bounds = Bounds {
             watchers: parts.config.watchers,
             stream_bytes: parts.config.stream_bytes as usize,
             fragment_bytes: parts.config.request_bytes as usize,
         };
+        if planted!(api_mutant, ApiMutant::StreamUnbounded) {
+            bounds.stream_bytes = usize::MAX;
+        }
         let host = parts.backend.host.clone();
         Etcd(Arc::new(Shared {
             rng: Mutex::new(host.rng("etcd")),
