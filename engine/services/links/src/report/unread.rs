@@ -4,7 +4,7 @@
 use super::escape;
 use crate::{
     CheckJob, LinkResult, Status, Verdict,
-    command::authority,
+    command::{Scope, authority},
     perform::{SCRIPTED, SLOWED},
 };
 use std::{collections::BTreeMap, fmt::Write};
@@ -15,7 +15,8 @@ const MAX_STARTS: usize = 3;
 
 /// Counts the pages that were not read.
 pub(super) struct Unread {
-    host: String,
+    /// The checked sites.
+    scope: Scope,
     has_failed: bool,
     /// The number of links skipped because of limits, excluding those skipped on request.
     skipped: u64,
@@ -29,8 +30,14 @@ pub(super) struct Unread {
 
 impl Unread {
     pub fn new(job: &CheckJob) -> Unread {
+        let starts = job.start_urls.iter().filter_map(|url| Url::parse(url).ok());
+        let hosts = starts.map(|url| authority(&url));
         Unread {
-            host: job.target_domain.clone(),
+            scope: Scope {
+                hosts: hosts.chain([job.target_domain.clone()]).collect(),
+                subdomains: job.options.subdomains,
+                path_prefix: None,
+            },
             has_failed: job.status == Status::Failed,
             skipped: job.skipped,
             links: BTreeMap::new(),
@@ -63,7 +70,7 @@ impl Unread {
     }
 
     fn is_own(&self, target: &str) -> bool {
-        Url::parse(target).is_ok_and(|url| authority(&url) == self.host)
+        Url::parse(target).is_ok_and(|url| self.scope.contains(&url))
     }
 
     /// Whether everything was read.

@@ -7,3 +7,4 @@ mod sample;
 mod sarif;
 mod shape;
 mod unchecked;
+mod unread;
