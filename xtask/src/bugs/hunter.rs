@@ -26,20 +26,21 @@ impl<'a> Hunter<'a> {
     }
 
     pub fn hunt(&self, bug: &MutantInfo) -> Result<Hunt, XtaskError> {
-        let records = self.records(&job(bug, 0..self.arguments.seeds))?;
+        let records = self.search(job(bug, self.arguments.from..self.end()))?;
         let found = failure(&records);
         let mut found_from_outside = None;
         // Earlier seeds violated no property, so they cannot violate a black-box one.
         if let Some(found) = found.as_ref().filter(|_| !self.arguments.no_outside) {
             let job = Job {
                 black_box: true,
-                ..job(bug, found.seed..self.arguments.seeds)
+                ..job(bug, found.seed..self.end())
             };
-            found_from_outside = failure(&self.records(&job)?);
+            found_from_outside = failure(&self.search(job)?);
         }
         Ok(Hunt {
             bug: bug.clone(),
             seeds_tried: records.len() as u64,
+            cpu_ms: records.iter().map(|record| record.cpu_ns).sum::<u64>() / 1_000_000,
             reached: self.reached(bug, &records)?,
             reproduce: found
                 .as_ref()
@@ -48,6 +49,38 @@ impl<'a> Hunter<'a> {
             found_from_outside,
             smallest: None,
         })
+    }
+
+    /// Returns the end of the range of seeds.
+    fn end(&self) -> u64 {
+        match self.arguments.cpu_seconds {
+            Some(_) => u64::MAX,
+            None => self.arguments.from.saturating_add(self.arguments.seeds),
+        }
+    }
+
+    /// Runs a job until a seed fails, or until the CPU time is used up. A seed that ends after that does not count.
+    fn search(&self, mut job: Job) -> Result<Vec<SeedRecord>, XtaskError> {
+        let Some(seconds) = self.arguments.cpu_seconds else {
+            return self.records(&job);
+        };
+        let mut remaining_ns = seconds.saturating_mul(1_000_000_000);
+        let mut records = Vec::new();
+        let Range { mut start, end } = job.seeds;
+        while start < end && failure(&records).is_none() {
+            // A process runs many fast seeds, but few beyond the limit.
+            let count = 1 + records.len() as u64 / 8;
+            job.seeds = start..start.saturating_add(count);
+            start = job.seeds.end;
+            for record in self.records(&job)? {
+                let Some(remaining) = remaining_ns.checked_sub(record.cpu_ns) else {
+                    return Ok(records);
+                };
+                remaining_ns = remaining;
+                records.push(record);
+            }
+        }
+        Ok(records)
     }
 
     /// Shrinks the run that found a bug. A plan that also fails without the bug does not count.

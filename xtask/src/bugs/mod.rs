@@ -17,7 +17,7 @@ use std::path::Path;
 
 /// Plant documented bugs from other systems one at a time, and report which seed finds each
 ///
-/// For each bug, runs seeds 0, 1, 2, ... in its scenario and lane until a property is violated. Then repeats the search
+/// For each bug, runs consecutive seeds in its scenario and lane until a property is violated. Then repeats the search
 /// with black-box properties only: client responses, the entries that replicas applied, and progress. A seed that
 /// crashes its worker also counts as finding the bug. Exits with code 1 if any bug is not found.
 ///
@@ -36,6 +36,12 @@ pub struct Arguments {
     /// Maximum number of seeds per bug
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: u64,
+    /// Maximum CPU time of the seeds for one bug, instead of --seeds
+    #[arg(long, value_name = "N", conflicts_with = "seeds", value_parser = clap::value_parser!(u64).range(1..))]
+    pub cpu_seconds: Option<u64>,
+    /// The first seed
+    #[arg(long, value_name = "S", default_value_t = 0)]
+    pub from: u64,
     /// Skip the black-box search, which takes most of the time
     #[arg(long)]
     pub no_outside: bool,
@@ -69,6 +75,8 @@ pub struct Hunt {
     pub bug: MutantInfo,
     /// The number of seeds run, including the one that found the bug.
     pub seeds_tried: u64,
+    /// The CPU time of those seeds.
+    pub cpu_ms: u64,
     /// The first seed whose trace differs from the trace without the bug.
     pub reached: Option<u64>,
     /// The first seed that found the bug, if any.

@@ -7,7 +7,7 @@ use std::fmt;
 /// A column's heading, alignment and cell function. Columns with no cells are omitted.
 type Column = (&'static str, Align, fn(&Hunt) -> Option<String>);
 
-const COLUMNS: [Column; 13] = {
+const COLUMNS: [Column; 14] = {
     use Align::{Left, Right};
     [
         ("", Left, |h| Some(h.bug.id.clone())),
@@ -23,6 +23,7 @@ const COLUMNS: [Column; 13] = {
             )
         }),
         ("seeds tried", Right, |h| Some(grouped(h.seeds_tried))),
+        ("search CPU s", Right, |h| Some(seconds(h.cpu_ms))),
         ("violation", Left, |h| Some(h.found.as_ref()?.what_broke())),
         ("black-box seed", Right, |h| {
             Some(h.found_from_outside.as_ref()?.seed.to_string())
@@ -46,8 +47,8 @@ const COLUMNS: [Column; 13] = {
                     .to_string(),
             )
         }),
-        ("CPU s", Right, |h| {
-            Some(format!("{:.1}", h.smallest.as_ref()?.cpu_ms as f64 / 1e3))
+        ("shrink CPU s", Right, |h| {
+            Some(seconds(h.smallest.as_ref()?.cpu_ms))
         }),
         ("seen in", Left, |h| Some(cut(&h.bug.source, 30))),
     ]
@@ -113,6 +114,10 @@ impl Found {
         let panic = lines.nth(1).or(self.message.lines().last()).unwrap_or("");
         cut(&format!("panic: {panic}"), 36)
     }
+}
+
+fn seconds(milliseconds: u64) -> String {
+    format!("{:.1}", milliseconds as f64 / 1e3)
 }
 
 /// Truncates `text` to at most `longest` characters.

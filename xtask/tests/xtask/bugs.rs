@@ -61,6 +61,30 @@ fn search_for_each_planted_bug_stops_at_the_first_failing_seed() {
 }
 
 #[test]
+fn search_starts_at_the_first_seed_and_ends_with_its_cpu_time() {
+    let worker = Worker::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/worker.sh"));
+    let hunt = |mutant: &str| {
+        let arguments = Arguments {
+            mutant: Some(mutant.to_owned()),
+            from: 3,
+            cpu_seconds: Some(1),
+            no_outside: true,
+            json: true,
+            ..Arguments::default()
+        };
+        let hunt = run_with(&worker, &arguments).unwrap().hunts.remove(0);
+        (
+            hunt.found.map(|found| found.seed),
+            hunt.seeds_tried,
+            hunt.cpu_ms,
+        )
+    };
+    // Each seed of this worker takes a millisecond.
+    assert_eq!(hunt("easy"), (Some(7), 5, 5));
+    assert_eq!(hunt("quiet"), (None, 1_000, 1_000));
+}
+
+#[test]
 fn single_bug_can_be_selected_by_name_or_id() {
     for name in ["deadly", "R2"] {
         let report = hunt(Some(name)).unwrap();
