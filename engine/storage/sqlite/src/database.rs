@@ -274,7 +274,8 @@ impl Database {
     }
 
     /// Verifies about `bytes` of the database file, starting at `offset`. Returns the next offset, or `None` at the end.
-    /// At offset 0, it also replaces the checksum file with the copy in memory.
+    /// At offset 0, it first empties the write-ahead log, unless the file is [held](Database::hold), and replaces the
+    /// checksum file with the copy in memory.
     pub fn scrub(
         &mut self,
         disk: &mut dyn Disk,
@@ -284,14 +285,19 @@ impl Database {
         let page_bytes = PAGE_BYTES as u64;
         let first = (offset / page_bytes) as u32;
         let end = first + bytes.div_ceil(page_bytes) as u32;
-        let health = &mut self.health;
-        if health.sync_failed {
+        if self.health.sync_failed {
             return Err(Error::Deceived);
         }
         if offset == 0 {
-            health.file.rewrite(disk)?;
+            // Only recovery reads all frames, and it ends at a corrupt one. A rarely changed database would keep that defect
+            // until its next start. A checkpoint verifies the frames that are still needed, and makes the rest obsolete.
+            self.call(disk, UnixTime::from_nanos(0), |connection| {
+                Ok(checkpoint_unless_held(connection)?)
+            })?;
+            self.health.file.rewrite(disk)?;
         }
 
+        let health = &mut self.health;
         let verified = health.file.checksums.verify_range(disk, first..end);
         verified.map_err(|error| health.explain(error.into()))?;
         Ok((end < health.file.checksums.count()).then_some(u64::from(end) * page_bytes))
@@ -438,6 +444,16 @@ fn checkpoint(connection: &Connection) -> Result<(), rusqlite::Error> {
         connection.query_row("PRAGMA wal_checkpoint(RESTART)", [], |row| row.get(0))?;
     assert!(!is_blocked, "the connection has exclusive access");
     Ok(())
+}
+
+fn checkpoint_unless_held(connection: &Connection) -> Result<(), rusqlite::Error> {
+    let pages: u32 = connection.pragma_query_value(None, "wal_autocheckpoint", |row| row.get(0))?;
+    let is_held = pages == 0;
+    if is_held {
+        Ok(())
+    } else {
+        checkpoint(connection)
+    }
 }
 
 fn connect(name: &str, options: &Options) -> Result<Connection, Error> {

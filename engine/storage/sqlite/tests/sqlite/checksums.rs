@@ -126,6 +126,77 @@ fn a_scrub_finds_corruption_that_the_cache_hides() {
     });
 }
 
+fn increment_first_amount(disk: &mut dyn Disk, database: &mut Database) {
+    let updated = database.transaction(disk, NOW, |transaction| {
+        let sql = "UPDATE amounts SET amount = amount + 1 WHERE id = 1";
+        Ok::<_, Error>(transaction.execute(sql, [])?)
+    });
+    updated.expect("it is written");
+}
+
+/// Closes a database, and leaves its files as a crash would have.
+fn crash(disk: &mut dyn Disk, database: Database, path: &Path) {
+    let files = ["db", "db-wal", "db-checksums"].map(|extension| {
+        let path = path.with_extension(extension);
+        (fs::read(&path).expect("the file exists"), path)
+    });
+    // It fails if the log is corrupt.
+    let _ = database.close(disk, NOW);
+    for (bytes, path) in files {
+        fs::write(path, bytes).expect("it is written");
+    }
+}
+
+#[test]
+fn corruption_of_the_write_ahead_log_is_found_by_a_scrub_or_loses_nothing() {
+    const FRAME: usize = 24 + PAGE;
+    // Each commit writes its frame twice, to fill a sector. Only the last page is still needed.
+    let cases = [
+        ("the log's header", 20, false),
+        ("the first frame's header", 32 + 18, false),
+        ("the first page", 32 + 1_000, false),
+        ("the last frame's header", 32 + 3 * FRAME + 18, false),
+        ("the last page", 32 + 3 * FRAME + 1_000, true),
+    ];
+    for (name, offset, is_needed) in cases {
+        on_disk(move |disk, path| {
+            set_amounts(disk, 1111);
+            let mut database = open(disk).unwrap();
+            increment_first_amount(disk, &mut database);
+            increment_first_amount(disk, &mut database);
+            let log = path.with_extension("db-wal");
+            let mut bytes = fs::read(&log).unwrap();
+            assert_eq!(bytes.len(), 32 + 4 * FRAME);
+            bytes[offset] ^= 1;
+            fs::write(log, bytes).unwrap();
+
+            let scrubbed = database.scrub(disk, 0, 1 << 20);
+            assert_eq!(scrubbed.is_err(), is_needed, "{name}");
+            assert_eq!(database.corruption().is_some(), is_needed, "{name}");
+            crash(disk, database, path);
+            if !is_needed {
+                assert_eq!(total(disk).unwrap(), 1111 * ROWS + 2, "{name}");
+            }
+        });
+    }
+}
+
+#[test]
+fn a_scrub_does_not_change_a_file_that_is_held() {
+    on_disk(|disk, path| {
+        let mut database = open(disk).unwrap();
+        database.hold(disk, NOW).unwrap();
+        let held = fs::read(path).unwrap();
+        increment_first_amount(disk, &mut database);
+        assert_eq!(database.scrub(disk, 0, 1 << 20).unwrap(), None);
+        assert!(fs::read(path).unwrap() == held);
+
+        database.release(disk, NOW).unwrap();
+        assert_eq!(database.scrub(disk, 0, 1 << 20).unwrap(), None);
+        assert!(fs::read(path).unwrap() != held);
+    });
+}
+
 #[test]
 fn a_shrunk_database_verifies_and_grows_again() {
     on_disk(|disk, file| {
