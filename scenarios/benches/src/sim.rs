@@ -3,7 +3,10 @@
 
 use crate::measure::{Result, baseline_row, mean, median, on_cpu, percentile, plain_row};
 use holdfast_record::{Lane, SeedRecord, worker::BenchRow};
-use holdfast_scenarios::{Run, Scenario, Source, find, raft_kv::RaftKv};
+use holdfast_scenarios::{
+    Run, Scenario, Source, find,
+    raft_kv::{self, RaftKv},
+};
 use holdfast_sim::{
     check::linearizability::{Model, Operation, check},
     draw::{Domain, SeededRng},
@@ -24,8 +27,8 @@ const REQUEST: u64 = 0;
 
 /// The number of five-node seeds to run in the full lane.
 const FULL_SEEDS: usize = 20;
-/// The maximum number of seeds to search for them, since the node count depends on the seed.
-const MAX_FULL_SEEDS: u64 = 100;
+/// The maximum number of seeds to search for them, since the node count and the duration depend on the seed.
+const MAX_FULL_SEEDS: u64 = 1_000;
 
 /// Runs the benchmarks.
 pub fn rows() -> Result<Vec<BenchRow>> {
@@ -142,7 +145,7 @@ fn fast_lane(scenario: &dyn Scenario) -> Result<Vec<BenchRow>> {
     ])
 }
 
-/// Runs five-node seeds, each in a separate process.
+/// Runs long five-node seeds, each in a separate process.
 fn full_lane() -> Result<Vec<BenchRow>> {
     let program = std::env::current_exe()?;
     let mut records: Vec<SeedRecord> = Vec::new();
@@ -150,7 +153,7 @@ fn full_lane() -> Result<Vec<BenchRow>> {
         if records.len() == FULL_SEEDS {
             break;
         }
-        if nodes_of(seed) != 5 {
+        if !is_long_with_five_nodes(seed) {
             continue;
         }
         let mut command = Command::new(&program);
@@ -165,7 +168,7 @@ fn full_lane() -> Result<Vec<BenchRow>> {
     }
     let cpu = sum(&records, |record| record.cpu_ns);
     let note = format!(
-        "{} seeds of raft-kv with five nodes, faults on, every property checked, one process per seed{}",
+        "{} long seeds of raft-kv with five nodes, faults on, every property checked, one process per seed{}",
         records.len(),
         broken(&records)
     );
@@ -186,9 +189,10 @@ fn full_lane() -> Result<Vec<BenchRow>> {
     ])
 }
 
-/// Returns the node count of a full-lane seed, taken from its plan, which is cheap to generate.
-fn nodes_of(seed: u64) -> u32 {
-    RaftKv::plan(Lane::Full, seed).nodes
+/// Returns whether a full-lane seed is measured. Its plan is cheap to generate.
+fn is_long_with_five_nodes(seed: u64) -> bool {
+    let plan = RaftKv::plan(Lane::Full, seed);
+    plan.nodes == 5 && plan.horizon_ns == raft_kv::menu(Lane::Full).horizon_ns
 }
 
 /// Runs one seed of raft-kv in the full lane and returns its record as JSON.

@@ -14,22 +14,37 @@ pub use planted_bugs::BUGS;
 
 use holdfast_harness::{FullLane, Outcome, Planted, Run, Scenario};
 use holdfast_record::{Lane, worker::ScenarioInfo};
-use holdfast_sim::plan::{FaultPlan, Menu};
+use holdfast_sim::{
+    draw::{Domain, SeededRng},
+    plan::{FaultPlan, Menu},
+};
 
 /// The scenario.
 pub struct RaftKv;
 
 /// In the full lane, one in this many seeds has no faults.
 const FAULT_FREE_ONE_IN: u64 = 8;
+/// The share of the full lane's other seeds that are short. Each seed has at most one final phase, however long it is, so
+/// short ones reach more of those for the same CPU time. Long ones still get about half of that time.
+const SHORT_SHARE: f64 = 0.8;
+/// The [`Domain::Plan`] entity that selects them.
+const SHORT_ENTITY: u64 = 1 << 38;
+const SHORT_HORIZON_NS: u64 = 8 * SECOND;
+const SECOND: u64 = 1_000_000_000;
 
 impl RaftKv {
     /// Returns the fault plan for a seed.
     pub fn plan(lane: Lane, seed: u64) -> FaultPlan {
         if lane == Lane::Full && seed % FAULT_FREE_ONE_IN == FAULT_FREE_ONE_IN - 1 {
-            fault_free_plan(seed)
-        } else {
-            FaultPlan::draw(seed, &menu(lane))
+            return fault_free_plan(seed);
         }
+        let mut menu = menu(lane);
+        let is_short = SeededRng::new(seed, Domain::Plan, SHORT_ENTITY).chance(SHORT_SHARE);
+        if lane == Lane::Full && is_short {
+            menu.horizon_ns = SHORT_HORIZON_NS;
+            menu.episodes = (1, 4);
+        }
+        FaultPlan::draw(seed, &menu)
     }
 }
 
@@ -73,7 +88,7 @@ impl Scenario for RaftKv {
 /// Returns a fault-free plan for the first seconds of a new cluster. Only such a run can require a response to every
 /// request.
 fn fault_free_plan(seed: u64) -> FaultPlan {
-    let mut plan = FaultPlan::quiet(NAME, seed, 3, 2_000_000_000);
-    (plan.liveness_ns, plan.network.delay_min_ns) = (14_000_000_000, 3_000_000);
+    let mut plan = FaultPlan::quiet(NAME, seed, 3, 2 * SECOND);
+    (plan.liveness_ns, plan.network.delay_min_ns) = (14 * SECOND, 3_000_000);
     plan
 }

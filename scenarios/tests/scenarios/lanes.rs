@@ -66,7 +66,7 @@ fn full_lane_detects_committing_an_old_term_entry_by_counting_replicas() {
         return;
     }
     // Each seed takes seconds, so the search starts with one that has found the bug before.
-    let found = [25].into_iter().chain(0..200).find_map(|seed: u64| {
+    let found = [27].into_iter().chain(0..200).find_map(|seed: u64| {
         let seed = seed.to_string();
         let mutant = "commit-old-term-by-counting";
         let run = ["run", "raft-kv", "--lane", "full", "--seed", &seed];

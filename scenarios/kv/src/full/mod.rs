@@ -14,7 +14,7 @@ mod workload;
 
 use super::{
     RaftKv,
-    settings::choose,
+    settings::{Chosen, choose},
     workload::{Lengths, is_command},
 };
 use holdfast_cluster::bootstrap::JoinError;
@@ -182,7 +182,7 @@ async fn observe(shared: SharedState, bug: Option<&'static Planted>) -> Observat
     }
     compactor.await;
     let timeout = Duration::from_nanos(chosen.settings.raft.election_timeout);
-    let settled = (world.horizon() + timeout * SETTLING).as_nanos() as u64;
+    let settled = settled_at(&world, &chosen);
     let plan = world.plan();
     let is_calm = plan.faults.is_empty() && world.events().is_empty() && plan.network.loss == 0.0;
     let unanswered = if is_calm {
@@ -262,19 +262,26 @@ fn missing_response(history: &[Operation]) -> Option<String> {
     ))
 }
 
+/// Returns the time, in nanoseconds, from which every client must be served again.
+fn settled_at(world: &World, chosen: &Chosen) -> u64 {
+    world.plan().horizon_ns + chosen.settings.raft.election_timeout * u64::from(SETTLING)
+}
+
+/// Returns whether a client has completed a write, or a read, that it started after `settled`.
+fn is_served(history: &[Operation], client: u32, settled: u64, is_write: bool) -> bool {
+    history.iter().any(|operation| {
+        operation.client == client
+            && operation.called >= settled
+            && operation.returned.is_some()
+            && is_command(&operation.call) == is_write
+    })
+}
+
 /// Describes the first client that completed no write or no read started after `settled`, if any.
 fn unserved(history: &[Operation], settled: u64) -> Option<String> {
-    let is_served = |client: u32, is_write: bool| {
-        history.iter().any(|operation| {
-            operation.client == client
-                && operation.called >= settled
-                && operation.returned.is_some()
-                && is_command(&operation.call) == is_write
-        })
-    };
     (0..CLIENTS).find_map(|client| {
         let missing = [(true, "write"), (false, "read")];
-        let missing = missing.iter().find(|(kind, _)| !is_served(client, *kind));
+        let missing = missing.iter().find(|(is_write, _)| !is_served(history, client, settled, *is_write));
         missing.map(|(_, description)| {
             format!(
                 "no {description} that client {} sent after {:.3} s, long after the last fault, got a response",

@@ -2,11 +2,12 @@
 
 use super::{
     super::{
+        SHORT_HORIZON_NS,
         http::{self, CompareBy, execute, key_range},
         settings::Chosen,
         workload::{Generator, Lengths, is_command},
     },
-    ATTEMPT, CLIENTS, SharedState, Watched,
+    ATTEMPT, CLIENTS, SharedState, WATCH_PROGRESS, Watched, is_served, settled_at,
 };
 use holdfast_api::ProblemKind;
 use holdfast_client::{Client, ClientConfig, ClientError, Retry, Watch, WatchItem};
@@ -26,6 +27,8 @@ const PAUSE_NS: u64 = 45_000_000;
 const OPERATOR_PAUSE_NS: u64 = 5_000_000_000;
 /// The mean lifetime of a watch on a key range before it is replaced.
 const WATCH_NS: u64 = 8_000_000_000;
+/// The time after which a watcher leaves a silent node. As in production, it spans several progress notifications.
+const WATCH_SILENCE: Duration = WATCH_PROGRESS.saturating_mul(8);
 /// The time for which a client retries.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Additional [`Domain::Workload`] RNG streams. Those of the clients are numbered from zero.
@@ -139,7 +142,13 @@ pub(super) async fn run_client(
     let mut history = Vec::new();
     let mut planned = Calls::new(&plan);
     let mut drawn = 0;
-    while !shared.world.is_quiescing() {
+    // A short run would otherwise make most of its calls after the faults.
+    let settled = settled_at(&shared.world, chosen);
+    let is_done = |history: &[Operation]| {
+        let is_served = |is_write| is_served(history, number, settled, is_write);
+        plan.horizon_ns == SHORT_HORIZON_NS && is_served(true) && is_served(false)
+    };
+    while !shared.world.is_quiescing() && !is_done(&history) {
         let now = shared.world.now().as_nanos() as u64;
         let mut pause = generator.pause(PAUSE_NS);
         if let Some(next) = planned.take(number) {
@@ -186,6 +195,7 @@ pub(super) async fn watch(
 ) -> Vec<Watched> {
     let config = ClientConfig {
         connect_timeout: ATTEMPT,
+        watch_silence: WATCH_SILENCE,
         ..ClientConfig::new(endpoints)
     };
     let client = Client::new(&host, config);
