@@ -292,7 +292,7 @@ impl Database {
             // Only recovery reads all frames, and it ends at a corrupt one. A rarely changed database would keep that defect
             // until its next start. A checkpoint verifies the frames that are still needed, and makes the rest obsolete.
             self.call(disk, UnixTime::from_nanos(0), |connection| {
-                Ok(checkpoint_unless_held(connection)?)
+                Ok(checkpoint_unless_frozen(connection)?)
             })?;
             self.health.file.rewrite(disk)?;
         }
@@ -446,10 +446,10 @@ fn checkpoint(connection: &Connection) -> Result<(), rusqlite::Error> {
     Ok(())
 }
 
-fn checkpoint_unless_held(connection: &Connection) -> Result<(), rusqlite::Error> {
+fn checkpoint_unless_frozen(connection: &Connection) -> Result<(), rusqlite::Error> {
     let pages: u32 = connection.pragma_query_value(None, "wal_autocheckpoint", |row| row.get(0))?;
-    let is_held = pages == 0;
-    if is_held {
+    let is_frozen = pages == 0;
+    if is_frozen {
         Ok(())
     } else {
         checkpoint(connection)

@@ -281,7 +281,8 @@ fn is_served(history: &[Operation], client: u32, settled: u64, is_write: bool) -
 fn unserved(history: &[Operation], settled: u64) -> Option<String> {
     (0..CLIENTS).find_map(|client| {
         let missing = [(true, "write"), (false, "read")];
-        let missing = missing.iter().find(|(is_write, _)| !is_served(history, client, settled, *is_write));
+        let is_served = |is_write| is_served(history, client, settled, is_write);
+        let missing = missing.iter().find(|(is_write, _)| !is_served(*is_write));
         missing.map(|(_, description)| {
             format!(
                 "no {description} that client {} sent after {:.3} s, long after the last fault, got a response",

@@ -182,18 +182,18 @@ fn corruption_of_the_write_ahead_log_is_found_by_a_scrub_or_loses_nothing() {
 }
 
 #[test]
-fn a_scrub_does_not_change_a_file_that_is_held() {
+fn a_scrub_does_not_change_a_frozen_file() {
     on_disk(|disk, path| {
         let mut database = open(disk).unwrap();
         database.hold(disk, NOW).unwrap();
-        let held = fs::read(path).unwrap();
+        let frozen = fs::read(path).unwrap();
         increment_first_amount(disk, &mut database);
         assert_eq!(database.scrub(disk, 0, 1 << 20).unwrap(), None);
-        assert!(fs::read(path).unwrap() == held);
+        assert!(fs::read(path).unwrap() == frozen);
 
         database.release(disk, NOW).unwrap();
         assert_eq!(database.scrub(disk, 0, 1 << 20).unwrap(), None);
-        assert!(fs::read(path).unwrap() != held);
+        assert!(fs::read(path).unwrap() != frozen);
     });
 }
 
