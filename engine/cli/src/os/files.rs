@@ -56,14 +56,34 @@ pub fn open_input(path: &Path) -> io::Result<Box<dyn Read + Send>> {
     })
 }
 
-/// Atomically replaces the contents of a file that other processes may be reading, unless they are unchanged.
+/// Atomically and durably replaces the contents of a file that other processes may be reading, unless they are unchanged.
 pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     if fs::read(path).is_ok_and(|known| known == bytes) {
         return Ok(());
     }
     let unfinished = path.with_added_extension("partial");
-    let written = fs::write(&unfinished, bytes).and_then(|()| fs::rename(&unfinished, path));
+    let written = fs::write(&unfinished, bytes).and_then(|()| rename_durably(&unfinished, path));
     written.inspect_err(|_| drop(fs::remove_file(&unfinished)))
+}
+
+/// Syncs a file and renames it within its directory. Without the sync, a power failure could leave an empty file in place
+/// of both the old and the new one.
+#[doc(hidden)]
+pub fn rename_durably(from: &Path, to: &Path) -> io::Result<()> {
+    let failed = |operation: &str, path: &Path, error: io::Error| {
+        let message = format!("cannot {operation} {}: {error}", path.display());
+        io::Error::new(error.kind(), message)
+    };
+    let sync = |path: &Path| File::open(path)?.sync_all();
+
+    sync(from).map_err(|error| failed("sync", from, error))?;
+    fs::rename(from, to).map_err(|error| failed("replace", to, error))?;
+    let directory = directory_of(to);
+    sync(directory).or_else(|error| match error.kind() {
+        // A directory may be writable but not readable, and some file systems cannot sync one.
+        io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidInput => Ok(()),
+        _ => Err(failed("sync", directory, error)),
+    })
 }
 
 /// Returns whether a path is a directory, or an `s3://` URL that ends with `/`.
@@ -197,4 +217,26 @@ fn directory_of(path: &Path) -> &Path {
         .parent()
         .filter(|directory| !directory.as_os_str().is_empty());
     directory.unwrap_or(Path::new("."))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_replaced_only_after_its_successor_is_synced() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("sitemap.xml");
+        replace_file(&path, b"old").unwrap();
+
+        // This device accepts writes, but not syncs.
+        std::os::unix::fs::symlink("/dev/null", path.with_added_extension("partial")).unwrap();
+        let error = replace_file(&path, b"new").unwrap_err();
+        assert!(error.to_string().starts_with("cannot sync "), "{error}");
+        assert_eq!(fs::read(&path).unwrap(), b"old");
+
+        replace_file(&path, b"new").unwrap();
+        assert_eq!(fs::read(&path).unwrap(), b"new");
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
+    }
 }

@@ -320,7 +320,7 @@ impl Check {
             First::Other(Err(Failure::Io(error))) if error.kind() == io::ErrorKind::BrokenPipe => {}
             First::Other(written) => written?,
         }
-        self.publish(host, report, &job).await?;
+        self.publish(report, &job)?;
         Ok(match job.status {
             _ if is_interrupted => INTERRUPTED,
             Status::Failed => {
@@ -337,7 +337,7 @@ impl Check {
     }
 
     /// Moves the report to --output, unless an incomplete check would replace an earlier report.
-    async fn publish(&self, host: &Host, report: ReportFile, job: &CheckJob) -> io::Result<()> {
+    fn publish(&self, report: ReportFile, job: &CheckJob) -> io::Result<()> {
         let Some(file) = &self.output else {
             return Ok(());
         };
@@ -352,7 +352,7 @@ impl Check {
             return Ok(());
         }
 
-        report.commit(host).await?;
+        report.commit()?;
         if !self.quiet {
             eprintln!(
                 "{} broken links; report written to {file}",

@@ -188,7 +188,7 @@ impl Talk {
                     file.output.write_all(&chunk)?;
                 }
                 file.output.finish()?;
-                file.commit(host).await?;
+                file.commit()?;
             }
             Talk::Cancel(change) => {
                 let changed = client.cancel_links_job(change.job, change.if_version);

@@ -1,7 +1,7 @@
 //! The destination of a report.
 
-use holdfast_cli::os::{self, Destination, Output};
-use holdfast_host::{Disk, Entry, Host, OpenMode};
+use holdfast_cli::os::{self, Destination, Output, files::rename_durably};
+use holdfast_host::{Entry, Host};
 use std::{
     io,
     path::{Path, PathBuf},
@@ -46,32 +46,12 @@ impl ReportFile {
     }
 
     /// Replaces the existing file with the new report, which must have been flushed.
-    pub async fn commit(self, host: &Host) -> io::Result<()> {
-        let Some(Replacement { partial, existing }) = self.replacement else {
-            return Ok(());
-        };
-        host.blocking(move |disk| {
-            // Without the sync, a power failure could leave an empty file in place of both reports.
-            sync(disk, &partial)
-                .and_then(|()| disk.rename(&partial, &existing))
-                .map_err(|error| {
-                    let from = partial.display();
-                    let to = existing.display();
-                    io::Error::new(
-                        error.kind(),
-                        format!("cannot rename {from} to {to}: {error}"),
-                    )
-                })
-        })
-        .await
+    pub fn commit(self) -> io::Result<()> {
+        match self.replacement {
+            Some(Replacement { partial, existing }) => rename_durably(&partial, &existing),
+            None => Ok(()),
+        }
     }
-}
-
-fn sync(disk: &mut dyn Disk, path: &Path) -> io::Result<()> {
-    let file = disk.open(path, OpenMode::Read)?;
-    let synced = disk.sync(file);
-    disk.close(file);
-    synced
 }
 
 /// Returns the canonical path of `file` if it is a regular file with content. An empty one, such as a redirected
