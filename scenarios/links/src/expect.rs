@@ -204,7 +204,7 @@ fn complete(context: &JobContext<'_>, rows: &[LinkResult]) -> Result<(), Propert
     let depths = context.crawl(&links);
     let is_bounded = context.options.max_depth < UNBOUNDED_DEPTH;
     for (page, depth) in &depths {
-        let must = !context.was_cut && (*depth == 0 || !is_bounded);
+        let must = context.reads_all_pages() || (!context.was_cut && *depth == 0);
         let has_links = links.contains_key(page.as_str());
         if must && has_links && !found.contains_key(page.as_str()) {
             return Err(("each-link-once", format!("no links were found on {page}")));

@@ -83,16 +83,25 @@ impl ReportStream {
         if self.report.is_none() {
             return Ok(None);
         }
-        let (mut results, newly_broken) = self.page().await?;
+        let (results, newly_broken) = self.page().await?;
         let last = results.last().map(|last| last.id);
         let is_full = results.len() == MAX_PAGE;
-        if let Some(paths) = &self.paths {
-            results.retain_mut(|result| paths.show(result));
-        }
         let mut text = std::mem::take(&mut self.head);
         let report = self.report.as_mut().expect("it has not ended");
-        for result in &results {
-            report.push(result, change(&self.job, result, &newly_broken), &mut text);
+        for mut result in results {
+            if self
+                .paths
+                .as_ref()
+                .is_none_or(|paths| paths.show(&mut result))
+            {
+                report.push(
+                    &result,
+                    change(&self.job, &result, &newly_broken),
+                    &mut text,
+                );
+            } else {
+                report.add_local_page(&result);
+            }
         }
         match last {
             Some(last) if is_full => self.after = last,

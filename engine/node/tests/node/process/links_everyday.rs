@@ -448,6 +448,21 @@ fn directory(files: &[(&str, &str)]) -> tempfile::TempDir {
 }
 
 #[test]
+fn report_of_a_directory_mentions_the_pages_that_need_javascript() {
+    let site = directory(&[
+        ("index.html", r#"<a href="app.html">App</a>"#),
+        (
+            "app.html",
+            r#"<div id="root"></div><script>render()</script>"#,
+        ),
+    ]);
+    let output = engine(site.path(), &["."]);
+    let report = String::from_utf8_lossy(&output.stdout);
+    let expected = "not read: 1 link to pages that need JavaScript";
+    assert!(report.contains(expected), "{report}");
+}
+
+#[test]
 fn extensionless_link_finds_html_file_despite_a_same_named_directory() {
     let site = directory(&[
         (

@@ -87,6 +87,11 @@ impl Report {
         self.writer.push(result, change, out);
     }
 
+    /// Takes the result for a page of a checked directory. It is not a link, so it has no entry.
+    pub(crate) fn add_local_page(&mut self, result: &LinkResult) {
+        self.writer.add_local_page(result);
+    }
+
     /// Appends the footer. Without it the report is not well formed.
     pub fn finish(mut self, out: &mut String) {
         self.writer.finish(out);
@@ -120,6 +125,7 @@ impl std::fmt::Debug for Report {
 /// The interface that each format implements.
 trait Writer {
     fn push(&mut self, result: &LinkResult, change: Option<Change>, out: &mut String);
+    fn add_local_page(&mut self, _result: &LinkResult) {}
     fn finish(&mut self, out: &mut String);
 }
 

@@ -167,6 +167,10 @@ impl Writer for Text {
         out.push('\n');
     }
 
+    fn add_local_page(&mut self, result: &LinkResult) {
+        self.unread.count(result);
+    }
+
     fn finish(&mut self, out: &mut String) {
         if self.page.is_some() {
             out.push('\n');

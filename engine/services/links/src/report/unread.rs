@@ -15,7 +15,7 @@ const MAX_STARTS: usize = 3;
 
 /// Counts the pages that were not read.
 pub(super) struct Unread {
-    /// The checked sites.
+    /// The pages that the job crawls.
     scope: Scope,
     has_failed: bool,
     /// The number of links skipped because of limits, excluding those skipped on request.
@@ -30,13 +30,11 @@ pub(super) struct Unread {
 
 impl Unread {
     pub fn new(job: &CheckJob) -> Unread {
-        let starts = job.start_urls.iter().filter_map(|url| Url::parse(url).ok());
-        let hosts = starts.map(|url| authority(&url));
         Unread {
             scope: Scope {
-                hosts: hosts.chain([job.target_domain.clone()]).collect(),
+                hosts: job.start_urls.iter().filter_map(|url| host(url)).collect(),
                 subdomains: job.options.subdomains,
-                path_prefix: None,
+                path_prefix: job.options.path_prefix.clone(),
             },
             has_failed: job.status == Status::Failed,
             skipped: job.skipped,
@@ -56,15 +54,25 @@ impl Unread {
         if result.reason == SLOWED {
             self.slowed = Some(result.detail.clone());
         }
-        let is_unasked = verdict == Verdict::Unverifiable && result.source.is_none();
-        if is_unasked && self.starts.len() < MAX_STARTS {
+        // Start pages come first. If one redirects to another host, the job crawls that host too.
+        let is_start = result.source.is_none();
+        if is_start {
+            let redirected = result.final_url.as_deref().and_then(host);
+            self.scope.hosts.extend(redirected);
+        }
+        if is_start && verdict == Verdict::Unverifiable && self.starts.len() < MAX_STARTS {
             let start = &result.target;
             let reason = &result.detail;
             self.starts.push(format!("{start}: {reason}"));
         }
-        if let Some(reason) = unread_reason(result, verdict)
-            && self.is_own(&result.target)
-        {
+        if unread_reason(result).is_some() && (is_start || self.is_own(&result.target)) {
+            self.count(result);
+        }
+    }
+
+    /// Counts a page of a checked site, if it was not read.
+    pub fn count(&mut self, result: &LinkResult) {
+        if let Some(reason) = unread_reason(result) {
             *self.links.entry(reason).or_default() += 1;
         }
     }
@@ -108,9 +116,13 @@ impl Unread {
     }
 }
 
+fn host(url: &str) -> Option<String> {
+    Some(authority(&Url::parse(url).ok()?))
+}
+
 /// Returns the reason why an existing page was not read.
-fn unread_reason(result: &LinkResult, verdict: Verdict) -> Option<&'static str> {
-    Some(match (result.reason.as_str(), verdict) {
+fn unread_reason(result: &LinkResult) -> Option<&'static str> {
+    Some(match (result.reason.as_str(), result.verdict?) {
         (SCRIPTED, _) => "to pages that need JavaScript",
         ("robots", _) => "disallowed by robots.txt",
         ("robots_unavailable", _) => "to hosts whose robots.txt is unavailable",
