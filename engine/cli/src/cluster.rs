@@ -120,6 +120,7 @@ async fn execute(host: &Host, cluster: Cluster, connection: &Connection) -> Resu
         _ => {}
     }
     let client = connection.client(host).await?;
+    let is_removal = matches!(cluster, Cluster::Remove(_) | Cluster::Replace(_));
     let reply = match cluster {
         Cluster::Status => return status(&client, connection).await,
         Cluster::Add(Member { node, address }) => {
@@ -150,7 +151,7 @@ async fn execute(host: &Host, cluster: Cluster, connection: &Connection) -> Resu
             unreachable!("these commands do not contact a node")
         }
     };
-    let reply = wait(host, &client, reply, connection).await;
+    let reply = wait(host, &client, reply, is_removal, connection).await;
     print(connection, &reply)?;
     if reply.changing {
         for member in reply.members.iter().filter(|m| m.answers == Some(false)) {
@@ -282,6 +283,7 @@ async fn wait(
     host: &Host,
     client: &Client,
     mut reply: ClusterReply,
+    is_removal: bool,
     connection: &Connection,
 ) -> ClusterReply {
     let until = host
@@ -296,10 +298,12 @@ async fn wait(
                 eprintln!("accepted; waiting for the members to catch up");
             } else {
                 eprintln!(
-                    "accepted; waiting for enough members to respond. Unreachable: {}. To cancel a member's removal, \
-                     run `engine cluster add` for it",
+                    "accepted; waiting for enough members to respond. Unreachable: {}",
                     silent.join(", ")
                 );
+                if is_removal {
+                    eprintln!("to cancel a member's removal, run `engine cluster add` for it");
+                }
             }
             next_report = until;
         }
