@@ -56,12 +56,13 @@ const MARKS: &[&str] = &[
     "site-recrawled",
 ];
 
-const OF_SERVICE: [ServiceMutant; 5] = [
+const OF_SERVICE: [ServiceMutant; 6] = [
     ServiceMutant::LeaseOmitted,
     ServiceMutant::SitemapStamped,
     ServiceMutant::GroupNotDeclared,
     ServiceMutant::OutageIgnored,
     ServiceMutant::OutageArchived,
+    ServiceMutant::RecorderPaused,
 ];
 
 const fn in_service(bug: ServiceMutant) -> u8 {
@@ -118,6 +119,9 @@ const BUGS: &[Planted] = planted_bugs! {
         "CR16" "outage-archived" "holdfast-crawl" OfScenario(in_service(ServiceMutant::OutageArchived)),
             "web archives whose latest capture is an error page",
             "a recrawl during an outage supersedes the archived pages";
+        "CR17" "crawl-recorder-paused" "holdfast-crawl" OfScenario(in_service(ServiceMutant::RecorderPaused)),
+            "common shutdown bug: the writer stops before its queue is drained",
+            "a page is fetched twice if a paused job's process restarts";
     }
 };
 

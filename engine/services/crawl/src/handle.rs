@@ -26,6 +26,8 @@ pub enum ServiceMutant {
     OutageIgnored,
     /// The responses during an outage are archived.
     OutageArchived,
+    /// While no job is running, results stay in memory.
+    RecorderPaused,
 }
 
 /// A handle to the frontier and the jobs, usable on any node. Clones share the same state.

@@ -4,12 +4,13 @@ use super::{
     Ended, LEASE, Running, Session, archive::Archive, error::OutputError, propose, stopped,
 };
 use crate::{
-    Command, DocumentChange, Index,
+    Command, DocumentChange, Index, ServiceMutant,
     command::{Note, Report, Results, Visit},
     index::Definition,
     job::Job,
 };
 use holdfast_host::Host;
+use holdfast_planted::planted;
 use holdfast_replica::Consistency;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{mpsc, oneshot};
@@ -88,6 +89,10 @@ pub(super) async fn run(
         let mut next = Some(waiting.recv().await.ok_or_else(stopped)?);
         if waiting.len() < SMALL {
             host.sleep(LINGER).await;
+        }
+        if planted!(session.worker.service_mutant, ServiceMutant::RecorderPaused) {
+            let mut running = session.running.subscribe();
+            let _ = running.wait_for(|jobs| !jobs.is_empty()).await;
         }
         let mut results = Results {
             epoch: start.epoch,
