@@ -36,7 +36,7 @@ pub struct Arguments {
     /// Maximum number of seeds per bug
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: u64,
-    /// Maximum CPU time of the seeds for one bug, instead of --seeds
+    /// Maximum CPU time of each search for a bug, instead of --seeds; the black-box search has its own
     #[arg(long, value_name = "N", conflicts_with = "seeds", value_parser = clap::value_parser!(u64).range(1..))]
     pub cpu_seconds: Option<u64>,
     /// The first seed

@@ -79,7 +79,7 @@ impl fmt::Display for Report {
                 )?,
                 None => writeln!(
                     f,
-                    "  never reached: every trace is the same as without the bug; try more --seeds"
+                    "  never reached: every trace is the same as without the bug; try a longer search"
                 )?,
             }
         }
