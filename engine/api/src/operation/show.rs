@@ -39,6 +39,13 @@ pub fn lines(members: &[(&str, String)]) -> String {
     text
 }
 
+/// Formats a count with its noun: `1 file`, `2 files`.
+#[doc(hidden)]
+pub fn counted(count: impl Into<u64>, noun: &str) -> String {
+    let count = count.into();
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
 fn row(item: &Value) -> String {
     let words: Vec<String> = match item {
         Value::Object(members) => members.values().map(word).collect(),

@@ -143,7 +143,7 @@ class Importing(Case):
     def test_a_saved_layout_is_used(self):
         self.say("set-account", "EUR", "--columns", "date=1,amount=2,text=3", "--dates", "dmy")
         (self.folder / "export.csv").write_text("03/02/2026,12.50,Interest\n")
-        self.assertIn("1 lines, 1 new", self.say("import", "export.csv"))
+        self.assertIn("1 line, 1 new", self.say("import", "export.csv"))
         self.assertEqual([(line["date"], line["amount"]) for line in self.queue()], [("2026-02-03", "12.50")])
         self.load(camt(0), "?dates=dmy", 400)
 

@@ -202,7 +202,7 @@ class Sitemaps(Case):
         self.assertEqual(files(), before)
         self.assertIn("4 URLs", self.engine("sitemap", site.url, "--force").stdout)
         del site.pages["/2"]
-        self.assertIn("1 URLs", self.engine("sitemap", site.url).stdout)
+        self.assertIn("1 URL:", self.engine("sitemap", site.url).stdout)
 
     def test_a_page_without_a_valid_response_keeps_its_entry(self):
         site = Site(tree(3))

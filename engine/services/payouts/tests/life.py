@@ -84,7 +84,7 @@ class Life(Case):
             self.assertIn("approvals missing: 1", first("approve", "a").stdout)
         self.assertIn("no approved payout", maker("send").stdout)
         second("approve", "a")
-        self.assertIn("1 payouts were batched for sending", maker("send").stdout)
+        self.assertIn("1 payout was batched for sending", maker("send").stdout)
 
     def test_a_list_is_paid_once_and_whole(self):
         self.open_bank()

@@ -5,6 +5,7 @@ use crate::{Import, Trust, importer::table_options};
 use holdfast_api::{
     Problem, Query, ReplyBody,
     call::json_reply,
+    show::counted,
     table::{
         Access, BodyLimit, Call, Content, Effect, Head, Kind, Operation, Parameter, Path, Reply,
         RequestBody,
@@ -64,7 +65,8 @@ impl ImportReply {
         } else {
             ""
         };
-        format!("{lines} lines, {new} new, {skipped} skipped, {open} to review{hint}\n")
+        let lines = counted(*lines, "line");
+        format!("{lines}, {new} new, {skipped} skipped, {open} to review{hint}\n")
     }
 }
 

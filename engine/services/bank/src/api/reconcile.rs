@@ -3,7 +3,8 @@
 use super::{EmptyRequest, Parts, READ_ERRORS, READS};
 use crate::{Account, Books, Totals, account, has_pending_entries};
 use holdfast_api::{
-    Backend, Consistency, HandlerResult, Problem, RequestContext, operations, table::Operation,
+    Backend, Consistency, HandlerResult, Problem, RequestContext, operations, show::counted,
+    table::Operation,
 };
 use holdfast_money::{Currency, Date, Number};
 use holdfast_tables::{Reader, SqlError};
@@ -234,7 +235,7 @@ impl BankReconciliation {
                 Some((closing, date)) => format!("{id}: {closing} {currency} on {date}"),
                 None => format!("{id}: no statement has given a balance"),
             };
-            line += &format!(", {} lines to review", account.open_lines);
+            line += &format!(", {} to review", counted(account.open_lines, "line"));
             if account.possible_duplicates > 0 {
                 line += &format!(
                     ", {} of them possible duplicates",

@@ -10,6 +10,7 @@ use clap::Subcommand;
 use holdfast_api::{
     Typed,
     page::{ListRequest, Page},
+    show::counted,
 };
 use holdfast_cli::{Connection, Failure, finish, print_json, table::Table};
 use holdfast_client::Client;
@@ -94,11 +95,6 @@ impl Node {
             }
         }
     }
-}
-
-/// Formats a count with its noun: `1 file`, `2 files`.
-fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Returns the name of a state or role as it appears in JSON.

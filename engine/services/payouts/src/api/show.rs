@@ -3,7 +3,10 @@
 use super::{CheckReply, CountReply, ImportReply, SendReply};
 use crate::types::{AttemptView, BankLine, File, FileState, Payout, Reconciliation, word};
 use crate::view::plain;
-use holdfast_api::{page::Page, show::lines};
+use holdfast_api::{
+    page::Page,
+    show::{counted, lines},
+};
 use std::fmt::Write;
 
 /// Returns the failure message of the `check` command, if the reply reports problems.
@@ -122,8 +125,12 @@ pub(super) fn file(file: &File) -> String {
     let state = word(&file.state);
     let name = file.name.as_deref().unwrap_or("-");
     format!(
-        "{}  {state:11}  {}  {} payouts  {} {}  {name}\n",
-        file.id, file.rail, file.payouts, file.total, file.currency
+        "{}  {state:11}  {}  {}  {} {}  {name}\n",
+        file.id,
+        file.rail,
+        counted(file.payouts, "payout"),
+        file.total,
+        file.currency
     )
 }
 
@@ -131,6 +138,7 @@ pub(super) fn sent(reply: &SendReply) -> String {
     let mut text: String = reply.files.iter().map(file).collect();
     text += &match reply.sent {
         0 => "no approved payouts are due today\n".to_owned(),
+        1 => "1 payout was batched for sending\n".to_owned(),
         sent => format!("{sent} payouts were batched for sending\n"),
     };
     if reply.put_off > 0 {
@@ -215,9 +223,9 @@ impl ImportReply {
     /// Formats the result as human-readable text.
     pub fn text(&self) -> String {
         let mut all = vec![format!(
-            "list {}: {} payouts {}",
+            "list {}: {} {}",
             self.list,
-            self.new,
+            counted(self.new, "payout"),
             if self.is_dry_run {
                 "would be created"
             } else {

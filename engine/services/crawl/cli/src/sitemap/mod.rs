@@ -8,6 +8,7 @@ use clap::Args;
 use holdfast_api::{
     Typed,
     client::{Call, Effect, decode},
+    show::counted,
     typed::{members, request},
 };
 use holdfast_cli::{
@@ -202,7 +203,8 @@ impl Sitemap {
         let site = site.trim_end_matches('/');
         writeln!(
             io::stdout(),
-            "{urls} URLs{parts}: {}\nfor robots.txt: Sitemap: {site}/sitemap.xml",
+            "{}{parts}: {}\nfor robots.txt: Sitemap: {site}/sitemap.xml",
+            counted(*urls, "URL"),
             path.display()
         )
     }
@@ -234,8 +236,8 @@ impl Sitemap {
                 if job.waiting > 0 {
                     out.replacement.mark_unfinished();
                     eprintln!(
-                        "warning: the sitemap is incomplete: a crawl budget was reached with {} URLs not fetched",
-                        job.waiting
+                        "warning: the sitemap is incomplete: a crawl budget was reached with {} not fetched",
+                        counted(job.waiting, "URL")
                     );
                 }
                 let generated =
