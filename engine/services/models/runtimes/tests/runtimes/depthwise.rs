@@ -121,7 +121,10 @@ fn all_strides_dilations_and_pads_follow_the_formula() {
                 let actual = model.run(&[images(CHANNELS, size)]).unwrap();
                 assert_eq!(actual, [layer.expected(size)], "{layer:?} on {size:?}");
             }
-            assert!(model.run(&[images(CHANNELS + 1, [7, 7])]).is_err());
+            let error = model.run(&[images(CHANNELS + 1, [7, 7])]).unwrap_err();
+            // The message shows which kernel ran.
+            let is_own_kernel = error.to_string().contains("a depthwise convolution");
+            assert_eq!(is_own_kernel, runtime.name() == "rten", "{error}");
         }
     }
 }
