@@ -274,8 +274,8 @@ impl Database {
     }
 
     /// Verifies about `bytes` of the database file, starting at `offset`. Returns the next offset, or `None` at the end.
-    /// At offset 0, it first empties the write-ahead log, unless the file is [held](Database::hold), and replaces the
-    /// checksum file with the copy in memory.
+    /// At offset 0, it first checkpoints the write-ahead log, unless the file is [held](Database::hold), and replaces
+    /// the checksum file with the copy in memory.
     pub fn scrub(
         &mut self,
         disk: &mut dyn Disk,
