@@ -68,8 +68,7 @@ pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
 
 /// Syncs a file and renames it within its directory. Without the sync, a power failure could leave an empty file in place
 /// of both the old and the new one.
-#[doc(hidden)]
-pub fn rename_durably(from: &Path, to: &Path) -> io::Result<()> {
+fn rename_durably(from: &Path, to: &Path) -> io::Result<()> {
     let failed = |operation: &str, path: &Path, error: io::Error| {
         let message = format!("cannot {operation} {}: {error}", path.display());
         io::Error::new(error.kind(), message)
@@ -197,10 +196,10 @@ impl Draft {
     }
 
     /// Durably renames the file into place, replacing any existing file.
-    pub fn finish(self) -> io::Result<()> {
-        self.file.as_file().sync_all()?;
-        self.file.persist(&self.path)?;
-        File::open(directory_of(&self.path))?.sync_all()
+    pub fn finish(mut self) -> io::Result<()> {
+        rename_durably(self.file.path(), &self.path)?;
+        self.file.disable_cleanup(true);
+        Ok(())
     }
 }
 

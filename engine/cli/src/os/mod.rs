@@ -57,6 +57,12 @@ pub fn run_scratch<F: Future<Output = ExitCode>>(program: impl FnOnce(Host) -> F
     )
 }
 
+/// Returns a host that syncs its files, for the output of a program under [`run_scratch`].
+#[doc(hidden)]
+pub fn durable_host() -> Host {
+    tokio_host::host(PathBuf::from("."), Handle::current())
+}
+
 fn run_on<F: Future<Output = ExitCode>>(
     mut runtime: Builder,
     host: fn(PathBuf, Handle) -> Host,

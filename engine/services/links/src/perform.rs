@@ -77,6 +77,12 @@ pub enum CheckMutant {
     ScriptPageRead,
     /// A report leaves out the results that are not broken before it counts them.
     ReportCountsOnlyBroken,
+    /// The report of a failed or cancelled check replaces the previous one.
+    IncompleteReportPublished,
+    /// A report is written over the previous one.
+    ReportWrittenInPlace,
+    /// A report replaces the previous one before it is synced.
+    ReportRenamedUnsynced,
 }
 
 /// Checks targets, using one HTTP client and one robots.txt cache.

@@ -38,8 +38,13 @@ pub enum ReportError {
     Read(#[from] CallError),
 }
 
-/// A page of results, and the ids of those that are newly broken.
-type Page = (Vec<LinkResult>, BTreeSet<u64>);
+/// A page of results.
+struct Page {
+    results: Vec<LinkResult>,
+    /// The ids of the results that are newly broken.
+    newly_broken: BTreeSet<u64>,
+    crawled_hosts: Vec<String>,
+}
 
 impl ReportStream {
     /// Starts a report of the results of `job` that match `filter`.
@@ -83,11 +88,16 @@ impl ReportStream {
         if self.report.is_none() {
             return Ok(None);
         }
-        let (results, newly_broken) = self.page().await?;
+        let Page {
+            results,
+            newly_broken,
+            crawled_hosts,
+        } = self.page().await?;
         let last = results.last().map(|last| last.id);
         let is_full = results.len() == MAX_PAGE;
         let mut text = std::mem::take(&mut self.head);
         let report = self.report.as_mut().expect("it has not ended");
+        report.set_crawled_hosts(crawled_hosts);
         for mut result in results {
             if self
                 .paths
@@ -126,12 +136,16 @@ impl ReportStream {
             let Some(results) = query::results(reader, id, filter, after, MAX_PAGE)? else {
                 return Ok(None);
             };
-            let mut newly = BTreeSet::new();
+            let mut newly_broken = BTreeSet::new();
             if has_previous && results.iter().any(is_broken) {
                 let last = results.last().map_or(after, |result| result.id);
-                newly = query::newly_broken(reader, id, after, last)?;
+                newly_broken = query::newly_broken(reader, id, after, last)?;
             }
-            Ok(Some((results, newly)))
+            Ok(Some(Page {
+                results,
+                newly_broken,
+                crawled_hosts: query::crawled_hosts(reader, id)?,
+            }))
         });
         async move {
             let mut tries = 0;

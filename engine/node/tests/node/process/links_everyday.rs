@@ -586,6 +586,39 @@ fn a_failed_check_keeps_the_previous_report() {
 }
 
 #[test]
+fn a_report_is_synced_before_it_replaces_the_previous_one() {
+    let reports = directory(&[("report.txt", "previous")]);
+    // This device accepts writes, but not syncs.
+    std::os::unix::fs::symlink("/dev/null", reports.path().join("report.txt.partial")).unwrap();
+
+    let site = serve(|_| page("<title>T</title>"));
+    let output = engine(reports.path(), &[&site, "-o", "report.txt"]);
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(error.starts_with("error: cannot sync "), "{error}");
+    assert_eq!(output.status.code(), Some(2));
+    let report = std::fs::read(reports.path().join("report.txt")).unwrap();
+    assert_eq!(report, b"previous");
+}
+
+#[test]
+fn unread_pages_count_on_the_host_to_which_the_start_page_redirects() {
+    let site = serve(|request| match &*request.path {
+        "/" => page("<title>T</title><a href=/admin>a</a>"),
+        "/admin" => status(401, &[]),
+        _ => None,
+    });
+    let start = serve(move |request| match &*request.path {
+        "/" => status(301, &[("Location", &site)]),
+        _ => None,
+    });
+
+    let output = engine(directory(&[]).path(), &[&start]);
+    let report = String::from_utf8_lossy(&output.stdout);
+    let expected = "not read: 1 link to pages that require authentication";
+    assert!(report.contains(expected), "{report}");
+}
+
+#[test]
 fn markdown_links_resolve_from_any_working_directory() {
     let texts = directory(&[
         ("README.md", "# Here\nAsk <anna@example.invalid>.\n"),

@@ -1,8 +1,9 @@
 use super::{How, check_options::CheckOptions, report_file::ReportFile};
 use clap::Args;
+use holdfast_api::show::counted;
 use holdfast_cli::{
     Connection,
-    os::{self, Output, stop_signal},
+    os::{self, stop_signal},
 };
 use holdfast_host::{
     BoxFuture, Host,
@@ -286,7 +287,7 @@ impl Check {
             (None, false) => self.format_of_output(),
         };
         // Open the output first, so that a bad path fails before anything is fetched.
-        let mut report = ReportFile::open(host, self.output.as_deref()).await?;
+        let mut report = ReportFile::open(self.output.as_deref()).await?;
         let tables = node.tables();
         let mut job = propose(host, tables, &Command::Create(self.new_job(start))).await?;
         let mut is_interrupted = false;
@@ -314,13 +315,13 @@ impl Check {
             .directory
             .as_ref()
             .map(|directory| directory.places.clone());
-        let written = write(host, tables, &job, format, paths, &mut report.output);
+        let written = write(host, tables, &job, format, paths, &mut report);
         match first(stop.as_mut(), written).await {
             First::One(_) => return Ok(INTERRUPTED),
             First::Other(Err(Failure::Io(error))) if error.kind() == io::ErrorKind::BrokenPipe => {}
             First::Other(written) => written?,
         }
-        self.publish(report, &job)?;
+        self.publish(report, &job).await?;
         Ok(match job.status {
             _ if is_interrupted => INTERRUPTED,
             Status::Failed => {
@@ -337,27 +338,24 @@ impl Check {
     }
 
     /// Moves the report to --output, unless an incomplete check would replace an earlier report.
-    fn publish(&self, report: ReportFile, job: &CheckJob) -> io::Result<()> {
+    async fn publish(&self, report: ReportFile, job: &CheckJob) -> io::Result<()> {
         let Some(file) = &self.output else {
             return Ok(());
         };
         let file = file.display();
-        if job.status != Status::Completed
-            && let Some(partial) = report.partial()
+        if let ReportFile::Replacing(replacement) = report
+            && !replacement.commit_if_completed(job.status).await?
         {
-            let partial = partial.display();
+            let partial = replacement.partial().display();
             eprintln!(
                 "the check did not complete, so {file} is unchanged; report written to {partial}"
             );
             return Ok(());
         }
 
-        report.commit()?;
         if !self.quiet {
-            eprintln!(
-                "{} broken links; report written to {file}",
-                job.broken_count
-            );
+            let broken = counted(job.broken_count, "broken link");
+            eprintln!("{broken}; report written to {file}");
         }
         Ok(())
     }
@@ -398,7 +396,7 @@ async fn write(
     job: &CheckJob,
     format: Format,
     paths: Option<PathMap>,
-    output: &mut Output,
+    output: &mut ReportFile,
 ) -> Result<(), Failure> {
     let id = job.id;
     let totals = match format {
@@ -421,9 +419,8 @@ async fn write(
     let all = Filter::All;
     let mut report = ReportStream::begin(host, tables.clone(), job, all, format, &options);
     while let Some(text) = report.next().await? {
-        output.write_all(text.as_bytes())?;
+        output.write(text.into_bytes()).await?;
     }
-    output.finish()?;
     Ok(())
 }
 

@@ -183,12 +183,13 @@ impl Talk {
                 };
                 let begun = client.links_report(report.job, format, &report.filter);
                 let mut begun = begun.await?;
-                let mut file = ReportFile::open(host, report.output.as_deref()).await?;
+                let mut file = ReportFile::open(report.output.as_deref()).await?;
                 while let Some(chunk) = begun.next().await? {
-                    file.output.write_all(&chunk)?;
+                    file.write(chunk.into()).await?;
                 }
-                file.output.finish()?;
-                file.commit()?;
+                if let ReportFile::Replacing(replacement) = file {
+                    replacement.commit().await?;
+                }
             }
             Talk::Cancel(change) => {
                 let changed = client.cancel_links_job(change.job, change.if_version);

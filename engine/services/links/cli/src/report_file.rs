@@ -1,55 +1,42 @@
 //! The destination of a report.
 
-use holdfast_cli::os::{self, Destination, Output, files::rename_durably};
+use holdfast_cli::os::{self, Destination, Output};
 use holdfast_host::{Entry, Host};
+use holdfast_links::Replacement;
 use std::{
     io,
     path::{Path, PathBuf},
 };
 
-/// A report's output. An existing file is replaced only by [`commit`](ReportFile::commit); until then, the new report
-/// is written next to it.
-pub struct ReportFile {
-    pub output: Output,
-    replacement: Option<Replacement>,
-}
-
-struct Replacement {
-    partial: PathBuf,
-    existing: PathBuf,
+/// A report's output.
+pub enum ReportFile {
+    /// Standard output, a device, or a file without a previous report.
+    Direct(Output),
+    /// A file with a previous report, which stays until the new one is committed.
+    Replacing(Replacement),
 }
 
 impl ReportFile {
     /// Opens `file`, or standard output if it is `None`.
-    pub async fn open(host: &Host, file: Option<&Path>) -> io::Result<ReportFile> {
-        let existing = match file {
-            Some(file) => existing_report(host, file).await?,
-            None => None,
-        };
-        let Some(existing) = existing else {
-            return Ok(ReportFile {
-                output: Output::open(file)?,
-                replacement: None,
-            });
-        };
-
-        let partial = existing.with_added_extension("partial");
-        Ok(ReportFile {
-            output: Output::open(Some(&partial))?,
-            replacement: Some(Replacement { partial, existing }),
-        })
+    pub async fn open(file: Option<&Path>) -> io::Result<ReportFile> {
+        let host = os::durable_host();
+        if let Some(file) = file
+            && let Some(existing) = existing_report(&host, file).await?
+        {
+            let replacement = Replacement::begin(&host, &existing, None).await?;
+            return Ok(ReportFile::Replacing(replacement));
+        }
+        Output::open(file).map(ReportFile::Direct)
     }
 
-    /// Returns the file that holds the new report, if that is not its destination.
-    pub fn partial(&self) -> Option<&Path> {
-        Some(&self.replacement.as_ref()?.partial)
+    pub fn is_coloured(&self) -> bool {
+        matches!(self, ReportFile::Direct(output) if output.is_coloured())
     }
 
-    /// Replaces the existing file with the new report, which must have been flushed.
-    pub fn commit(self) -> io::Result<()> {
-        match self.replacement {
-            Some(Replacement { partial, existing }) => rename_durably(&partial, &existing),
-            None => Ok(()),
+    pub async fn write(&mut self, bytes: Vec<u8>) -> io::Result<()> {
+        match self {
+            ReportFile::Direct(output) => output.write_all(&bytes).and_then(|()| output.finish()),
+            ReportFile::Replacing(replacement) => replacement.write(bytes.into()).await,
         }
     }
 }

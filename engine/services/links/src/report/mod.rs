@@ -87,6 +87,11 @@ impl Report {
         self.writer.push(result, change, out);
     }
 
+    /// Sets the hosts that the job crawls. Otherwise they are those of its start URLs, which may redirect to others.
+    pub(crate) fn set_crawled_hosts(&mut self, hosts: Vec<String>) {
+        self.writer.set_crawled_hosts(hosts);
+    }
+
     /// Takes the result for a page of a checked directory. It is not a link, so it has no entry.
     pub(crate) fn add_local_page(&mut self, result: &LinkResult) {
         self.writer.add_local_page(result);
@@ -125,6 +130,7 @@ impl std::fmt::Debug for Report {
 /// The interface that each format implements.
 trait Writer {
     fn push(&mut self, result: &LinkResult, change: Option<Change>, out: &mut String);
+    fn set_crawled_hosts(&mut self, _hosts: Vec<String>) {}
     fn add_local_page(&mut self, _result: &LinkResult) {}
     fn finish(&mut self, out: &mut String);
 }

@@ -167,6 +167,10 @@ impl Writer for Text {
         out.push('\n');
     }
 
+    fn set_crawled_hosts(&mut self, hosts: Vec<String>) {
+        self.unread.set_crawled_hosts(hosts);
+    }
+
     fn add_local_page(&mut self, result: &LinkResult) {
         self.unread.count(result);
     }

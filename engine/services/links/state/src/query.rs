@@ -102,6 +102,17 @@ pub fn find_job(reader: Reader<'_>, id: JobId) -> Result<Option<CheckJob>, SqlEr
     Ok(by_id(reader, id)?.map(|(_, job)| job.without_passwords()))
 }
 
+/// Returns the hosts that a job crawls: those of its start pages, and those to which they redirect.
+#[doc(hidden)]
+pub fn crawled_hosts(reader: Reader<'_>, id: JobId) -> Result<Vec<String>, SqlError> {
+    let hosts: Option<String> = reader.first(
+        "SELECT hosts FROM links_jobs WHERE id = ?1",
+        [id.0.to_be_bytes()],
+        |row| row.get(0),
+    )?;
+    Ok(hosts.as_deref().map(json).unwrap_or_default())
+}
+
 /// Lists the jobs with ids less than `before`, newest first.
 pub fn jobs(
     reader: Reader<'_>,

@@ -1,7 +1,10 @@
 //! The output directory of a sitemap. Its files change only when the whole new sitemap is ready.
 
 use super::in_file;
-use holdfast_cli::os::files::{create_directory, read_input, remove_file, replace_file};
+use holdfast_cli::os::{
+    Output,
+    files::{create_directory, read_input, remove_file, replace_file},
+};
 use holdfast_web::sitemap::{BYTE_LIMIT, File, Replacement};
 use std::{
     io,
@@ -54,7 +57,10 @@ impl Out {
         self.replacement.add_new(bytes);
 
         let path = self.staged(name);
-        replace_file(&path, bytes).map_err(in_file(&path))
+        let mut file = Output::open(Some(&path))?;
+        file.write_all(bytes)
+            .and_then(|()| file.finish())
+            .map_err(in_file(&path))
     }
 
     fn staged(&self, name: &str) -> PathBuf {
