@@ -4,14 +4,14 @@ use super::{
     ENTITY,
     editor::Editor,
     generate::FLAGS,
-    grpc::decode_definition,
+    grpc::{SYNC_FLAGS, decode_definition},
     inspect,
     model::{
         sets::{Change, Content, Sets},
         values::members,
     },
     reader::Reader,
-    transport::NodeClient,
+    transport::{NodeClient, STREAM_TIMEOUT},
     users::User,
 };
 use holdfast_harness::{
@@ -20,7 +20,7 @@ use holdfast_harness::{
     rest::RECOVERY,
 };
 use holdfast_host::Host;
-use holdfast_http::grpc::{Replies, Status};
+use holdfast_http::grpc::Replies;
 use holdfast_sim::{
     check::Violation,
     draw::{Domain, SeededRng},
@@ -29,8 +29,6 @@ use holdfast_sim::{
 use serde_json::json;
 use std::time::Duration;
 
-/// The time within which an open stream must deliver a change.
-const STREAM_TIMEOUT: Duration = Duration::from_secs(15);
 const STREAMED_SET: &str = "streamed";
 
 pub(super) async fn run(world: World, host: Host, sets: Sets) -> Checked<u64> {
@@ -94,8 +92,10 @@ async fn check_streams(editor: &mut Editor, client: &NodeClient) -> Checked {
         editor
             .change(&name, &numbered_file(0), User::Writer)
             .await?;
-        let sync = open(client, &name, "/flagd.sync.v1.FlagSyncService/SyncFlags").await;
-        let events = open(client, &name, "/flagd.evaluation.v2.Service/EventStream").await;
+        let sync = client.stream(&name, SYNC_FLAGS).await;
+        let events = client
+            .stream(&name, "/flagd.evaluation.v2.Service/EventStream")
+            .await;
         let (Some((mut sync, first)), Some((mut events, ready))) = (sync, events) else {
             continue;
         };
@@ -148,23 +148,6 @@ fn expect_synced(editor: &Editor, name: &str, message: &[u8]) -> Checked {
         expected,
         Some(decode_definition(message).to_string()),
     )
-}
-
-/// Opens a stream. Returns it with its first message.
-async fn open(client: &NodeClient, set: &str, method: &'static str) -> Option<(Replies, Vec<u8>)> {
-    let opening = async {
-        let (mut requests, mut replies) = client.channel(set).await?.open(method).await?;
-        requests.send(&[])?;
-        requests.finish()?;
-        let first = replies.message().await?;
-        Ok::<_, Status>(first.map(|first| (replies, first.to_vec())))
-    };
-    client
-        .host
-        .timeout(STREAM_TIMEOUT, opening)
-        .await
-        .ok()?
-        .ok()?
 }
 
 /// Returns the next message, or `None` if the stream has ended.

@@ -13,6 +13,8 @@ use holdfast_harness::{
 use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 
+pub(super) const SYNC_FLAGS: &str = "/flagd.sync.v1.FlagSyncService/SyncFlags";
+
 const OK: u16 = 0;
 const UNKNOWN: u16 = 2;
 const INVALID_ARGUMENT: u16 = 3;
@@ -145,22 +147,33 @@ pub(super) async fn fetch(client: &NodeClient, query: Query) -> Option<Observati
         )
         .await?;
 
+    Some(observe_definition(result, query.samples))
+}
+
+/// For a message of the sync service, or its error.
+pub(super) fn observe_definition(result: Result<Vec<u8>, u16>, samples: Vec<Value>) -> Observation {
     let (status, reply) = split(result);
     let mut export = decode_definition(&reply);
     // flagd's evaluators ignore what remains of a file in another format.
     if let Some(members) = export.as_object_mut() {
         members.remove("features");
     }
-    Some(Observation::new(None, move |file| {
+    Observation::new(None, move |file| {
         expect_status(
             "the set",
             if file.is_some() { OK } else { NOT_FOUND },
             status,
         )?;
         file.map_or(Ok(()), |file| {
-            exports::check(file, Format::Flagd, &export, "", &query.samples)
+            expect_equal(
+                "answers",
+                "whether there is a file",
+                true,
+                export.is_object(),
+            )?;
+            exports::check(file, Format::Flagd, &export, "", &samples)
         })
-    }))
+    })
 }
 
 /// Returns the flag file in a message of the sync service.

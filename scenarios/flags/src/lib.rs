@@ -69,6 +69,7 @@ const MARKS: &[&str] = &[
     "draft-approved",
     "flag-off",
     "flag-unanswered",
+    "flag-stream-ended",
     "flags-not-modified",
     "other-editor-was-first",
     "outdated-draft-rejected",
@@ -98,7 +99,16 @@ const OF_STREAM: [ApiMutant; 2] = [
     ApiMutant::StreamIgnoresRevocation,
     ApiMutant::StreamIgnoresExpiry,
 ];
-const VERSION_OMITTED: u8 = 99;
+const OF_RESPONSE: [ResponseMutant; 4] = [
+    ResponseMutant::VersionOmitted,
+    ResponseMutant::UnconfirmedFlagHasValue,
+    ResponseMutant::UnconfirmedFileEmpty,
+    ResponseMutant::UnconfirmedStreamEmpty,
+];
+
+const fn in_response(bug: ResponseMutant) -> u8 {
+    80 + bug as u8
+}
 
 const fn in_lookup(bug: LookupMutant) -> u8 {
     120 + bug as u8
@@ -167,9 +177,18 @@ const BUGS: &[Planted] = planted_bugs! {
         "F19" "watch-ignores-expiry" "holdfast-kv" OfScenario(in_stream(ApiMutant::StreamIgnoresExpiry)),
             "common authorization bug: expiry is checked only when a stream opens",
             "an etcd watch continues after its key has expired";
-        "F20" "flag-version-omitted" "holdfast-flags-service" OfScenario(VERSION_OMITTED),
+        "F20" "flag-version-omitted" "holdfast-flags-service" OfScenario(in_response(ResponseMutant::VersionOmitted)),
             "OFREP, in which the metadata of a bulk evaluation is optional",
             "a bulk evaluation does not name its version";
+        "F21" "unconfirmed-flag-has-value" "holdfast-flags-service" OfScenario(in_response(ResponseMutant::UnconfirmedFlagHasValue)),
+            "common flag server bug: an outage is reported as `off`",
+            "a node without a quorum returns a value, so the provider does not use the application's default";
+        "F22" "unconfirmed-file-empty" "holdfast-flags-service" OfScenario(in_response(ResponseMutant::UnconfirmedFileEmpty)),
+            "common proxy bug: an empty cache is served as an empty configuration",
+            "a node without a quorum sends an empty file, so a polling SDK drops its flags";
+        "F23" "unconfirmed-stream-empty" "holdfast-flags-service" OfScenario(in_response(ResponseMutant::UnconfirmedStreamEmpty)),
+            "common streaming bug: a failed read is sent as the zero value",
+            "a node without a quorum sends an empty message, so a streaming SDK drops its flags";
     }
 };
 
@@ -177,8 +196,8 @@ static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 40,
     marks: MARKS,
-    // Two editors, the administrator, the delegator, the key holder, the watcher and the auditor.
-    clients: WRITERS + READERS + BROWSERS + 7,
+    // Two editors, the administrator, the delegator, the key holder, the watcher, the subscriber and the auditor.
+    clients: WRITERS + READERS + BROWSERS + 8,
     faults: plan,
     events: EventMenu::cluster(&["flag"]),
     max_clock_error_ns: None,
@@ -230,9 +249,7 @@ async fn simulate(world: World, run: Run) -> u64 {
         .with(own_bug(&run, &OF_ISSUE, in_issue))
         .with(own_bug(&run, &OF_LOOKUP, in_lookup))
         .with(own_bug(&run, &OF_STREAM, in_stream))
-        .with(own_bug(&run, &[ResponseMutant::VersionOmitted], |_| {
-            VERSION_OMITTED
-        }));
+        .with(own_bug(&run, &OF_RESPONSE, in_response));
     let has_keys = users::has_keys(&world);
     cluster::start(&world, planted, move |_, config| {
         config.set_services(ServiceList::new(&CATALOG));
@@ -281,6 +298,9 @@ pub async fn work(world: World) -> u64 {
             },
         ));
     }
+    others.push(spawn(&world, &sets, "subscriber", |world, host, sets| {
+        Reader::new(&world, &host, &sets).subscribe()
+    }));
     if users::has_keys(&world) {
         others.push(spawn(&world, &sets, "administrator", |world, host, _| {
             keys::run(world, host)

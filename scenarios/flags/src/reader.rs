@@ -55,16 +55,53 @@ impl Reader {
         let mut count = 0;
         while let Some(mut rng) = steps.next().await {
             let node = world.pick_node(&mut rng);
-            let mut set = rng.pick(&super::SETS).to_string();
-            while self.sets.get(&set).is_frozen {
-                set.push('_');
-            }
+            let set = self.pick_set(&mut rng);
             if !self.read(&mut rng, &set, node).await? {
                 world.mark("flag-unanswered");
             }
             count += 1;
         }
         Ok(count)
+    }
+
+    /// Follows a set on one node after another, as flagd's in-process providers do. They replace their flags with each
+    /// message, so a node that loses its quorum must end the stream without one. Returns the number of messages.
+    pub async fn subscribe(mut self) -> Checked<u64> {
+        let (world, host) = (self.client.world.clone(), self.client.host.clone());
+        let mut steps = world.steps(100..2_000);
+        let mut count = 0;
+        while let Some(mut rng) = steps.next().await {
+            self.client.node = world.pick_node(&mut rng);
+            let set = self.pick_set(&mut rng);
+            let opened_at = world.now();
+            let Some((mut stream, mut message)) = self.client.stream(&set, grpc::SYNC_FLAGS).await
+            else {
+                continue;
+            };
+            loop {
+                let samples = vec![generate::context(&mut rng)];
+                let observation = grpc::observe_definition(Ok(message), samples);
+                self.check(&set, opened_at, 0, &observation)
+                    .map_err(|violation| violation.at(self.client.node))?;
+                count += 1;
+
+                let remaining = world.horizon().saturating_sub(world.now());
+                match host.timeout(remaining, stream.message()).await {
+                    Ok(Ok(Some(next))) => message = next.to_vec(),
+                    Ok(Ok(None)) => break world.mark("flag-stream-ended"),
+                    _ => break,
+                }
+            }
+        }
+        Ok(count)
+    }
+
+    fn pick_set(&self, rng: &mut SeededRng) -> String {
+        let mut set = rng.pick(&super::SETS).to_string();
+        while self.sets.get(&set).is_frozen {
+            set.push('_');
+        }
+        set
     }
 
     /// Makes one read and checks it. Returns whether the node responded.

@@ -6,13 +6,15 @@ use holdfast_harness::{
     rest::ATTEMPT,
 };
 use holdfast_host::Host;
-use holdfast_http::grpc::{Channel, Status};
+use holdfast_http::grpc::{Channel, Replies, Status};
 use holdfast_sim::full::World;
 use serde_json::Value;
-use std::net::SocketAddr;
+use std::{net::SocketAddr, time::Duration};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 pub(super) const SELECTOR: &str = "flagd-selector";
+/// The time within which an open stream must deliver a change.
+pub(super) const STREAM_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A client of one node, with the reader's API key.
 pub(super) struct NodeClient {
@@ -84,7 +86,7 @@ impl NodeClient {
     }
 
     /// Opens a gRPC connection that selects a set.
-    pub async fn channel(&self, set: &str) -> Result<Channel, Status> {
+    async fn channel(&self, set: &str) -> Result<Channel, Status> {
         let mut channel = Channel::connect(&self.host, self.address()).await?;
         if let Some(value) = self.authorization() {
             channel = channel.with("authorization", &value);
@@ -93,6 +95,22 @@ impl NodeClient {
             channel = channel.with(SELECTOR, &format!("flagSetId={set}"));
         }
         Ok(channel)
+    }
+
+    /// Opens a gRPC stream. Returns it with its first message.
+    pub async fn stream(&self, set: &str, method: &'static str) -> Option<(Replies, Vec<u8>)> {
+        let opening = async {
+            let (mut requests, mut replies) = self.channel(set).await?.open(method).await?;
+            requests.send(&[])?;
+            requests.finish()?;
+            let first = replies.message().await?;
+            Ok::<_, Status>(first.map(|first| (replies, first.to_vec())))
+        };
+        self.host
+            .timeout(STREAM_TIMEOUT, opening)
+            .await
+            .ok()?
+            .ok()?
     }
 
     /// Makes a unary gRPC call. Returns the reply or the status code, or `None` if the node is unavailable.

@@ -7,7 +7,7 @@
 //!
 //! [`jobs`] generates the workload, [`shared`] holds the shared state, [`workload`] has the clients, and [`site`]
 //! serves the web. [`check`] runs the final checks: [`expect`] for job results, [`report`] for their text reports,
-//! and [`politeness`] for server logs.
+//! and [`politeness`] for server logs. [`report_file`] saves reports on the nodes' disks.
 
 mod check;
 mod compat;
@@ -17,6 +17,7 @@ mod jobs;
 mod planted_bugs;
 mod politeness;
 mod report;
+mod report_file;
 mod requester;
 mod shared;
 mod site;
@@ -73,6 +74,8 @@ pub const MARKS: &[&str] = &[
     "lease-taken-over",
     "page-turned",
     "performed-twice",
+    "report-left-partial",
+    "report-replaced",
     "robots-forbade",
     "row-retried",
     "shut-down-in-order",
@@ -299,11 +302,21 @@ impl Process for Checker {
 
     fn accompany<'a>(
         &'a self,
-        _host: &'a Host,
+        host: &'a Host,
         node: u32,
         running: &'a Node,
     ) -> BoxFuture<'a, Result<Infallible, LaunchFailure>> {
         self.shared.replicas.open(node, running.tables().clone());
-        Box::pin(std::future::pending())
+        let saver = report_file::Saver {
+            world: &self.shared.world,
+            host,
+            node,
+            tables: running.tables(),
+            bug: self.check_bug,
+        };
+        Box::pin(async move {
+            saver.run().await;
+            std::future::pending().await
+        })
     }
 }

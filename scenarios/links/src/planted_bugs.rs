@@ -16,6 +16,9 @@ pub(super) fn check_bug(run: &Run) -> Option<CheckMutant> {
         CheckMutant::UncheckedReportedAlive,
         CheckMutant::ScriptPageRead,
         CheckMutant::ReportCountsOnlyBroken,
+        CheckMutant::IncompleteReportPublished,
+        CheckMutant::ReportWrittenInPlace,
+        CheckMutant::ReportRenamedUnsynced,
     ];
     own_bug(run, &all, |bug| bug as u8)
 }
@@ -83,5 +86,14 @@ pub const BUGS: &[Planted] = planted_bugs! {
         "L13" "report-counts-only-broken" "holdfast-links" OfScenario(CheckMutant::ReportCountsOnlyBroken as u8),
             "common report bug: the summary is computed from the listed rows",
             "the report does not count the pages that were not read, or the links that were skipped";
+        "L14" "incomplete-report-published" "holdfast-links" OfScenario(CheckMutant::IncompleteReportPublished as u8),
+            "common command line bug: the output is kept whatever the exit code",
+            "the report of a cancelled check replaces a complete one";
+        "L15" "report-written-in-place" "holdfast-links" OfScenario(CheckMutant::ReportWrittenInPlace as u8),
+            "shell redirection, which truncates a file before the command runs",
+            "an interrupted check destroys the previous report";
+        "L16" "report-renamed-unsynced" "holdfast-links" OfScenario(CheckMutant::ReportRenamedUnsynced as u8),
+            "zero-length files after a rename without fsync, as on ext4 in 2009",
+            "a power failure destroys both the previous report and the new one";
     }
 };

@@ -18,7 +18,6 @@ struct Claim {
     #[serde(default)]
     bugs: Vec<String>,
     test: Option<String>,
-    gap: Option<String>,
     #[serde(default)]
     is_caveat: bool,
 }
@@ -93,7 +92,7 @@ fn each_guarantee_is_quoted_and_each_quotation_is_a_guarantee() {
 }
 
 #[test]
-fn each_guarantee_has_a_planted_bug_a_test_or_a_stated_gap() {
+fn each_guarantee_has_a_checker_and_a_planted_bug() {
     let planted = mutants();
     let properties: BTreeMap<String, String> =
         serde_json::from_str(&read("scenarios/regressions/properties.json")).unwrap();
@@ -116,10 +115,10 @@ fn each_guarantee_has_a_planted_bug_a_test_or_a_stated_gap() {
             assert!(exists, "{quote}: no test {test}");
         }
 
-        let is_covered = match claim.scenario {
-            Some(_) => !claim.bugs.is_empty(),
-            None => claim.test.is_some() || claim.is_caveat,
-        };
-        assert!(is_covered || claim.gap.is_some(), "{quote}: state the gap");
+        assert_eq!(
+            claim.bugs.is_empty(),
+            claim.is_caveat,
+            "{quote}: a claim needs a planted bug, unless it is a caveat"
+        );
     }
 }

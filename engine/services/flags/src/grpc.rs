@@ -8,7 +8,7 @@ mod messages {
 
 use crate::{
     LiveFlags, LiveSet, Sets,
-    ofrep::{selected, selector},
+    ofrep::{ResponseMutant, selected, selector},
     scopes::{EVALUATES, READS},
 };
 use holdfast_api::{
@@ -281,7 +281,7 @@ impl FlagdService {
     }
 
     /// Opens a message stream. When sets change, `next_message` returns the next message, if any.
-    fn open_stream<A: Send + 'static>(
+    fn open_stream<A: Default + Send + 'static>(
         &self,
         first_message: A,
         mut next_message: impl FnMut(&Sets) -> Option<A> + Send + 'static,
@@ -314,8 +314,14 @@ impl FlagdService {
                     matches!(first(updates.closed(), stop).await, First::One(()))
                 };
                 let updates = flags.next_change(&mut changed);
-                if !matches!(first(over, updates).await, First::Other(true)) {
-                    return;
+                match first(over, updates).await {
+                    First::Other(true) => {}
+                    First::Other(false)
+                        if flags.has_bug(ResponseMutant::UnconfirmedStreamEmpty) =>
+                    {
+                        next = Some(A::default());
+                    }
+                    _ => return,
                 }
             }
         });

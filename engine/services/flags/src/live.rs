@@ -5,6 +5,7 @@ use crate::{
     definitions::{changes, definition_of, sets},
     export::{Export, Written},
     holds::{self, Hold},
+    ofrep::ResponseMutant,
     subscribers::Subscribers,
     usage::Usage,
     usage_tables::Counts,
@@ -57,6 +58,7 @@ struct State {
     /// The time of the last request, while the task that follows the tables is running.
     followed: Option<Moment>,
     mutant: Option<Mutant>,
+    response_mutant: Option<ResponseMutant>,
 }
 
 /// The outcome of waiting for a change.
@@ -250,6 +252,14 @@ impl LiveFlags {
     /// Plants a bug.
     pub fn plant(&self, mutant: Option<Mutant>) {
         self.state().mutant = mutant;
+    }
+
+    pub(crate) fn plant_in_responses(&self, mutant: Option<ResponseMutant>) {
+        self.state().response_mutant = mutant;
+    }
+
+    pub(crate) fn has_bug(&self, bug: ResponseMutant) -> bool {
+        holdfast_planted::ENABLED && self.state().response_mutant == Some(bug)
     }
 
     /// Returns the sets, including every change acknowledged at least [`FRESH`] ago.

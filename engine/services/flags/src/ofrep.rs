@@ -31,6 +31,12 @@ const SELECTOR: &str = "flagd-selector";
 pub enum ResponseMutant {
     /// A bulk evaluation has no metadata of its own, and so names no version.
     VersionOmitted,
+    /// A node that cannot confirm its flags evaluates each to `false`.
+    UnconfirmedFlagHasValue,
+    /// A node that cannot confirm its flags sends GrowthBook an empty file.
+    UnconfirmedFileEmpty,
+    /// A node that cannot confirm its flags sends an empty message on flagd's streams.
+    UnconfirmedStreamEmpty,
 }
 
 /// Evaluates a flag.
@@ -231,6 +237,11 @@ async fn evaluate_flag(mut call: Call<'_>) -> Result<Response<ReplyBody>, Proble
                 json!({"key": key, "errorCode": "FLAG_NOT_FOUND", "errorDetails": problem.detail});
             return Ok(response(StatusCode::NOT_FOUND, fault.to_string()));
         }
+        Err(_) if live(call.parts).has_bug(ResponseMutant::UnconfirmedFlagHasValue) => {
+            let metadata = json!({"flagSetVersion": live(call.parts).version(name)});
+            let result = json!({"key": key, "value": false, "metadata": metadata});
+            return Ok(response(StatusCode::OK, result.to_string()));
+        }
         set => set?,
     };
     let result = live(call.parts).expose(&set, &key, &context);
@@ -271,8 +282,7 @@ async fn all(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         set.version
     );
     let stream = json!({"type": "sse", "endpoint": {"requestUri": events}});
-    let mutant = call.parts.get::<ResponseMutant>().copied();
-    let metadata = if planted!(mutant, ResponseMutant::VersionOmitted) {
+    let metadata = if live(call.parts).has_bug(ResponseMutant::VersionOmitted) {
         json!({})
     } else {
         json!({"flagSetVersion": set.version})

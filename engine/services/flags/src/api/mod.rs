@@ -32,7 +32,7 @@ pub use read::{
 
 use crate::{
     Drafts, Flags, LiveFlags, grpc::with_flagd, holds::Holds, libraries::PATHS,
-    ofrep::ResponseMutant, usage_tables::UsageTables,
+    usage_tables::UsageTables,
 };
 use apply::{ApplyFile, Restore};
 use browse::{ListSets, ShowTargeting};
@@ -87,11 +87,9 @@ const DEFINITION: Service = Service {
     begin: Some(|node| {
         let flags = LiveFlags::new(node.backend.clone());
         flags.plant(node.planted.get());
+        flags.plant_in_responses(node.planted.get());
         *node.grpc = with_flagd(std::mem::take(node.grpc), &flags, node.backend);
         node.parts.insert(flags);
-        if let Some(mutant) = node.planted.get::<ResponseMutant>() {
-            node.parts.insert(mutant);
-        }
     }),
     page: Some(include_str!("../console.js")),
 };

@@ -3,7 +3,7 @@
 use crate::{
     events::listen,
     live::live,
-    ofrep::{finish, json_body, tagged},
+    ofrep::{ResponseMutant, finish, json_body, tagged},
     subscribers::EventFormat,
 };
 use holdfast_api::{
@@ -31,7 +31,17 @@ fn with_stream(mut reply: Response<ReplyBody>) -> Response<ReplyBody> {
 
 pub(super) async fn features(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let flags = live(call.parts);
-    let set = flags.set(&set_name(&call)?, None).await?;
+    let name = set_name(&call)?;
+    let set = match flags.set(&name, None).await {
+        Err(problem)
+            if problem.kind != ProblemKind::NotFound
+                && flags.has_bug(ResponseMutant::UnconfirmedFileEmpty) =>
+        {
+            let file = json!({"features": {}, "flagSetVersion": flags.version(&name)});
+            return Ok(tagged(&call.head.headers, file.to_string()));
+        }
+        set => set?,
+    };
     Ok(with_stream(tagged(
         &call.head.headers,
         flags.fetch(&set, Library::GrowthBook).to_owned(),
