@@ -428,6 +428,14 @@ impl DiskMachine for Tables {
             .or_else(|| self.corruption.get().cloned())
     }
 
+    fn failure(&self) -> Option<DiskMachineError> {
+        let has_failed = self
+            .database
+            .as_ref()
+            .is_some_and(Database::has_failed_sync);
+        has_failed.then(|| fatal(Error::Deceived))
+    }
+
     fn scrub(
         &mut self,
         disk: &mut dyn Disk,

@@ -308,6 +308,12 @@ impl Database {
         self.health.corruption.as_deref()
     }
 
+    /// Returns whether a sync has failed, after which every call fails with [`Error::Deceived`].
+    #[doc(hidden)]
+    pub fn has_failed_sync(&self) -> bool {
+        self.health.sync_failed
+    }
+
     /// Removes the files that accompany a closed database, so that its file can be replaced with another.
     pub fn detach(disk: &mut dyn Disk, path: &Path) -> io::Result<()> {
         // The log goes first. Otherwise its pages could be applied to the other file.

@@ -177,6 +177,10 @@ impl<S: StateMachine> DiskTask<S> {
                     Work::Close => closes = true,
                 }
             }
+            // A scrub or a backup reports its error only to its caller, and no further command may come.
+            if let Some(error) = self.machine.failure() {
+                return Err(error.into());
+            }
             Ok(self.apply(disk, commands)?)
         })();
         (self, result.map(|()| closes))

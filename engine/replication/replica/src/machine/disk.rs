@@ -230,6 +230,13 @@ pub trait DiskMachine: Any + Send {
         None
     }
 
+    /// Returns the reason if a call has left the state machine unusable, as a failed sync does. The replica then stops,
+    /// as if a command had failed.
+    #[doc(hidden)]
+    fn failure(&self) -> Option<DiskMachineError> {
+        None
+    }
+
     /// Verifies about `bytes` of the stored data, starting at `offset`. Returns the next offset, or `None` at the end.
     /// The default implementation verifies nothing.
     fn scrub(
