@@ -461,9 +461,9 @@ impl Raft {
         self.finish();
     }
 
-    /// Reports that part of a large message was received from or delivered to `peer`. On a slow link, such a message
-    /// can block all others for longer than an election timeout. Partial progress counts as contact, so a follower does
-    /// not campaign and a leader does not step down.
+    /// Reports that part of a large message was received from `peer` or, on a leader, delivered to it. On a slow link,
+    /// such a message can block all others for longer than an election timeout. Partial progress counts as contact, so a
+    /// follower does not campaign and a leader does not step down.
     pub fn report_partial(&mut self, now: Nanos, peer: NodeId) {
         if self.role == Role::Follower && self.leader == Some(peer) {
             self.record_leader_contact(now, peer);

@@ -380,7 +380,7 @@ impl<S: StateMachine> Replica<S> {
         self.drain_raft(now);
     }
 
-    /// Reports that part of a large message was received from or delivered to `peer`.
+    /// Reports that part of a large message was received from `peer` or, on a leader, delivered to it.
     pub fn handle_partial(&mut self, now: Nanos, peer: NodeId) {
         self.raft.report_partial(now, peer);
         self.drain_raft(now);

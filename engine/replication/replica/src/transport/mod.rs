@@ -86,8 +86,10 @@ const MAX_INBOUND: usize = 256;
 pub(crate) enum PeerEvent {
     /// A message.
     Message(Message),
-    /// Part of a large message was received from or delivered to this peer.
+    /// Part of a large message was received from this peer.
     Partial(NodeId),
+    /// Part of a large message was delivered to this peer.
+    Delivered(NodeId),
     /// A peer with this data directory id has connected.
     Called(NodeId, u64),
     /// A peer is unreachable.
@@ -752,7 +754,7 @@ impl Acks {
             }
             let knows_changes = bytes.iter().all(|byte| *byte == ACKNOWLEDGED);
             if ack_state.is_long.load(Ordering::Relaxed) {
-                let _ = self.link.arrivals.send(PeerEvent::Partial(peer)).await;
+                let _ = self.link.arrivals.send(PeerEvent::Delivered(peer)).await;
             }
             if knows_changes && !ack_state.knows_changes.swap(true, Ordering::Relaxed) {
                 let _ = self.link.arrivals.send(PeerEvent::Met(peer)).await;
