@@ -2,7 +2,8 @@
 //!
 //! Requests reserve from a pool, of which a service may take half of what the other services leave. One request at a time
 //! may hold the *overdraft* instead. It lets a request run that is larger than the pool, and prevents a deadlock between
-//! requests that each hold a part of what they need. Services take turns for it.
+//! requests that each hold a part of what they need. Services take turns for it. Responses that are sent while their
+//! client's next message arrives have a second overdraft.
 
 use super::Budgets;
 use crate::protocol::{
@@ -43,6 +44,7 @@ struct Pool {
     services: Mutex<BTreeMap<&'static str, Share>>,
     released: Notify,
     overdraft: Arc<Semaphore>,
+    response_overdraft: Arc<Semaphore>,
     rejections: AtomicU64,
 }
 
@@ -81,6 +83,7 @@ impl MemoryBudget {
             services: Mutex::default(),
             released: Notify::new(),
             overdraft: Arc::new(Semaphore::new(1)),
+            response_overdraft: Arc::new(Semaphore::new(1)),
             rejections: AtomicU64::new(0),
         }))
     }
@@ -235,10 +238,24 @@ impl Reservation {
     /// # Errors
     /// `overloaded` if they are not available.
     pub fn try_set(&self, bytes: u64) -> Result<(), Problem> {
+        self.try_set_with(&self.0.pool.overdraft, bytes)
+    }
+
+    /// Like [`try_set`](Self::try_set), for a response on a WebSocket. Its client may send a large message meanwhile. With
+    /// one overdraft for both, each attempt at that exchange would fail.
+    ///
+    /// # Errors
+    /// `overloaded` if the bytes are not available.
+    #[doc(hidden)]
+    pub fn try_set_response(&self, bytes: u64) -> Result<(), Problem> {
+        self.try_set_with(&self.0.pool.response_overdraft, bytes)
+    }
+
+    fn try_set_with(&self, overdraft: &Arc<Semaphore>, bytes: u64) -> Result<(), Problem> {
         let own = &self.0;
         own.repay(bytes);
         if !own.try_resize(bytes) {
-            let permit = own.pool.overdraft.clone().try_acquire_owned();
+            let permit = overdraft.clone().try_acquire_owned();
             own.overdraw(permit.map_err(|_| self.overloaded())?, bytes);
         }
         Ok(())
@@ -490,6 +507,19 @@ mod tests {
         drop(next.expect("the first in the queue"));
         assert!(waiting[1].as_mut().now_or_never().is_none());
         assert!(waiting[2].as_mut().now_or_never().is_some());
+    }
+
+    #[tokio::test]
+    async fn one_message_and_one_response_may_exceed_the_pool_together() {
+        let host = host(Duration::ZERO);
+        let [message, response, other] = [(); 3].map(|()| Reservation::new(&host, "documents"));
+        assert!(response.try_set_response(1500 * KIB).is_ok());
+        assert!(message.try_set(1500 * KIB).is_ok());
+        assert!(other.try_set(1500 * KIB).is_err());
+        assert!(other.try_set_response(1500 * KIB).is_err());
+
+        drop(response);
+        assert!(other.try_set_response(1500 * KIB).is_ok());
     }
 
     #[tokio::test]

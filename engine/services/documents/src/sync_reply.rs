@@ -93,7 +93,7 @@ fn lend(step: u64, reply: Arc<Reply>) -> Parts {
 
 fn reserve(host: &Host, bytes: usize) -> Result<Reservation, Close> {
     let memory = Reservation::new(host, SERVICE_NAME);
-    let reserved = memory.try_set(bytes as u64);
+    let reserved = memory.try_set_response(bytes as u64);
     reserved.map(|()| memory).map_err(|_| Close::OVERLOADED)
 }
 
