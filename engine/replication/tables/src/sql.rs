@@ -118,7 +118,8 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the highest data version that any applied command required, or 0 if none required a version above 3.
-    pub(crate) fn version(&self) -> Result<u32, SqlError> {
+    #[doc(hidden)]
+    pub fn version(&self) -> Result<u32, SqlError> {
         self.connection
             .prepare_cached("PRAGMA user_version")?
             .query_row([], |row| row.get(0))

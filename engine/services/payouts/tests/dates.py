@@ -101,6 +101,14 @@ class Dates(Case):
         self.hear(statement(5000, (-1000, "A-A1", ""), day=-3))
         self.assertEqual(self.history(SOURCE, [-4, -3, 0]), [0, 1000, 1000])
 
+    def test_a_resolved_rejection_has_the_date_of_its_earlier_line(self):
+        self.open_bank()
+        self.send_one()
+        self.hear(status("A-A1", "RJCT", "MS03"))
+        self.hear(statement(5000, (-1000, "A-A1", ""), day=-3))
+        self.say("resolve", "a", "settled")
+        self.assertEqual(self.history(SOURCE, [-4, -3, 0]), [0, 1000, 1000])
+
     def test_a_date_in_a_closed_period_becomes_the_first_open_day(self):
         self.open_bank()
         self.engine("ledger", "open", "equity:retained", "--ledger", "978")

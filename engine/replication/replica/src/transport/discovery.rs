@@ -26,7 +26,7 @@ use tokio::{
 };
 
 /// The data version that this build can write. Older versions ignore command types that were added later.
-pub const DATA_VERSION: u32 = 31;
+pub const DATA_VERSION: u32 = 32;
 
 /// The group identity in the [`Hello`] of a caller that only requests a description of the group.
 pub(super) const PROBE_GROUP: u64 = u64::MAX;

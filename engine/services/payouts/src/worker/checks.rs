@@ -71,6 +71,11 @@ impl Task for Enable<'_> {
             if !enable_checks(self.0).await? {
                 return Err(NOT_UPGRADED.into());
             }
+            // Later rules depend on the recorded data version, which a single node does not record by itself.
+            match self.0.tables.record_version().await {
+                Ok(()) | Err(CallError::NotUpgraded) => {}
+                Err(error) => return Err(self.0.not_applied(error).into()),
+            }
             Ok(if upgrade(self.0).await? {
                 Next::OnWakeup
             } else {

@@ -361,7 +361,8 @@ impl ApplyContext<'_, '_> {
             attempt.status
         );
         // The reservation has ended, so this is a direct debit of the source instead of a post.
-        self.book(attempt, Step::Late)?;
+        let day = self.late_payment_day(attempt);
+        self.dated(day, |context| context.book(attempt, Step::Late))?;
         [Mark::Counts, Mark::Confirmed, Mark::Posted]
             .into_iter()
             .for_each(|mark| attempt.mark(mark));

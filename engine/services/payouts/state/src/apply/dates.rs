@@ -6,10 +6,14 @@
 use super::ApplyContext;
 use crate::{
     interlock::DAY,
-    store::{self, Attempt, Entry, Step},
+    store::{self, Attempt, Entry, Mark, Step},
     types::FileState,
 };
 use holdfast_tables::{SqlError, params};
+
+/// The data version from which an unpaid attempt keeps the day of its debit. The log records the version, so every replica
+/// switches at the same command.
+const DEBIT_DAY_SINCE: u32 = 32;
 
 /// The day on which the bank says that it moved money, in days since 1970.
 #[derive(Clone, Copy, Debug)]
@@ -103,6 +107,29 @@ impl ApplyContext<'_, '_> {
             .rev()
             .find(|(entry, _)| matches!(entry.step, Step::Post | Step::Late));
         Ok(payment.map(|(_, day)| BankDay::Credit(day)))
+    }
+
+    /// Keeps the day of a statement's debit of an unpaid attempt, which has no entry to date until it is resolved.
+    pub(super) fn keep_debit_day(
+        &self,
+        attempt: &mut Attempt,
+        stated: BankDay,
+    ) -> Result<(), SqlError> {
+        if let BankDay::Debit(day) = stated
+            && attempt.status.is_unpaid()
+            && self.tables().version()? >= DEBIT_DAY_SINCE
+        {
+            attempt.more.debit_day = Some(day);
+        }
+        Ok(())
+    }
+
+    /// Returns the day for a payment of an attempt that had ended as unpaid.
+    pub(super) fn late_payment_day(&self, attempt: &mut Attempt) -> Option<BankDay> {
+        let stated = attempt.more.debit_day.take();
+        // The line may have been unmatched since.
+        let stated = stated.filter(|_| attempt.is(Mark::Debited));
+        stated.map(BankDay::Debit).or(self.bank_day)
     }
 
     /// Excludes the entries written so far from corrections.

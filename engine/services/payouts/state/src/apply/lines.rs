@@ -253,10 +253,11 @@ impl ApplyContext<'_, '_> {
         };
         let mark = (!line.is_notification).then_some(mark);
         let mut is_new = false;
-        for attempt in attempts {
+        for mut attempt in attempts {
             // Only a statement is booked on the bank account, so only its date is final.
             if !line.is_notification {
                 self.correct_dates(&attempt, day)?;
+                self.keep_debit_day(&mut attempt, day)?;
             }
             is_new |= self.dated(Some(day), |context| {
                 context.apply_status_and_mark(attempt, &update, mark)

@@ -87,6 +87,9 @@ pub struct More {
     /// An unresolved rejection that arrived after settlement.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rejection: Option<Reason>,
+    /// The day on which a statement showed the payment of this unpaid attempt, in days since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub debit_day: Option<i64>,
 }
 
 /// An attempt, with the code and the source of its order.
