@@ -147,6 +147,7 @@ async fn simulate(world: World) -> u64 {
     holdfast_node_harness::start(&world, Default::default(), move |node, config| {
         configure(seed, node, config)
     });
+    cluster::repair_member_early(&world);
     let own = world.clone();
     let shop = world.client("shop", move |host| async move {
         let result = keep_shop(&own, &host).await;

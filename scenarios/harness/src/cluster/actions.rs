@@ -82,6 +82,9 @@ async fn run(operator: &Operator) -> Result<(), Violation> {
         world.note_event_effect(index, effect);
     }
     world.sleep_until(world.horizon()).await;
+    if let Some(minority) = minority.take_if(|_| operator.cluster.state().repairs_early) {
+        minority.repair().await?;
+    }
     operator.cluster.note_healed(world.now());
 
     operator.cluster.reached(Phase::Settling).await;

@@ -158,6 +158,13 @@ pub fn plant<M: Any + Send + Sync>(mutant: Option<M>) -> Planted {
     Planted::default().with(mutant)
 }
 
+/// Ends the fault of a [faulty member](crate::events::faulty_member) with the other faults. A run of several workloads needs
+/// this: they end at different times, and the final checks of each expect all members.
+#[doc(hidden)]
+pub fn repair_member_early(world: &World) {
+    world.shared::<Cluster>().state().repairs_early = true;
+}
+
 /// Waits until the faults have ended, the operator has finished, and all members have caught up.
 ///
 /// Call it when the workload's clients have ended, and before the final checks: if the plan has a
@@ -235,6 +242,8 @@ struct State {
     /// Each node's latest process.
     processes: BTreeMap<u32, Running>,
     healed_at: Duration,
+    /// Whether a faulty member is repaired when the other faults end.
+    repairs_early: bool,
     /// The backup that the plan's restore uses, if the workload has taken one.
     backup: Option<Vec<u8>>,
 }
