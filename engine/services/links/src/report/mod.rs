@@ -87,7 +87,7 @@ impl Report {
         self.writer.push(result, change, out);
     }
 
-    /// Sets the hosts that the job crawls. Otherwise they are those of its start URLs, which may redirect to others.
+    /// Sets the hosts that the job crawls. Otherwise they come from the start pages' results, which a filter may omit.
     pub(crate) fn set_crawled_hosts(&mut self, hosts: Vec<String>) {
         self.writer.set_crawled_hosts(hosts);
     }

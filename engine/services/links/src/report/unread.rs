@@ -58,16 +58,19 @@ impl Unread {
         if result.reason == SLOWED {
             self.slowed = Some(result.detail.clone());
         }
+        // Start pages come first. If one redirects to another host, the job crawls that host too.
         let is_start = result.source.is_none();
+        if is_start {
+            let redirected = result.final_url.as_deref().and_then(host);
+            self.scope.hosts.extend(redirected);
+        }
         if is_start && verdict == Verdict::Unverifiable && self.starts.len() < MAX_STARTS {
             let start = &result.target;
             let reason = &result.detail;
             self.starts.push(format!("{start}: {reason}"));
         }
-        if let Some(reason) = unread_reason(result)
-            && (is_start || self.is_own(&result.target))
-        {
-            *self.links.entry(reason).or_default() += 1;
+        if unread_reason(result).is_some() && (is_start || self.is_own(&result.target)) {
+            self.count(result);
         }
     }
 

@@ -486,6 +486,22 @@ fn reports_come_in_every_format() {
 }
 
 #[test]
+fn a_filtered_report_counts_unread_pages_on_the_host_to_which_the_start_page_redirects() {
+    let node = start();
+    let (entry, site) = (Site::start(), Site::start());
+    let redirect = format!("301 Moved Permanently\r\nLocation: {}", site.url("/"));
+    entry.change("/", redirect.leak());
+    site.change("/old", "401 Unauthorized");
+    let job = start_check(&node, &entry);
+    wait_until_over(&node, &job);
+
+    // The filter omits the start page's result.
+    let (_, report) = node.stream(&format!("{job}/report?format=text&filter=blocked"), &[]);
+    let expected = "not read: 1 link to pages that require authentication";
+    assert!(report.contains(expected), "{report}");
+}
+
+#[test]
 fn events_report_progress_and_the_end() {
     let node = start();
     let site = Site::start();

@@ -6,21 +6,27 @@ use holdfast_links::{
     report::{Format, Report, ReportOptions},
 };
 
-/// Returns whether a page that robots.txt disallows counts as not read. The job starts at two sites.
+/// Returns whether a page that robots.txt disallows counts as not read. The job starts at three sites, of which the last
+/// redirects to another host.
 fn is_counted(source: Option<&str>, target: &str, configure: fn(&mut JobOptions)) -> bool {
     let results = [
         LinkResult {
+            final_url: Some("https://www.blog.test/".to_owned()),
+            ..sample::link(1, None, "http://blog.test/")
+        },
+        LinkResult {
             final_url: Some("https://elsewhere.test/".to_owned()),
-            ..sample::link(1, Some("/"), "https://docs.example.org/away")
+            ..sample::link(2, Some("/"), "https://docs.example.org/away")
         },
         LinkResult {
             verdict: Some(Verdict::Unverifiable),
             reason: "robots".to_owned(),
-            ..sample::link(2, source, target)
+            ..sample::link(3, source, target)
         },
     ];
     let mut job = sample::job(&results);
     job.start_urls.push("http://shop.test:8080/a".to_owned());
+    job.start_urls.push("http://blog.test/".to_owned());
     configure(&mut job.options);
     let report = Report::whole(Format::Text, &job, &ReportOptions::default(), &results);
     report.contains("not read: 1 link disallowed by robots.txt")
@@ -31,6 +37,7 @@ fn unread_pages_count_on_every_site_that_is_crawled() {
     let is_counted = |target| is_counted(Some("/"), target, |_| ());
     assert!(is_counted("https://docs.example.org/admin"));
     assert!(is_counted("http://shop.test:8080/admin"));
+    assert!(is_counted("https://www.blog.test/admin"));
     assert!(!is_counted("http://shop.test/admin"));
     assert!(!is_counted("https://elsewhere.test/admin"));
     assert!(!is_counted("https://v2.docs.example.org/admin"));
