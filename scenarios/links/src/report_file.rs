@@ -10,6 +10,7 @@ use holdfast_links::{
 };
 use holdfast_replica::Consistency;
 use holdfast_sim::{
+    disk::SimDisk,
     draw::{Domain, SeededRng},
     full::World,
 };
@@ -24,6 +25,8 @@ use std::{
 const PROPERTY: &str = "report-file";
 const FILE: &str = "/report.txt";
 const PARTIAL: &str = "/report.txt.partial";
+/// An empty file that is created after the first report. It distinguishes a lost report from a new disk.
+const MARKER: &str = "/report.created";
 /// The content of the file on a new disk.
 const FIRST_REPORT: &[u8] = b"no broken links";
 /// The first entity of the RNG streams.
@@ -55,9 +58,11 @@ impl Saver<'_> {
         if SeededRng::new(seed, Domain::Workload, ENTITY).chance(0.5) {
             return;
         }
-        if self.read(FILE).is_none() {
-            let create =
-                |disk: &mut dyn Disk| write_durably(disk, Path::new("/"), &FILE[1..], FIRST_REPORT);
+        if self.read(MARKER).is_none() {
+            let create = |disk: &mut dyn Disk| {
+                write_durably(disk, Path::new("/"), &FILE[1..], FIRST_REPORT)?;
+                write_durably(disk, Path::new("/"), &MARKER[1..], b"")
+            };
             if self.host.blocking(create).await.is_err() {
                 return;
             }
@@ -89,6 +94,7 @@ impl Saver<'_> {
             (Some(report), Status::Completed) => {
                 self.world.mark("report-replaced");
                 self.expect(FILE, Some(report), "the new report");
+                self.check_durable();
             }
             (Some(report), _) => {
                 self.world.mark("report-left-partial");
@@ -149,6 +155,14 @@ impl Saver<'_> {
                 FILE,
                 &format!("a whole report of a completed job {occasion}"),
             );
+        }
+    }
+
+    fn check_durable(&self) {
+        let unsynced = |disk: &mut SimDisk| disk.unsynced(Path::new(FILE));
+        if self.world.disk(self.node, unsynced).is_some() {
+            let message = format!("{FILE}: a power failure could undo the replacement");
+            self.world.fail(PROPERTY, message, Some(self.node));
         }
     }
 
