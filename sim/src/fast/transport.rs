@@ -2,7 +2,7 @@
 
 use super::{cluster::Cluster, node::Running, workload::Workload};
 use crate::draw::{Domain, SeededRng};
-use holdfast_raft::Nanos;
+use holdfast_raft::{Nanos, Role};
 
 /// The entity of [`Domain::Scenario`] that selects the seeds with such reports.
 const REPORTS: u64 = 1 << 46;
@@ -24,7 +24,10 @@ impl<W: Workload> Cluster<W> {
                 running.replica.handle_unreachable(now, peer);
             });
         } else if bytes >= LONG_MESSAGE_BYTES {
-            for (node, other) in [(to, from), (from, to)] {
+            // Only a leader counts the delivery of its own message as contact.
+            let sender = self.nodes[from as usize].running.as_ref();
+            let leads = sender.is_some_and(|sender| sender.replica.raft().role() == Role::Leader);
+            for (node, other) in [(to, from)].into_iter().chain(leads.then_some((from, to))) {
                 let peer = u64::from(other) + 1;
                 self.report(node, "partial_message", |running, now| {
                     running.monitor.contact(now, peer);
