@@ -69,6 +69,8 @@ impl Program {
             command.args(peers.map(|(port, id)| format!("--peer={id}=127.0.0.1:{port}")));
             command.args(["--set=kv.history_versions=0", "--set=kv.history_bytes=0"]);
             command.arg("--set=kv.memory_bytes=512KiB");
+            // Like etcd, it then waits for a stalled watcher, however long a busy machine takes to run a test.
+            command.arg("--set=limits.write_timeout=1h");
             command.args(["--set=etcd.password_rounds=10", "--set=etcd.publish=true"]);
             return command;
         }
