@@ -2,7 +2,7 @@
 
 use super::{cluster::Cluster, node::Running, workload::Workload};
 use crate::draw::{Domain, SeededRng};
-use holdfast_raft::{Nanos, Role};
+use holdfast_raft::Nanos;
 
 /// The entity of [`Domain::Scenario`] that selects the seeds with such reports.
 const REPORTS: u64 = 1 << 46;
@@ -18,22 +18,20 @@ pub(super) fn has_reports(seed: u64) -> bool {
 impl<W: Workload> Cluster<W> {
     /// Makes the reports that precede the arrival of a message of this size.
     pub(super) fn report_arrival(&mut self, from: u32, to: u32, bytes: usize) {
+        let (sender, receiver) = (u64::from(from) + 1, u64::from(to) + 1);
         if self.nodes[to as usize].running.is_none() {
-            let peer = u64::from(to) + 1;
             self.report(from, "unreachable_report", |running, now| {
-                running.replica.handle_unreachable(now, peer);
+                running.replica.handle_unreachable(now, receiver);
             });
         } else if bytes >= LONG_MESSAGE_BYTES {
-            // Only a leader counts the delivery of its own message as contact.
-            let sender = self.nodes[from as usize].running.as_ref();
-            let leads = sender.is_some_and(|sender| sender.replica.raft().role() == Role::Leader);
-            for (node, other) in [(to, from)].into_iter().chain(leads.then_some((from, to))) {
-                let peer = u64::from(other) + 1;
-                self.report(node, "partial_message", |running, now| {
-                    running.monitor.contact(now, peer);
-                    running.replica.handle_partial(now, peer);
-                });
-            }
+            self.report(to, "partial_message", |running, now| {
+                running.monitor.contact(now, sender);
+                running.replica.handle_partial(now, sender);
+            });
+            self.report(from, "partial_message", |running, now| {
+                running.monitor.contact(now, receiver);
+                running.replica.handle_delivered(now, receiver);
+            });
         }
     }
 

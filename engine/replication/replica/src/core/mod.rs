@@ -380,10 +380,19 @@ impl<S: StateMachine> Replica<S> {
         self.drain_raft(now);
     }
 
-    /// Reports that part of a large message was received from `peer` or, on a leader, delivered to it.
+    /// Reports that part of a large message was received from `peer`.
     pub fn handle_partial(&mut self, now: Nanos, peer: NodeId) {
         self.raft.report_partial(now, peer);
         self.drain_raft(now);
+    }
+
+    /// Reports that part of a large message was delivered to `peer`. Only a leader counts that as contact: a follower's
+    /// upload does not show that the peer still leads it. The peer may have been deposed, or have removed this node.
+    #[doc(hidden)]
+    pub fn handle_delivered(&mut self, now: Nanos, peer: NodeId) {
+        if self.raft.role() == Role::Leader {
+            self.handle_partial(now, peer);
+        }
     }
 
     // ---- Commands ----

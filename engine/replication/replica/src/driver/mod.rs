@@ -52,7 +52,7 @@ use disk_task::Work;
 use files::FileWork;
 use findings::Findings;
 use holdfast_host::{Execution, Host, Moment, Sleep, TaskHandle, race::yield_now};
-use holdfast_raft::{Configuration, Index, NodeId, Role};
+use holdfast_raft::{Configuration, Index, NodeId};
 use integrity::VersionCheck;
 use propose::Proposed;
 use std::{
@@ -395,10 +395,7 @@ impl<S: StateMachine> Driver<S> {
             }
             Input::PeerEvent(PeerEvent::Partial(peer)) => self.replica.handle_partial(now, peer),
             Input::PeerEvent(PeerEvent::Delivered(peer)) => {
-                // A follower's upload does not show that the peer still leads it: it may have been deposed, or have removed this node.
-                if self.replica.raft().role() == Role::Leader {
-                    self.replica.handle_partial(now, peer);
-                }
+                self.replica.handle_delivered(now, peer);
             }
             Input::PeerEvent(PeerEvent::Met(peer)) => {
                 self.is_rejected = false;
