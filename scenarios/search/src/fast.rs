@@ -204,7 +204,10 @@ impl World {
         if process.begun.is_some() || process.merged.is_some() {
             self.machine.note("written-during-merge");
         }
-        let count = self.machine.draws.magnitude(1, self.ids / 4 + 2);
+        // A tiny buffer seals a segment per document. Thousands of those, replayed at each restart, would take minutes.
+        let buffer_limit = self.options.store.buffer_bytes as u64 / 16;
+        let max_count = buffer_limit.min(self.ids / 4 + 2);
+        let count = self.machine.draws.magnitude(1, max_count);
         let (writes, effects): (Vec<_>, _) = (0..count).map(|_| self.write()).unzip();
         let log = &mut self.machine.log;
         log.call(|| format!("write {}", abbreviate(writes.iter().map(describe))));
