@@ -20,7 +20,7 @@ const PACKAGES: [(&str, &str, &[&str]); 9] = [
         "engine/replication/replica",
         &["holdfast-log", "holdfast-raft"],
     ),
-    ("holdfast-kv", "engine/services/kv", &["holdfast-replica"]),
+    ("holdfast-kv", "engine/kv", &["holdfast-replica"]),
     ("holdfast-sim", "sim", &["holdfast-replica", "madsim"]),
     (
         "holdfast-scenarios",
@@ -148,12 +148,12 @@ fn clean_workspace_has_no_findings() {
 fn a_service_that_opens_a_file_is_found() {
     let fixture = Fixture::build();
     fixture.append(
-        "engine/services/kv/src/lib.rs",
+        "engine/kv/src/lib.rs",
         "\n/// Reads it.\npub fn read() -> Vec<u8> {\n    std::fs::read(\"x\").unwrap()\n}\n",
     );
     assert_eq!(
         fixture.finding(),
-        "engine/services/kv/src/lib.rs:5: [host] `std::fs`; use the `Disk` that `Host::blocking` provides"
+        "engine/kv/src/lib.rs:5: [host] `std::fs`; use the `Disk` that `Host::blocking` provides"
     );
 }
 
@@ -303,12 +303,12 @@ fn a_dev_dependency_on_a_higher_layer_is_found() {
 #[test]
 fn a_simulator_in_the_engine_is_found() {
     let fixture = Fixture::build();
-    fixture.depend("engine/services/kv", "madsim");
+    fixture.depend("engine/kv", "madsim");
     let findings = fixture.findings();
     let paths: Vec<&Path> = findings.iter().map(|f| f.file.as_path()).collect();
     assert_eq!(
         paths,
-        [Path::new("engine/services/kv/Cargo.toml")],
+        [Path::new("engine/kv/Cargo.toml")],
         "{findings:#?}"
     );
     assert_eq!(
@@ -337,7 +337,7 @@ fn transitive_simulator_dependency_is_reported() {
 #[test]
 fn service_that_could_build_dynamic_sql_is_reported() {
     let fixture = Fixture::build();
-    fixture.depend("engine/services/kv", "rusqlite");
+    fixture.depend("engine/kv", "rusqlite");
     let finding = fixture.finding();
     assert!(finding.contains("a dependency on rusqlite"), "{finding}");
     for code in [
@@ -345,7 +345,7 @@ fn service_that_could_build_dynamic_sql_is_reported() {
         "fn f(s: Box<str>) -> &'static str { Box::leak(s) }",
     ] {
         let fixture = Fixture::build();
-        fixture.append("engine/services/kv/src/lib.rs", &format!("{code}\n"));
+        fixture.append("engine/kv/src/lib.rs", &format!("{code}\n"));
         let finding = fixture.finding();
         assert!(
             finding.contains("`leak`; SQL statements must be static"),

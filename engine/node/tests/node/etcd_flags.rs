@@ -298,7 +298,7 @@ fn yaml_config_file_is_equivalent_to_flags() {
 fn every_flag_is_listed_once_and_in_its_class_in_the_manual() {
     let names: BTreeSet<&str> = FLAGS.iter().map(|flag| flag.name).collect();
     assert_eq!(names.len(), FLAGS.len());
-    let manual = include_str!("../../../services/kv/flags/README.md");
+    let manual = include_str!("../../../kv/flags/README.md");
     let help = help();
     for flag in FLAGS {
         let heading = match flag.class {
