@@ -260,7 +260,7 @@ pub fn bytes_hash(bytes: &[u8]) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rand_chacha::rand_core::RngCore;
+    use rand_chacha::rand_core::Rng;
 
     /// Whether the population count over many words is what fair bits give: 6 standard deviations are allowed.
     fn looks_fair(words: impl Iterator<Item = u64>) {

@@ -10,7 +10,7 @@ use holdfast_client::{
     },
 };
 use holdfast_host::{Host, tokio_host::make_files_private};
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use std::{
     io::{self, Write},
     path::{Path, PathBuf},

@@ -9,7 +9,7 @@ use crate::{
 };
 use holdfast_host::Host;
 use holdfast_replica::{Mutant, RecoveryId};
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use std::time::Duration;
 
 /// The number of retries when another process holds the directory lock, and the interval between them.

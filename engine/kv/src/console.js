@@ -1,17 +1,17 @@
 // Data > Key-value
 
-import { bytes, count } from "../../../cluster/src/console/format.js";
-import { get, HttpError, path, send } from "../../../cluster/src/console/http.js";
+import { bytes, count } from "../../cluster/src/console/format.js";
+import { get, HttpError, path, send } from "../../cluster/src/console/http.js";
 import {
   button, card, confirmed, empty, field, form, formDialog, h, heading, input, link, list, loader, navigate, quiet, row, searchBox, table, toast,
-} from "../../../cluster/src/console/ui.js";
+} from "../../cluster/src/console/ui.js";
 
 /** @typedef {{key: string, value?: string, version: number, mod_revision: number}} Pair The key is percent-encoded, the value base64. */
 
 const PREVIEW_CHARS = 120;
 const MAX_VERSIONS = 20;
 
-/** @type {import("../../../cluster/src/console/ui.js").Page} */
+/** @type {import("../../cluster/src/console/ui.js").Page} */
 export const page = (main, _, [view, key]) => (view === "key" ? edit(main, key) : browse(main));
 
 /** @param {string} key */
@@ -71,7 +71,7 @@ const create = () => {
 /** @param {HTMLElement} main */
 function browse(main) {
   const prefix = searchBox("The beginning of the keys", () => keys.refresh());
-  /** @type {import("../../../cluster/src/console/ui.js").Column<Pair>[]} */
+  /** @type {import("../../cluster/src/console/ui.js").Column<Pair>[]} */
   const layout = [
     ["Key", ({ key }) => link(readable(key), "kv", "key", key), "wide"],
     ["Value", preview, "wide"],

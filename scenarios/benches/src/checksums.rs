@@ -7,7 +7,7 @@ use holdfast_record::worker::BenchRow;
 use holdfast_sqlite::{Database, Error, Options};
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 use rusqlite::{Connection, OpenFlags, TransactionBehavior};
 use std::{ffi::CStr, path::Path, time::Duration};

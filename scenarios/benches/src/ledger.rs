@@ -12,7 +12,7 @@ use holdfast_node::Node;
 use holdfast_record::worker::BenchRow;
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 use std::{
     fs::File,

@@ -11,7 +11,7 @@ use holdfast_host::{Host, Stream, tokio_host};
 use holdfast_record::worker::BenchRow;
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 use std::{
     net::SocketAddr,

@@ -3,7 +3,7 @@
 use crate::Log;
 use holdfast_host::{Datagrams, Host};
 use holdfast_sim::full::{Returned, World};
-use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use rand_chacha::{ChaCha8Rng, rand_core::Rng};
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
     fmt::{Debug, Display},

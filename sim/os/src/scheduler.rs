@@ -4,7 +4,7 @@
 use crate::{Machine, abort_run, lock, overrides::Clocks, turn::Turn};
 use holdfast_host::Moment;
 use holdfast_sim::full::ProcessContext;
-use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use rand_chacha::{ChaCha8Rng, rand_core::Rng};
 use std::{
     cell::Cell,
     ptr,

@@ -1,6 +1,6 @@
 //! Gates a process's tasks on its state: alive or dead, running or paused.
 
-use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use rand_chacha::{ChaCha8Rng, rand_core::Rng};
 use std::{
     sync::{
         Mutex, PoisonError,

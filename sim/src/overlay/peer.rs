@@ -2,7 +2,7 @@
 
 use crate::draw::{Domain, SeededRng};
 use holdfast_kademlia::{Id, Node};
-use rand::RngCore;
+use rand::Rng;
 use std::net::SocketAddrV4;
 
 /// A node's random number generator. It takes 16 bytes, and each word is a function of seed, node, incarnation and
@@ -18,7 +18,7 @@ impl Chance {
     }
 }
 
-impl RngCore for Chance {
+impl Rng for Chance {
     fn next_u32(&mut self) -> u32 {
         (self.0.bits() >> 32) as u32
     }

@@ -267,7 +267,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         let id = self.id_at(node, &mut chance);
         // Backdate the start by up to fifteen minutes, so that nodes created together are not synchronized.
         let ago = if self.now == BEGIN {
-            below(rand::RngCore::next_u64(&mut chance), super::fill::SPREAD_NS)
+            below(rand::Rng::next_u64(&mut chance), super::fill::SPREAD_NS)
         } else {
             0
         };

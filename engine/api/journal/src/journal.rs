@@ -7,7 +7,7 @@ use holdfast_api::{
 };
 use holdfast_host::Moment;
 use holdfast_replica::{Cluster, Gossip, Standing};
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard, OnceLock, atomic::AtomicU64},

@@ -26,7 +26,7 @@ pub use upload::Upload;
 use bytes::Bytes;
 use directory::Directory;
 use holdfast_host::{BoxFuture, Host};
-use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use rand_chacha::{ChaCha8Rng, rand_core::Rng};
 use s3::Bucket;
 use std::{
     fmt, io,

@@ -25,7 +25,7 @@ use describe::describe;
 use holdfast_host::{BoxFuture, Host, Moment};
 use holdfast_secrets::api_key::ApiKey;
 use http::{HeaderName, Method};
-use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use rand_chacha::{ChaCha8Rng, rand_core::Rng};
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
     sync::{

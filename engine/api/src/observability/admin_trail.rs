@@ -16,7 +16,7 @@ use crate::{
 };
 use holdfast_host::{Disk, Host, race::both, read_file, write_durably};
 use holdfast_tables::{Caller, Change, Fault, Idempotency, Schema, Service, TablesHandle};
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::VecDeque,

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use core::fmt::NumBuffer;
 use holdfast_host::Host;
 use http::{HeaderMap, HeaderName, HeaderValue};
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The request id header, used in both requests and responses.

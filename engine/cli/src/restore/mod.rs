@@ -25,7 +25,7 @@ use holdfast_cluster::{
     config::ClusterSection,
 };
 use holdfast_host::{FrozenFile, Host, UnixTime, read_file, tokio_host::make_files_private};
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use std::{path::PathBuf, process::ExitCode, sync::Arc};
 
 /// Maximum size of a file with private keys.

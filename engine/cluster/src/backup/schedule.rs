@@ -9,7 +9,7 @@ use holdfast_api::auth::Actor;
 use holdfast_objects::{S3Section, Store, Upload};
 use holdfast_planted::{minority::Mutant, planted};
 use holdfast_replica::{Consistency, GroupCommand};
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use std::{error::Error, time::Duration};
 
 /// The maximum delay after a failed backup, and between two looks at the wall clock.

@@ -1,43 +1,72 @@
 //! Switches for planted bugs: known defects that measure what the simulator finds.
 //!
-//! A crate lists its bugs in an enum `Mutant`, and the simulator selects at most one through a `mutant` field. The selection is a
-//! field and not a global, because those fields are public, and a scenario may plant a bug in only some of its nodes.
+//! Production code puts the faulty branch behind [`planted!`]. The simulator calls [`select`] on the thread that runs the
+//! simulated nodes, so tests in other threads are not affected.
 //!
 //! ```
 //! use holdfast_planted::planted;
 //!
-//! #[derive(Clone, Copy, PartialEq)]
-//! enum Mutant {
-//!     SyncSkipped,
+//! fn syncs() -> bool {
+//!     !planted!("sync-skipped")
 //! }
 //!
-//! fn syncs(mutant: Option<Mutant>) -> bool {
-//!     !planted!(mutant, SyncSkipped)
-//! }
+//! let selection = holdfast_planted::select(Some("sync-skipped"));
+//! assert_eq!(syncs(), !holdfast_planted::ENABLED);
 //!
-//! assert!(syncs(None));
-//! assert_eq!(syncs(Some(Mutant::SyncSkipped)), !holdfast_planted::ENABLED);
+//! drop(selection);
+//! assert!(syncs());
 //! ```
 
-// Every scenario knows these two types through its `Switch`, but should not link their services.
-pub mod links;
-pub mod peers;
-
-#[doc(hidden)]
-pub mod minority;
+use std::{cell::Cell, marker::PhantomData};
 
 /// Whether this build contains planted bugs: with the feature `enabled`, and in every build with debug assertions.
 pub const ENABLED: bool = cfg!(any(feature = "enabled", debug_assertions));
 
-/// Tests whether a bug is selected. Without [`ENABLED`] it is a constant `false`, and the compiler removes the bug.
-///
-/// The first argument is an `Option` of the bugs' enum. The second is a variant of `Mutant`, or any other expression of that type.
+thread_local! {
+    static SELECTED: Cell<Option<&'static str>> = const { Cell::new(None) };
+}
+
+/// Tests whether the bug with this name is selected. Without [`ENABLED`] it is a constant `false`, and the compiler removes
+/// the bug.
 #[macro_export]
 macro_rules! planted {
-    ($selected:expr, $variant:ident $(,)?) => {
-        $crate::planted!($selected, Mutant::$variant)
+    ($name:literal) => {
+        ($crate::ENABLED && $crate::is_selected($name))
     };
-    ($selected:expr, $bug:expr $(,)?) => {
-        ($crate::ENABLED && $selected == Some($bug))
-    };
+}
+
+/// Selects a bug, or none, on this thread until the result is dropped.
+///
+/// A checker that runs production code as its reference selects `None` meanwhile. It must not await before it drops the result,
+/// because all simulated nodes share the thread.
+pub fn select(name: Option<&'static str>) -> Selection {
+    Selection {
+        previous: SELECTED.replace(name),
+        _not_send: PhantomData,
+    }
+}
+
+/// Returns the name of the bug that is selected on this thread.
+pub fn selected() -> Option<&'static str> {
+    SELECTED.get()
+}
+
+/// Tests whether the bug with this name is selected on this thread. Production code uses [`planted!`].
+#[inline]
+pub fn is_selected(name: &str) -> bool {
+    SELECTED.get() == Some(name)
+}
+
+/// Restores the previous selection when it is dropped.
+#[must_use = "the bug is selected only until this is dropped"]
+#[derive(Debug)]
+pub struct Selection {
+    previous: Option<&'static str>,
+    _not_send: PhantomData<*const ()>,
+}
+
+impl Drop for Selection {
+    fn drop(&mut self) {
+        SELECTED.set(self.previous);
+    }
 }

@@ -1,7 +1,7 @@
 //! API keys, their ids and their hashes.
 
 use data_encoding::HEXLOWER;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use ring::digest::{SHA256, digest};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
@@ -113,7 +113,7 @@ impl ApiKey {
 
     /// Generates a new key. `rng` must come from a host: in production that is a ChaCha stream with a 256-bit seed from
     /// the operating system.
-    pub fn generate(rng: &mut impl RngCore) -> ApiKey {
+    pub fn generate(rng: &mut impl Rng) -> ApiKey {
         let mut bytes = [0; 40];
         rng.fill_bytes(&mut bytes);
         let (id, secret) = bytes.split_at(8);

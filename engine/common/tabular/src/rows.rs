@@ -195,7 +195,7 @@ impl<'a> Reader<'a> {
 mod tests {
     use super::*;
     use crate::{Quoting, RowWriter};
-    use rand::{Rng, SeedableRng, seq::IndexedRandom};
+    use rand::{RngExt, SeedableRng, seq::IndexedRandom};
     use std::assert_matches;
 
     #[test]

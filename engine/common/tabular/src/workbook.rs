@@ -183,7 +183,7 @@ fn time_text(time: &ExcelDateTime) -> String {
 #[cfg(test)]
 mod tests {
     use crate::{Error, Options, read, unpack::tests::zip};
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
     use std::assert_matches;
 
     const ROWS: &str = r#"<row r="1"><c r="A1" t="s"><v>0</v></c><c r="C1" t="inlineStr"><is><t>day</t></is></c></row>

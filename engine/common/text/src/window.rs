@@ -126,7 +126,7 @@ impl BufRead for Window<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rand::{Rng, SeedableRng, seq::IndexedRandom};
+    use rand::{RngExt, SeedableRng, seq::IndexedRandom};
 
     #[test]
     fn characters_split_across_blocks_decode_correctly() {

@@ -1,5 +1,5 @@
 use super::{Site, table};
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use std::collections::BTreeSet;
 
 table! { "entropy":

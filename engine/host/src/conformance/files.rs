@@ -4,7 +4,7 @@ use super::{Site, pattern_from, table};
 use crate::{Disk, FileId, OpenMode, read_exact_at, read_file, write_all_at};
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 use std::{io, path::Path};
 

@@ -60,6 +60,6 @@ struct OsEntropy;
 
 impl Entropy for OsEntropy {
     fn rng(&self, _purpose: &str) -> ChaCha8Rng {
-        ChaCha8Rng::from_os_rng()
+        ChaCha8Rng::try_from_rng(&mut rand::rngs::SysRng).expect("the system provides entropy")
     }
 }

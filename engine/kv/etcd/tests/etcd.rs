@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use holdfast_etcd::{Json, Message, Method, messages::*};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::json;
 

@@ -9,7 +9,7 @@ use holdfast_api::{
 };
 use holdfast_host::{BoxFuture, Host};
 use http::{HeaderName, Method};
-use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use rand_chacha::{ChaCha8Rng, rand_core::Rng};
 use serde_json::{Value, json};
 use std::{
     sync::{

@@ -9,7 +9,7 @@ use crate::{
 use holdfast_api::{percent_encode, rfc3339};
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 use crate::{Clock, Siblings};
 use holdfast_planted::planted;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A bug that Riak once had, planted in a [`Server`]. Takes effect only with debug assertions enabled.
@@ -55,7 +55,7 @@ pub struct Server<K, V> {
 
 impl<K: Ord + Clone, V: Clone> Server<K, V> {
     /// Creates an empty server with a random actor id from `rng`.
-    pub fn new(rng: &mut impl RngCore, mutant: Option<Mutant>) -> Self {
+    pub fn new(rng: &mut impl Rng, mutant: Option<Mutant>) -> Self {
         let mut server = Server {
             name: 0,
             reflects: Clock::default(),
@@ -68,7 +68,7 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
     }
 
     /// Picks a new actor id. Required after every restart from disk, which may be missing the latest writes.
-    pub fn rename(&mut self, rng: &mut impl RngCore) {
+    pub fn rename(&mut self, rng: &mut impl Rng) {
         if planted!(self.mutant, NameKept) && self.name != 0 {
             return;
         }

@@ -271,7 +271,7 @@ mod tests {
     use super::*;
     use rand_chacha::{
         ChaCha8Rng,
-        rand_core::{RngCore, SeedableRng},
+        rand_core::{Rng, SeedableRng},
     };
 
     #[test]

@@ -2,7 +2,7 @@
 
 use crate::{Mutant, Nanos, SECOND};
 use holdfast_planted::planted;
-use rand::{Rng, RngCore};
+use rand::{RngExt, Rng};
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 /// The maximum reconnect backoff for a configured peer and for any other host.
@@ -102,7 +102,7 @@ impl Hosts {
     }
 
     /// Adds a host. If the cache is full, replaces the worse of two random entries. Returns whether the host was added.
-    pub fn add(&mut self, address: SocketAddrV4, rng: &mut dyn RngCore) -> bool {
+    pub fn add(&mut self, address: SocketAddrV4, rng: &mut dyn Rng) -> bool {
         if self.find(address).is_some() {
             return false;
         }
@@ -125,7 +125,7 @@ impl Hosts {
     }
 
     /// Records a failed connection attempt or a closed link. The backoff doubles with each consecutive failure.
-    pub fn failed(&mut self, address: SocketAddrV4, now: Nanos, rng: &mut dyn RngCore) {
+    pub fn failed(&mut self, address: SocketAddrV4, now: Nanos, rng: &mut dyn Rng) {
         if planted!(self.mutant, HostsForgotten) {
             return self.remove(address);
         }
@@ -161,7 +161,7 @@ impl Hosts {
     pub fn choose(
         &self,
         now: Nanos,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         is_free: impl Fn(SocketAddrV4, bool) -> bool,
     ) -> Result<SocketAddrV4, Nanos> {
         let (before, after) = self.hosts.split_at(rng.random_range(0..=self.hosts.len()));

@@ -1,7 +1,7 @@
 //! Identifiers of messages, servents and files.
 
 use data_encoding::{BASE32_NOPAD, HEXLOWER, HEXLOWER_PERMISSIVE};
-use rand::RngCore;
+use rand::Rng;
 use std::{fmt, str::FromStr};
 
 /// A message or servent GUID.
@@ -10,7 +10,7 @@ pub struct Guid(pub [u8; 16]);
 
 impl Guid {
     /// Generates a random GUID with the two marker bytes of Gnutella 0.6.
-    pub fn random(rng: &mut dyn RngCore) -> Guid {
+    pub fn random(rng: &mut dyn Rng) -> Guid {
         let mut bytes = [0; 16];
         rng.fill_bytes(&mut bytes);
         (bytes[8], bytes[15]) = (0xff, 0);

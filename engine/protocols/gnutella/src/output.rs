@@ -1,7 +1,7 @@
 //! The actions and events that a servent emits.
 
 use crate::{Guid, Nanos, Role, Sha1};
-use rand::RngCore;
+use rand::Rng;
 use std::{net::SocketAddrV4, ops::Range};
 
 /// The id of one of a servent's connections.
@@ -30,7 +30,7 @@ pub struct Turn<'a> {
     /// The current time on a monotonic clock.
     pub now: Nanos,
     /// The source of all randomness. It generates message ids, so untrusted peers should not be able to predict it.
-    pub rng: &'a mut dyn RngCore,
+    pub rng: &'a mut dyn Rng,
     /// The buffer that collects the servent's actions and events.
     pub out: &'a mut Outbox,
 }

@@ -1,6 +1,6 @@
 //! Node ids and storage keys, and the XOR distance between them.
 
-use rand::Rng;
+use rand::RngExt;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::{fmt, str::FromStr};
 use thiserror::Error;
@@ -38,7 +38,7 @@ impl Id {
     }
 
     /// Generates a uniformly random id.
-    pub fn random(rng: &mut impl Rng) -> Id {
+    pub fn random(rng: &mut impl RngExt) -> Id {
         let mut bytes = [0; Id::LEN];
         rng.fill_bytes(&mut bytes);
         Id(bytes)
@@ -48,7 +48,7 @@ impl Id {
     ///
     /// All ids in a bucket share such a prefix, so a bucket refresh uses this to choose its target (BEP 5, "Routing
     /// Table").
-    pub fn random_with_prefix(self, bits: u32, rng: &mut impl Rng) -> Id {
+    pub fn random_with_prefix(self, bits: u32, rng: &mut impl RngExt) -> Id {
         let random = Id::random(rng);
         let mut bytes = self.0;
         for (i, byte) in bytes.iter_mut().enumerate() {
@@ -62,7 +62,7 @@ impl Id {
 
     /// Returns a random id that shares exactly its first `bits` bits with `self` and differs in the next. Returns
     /// `None` if `bits` is 160 or more.
-    pub fn random_at_depth(self, bits: u32, rng: &mut impl Rng) -> Option<Id> {
+    pub fn random_at_depth(self, bits: u32, rng: &mut impl RngExt) -> Option<Id> {
         (bits < Id::BITS).then(|| self.with_flipped(bits).random_with_prefix(bits + 1, rng))
     }
 

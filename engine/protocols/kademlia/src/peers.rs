@@ -6,7 +6,7 @@ use crate::krpc::{AnnouncedPort, Endpoint, ErrorCode, Samples};
 use crate::source::{Shares, Source};
 use crate::{Id, Nanos, StoreMutant};
 use holdfast_planted::planted;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::{IteratorRandom, SliceRandom};
 use std::collections::BTreeMap;
 
@@ -123,7 +123,7 @@ impl<A: Endpoint> PeerStore<A> {
         now: Nanos,
         own: Id,
         announcement: Announcement<A>,
-        rng: &mut impl Rng,
+        rng: &mut impl RngExt,
         limits: &PeerLimits,
         planted: Option<StoreMutant>,
     ) -> Result<(), ErrorCode> {
@@ -181,7 +181,7 @@ impl<A: Endpoint> PeerStore<A> {
         info_hash: Id,
         no_seeds: bool,
         limit: usize,
-        rng: &mut impl Rng,
+        rng: &mut impl RngExt,
         out: &mut Vec<A>,
     ) {
         out.clear();
@@ -213,7 +213,7 @@ impl<A: Endpoint> PeerStore<A> {
         &mut self,
         now: Nanos,
         limit: usize,
-        rng: &mut impl Rng,
+        rng: &mut impl RngExt,
         limits: &PeerLimits,
     ) -> Samples<'_> {
         self.expire(now);
@@ -231,7 +231,7 @@ impl<A: Endpoint> PeerStore<A> {
         sample.ids.retain(|id| self.torrents.contains_key(id));
         if fits || now >= sample.until || sample.ids.is_empty() {
             let ids = self.torrents.keys().copied();
-            sample.ids = ids.choose_multiple(rng, limit);
+            sample.ids = ids.sample(rng, limit);
             sample.ids.shuffle(rng);
             let is_cached = !fits;
             let longest = u64::from(crate::krpc::INTERVAL_LIMIT_SECONDS) * SECOND;
@@ -327,7 +327,7 @@ impl<A: Endpoint> PeerStore<A> {
 }
 
 impl<A: Endpoint> Torrent<A> {
-    fn announce(&mut self, peer: Peer<A>, rng: &mut impl Rng, limits: &PeerLimits) {
+    fn announce(&mut self, peer: Peer<A>, rng: &mut impl RngExt, limits: &PeerLimits) {
         self.earliest = self.earliest.min(peer.expires);
         let search = |peers: &[Peer<A>]| peers.binary_search_by_key(&peer.address, |p| p.address);
         if let Ok(at) = search(&self.peers) {
@@ -343,7 +343,7 @@ impl<A: Endpoint> Torrent<A> {
     }
 
     /// Returns the index of the peer to evict for a new one from `source`, if any.
-    fn victim(&self, source: Source, rng: &mut impl Rng, limits: &PeerLimits) -> Option<usize> {
+    fn victim(&self, source: Source, rng: &mut impl RngExt, limits: &PeerLimits) -> Option<usize> {
         // Peers from the same source are contiguous.
         let source_of = |peer: &Peer<A>| Source::of(peer.address.ip_address());
         let first = self.peers.partition_point(|p| source_of(p) < source);

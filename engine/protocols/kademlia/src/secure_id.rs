@@ -6,7 +6,7 @@
 
 use crate::{Id, Mutant};
 use holdfast_planted::planted;
-use rand::Rng;
+use rand::RngExt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// The IPv4 address bits that are hashed. The mask limits how many prefixes the owner of an address block can obtain.
@@ -19,7 +19,7 @@ const RANDOM_MASK: u8 = 0b111;
 const PREFIX: u32 = 0xffff_f800;
 
 /// Generates a valid id for a node at `ip`.
-pub fn generate(ip: IpAddr, rng: &mut impl Rng) -> Id {
+pub fn generate(ip: IpAddr, rng: &mut impl RngExt) -> Id {
     let mut bytes = *Id::random(rng).as_bytes();
     let prefix = prefix(ip, bytes[19] & RANDOM_MASK) & PREFIX;
     let [high, middle, low, _] = prefix.to_be_bytes();

@@ -17,7 +17,7 @@ use crate::{
     time::Nanos,
 };
 use holdfast_planted::planted;
-use rand::RngCore;
+use rand::Rng;
 use std::net::{SocketAddrV4, SocketAddrV6};
 
 /// The maximum number of peers selected for one response. Those that do not fit are dropped.
@@ -98,7 +98,7 @@ impl<A: Endpoint> Node<A> {
         context: &QueryContext<'_, A>,
         query: &Query<'_>,
         sibling: Sibling<'_>,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
         let now = context.now;

@@ -3,7 +3,7 @@
 
 use crate::{Id, Nanos, StoreMutant};
 use holdfast_planted::planted;
-use rand::Rng;
+use rand::RngExt;
 use sha2::{Digest, Sha256};
 use std::fmt;
 use std::net::IpAddr;
@@ -32,7 +32,7 @@ pub struct Tokens {
 
 impl Tokens {
     /// Creates an issuer with a secret from `rng`. Tokens are not valid under any other secret.
-    pub fn new(rng: &mut impl Rng) -> Tokens {
+    pub fn new(rng: &mut impl RngExt) -> Tokens {
         let mut secret = [0; SECRET_LEN];
         rng.fill_bytes(&mut secret);
         Tokens { secret }

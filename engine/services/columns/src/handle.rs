@@ -10,7 +10,7 @@ use holdfast_host::{BoxFuture, Disk, Execution, Host};
 use holdfast_planted::planted;
 use holdfast_replica::DiskAccess;
 use holdfast_segments::SegmentsError;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use std::{
     any::Any,
     ops::Deref,

@@ -20,7 +20,7 @@ use holdfast_peers::{
 use holdfast_planted::planted;
 use holdfast_raft::Term;
 use holdfast_replica::{GroupCommand, MemberRole, ReplicaHandle, Standing};
-use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use rand_chacha::{ChaCha8Rng, rand_core::Rng};
 use std::{
     collections::{BTreeMap, BTreeSet},
     future::pending,

@@ -17,7 +17,7 @@ use holdfast_host::Execution;
 use holdfast_planted::planted;
 use holdfast_tables::CallError;
 use http::{HeaderMap, HeaderValue, header};
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use ring::hmac;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;

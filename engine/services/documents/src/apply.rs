@@ -8,7 +8,7 @@ use crate::{
 use holdfast_api::Problem;
 use holdfast_crdt::{Document, Edit};
 use holdfast_host::Host;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use ring::digest::{Context, SHA256};
 
 /// An author id is replaced beyond this clock value, so that no change overflows the clock's 32 bits.

@@ -17,7 +17,7 @@ use holdfast_replica::{
 use holdfast_tables::{OutboxBounds, Pool, PoolSettings, TablesHandle};
 use holdfast_web::robots::ProductToken;
 use http::HeaderMap;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// The interval at which the leader checks for due jobs.

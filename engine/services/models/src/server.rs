@@ -29,7 +29,7 @@ use holdfast_onnx::Exact;
 use holdfast_planted::planted;
 use holdfast_tables::Caller;
 use holdfast_tensor::{Named, Runtime, Signature, Tensor};
-use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use rand_chacha::{ChaCha8Rng, rand_core::Rng};
 use std::{
     sync::{Arc, Mutex},
     time::Duration,

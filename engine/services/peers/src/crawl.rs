@@ -3,7 +3,7 @@
 
 use crate::NodeContact;
 use holdfast_kademlia::Id;
-use rand::Rng;
+use rand::RngExt;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 
@@ -53,7 +53,7 @@ impl Crawl {
     }
 
     /// Returns the next region to look up, to be passed back with the results, or `None` when the crawl is over.
-    pub fn next(&mut self, rng: &mut impl Rng) -> Option<(Id, u32)> {
+    pub fn next(&mut self, rng: &mut impl RngExt) -> Option<(Id, u32)> {
         if self.is_cut_short() {
             return None;
         }

@@ -1,7 +1,7 @@
 //! Entries that callers asked to keep in the DHT. Each is republished before it expires.
 
 use holdfast_kademlia::{Id, Nanos, Request};
-use rand::Rng;
+use rand::RngExt;
 use std::{collections::BTreeMap, num::NonZeroU16, time::Duration};
 
 /// Interval between announcements of a peer. Nodes keep a peer for half an hour (unspecified in BEP 5; libtorrent uses
@@ -96,7 +96,7 @@ impl Republisher {
         now: Nanos,
         key: Key,
         request: &Request,
-        rng: &mut impl Rng,
+        rng: &mut impl RngExt,
     ) -> Option<EntryId> {
         if self.entries.len() >= MAX_REPUBLISHED && !self.entries.contains_key(&key) {
             return None;
@@ -162,7 +162,7 @@ impl Republisher {
     }
 
     /// Returns an entry that is due for republishing, and reschedules it.
-    pub fn take_due(&mut self, now: Nanos, rng: &mut impl Rng) -> Option<(EntryId, Request)> {
+    pub fn take_due(&mut self, now: Nanos, rng: &mut impl RngExt) -> Option<(EntryId, Request)> {
         let (at, key) = *self.due.first()?;
         if at > now {
             return None;
@@ -230,7 +230,7 @@ impl Republisher {
 }
 
 /// Returns the republish interval, shortened by up to a tenth so that entries started together drift apart.
-fn interval(kind: RepublishKind, rng: &mut impl Rng) -> Nanos {
+fn interval(kind: RepublishKind, rng: &mut impl RngExt) -> Nanos {
     let interval = nanos(match kind {
         RepublishKind::Peer => PEER_INTERVAL,
         RepublishKind::Item => ITEM_INTERVAL,

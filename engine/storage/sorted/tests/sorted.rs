@@ -3,7 +3,7 @@
 use holdfast_sorted::{Cache, KeyHash, Merged, SortedFile, Writer};
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 use std::{collections::BTreeMap, io, sync::Arc};
 

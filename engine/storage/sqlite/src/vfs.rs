@@ -19,7 +19,7 @@ use crate::{
 };
 use holdfast_host::{Disk, FileId, OpenMode, UnixTime, is_corruption, read_exact_at};
 use holdfast_planted::planted;
-use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use rand_chacha::{ChaCha8Rng, rand_core::Rng};
 use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_vfs};
 use std::{
     cell::Cell,

@@ -22,7 +22,7 @@ use holdfast_sim::{
 use holdfast_worker::machine::StepLog;
 use model::{Edit, Model, Seen, WRITES, values_of};
 use node::{Command, Node};
-use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use rand_chacha::{ChaCha8Rng, rand_core::Rng};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of calls and faults in a run, for each key in use. There is one per simulated millisecond.

@@ -179,7 +179,7 @@ impl SharedState {
             for file in self.missing_files(node) {
                 // Keep downloads running while faults are being injected.
                 let is_again = self.world.now() + 5 * PAUSE < self.world.horizon()
-                    && rand::Rng::random_bool(&mut rng, 0.05);
+                    && rand::RngExt::random_bool(&mut rng, 0.05);
                 if is_again && self.done().remove(&(node, file)).is_some() {
                     self.toggle(&service, node, Item::Download(self.files[file].hash))
                         .await?;
@@ -190,7 +190,7 @@ impl SharedState {
             }
             for item in &settings {
                 if self.world.now() < self.world.horizon()
-                    && rand::Rng::random_bool(&mut settings_rng, 0.05)
+                    && rand::RngExt::random_bool(&mut settings_rng, 0.05)
                 {
                     self.toggle(&service, node, item.clone()).await?;
                 }

@@ -6,7 +6,7 @@ use super::{
     response::{Behaviour, Reply},
     text,
 };
-use rand::Rng;
+use rand::RngExt;
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
 use url::Url;

@@ -5,7 +5,7 @@ use super::{
     build::{Builder, Case, CaseKind, Role},
     cases::{self, Policy},
 };
-use rand::{Rng, seq::SliceRandom};
+use rand::{RngExt, seq::SliceRandom};
 use std::{net::SocketAddr, sync::Arc};
 
 /// The addresses of a static site's origins.

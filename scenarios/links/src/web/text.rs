@@ -1,6 +1,6 @@
 //! The text content of a model web.
 
-use rand::Rng;
+use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 /// The number of sections in an ordinary page. Their ids are `s0`, `s1` and so on.

@@ -91,7 +91,7 @@ async fn server(host: Host, node: u32) {
 }
 
 async fn talker(host: Host, number: u32) {
-    use rand::Rng;
+    use rand::RngExt;
     let mut rng = host.rng("talker");
     let socket = host
         .network

@@ -361,7 +361,7 @@ fn resolver_returns_registered_and_literal_addresses_or_not_found() {
 
 #[test]
 fn rng_streams_are_independent_per_purpose_node_and_incarnation() {
-    use rand::RngCore;
+    use rand::Rng;
     let first = |node: u32, earlier_purposes: &'static [&'static str], incarnation: u32| {
         simulate(quiet_settings(9), move |world| async move {
             for number in 0..2 {

@@ -4,7 +4,7 @@ use super::{Served, context::TraceParent};
 use holdfast_host::Host;
 use holdfast_http::{Client, ClientConfig, Request, tls::Roots, webhook};
 use http::Method;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use serde_json::{Value, json};
 use std::{
     fmt,
@@ -43,7 +43,7 @@ pub struct Exporter {
 
 struct Queue {
     spans: Vec<Span>,
-    ids: Box<dyn RngCore + Send>,
+    ids: Box<dyn Rng + Send>,
 }
 
 struct Span {

@@ -1,7 +1,7 @@
 //! Seeded properties, degenerate input and pinned bits of the public functions.
 
 use holdfast_statistics::*;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 #[track_caller]

@@ -4,7 +4,7 @@ use crate::server::{Program, Server, get, named, put, unary};
 use bytes::Bytes;
 use holdfast_etcd::{Call, Json, messages::*};
 use holdfast_fixtures::{ENGINE, Response, request};
-use rand::{Rng, SeedableRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, path::Path, process::Command};

@@ -54,7 +54,7 @@ async fn etcd_client_for_rust_works() {
     let Some(protoc) = named(test, "HOLDFAST_PROTOC") else {
         return;
     };
-    let root = Path::new(PACKAGE).join("../../../..");
+    let root = Path::new(PACKAGE).join("../../..");
     let target = Path::new(env!("CARGO_TARGET_TMPDIR")).join("etcd-client");
     let mut cargo = Command::new(env!("CARGO"));
     cargo

@@ -8,7 +8,7 @@ use crate::etcd::{
 use bytes::Bytes;
 use holdfast_api::auth::UserClaims;
 use holdfast_etcd::{Code, Error, Message, Method, messages::*};
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use ring::pbkdf2::{self, PBKDF2_HMAC_SHA256};
 use std::num::NonZeroU32;
 

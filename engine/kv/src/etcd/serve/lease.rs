@@ -12,7 +12,7 @@ use bytes::{Buf, Bytes};
 use holdfast_api::Scope;
 use holdfast_etcd::{Error, Method, messages::*};
 use holdfast_planted::planted;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use std::time::Duration;
 
 /// The maximum TTL in seconds, as in etcd.

@@ -3,7 +3,7 @@
 use holdfast_crdt::{Any, Document, Order, Shape, StateVector, TypeRef};
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 use serde_json::json;
 

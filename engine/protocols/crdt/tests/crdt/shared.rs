@@ -3,7 +3,7 @@
 use holdfast_crdt::{Document, Edit, EditError, StateVector, Wins};
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 use serde_json::{Value, json};
 

@@ -13,7 +13,7 @@ use crate::{
     wire::{Deflater, Reader, printable},
 };
 use flate2::Compression;
-use rand::{Rng, seq::IteratorRandom};
+use rand::{RngExt, seq::IteratorRandom};
 use std::{fmt::Write, net::SocketAddrV4};
 
 const CONNECT: &str = "GNUTELLA CONNECT/";
@@ -418,7 +418,7 @@ impl Servent {
             .filter_map(|link| link.listen);
         let hosts = hosts
             .filter(|host| may_call(*requester.remote.ip(), *host))
-            .choose_multiple(turn.rng, NAMED_HOSTS);
+            .sample(turn.rng, NAMED_HOSTS);
         let hosts: Vec<String> = hosts.iter().map(SocketAddrV4::to_string).collect();
         if hosts.is_empty() {
             String::new()

@@ -144,7 +144,7 @@ impl Servent {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     #[test]
     fn a_thousand_samples_distinguish_a_small_network_from_a_large_one() {

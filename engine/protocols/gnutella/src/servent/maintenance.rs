@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{Action, Config, Mutant, Nanos, Role, SECOND, Turn};
 use holdfast_planted::planted;
-use rand::{Rng, seq::IndexedRandom};
+use rand::{RngExt, seq::IndexedRandom};
 use std::net::SocketAddrV4;
 
 /// The timeout for connecting and completing the handshake.

@@ -167,7 +167,7 @@ impl Servent {
             let hosts = neighbours.chain(farther.copied());
             let hosts = hosts
                 .filter(|pong| pong.address != requester && may_call(requester_ip, pong.address));
-            pongs.extend(hosts.choose_multiple(turn.rng, MAX_PONGS - 1));
+            pongs.extend(hosts.sample(turn.rng, MAX_PONGS - 1));
         }
         pongs
     }

@@ -4,7 +4,7 @@
 use crate::Target;
 use crate::script;
 use crate::tree::Tree;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::sync::LazyLock;
 

@@ -4,7 +4,7 @@
 //! Every byte string is a valid history. Most step fields are a single byte that selects an existing address, id or
 //! in-flight query, so that random input quickly produces meaningful steps.
 
-use rand::Rng;
+use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 /// The maximum number of steps in a history.

@@ -11,7 +11,7 @@ use crate::{
     time::{MINUTE, Nanos, SECOND},
 };
 use holdfast_planted::planted;
-use rand::RngCore;
+use rand::Rng;
 
 /// The initial and maximum backoff before a node with fewer than k live contacts bootstraps again. When many nodes join
 /// at once, the first ones find few contacts and not all are recorded by their neighbours, so every node performs a
@@ -31,7 +31,7 @@ pub const MAX_REFRESHES: usize = 32;
 
 impl<A: Endpoint> Node<A> {
     /// Bootstraps from the bootstrap addresses and any existing contacts.
-    pub(super) fn rejoin(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
+    pub(super) fn rejoin(&mut self, now: Nanos, rng: &mut dyn Rng, out: &mut Outbox<A>) {
         let longest = if self.table.is_empty() {
             MAX_ISOLATED_BACKOFF
         } else {
@@ -56,7 +56,7 @@ impl<A: Endpoint> Node<A> {
     pub(super) fn start_self_lookup(
         &mut self,
         now: Nanos,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
         if self
@@ -73,7 +73,7 @@ impl<A: Endpoint> Node<A> {
     pub(super) fn run_periodic_self_lookup(
         &mut self,
         now: Nanos,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
         // Add jitter, so that nodes started together do not stay synchronized.
@@ -97,7 +97,7 @@ impl<A: Endpoint> Node<A> {
 
     /// Picks up to alpha random contacts beyond the k closest. A self-lookup queries them too: neighbours that joined
     /// during a partition may know only each other, while distant nodes know the rest.
-    pub(super) fn random_distant_contacts(&self, rng: &mut dyn RngCore) -> Vec<Contact<A>> {
+    pub(super) fn random_distant_contacts(&self, rng: &mut dyn Rng) -> Vec<Contact<A>> {
         let config = &self.config;
         let mut contacts = Vec::new();
         self.table
@@ -121,7 +121,7 @@ impl<A: Endpoint> Node<A> {
     }
 
     /// Refreshes stale buckets. Refreshes over the concurrency limit wait until a lookup ends.
-    pub(super) fn refresh(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
+    pub(super) fn refresh(&mut self, now: Nanos, rng: &mut dyn Rng, out: &mut Outbox<A>) {
         let config = self.config.clone();
         while !self.is_at_refresh_limit()
             && let Some(depth) = self.table.take_stale(now, &config)
@@ -132,7 +132,7 @@ impl<A: Endpoint> Node<A> {
         self.schedule_rejoin(now);
     }
 
-    pub(super) fn target_in(&self, depth: u32, rng: &mut dyn RngCore) -> Id {
+    pub(super) fn target_in(&self, depth: u32, rng: &mut dyn Rng) -> Id {
         let mut rng = rng;
         if depth >= self.table.depth() {
             self.id.random_with_prefix(depth, &mut rng)
@@ -149,7 +149,7 @@ impl<A: Endpoint> Node<A> {
     }
 
     /// Fills the distant buckets one at a time after joining (Maymounkov and Mazières 2002, section 2.3).
-    pub(super) fn fill_next(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
+    pub(super) fn fill_next(&mut self, now: Nanos, rng: &mut dyn Rng, out: &mut Outbox<A>) {
         let Some(depth) = self.joining else { return };
         if depth >= self.table.depth() {
             self.joining = None;
@@ -167,7 +167,7 @@ impl<A: Endpoint> Node<A> {
         now: Nanos,
         target: Id,
         reason: LookupReason,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
         if reason == LookupReason::Refresh && self.is_at_refresh_limit() {

@@ -28,7 +28,7 @@ use crate::{
     token::Tokens,
 };
 use holdfast_planted::planted;
-use rand::RngCore;
+use rand::Rng;
 use std::{num::NonZeroU16, sync::Arc};
 use thiserror::Error;
 
@@ -99,7 +99,7 @@ pub struct Node<A> {
 
 impl<A: Endpoint> Node<A> {
     /// Creates a node with an empty routing table.
-    pub fn new(id: Id, config: Arc<Config>, now: Nanos, rng: &mut dyn RngCore) -> Self {
+    pub fn new(id: Id, config: Arc<Config>, now: Nanos, rng: &mut dyn Rng) -> Self {
         let mut rng = rng;
         Node {
             id,
@@ -136,7 +136,7 @@ impl<A: Endpoint> Node<A> {
     }
 
     /// Changes the node id and rebuilds the routing table from the known contacts.
-    pub fn rename(&mut self, now: Nanos, id: Id, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
+    pub fn rename(&mut self, now: Nanos, id: Id, rng: &mut dyn Rng, out: &mut Outbox<A>) {
         let contacts: Vec<Contact<A>> = self.table.contacts().collect();
         self.id = id;
         self.table = Table::new(id, now);
@@ -191,7 +191,7 @@ impl<A: Endpoint> Node<A> {
     }
 
     /// Adds bootstrap addresses and starts joining the network.
-    pub fn join(&mut self, now: Nanos, seeds: &[A], rng: &mut dyn RngCore, out: &mut Outbox<A>) {
+    pub fn join(&mut self, now: Nanos, seeds: &[A], rng: &mut dyn Rng, out: &mut Outbox<A>) {
         for seed in seeds.iter().take(MAX_SEEDS) {
             if !self.seeds.contains(seed) && self.seeds.len() < MAX_SEEDS {
                 self.seeds.push(*seed);
@@ -206,7 +206,7 @@ impl<A: Endpoint> Node<A> {
         &mut self,
         now: Nanos,
         request: Request,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) -> Result<LookupId, LookupError> {
         self.start_with(now, request, &[], rng, out)
@@ -220,7 +220,7 @@ impl<A: Endpoint> Node<A> {
         now: Nanos,
         request: Request,
         named: &[Contact<A>],
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) -> Result<LookupId, LookupError> {
         let requested = self
@@ -247,7 +247,7 @@ impl<A: Endpoint> Node<A> {
         reason: LookupReason,
         (target, request): (Id, Request),
         named: &[Contact<A>],
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) -> LookupId {
         let id = LookupId(self.next_lookup);
@@ -324,7 +324,7 @@ impl<A: Endpoint> Node<A> {
     }
 
     /// Runs the timers that are due. May be called at any time.
-    pub fn wake(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
+    pub fn wake(&mut self, now: Nanos, rng: &mut dyn Rng, out: &mut Outbox<A>) {
         while let Some(query) = self.pacer.take_due(now) {
             out.send(query.to, |bytes| bytes.extend_from_slice(&query.datagram));
         }
@@ -359,7 +359,7 @@ impl<A: Endpoint> Node<A> {
         from: A,
         datagram: &[u8],
         sibling: Sibling<'_>,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
         if !from.is_contactable() {
@@ -398,7 +398,7 @@ impl<A: Endpoint> Node<A> {
         now: Nanos,
         from: A,
         query: &Query<'_>,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
         let contact = Contact {
@@ -428,7 +428,7 @@ impl<A: Endpoint> Node<A> {
         &mut self,
         now: Nanos,
         contact: Contact<A>,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
         let to = (contact.address, Some(contact.id));
@@ -442,7 +442,7 @@ impl<A: Endpoint> Node<A> {
         (to, id): (A, Option<Id>),
         purpose: Purpose,
         call: Call<'_>,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) -> bool {
         let wants_item = match purpose {
@@ -498,7 +498,7 @@ impl<A: Endpoint> Node<A> {
         from: A,
         message: &Message<'_>,
         reply: &Reply<'_>,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
         let mutant = self.config.mutant;
@@ -554,7 +554,7 @@ impl<A: Endpoint> Node<A> {
         from: A,
         message: &Message<'_>,
         error: ErrorReply<'_>,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
         let mutant = self.config.mutant;
@@ -581,7 +581,7 @@ impl<A: Endpoint> Node<A> {
         now: Nanos,
         contact: Contact<A>,
         rtt: Option<Nanos>,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
         let config = self.config.clone();
@@ -601,7 +601,7 @@ impl<A: Endpoint> Node<A> {
         now: Nanos,
         rpc: Rpc<A>,
         overdue: Overdue,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
         match (overdue, rpc.purpose) {
@@ -623,7 +623,7 @@ impl<A: Endpoint> Node<A> {
         &mut self,
         now: Nanos,
         rpc: Rpc<A>,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
         if let Some(id) = rpc.id {

@@ -10,7 +10,7 @@ use crate::{
     time::Nanos,
 };
 use holdfast_planted::planted;
-use rand::RngCore;
+use rand::Rng;
 
 /// The maximum number of contacts accepted from one response.
 const MAX_NAMED: usize = 32;
@@ -22,7 +22,7 @@ impl<A: Endpoint> Node<A> {
         id: LookupId,
         rpc: &Rpc<A>,
         reply: &Reply<'_>,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
         let config = self.config.clone();
@@ -70,7 +70,7 @@ impl<A: Endpoint> Node<A> {
         &mut self,
         now: Nanos,
         id: LookupId,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
         let config = self.config.clone();
@@ -132,7 +132,7 @@ impl<A: Endpoint> Node<A> {
         now: Nanos,
         id: LookupId,
         rejection: Option<i64>,
-        rng: &mut dyn RngCore,
+        rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
         let Some(lookup) = self.lookup(id) else {
@@ -146,7 +146,7 @@ impl<A: Endpoint> Node<A> {
         self.advance(now, id, rng, out);
     }
 
-    fn end(&mut self, now: Nanos, id: LookupId, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
+    fn end(&mut self, now: Nanos, id: LookupId, rng: &mut dyn Rng, out: &mut Outbox<A>) {
         let index = self.lookups.iter().position(|(_, lookup)| lookup.id == id);
         let Some(index) = index else { return };
         let (reason, lookup) = self.lookups.swap_remove(index);

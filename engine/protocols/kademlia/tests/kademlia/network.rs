@@ -7,7 +7,7 @@ use holdfast_kademlia::{
     item::SecretKey,
     krpc::{Body, Call, Contact, Message},
 };
-use rand::{Rng, SeedableRng, seq::SliceRandom};
+use rand::{RngExt, SeedableRng, seq::SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -4,7 +4,7 @@ use holdfast_kademlia::krpc::{AnnouncedPort, Endpoint, ErrorCode};
 use holdfast_kademlia::peers::{Announcement, PeerLimits, PeerStore, SAMPLE_LIMIT};
 use holdfast_kademlia::{Id, Nanos, SWEEP_INTERVAL, StoreMutant};
 use proptest::prelude::*;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddrV4, SocketAddrV6};

@@ -27,7 +27,7 @@ use election::{Campaign, campaign_role};
 use holdfast_planted::planted;
 use joining::{Admission, DISMISSED, JoinResponse, Joining};
 use quiescence::Quiescence;
-use rand::Rng;
+use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::{collections::VecDeque, sync::Arc};
 use validation::is_well_formed;

@@ -4,7 +4,7 @@
 use crate::world::{DurableState, TICK, World, config, voters};
 use bytes::Bytes;
 use holdfast_raft::{Config, Entry, Index, Mode, Mutant, NodeId, Role, SnapshotStatus, Term};
-use rand::{Rng, seq::SliceRandom};
+use rand::{RngExt, seq::SliceRandom};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -16,7 +16,7 @@ use crate::{
 };
 use holdfast_host::Host;
 use holdfast_planted::planted;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use std::{
     collections::BTreeMap,
     sync::{

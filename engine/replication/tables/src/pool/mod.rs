@@ -15,7 +15,7 @@ use holdfast_replica::{
     tasks::{Next, Schedule, Task, TaskResult},
 };
 use lease::{ActiveLease, LeaseObserver};
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
 pub use work_queue::OutboxBounds;

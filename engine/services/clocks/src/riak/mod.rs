@@ -33,7 +33,7 @@ use holdfast_planted::planted;
 use holdfast_tables::Reader;
 use http::{Method, Response, StatusCode, header, response::Builder};
 use options::{InertParameters, Options, VCLOCK};
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 
 /// The Riak version reported to clients, which determines the features they use.
 const VERSION: &str = "2.2.3";

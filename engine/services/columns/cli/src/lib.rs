@@ -16,7 +16,7 @@ use holdfast_columns::api::QUERY_PATH;
 use holdfast_host::Host;
 use http::{HeaderName, Method};
 use http_body_util::BodyExt;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use std::{io::Write, process::ExitCode, time::Duration};
 
 /// The timeout for one statement.

@@ -3,7 +3,7 @@
 
 use crate::{Node, rows};
 use holdfast_fixtures::Engine;
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use std::{
     io::{Read, Write},
     net::{Shutdown, TcpStream},

@@ -5,7 +5,7 @@ use crate::{
     odd_input::post,
     postgres::{Client, Rows},
 };
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{json, value::RawValue};
 use std::collections::BTreeMap;
 

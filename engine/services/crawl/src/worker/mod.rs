@@ -49,7 +49,7 @@ use holdfast_tables::{CallError, Reader, SqlError, TablesHandle};
 use holdfast_web::robots::ProductToken;
 use memory::Memory;
 use pacer::Pacer;
-use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use rand_chacha::{ChaCha8Rng, rand_core::Rng};
 use recorder::Recorded;
 use std::{
     collections::BTreeMap,

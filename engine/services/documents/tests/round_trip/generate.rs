@@ -3,7 +3,7 @@
 use holdfast_crdt::{put_buffer, put_number};
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 
 /// Parts of JSON strings. The first two are lone surrogates.

@@ -9,7 +9,7 @@ use holdfast_crdt::{Any, Document, put_buffer, put_number};
 use holdfast_fixtures::{ENGINE, Engine, request as raw_request};
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 use serde_json::{Value, json};
 

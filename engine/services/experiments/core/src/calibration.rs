@@ -11,7 +11,7 @@ use crate::{
 };
 use holdfast_events::{Row, format_time};
 use holdfast_statistics::sample_ratio_p;
-use rand::{Rng, RngCore, SeedableRng};
+use rand::{RngExt, Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::{ops::RangeInclusive, sync::Arc};
 

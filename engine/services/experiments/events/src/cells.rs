@@ -156,7 +156,7 @@ pub fn quote(cell: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     #[test]
     fn the_fast_path_agrees_with_the_slow_one() {

@@ -289,7 +289,7 @@ fn only_mark(cell: &str, value: f64) -> Reading {
 
 #[cfg(test)]
 mod tests {
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     #[test]
     fn the_fast_path_agrees_with_the_slow_one() {

@@ -9,7 +9,7 @@ use holdfast_fixtures::{Engine, skip};
 use holdfast_flags::{FlagSet, Library};
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 use serde_json::{Map, Value, json};
 use std::{env, fs, path::Path, process::Command};

@@ -22,7 +22,7 @@ use holdfast_api::{
 };
 use holdfast_tables::Reader;
 use http::Method;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -6,7 +6,7 @@ use holdfast_tensor::{
     Data, DataType, Runtime, Tensor,
     categories::{CATEGORIES_KEY, Categories},
 };
-use rand::{Rng, SeedableRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 

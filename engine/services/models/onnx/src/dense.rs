@@ -270,7 +270,7 @@ impl Dense {
 mod tests {
     use super::*;
     use fearless_simd::Level;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     fn levels() -> Vec<Level> {
         let best = Level::new();

@@ -25,7 +25,7 @@ use holdfast_api::Consistency;
 use holdfast_host::{BoxFuture, Moment};
 use holdfast_planted::planted;
 use holdfast_replica::tasks::{Schedule, Task, TaskResult};
-use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use rand_chacha::{ChaCha8Rng, rand_core::Rng};
 use std::{collections::BTreeMap, time::Duration};
 
 const STAGING: &str = ".staging";

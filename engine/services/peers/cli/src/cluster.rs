@@ -4,7 +4,7 @@ use holdfast_client::wire::dht::{DhtClusterReply, DhtMember};
 use holdfast_cluster::config::ClusterSection;
 use holdfast_discovery::{ClusterKey, ClusterSecret, ItemName, Roster, seed_digits};
 use holdfast_host::Host;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 use serde::Serialize;
 use std::{
     io::{self, Write},

@@ -7,7 +7,7 @@ use crate::{
     republish::SPACING,
 };
 use holdfast_kademlia::{Nanos, Request};
-use rand::Rng;
+use rand::RngExt;
 
 /// Maximum number of nodes that run a request in turn: as many as the authors of BEP 45 have run.
 pub(super) const MAX_TURNS: usize = 256;

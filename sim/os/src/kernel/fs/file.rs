@@ -8,7 +8,7 @@ use crate::{
 use holdfast_host::{Disk, FileId, OpenMode, write_all_at};
 use holdfast_sim::disk::Metadata;
 use libc::{O_ACCMODE, O_CREAT, O_EXCL, O_RDONLY, O_TRUNC, O_WRONLY, c_int};
-use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use rand_chacha::{ChaCha8Rng, rand_core::Rng};
 use std::{
     ffi::OsString,
     io::SeekFrom,

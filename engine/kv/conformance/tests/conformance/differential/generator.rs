@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use holdfast_etcd::messages::*;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 const KEYS: [&[u8]; 24] = [

@@ -7,7 +7,7 @@ use holdfast_host::{Disk, OpenMode, tokio_host, write_all_at};
 use holdfast_replica::{ReadError, SnapshotSource, StateFiles, StateMachine};
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 use std::{
     io,

@@ -5,7 +5,7 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use holdfast_crdt::{Any, Document, Shape, TypeRef};
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 use serde_json::{Value, json};
 use std::{

@@ -4,7 +4,7 @@
 use holdfast_kademlia::{Mutant, StoreMutant};
 use holdfast_kademlia_fuzz::node::{self, Played};
 use holdfast_kademlia_fuzz::{Target, mutation};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
 use std::panic::catch_unwind;

@@ -11,7 +11,7 @@
 mod fixtures;
 
 use holdfast_kademlia_fuzz::{codec, mutation};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::panic::catch_unwind;
 use std::path::Path;

@@ -315,7 +315,7 @@ impl PackedKeys {
 mod tests {
     use super::*;
     use crate::{Type, Value};
-    use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+    use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
     fn random_key(rng: &mut StdRng, rows: usize) -> Key {
         let wide = Type::Decimal(38, 0);

@@ -1,6 +1,6 @@
 //! Generates tables and queries from a grammar. The documented differences from PostgreSQL are not part of it.
 
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 /// Each rule has a name and alternatives, one per line. In them, `<name>` applies a rule, `[a|b]` picks a text, and
 /// `@` is the table in scope. `<y:name>` applies a rule with table `y` in scope. The alternatives before a line with

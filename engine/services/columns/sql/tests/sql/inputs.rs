@@ -1,7 +1,7 @@
 //! Generated regular expressions, templates and literals: each gives PostgreSQL's result or an error.
 
 use crate::{Database, memory::Memory, postgres::Postgres};
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 /// Joins up to `max` random parts, which `|` separates.
 fn text(rng: &mut StdRng, parts: &str, max: usize) -> String {

@@ -1,7 +1,7 @@
 //! A statement with a changed word or letter gives a result or an error, and never a panic.
 
 use crate::{Database, generate::Generator, memory::Memory};
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 const FILES: [&str; 4] = [

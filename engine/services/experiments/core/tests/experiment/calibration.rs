@@ -2,7 +2,7 @@
 
 use crate::data::{DAY, Data, Line, design};
 use holdfast_experiment::{Horizon, Mutant, Sizing, calibration::CASES, report::Decision};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::json;
 

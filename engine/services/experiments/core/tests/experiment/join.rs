@@ -5,7 +5,7 @@ use holdfast_experiment::{
     Design, Horizon, Mutant, Report,
     plan::{Kind, Metric, Term},
 };
-use rand::{Rng, SeedableRng, seq::SliceRandom};
+use rand::{RngExt, SeedableRng, seq::SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};

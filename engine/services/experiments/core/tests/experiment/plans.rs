@@ -2,7 +2,7 @@
 
 use crate::data::{DAY, Data, plan};
 use holdfast_experiment::{Design, Horizon, Sizing};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 

@@ -2,7 +2,7 @@
 
 use crate::data::assert_close;
 use holdfast_experiment::{Aggregation, Report, TableOptions, analyse_table, report::Decision};
-use rand::{Rng, SeedableRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 
 /// A mobile game's table. Every seventh user has no `rounds`.

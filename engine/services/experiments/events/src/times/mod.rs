@@ -319,7 +319,7 @@ fn fraction(text: &[u8]) -> (i64, usize) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     #[test]
     fn the_fast_path_agrees_with_the_slow_one() {

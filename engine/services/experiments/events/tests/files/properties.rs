@@ -1,7 +1,7 @@
 //! Properties that hold for all inputs.
 
 use super::*;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 const SAMPLES: [&str; 4] = [

@@ -9,7 +9,7 @@ use holdfast_links::{
 };
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,7 +4,7 @@ use crate::tables::world::{Resource, Web, World, run};
 use holdfast_links::{Command, JobId, LinkResult, NewJob, Verdict, query};
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 
 const PAGES: u32 = 4;

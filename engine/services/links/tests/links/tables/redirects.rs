@@ -5,7 +5,7 @@ use crate::tables::world::{Resource, Web, World, run};
 use holdfast_links::{Command, JobOptions, MAX_REDIRECTS, NewJob, Status, Verdict};
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore, SeedableRng},
+    rand_core::{Rng, SeedableRng},
 };
 use std::collections::BTreeSet;
 

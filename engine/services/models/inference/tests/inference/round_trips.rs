@@ -4,7 +4,7 @@ use crate::tensor;
 use holdfast_inference::{Output, Parameter, Reply, Request, RequestedOutput, grpc, rest};
 use holdfast_tensor::{Data, DataType, Tensor};
 use prost::Message;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 

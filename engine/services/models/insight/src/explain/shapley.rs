@@ -2,7 +2,7 @@
 
 use super::{error::ExplainError, game::Game};
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 /// The upper limit on the budget. It bounds the memory for the model's outputs.
 const LARGEST_BUDGET: usize = 1 << 24;

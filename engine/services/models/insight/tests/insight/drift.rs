@@ -1,7 +1,7 @@
 use crate::{floats, normal, spec, texts};
 use holdfast_insight::{DriftReport, DriftVerdict, FeatureDrift, Rows, drift};
 use holdfast_tensor::{Data, Signature, Tensor};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::iter::repeat_n;
 

@@ -5,7 +5,7 @@ mod drift;
 mod explain;
 
 use holdfast_tensor::{Data, Spec, Tensor};
-use rand::Rng;
+use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 fn floats(width: usize, values: impl IntoIterator<Item = f64>) -> Tensor {

@@ -3,7 +3,7 @@
 use crate::cases::{self, Case};
 use holdfast_onnx::{Exact, describe, prove_independent_rows};
 use holdfast_tensor::{Data, Runtime, Tensor};
-use rand::{Rng, SeedableRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 
 fn corrupt(file: &[u8], rng: &mut ChaCha8Rng) -> Vec<u8> {

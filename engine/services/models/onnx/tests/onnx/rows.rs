@@ -6,7 +6,7 @@ use crate::{
 };
 use holdfast_onnx::{Exact, prove_independent_rows};
 use holdfast_tensor::{Data, Runtime, Tensor};
-use rand::{Rng, SeedableRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 
 fn number(name: &str, value: i64) -> Vec<u8> {

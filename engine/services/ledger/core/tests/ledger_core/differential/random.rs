@@ -3,7 +3,7 @@
 use holdfast_ledger::{Account, AccountFilter, BalanceLimits, QueryFilter, Transfer};
 use rand_chacha::{
     ChaCha8Rng,
-    rand_core::{RngCore as _, SeedableRng as _},
+    rand_core::{Rng as _, SeedableRng as _},
 };
 
 /// More than the largest id that is drawn, but for the invalid ones.
