@@ -1,24 +1,27 @@
 //! The parts from which scenario files are built: the cluster, its operator, and the built-in scenarios' workloads.
 
-use crate::{clocks, crawler, documents, etcd, flags, invoices, ledger, models};
 use futures_util::future::LocalBoxFuture;
+use holdfast_cluster_scenario::{clocks, etcd};
+#[cfg(feature = "columns")]
+use holdfast_data_scenario::columns;
+#[cfg(feature = "search")]
+use holdfast_data_scenario::search;
 use holdfast_harness::{cluster, events::EventMenu};
+use holdfast_money_scenario::invoices;
 use holdfast_node::config::EngineConfig;
+use holdfast_product_scenario::{flags, models};
 use holdfast_runtime::{Hooks, NodeConfig};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
     plan::{Event, Plan},
 };
+use holdfast_web_scenario::crawler;
 use std::time::Duration;
-
-pub use crate::compat::custom_aliases::*;
-pub use holdfast_harness::cluster::{SCRUB_INTERVAL, endpoints, name, operate, settle};
 
 const EVENTS: EventMenu = EventMenu::cluster(&[]).without_restore();
 
 /// The clients of a built-in scenario, with their model and checks.
-#[non_exhaustive]
 pub struct Workload {
     /// The scenario's name.
     pub name: &'static str,
@@ -53,8 +56,8 @@ pub const WORKLOADS: &[Workload] = &[
         |world| Box::pin(clocks::full::work(world)),
     ),
     #[cfg(feature = "columns")]
-    workload("columns", 90, crate::columns::full::adapt, |world| {
-        Box::pin(crate::columns::full::work(world))
+    workload("columns", 90, columns::full::adapt, |world| {
+        Box::pin(columns::full::work(world))
     }),
     workload("crawler", 600, crawler::adapt, |world| {
         Box::pin(crawler::work(world))
@@ -63,7 +66,7 @@ pub const WORKLOADS: &[Workload] = &[
         "documents",
         60,
         |_, _| {},
-        |world| Box::pin(documents::full::work(world)),
+        |world| Box::pin(holdfast_documents_scenario::full::work(world)),
     ),
     workload(
         "etcd",
@@ -81,8 +84,8 @@ pub const WORKLOADS: &[Workload] = &[
     workload(
         "ledger",
         120,
-        |node, config| ledger::full::adapt(node, &mut config.ledger),
-        |world| Box::pin(ledger::full::work(world)),
+        |node, config| holdfast_ledger_scenario::full::adapt(node, &mut config.ledger),
+        |world| Box::pin(holdfast_ledger_scenario::full::work(world)),
     ),
     workload("models", 150, models::adapt, |world| {
         Box::pin(models::work(world))
@@ -91,8 +94,8 @@ pub const WORKLOADS: &[Workload] = &[
     workload(
         "search",
         90,
-        |node, config| crate::search::full::adapt(node, &mut config.search),
-        |world| Box::pin(crate::search::full::work(world)),
+        |node, config| search::full::adapt(node, &mut config.search),
+        |world| Box::pin(search::full::work(world)),
     ),
 ];
 

@@ -1,46 +1,30 @@
 //! All simulated scenarios, and the catalog of planted bugs used to evaluate the simulator.
 //!
-//! Each scenario is a crate in `scenarios/NAME`, with its topology, workload, faults and properties. This crate re-exports
-//! them, and has the two that need all services: `together` and `api`. Its `seeds` binary runs any of them seed by seed.
-//! Use `cargo xtask simulate` instead of calling it directly.
+//! A scenario has a topology, a workload, faults and properties. Those of the core are the crates `kv`, `kademlia`,
+//! `documents` and `ledger` in this directory. The others are modules of `cluster`, `data`, `money`, `product` and `web`.
+//!
+//! This crate lists them, and has the two that need all services: `together` and `api`. Its `seeds` binary runs any of them
+//! seed by seed. Use `cargo xtask simulate` instead of calling it directly.
 
 #[cfg(all(feature = "columns", feature = "search"))]
 mod api;
-mod compat;
 pub mod custom;
 mod planted_bugs;
 #[cfg(all(feature = "columns", feature = "search"))]
 pub mod together;
 
-pub use holdfast_clocks_scenario as clocks;
-#[cfg(feature = "columns")]
-pub use holdfast_columns_scenario as columns;
-pub use holdfast_crawler_scenario as crawler;
-pub use holdfast_discovery_scenario as discovery;
-pub use holdfast_documents_scenario as documents;
-pub use holdfast_etcd_scenario as etcd;
-#[cfg(feature = "columns")]
-pub use holdfast_experiments_scenario as experiments;
-pub use holdfast_flags_scenario as flags;
-pub use holdfast_gnutella_scenario as gnutella;
-pub use holdfast_groups_scenario as groups;
-pub use holdfast_invoices_scenario as invoices;
-pub use holdfast_kademlia_scenario as kademlia;
-pub use holdfast_kv_scenario as raft_kv;
-pub use holdfast_ledger_scenario as ledger;
-pub use holdfast_links_scenario as links;
-pub use holdfast_models_scenario as models;
-pub use holdfast_operations_scenario as operations;
-pub use holdfast_payouts_scenario as payouts;
+pub use planted_bugs::{find_mutant, mutants};
+
+use holdfast_cluster_scenario::{clocks, etcd, gnutella, groups, minority, segments};
 #[cfg(feature = "search")]
-pub use holdfast_search_scenario as search;
-pub use holdfast_segments_scenario as segments;
-
-pub use holdfast_harness::{BLACK_BOX, FullLane, Outcome, Planted, Run, Scenario, Source, Switch};
-pub use links::web;
-pub use planted_bugs::{MUTANTS, find_mutant, mutants};
-
+use holdfast_data_scenario::search;
+#[cfg(feature = "columns")]
+use holdfast_data_scenario::{columns, experiments};
+use holdfast_harness::Scenario;
+use holdfast_money_scenario::{invoices, payouts};
+use holdfast_product_scenario::{discovery, flags, models, operations};
 use holdfast_record::coverage::Inventory;
+use holdfast_web_scenario::{crawler, links};
 
 /// All scenarios.
 #[cfg(not(test))]
@@ -50,16 +34,16 @@ pub static SCENARIOS: &[&dyn Scenario] = ALL;
 pub const SCENARIOS: &[&dyn Scenario] = ALL;
 
 const ALL: &[&dyn Scenario] = &[
-    &raft_kv::RaftKv,
+    &holdfast_kv_scenario::RaftKv,
     &clocks::Clocks,
-    &documents::Documents,
-    &documents::DocumentLifecycle,
+    &holdfast_documents_scenario::Documents,
+    &holdfast_documents_scenario::DocumentLifecycle,
     &segments::SegmentFiles,
     &flags::Flags,
     &groups::Groups,
     &operations::Operations,
-    &holdfast_minority_scenario::FaultyMinority,
-    &ledger::Ledger,
+    &minority::FaultyMinority,
+    &holdfast_ledger_scenario::Ledger,
     &invoices::Invoices,
     &payouts::Payouts,
     &invoices::Business,
@@ -68,13 +52,13 @@ const ALL: &[&dyn Scenario] = &[
     #[cfg(feature = "columns")]
     &columns::ColumnStore,
     #[cfg(feature = "columns")]
-    &columns::Publishing,
+    &columns::publish::Publishing,
     #[cfg(feature = "columns")]
     &experiments::Experiments,
     &models::Models,
     &links::BrokenLinks,
     &crawler::Crawler,
-    &kademlia::Kademlia,
+    &holdfast_kademlia_scenario::Kademlia,
     &discovery::Discovery,
     &gnutella::Gnutella,
     &etcd::Etcd,

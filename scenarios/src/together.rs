@@ -3,29 +3,31 @@
 //!
 //! Seeds from [`DAYS_FROM`] on last a day, with faults every half hour. All others last for two fault bursts.
 
-use crate::{
-    clocks, columns, crawler, documents, etcd, experiments, flags, invoices, ledger, models, search,
-};
 use futures_util::{
     FutureExt,
     future::{join_all, try_join},
 };
+use holdfast_cluster_scenario::{clocks, etcd};
+use holdfast_data_scenario::{columns, experiments, search};
 use holdfast_demo::{Fault, Shop, serve_site};
 use holdfast_harness::{
     FullLane, Scenario,
     client::TestClient,
     cluster::{self, endpoints, name},
-    describe,
     events::EventMenu,
 };
 use holdfast_host::Host;
+use holdfast_money_scenario::invoices;
 use holdfast_node::config::EngineConfig;
+use holdfast_product_scenario::{flags, models};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
-    plan::FaultPlan,
+    plan::Plan,
 };
+use holdfast_web_scenario::crawler;
+use holdfast_worker::info::describe;
 use http::Method;
 use serde_json::{Value, json};
 use std::{
@@ -90,12 +92,14 @@ impl Scenario for Together {
 }
 
 /// Generates fault bursts, each like the plan of another scenario: one at the start, and one during the rush.
-fn plan(seed: u64) -> FaultPlan {
+fn plan(seed: u64) -> Plan {
     let mut menu = cluster::menu(NAME, BURST_NS, 600 * SECOND);
     // Use milder faults: each workload's deadlines assume a dedicated cluster, and clock steps accumulate over a day.
-    (menu.max_delay_ns, menu.max_loss, menu.max_step_ns) = (2_000_000, 0.01, 20 * SECOND);
+    menu.max_delay_ns = 2_000_000;
+    menu.max_loss = 0.01;
+    menu.max_step_ns = 20 * SECOND;
     menu.node_counts = vec![NODES];
-    let mut plan = FaultPlan::draw(seed, &menu);
+    let mut plan = Plan::draw(seed, &menu);
     plan.network.bytes_per_second = None;
     plan.faults.clear();
     let short = plan.clone();
@@ -119,7 +123,7 @@ fn plan(seed: u64) -> FaultPlan {
 /// Enables all services, with the settings that the workloads need. Raft uses its production timing.
 fn configure(seed: u64, node: u32, config: &mut EngineConfig) {
     let mut rng = SeededRng::new(seed, Domain::Workload, SETTINGS + (u64::from(node) << 8));
-    ledger::full::adapt(node, &mut config.ledger);
+    holdfast_ledger_scenario::full::adapt(node, &mut config.ledger);
     invoices::adapt(node, config);
     search::full::adapt(node, &mut config.search);
     columns::full::adapt(node, config);
@@ -127,11 +131,14 @@ fn configure(seed: u64, node: u32, config: &mut EngineConfig) {
     crawler::adapt(node, config);
     config.change_base(|base| etcd::adapt(base, &mut rng));
     let usual = EngineConfig::default();
-    (config.raft, config.limits) = (usual.raft, usual.limits);
+    config.raft = usual.raft;
+    config.limits = usual.limits;
     config.raft.snapshot_entries = rng.magnitude(300, 3_000);
     config.raft.keep_entries = rng.magnitude(10, 300);
-    (config.payouts.enabled, config.experiments.enabled) = (true, true);
-    (config.dht.enabled, config.blobs.enabled) = (true, true);
+    config.payouts.enabled = true;
+    config.experiments.enabled = true;
+    config.dht.enabled = true;
+    config.blobs.enabled = true;
     let nodes = config.cluster.peers.len() as u32;
     let others = || (0..nodes).filter(|other| *other != node).map(name);
     let dht_port = config.dht.listen.port();
@@ -167,10 +174,10 @@ async fn simulate(world: World) -> u64 {
         // Creating etcd users would lock clients without keys out of the other interfaces.
         etcd::work(of("etcd"), None).boxed_local(),
         clocks::full::work(of("clocks")).boxed_local(),
-        documents::full::work(of("documents")).boxed_local(),
+        holdfast_documents_scenario::full::work(of("documents")).boxed_local(),
         flags::work(of("flags")).boxed_local(),
         experiments::analyse(of("experiments")).boxed_local(),
-        ledger::full::work(of("ledger")).boxed_local(),
+        holdfast_ledger_scenario::full::work(of("ledger")).boxed_local(),
         invoices::work(of("invoices")).boxed_local(),
         search::full::work(of("search")).boxed_local(),
         columns::full::work(of("columns")).boxed_local(),

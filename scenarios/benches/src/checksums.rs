@@ -46,7 +46,6 @@ fn measure(disk: &mut dyn Disk, directory: &Path) -> Result<Vec<BenchRow>> {
     let options = Options {
         schemas: Vec::new(),
         cache_kib: CACHE_KIB,
-        mutant: None,
     };
     let mut ours = Database::open(disk, NOW, Path::new("ours.db"), rng.clone(), &options)?;
     ours.transaction(disk, NOW, |transaction| Ok::<_, Error>(fill(transaction)?))?;

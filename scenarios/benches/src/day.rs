@@ -6,10 +6,12 @@ use crate::{
     measure::{Result, plain_row},
 };
 use holdfast_host::{Disk, tokio_host};
-use holdfast_kv::{Kv, KvCommand, Put, Retention};
-use holdfast_node::{TestHooks, config::EngineConfig};
+use holdfast_kv::Retention;
+use holdfast_kv_core::{Kv, KvCommand, Put};
+use holdfast_node::config::EngineConfig;
 use holdfast_record::worker::BenchRow;
 use holdfast_replica::{Output, Replica, SNAPSHOT_CHUNK_BYTES, Session, Store, StoreOptions};
+use holdfast_runtime::Hooks;
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::{path::Path, time::Duration};
 
@@ -47,14 +49,14 @@ pub fn rows() -> Result<Vec<BenchRow>> {
 /// Runs the workload and returns the peak size of the directory in bytes.
 fn live(disk: &mut dyn Disk, directory: &Path) -> Result<u64> {
     let config = EngineConfig::default();
-    let settings = holdfast_node::first_group_settings(&config, &[1], &TestHooks::default());
+    let settings =
+        holdfast_runtime::setup::first_group_settings(&config.base(), &[1], &Hooks::default());
     let options = StoreOptions {
         segment_bytes: config.raft.segment_bytes,
         max_entry_bytes: Replica::<Kv>::max_entry_bytes(&settings) as u32,
         group: 1,
         node: 1,
         snapshot_chunk_bytes: SNAPSHOT_CHUNK_BYTES,
-        mutant: None,
     };
     let (mut store, recovered) = Store::open(disk, directory, options, Kv::new())?;
     let mut replica = Replica::new(settings, recovered, 1, ChaCha8Rng::seed_from_u64(1), 0)?;

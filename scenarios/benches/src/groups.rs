@@ -2,7 +2,7 @@
 
 use crate::measure::{Result, cpu_seconds, plain_row};
 use holdfast_host::{Host, tokio_host};
-use holdfast_kv::{Kv, KvCommand, Put};
+use holdfast_kv_core::{Kv, KvCommand, Put};
 use holdfast_node::{Node, config::EngineConfig};
 use holdfast_record::worker::BenchRow;
 use holdfast_replica::ReplicaHandle;

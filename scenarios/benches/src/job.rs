@@ -8,7 +8,7 @@ use bytes::Bytes;
 use holdfast_host::{Host, tokio_host};
 use holdfast_http::{BodyPolicy, Client, ClientConfig, Request, tls::Roots};
 use holdfast_record::worker::BenchRow;
-use holdfast_scenarios::web::{StaticShape, serve::Loopback};
+use holdfast_web_scenario::links::web::{StaticShape, serve::Loopback};
 use http::Method;
 use serde_json::{Value, json};
 use std::{

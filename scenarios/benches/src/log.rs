@@ -120,7 +120,6 @@ fn options() -> Options {
         segment_bytes: 64 << 20,
         max_record_bytes: 1 << 20,
         identity: 1,
-        mutant: None,
     }
 }
 

@@ -1,14 +1,12 @@
 //! Measures DHT lookups in overlays of a thousand to a million nodes, with and without dead contacts, and the cost of
-//! simulating such overlays. Runs the production core on the event heap of `holdfast_sim::overlay`.
+//! simulating such overlays. Runs the production core on the event heap of `holdfast_kademlia_fast_lane::overlay`.
 
 use crate::measure::{Result, on_cpu, plain_row};
 use clap::Args;
-use holdfast_kademlia::{Config, Event, Finished, LookupId, Mutant, Request};
+use holdfast_kademlia::{Config, Event, Finished, LookupId, Request};
+use holdfast_kademlia_fast_lane::overlay::{BEGIN, Honest, Ids, Links, Overlay, Setup};
 use holdfast_record::worker::BenchRow;
-use holdfast_sim::{
-    draw::{Domain, SeededRng},
-    overlay::{BEGIN, Honest, Ids, Links, Overlay, Setup},
-};
+use holdfast_sim::draw::{Domain, SeededRng};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -155,7 +153,6 @@ impl Case {
                 paths: arguments.paths,
                 deviations: arguments.deviations,
                 wide_buckets: arguments.wide,
-                mutant: arguments.fixed_timeout.then_some(Mutant::FixedTimeout),
                 ..Config::default()
             },
         }
@@ -317,7 +314,7 @@ struct Churned {
     events_per_cpu_second: f64,
     datagrams_per_node_second: f64,
     bytes_per_node: f64,
-    most_bytes_of_a_node: usize,
+    max_node_bytes: usize,
     resident_per_node: f64,
     good: f64,
     questionable: f64,
@@ -349,7 +346,7 @@ fn churn(case: &Case, minutes: u64) -> Result<Churned> {
         events_per_cpu_second: counts.events as f64 / seconds,
         datagrams_per_node_second: counts.sent as f64 / alive / simulated,
         bytes_per_node: overlay.bytes() as f64 / alive,
-        most_bytes_of_a_node: overlay.nodes().map(|(_, n)| n.bytes()).max().unwrap_or(0),
+        max_node_bytes: overlay.nodes().map(|(_, n)| n.bytes()).max().unwrap_or(0),
         resident_per_node: resident,
         good: mean(|health| health.good),
         questionable: mean(|health| health.questionable),
@@ -484,7 +481,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
         rows.push(plain_row(&name, row.lookup_ms.p99, "ms (p99)", ""));
     }
     for (percent, paths) in [(10, 1), (10, 4), (25, 1), (25, 4)] {
-        let misled = holdfast_scenarios::kademlia::among_sybils(2_000, percent, paths, 2_000, 1);
+        let misled = holdfast_kademlia_fast_lane::among_sybils(2_000, percent, paths, 2_000, 1);
         rows.push(plain_row(
             &format!("2,000 nodes, {percent} % Sybils, {paths} paths, correct lookups"),
             100.0 - misled.missed as f64 * 100.0 / misled.ended as f64,

@@ -2,15 +2,15 @@
 //! madsim's plain network, which only carries bytes and has no protocol, disk or property checks.
 
 use crate::measure::{Result, baseline_row, mean, median, on_cpu, percentile, plain_row};
+use holdfast_harness::Scenario;
+use holdfast_kv_scenario::{self, RaftKv};
 use holdfast_record::{Lane, SeedRecord, worker::BenchRow};
-use holdfast_scenarios::{
-    Run, Scenario, Source, find,
-    raft_kv::{self, RaftKv},
-};
+use holdfast_scenarios::find;
 use holdfast_sim::{
     check::linearizability::{Model, Operation, check},
     draw::{Domain, SeededRng},
 };
+use holdfast_worker::{Run, Source};
 use madsim::{Config, net::Endpoint, runtime::Runtime};
 use std::{net::SocketAddr, process::Command};
 
@@ -237,7 +237,6 @@ fn single_run(lane: Lane, seed: u64) -> Run {
     Run {
         lane,
         source: Source::Seed(seed),
-        mutant: None,
         black_box: false,
         timeline: false,
     }

@@ -5,7 +5,7 @@
 
 use crate::measure::Result;
 use holdfast_host::tokio_host;
-use holdfast_scenarios::web::{
+use holdfast_web_scenario::links::web::{
     StaticShape,
     serve::{Loopback, Summary},
 };

@@ -4,13 +4,11 @@ use super::{
     profile::{COMMON, Profile},
     schema::Schemas,
 };
-use holdfast_node::{
-    OFFERED,
-    http::{
-        openapi,
-        table::{Content, Effect, Operation, Path, Service},
-    },
+use holdfast_api::{
+    openapi,
+    table::{Content, Effect, Operation, Path, Routes},
 };
+use holdfast_node::OFFERED;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -37,7 +35,7 @@ pub(super) struct Catalog {
 
 impl Catalog {
     /// Describes the selected services and those that they need.
-    pub fn new(selected: &[&'static Service]) -> Catalog {
+    pub fn new(selected: &[&'static Routes]) -> Catalog {
         let mut profiles = BTreeMap::new();
         let mut pending: Vec<&str> = selected.iter().map(|service| service.name).collect();
         let mut services = Vec::new();
@@ -90,7 +88,7 @@ impl Catalog {
     }
 }
 
-fn service(name: &str) -> &'static Service {
+fn service(name: &str) -> &'static Routes {
     let found = OFFERED.iter().find(|service| service.name == name);
     found.unwrap_or_else(|| panic!("a profile needs the unknown service `{name}`"))
 }
@@ -142,7 +140,7 @@ pub(super) fn suffix(segment: &str) -> &str {
 }
 
 impl Endpoint {
-    fn new(service: &Service, path: &Path, operation: &'static Operation, item: &Value) -> Self {
+    fn new(service: &Routes, path: &Path, operation: &'static Operation, item: &Value) -> Self {
         let description = item[operation.method.as_str().to_ascii_lowercase()].clone();
         let lists = [&item["parameters"], &description["parameters"]];
         let declared = lists.into_iter().filter_map(Value::as_array).flatten();

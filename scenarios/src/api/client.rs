@@ -13,9 +13,9 @@ use super::{
     values::Generator,
 };
 use futures_util::future::join_all;
+use holdfast_api::{rfc3339, table::Head};
 use holdfast_harness::{cluster::name, full_lane::UnknownOutcomes};
 use holdfast_host::Host;
-use holdfast_node::http::{rfc3339, table::Head};
 use holdfast_sim::{
     draw::{Domain, SeededRng, name_hash},
     full::World,
@@ -87,7 +87,7 @@ impl Client {
         Generator {
             workload: &self.workload,
             endpoint,
-            draws: rng,
+            rng,
             unique,
             now: rfc3339(self.transport.host.unix_time()),
             optional: 0.0,

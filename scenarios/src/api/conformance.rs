@@ -7,7 +7,7 @@ use super::{
     schema::Schemas,
     transport::{EVENT_STREAM, Response},
 };
-use holdfast_node::http::table::{Caching, Content};
+use holdfast_api::table::{Caching, Content};
 use http::Method;
 use serde_json::Value;
 

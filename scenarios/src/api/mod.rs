@@ -24,17 +24,17 @@ use catalog::Catalog;
 use changes::ChangeLog;
 use client::Client;
 use futures_util::future::join_all;
-use holdfast_harness::{FullLane, Scenario, cluster, describe, events::EventMenu};
-use holdfast_node::{
-    OFFERED,
-    http::{ApiKey, table::Service},
-};
+use holdfast_api::table::Routes;
+use holdfast_harness::{FullLane, Scenario, cluster, events::EventMenu};
+use holdfast_node::OFFERED;
 use holdfast_record::worker::ScenarioInfo;
+use holdfast_secrets::api_key::ApiKey;
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
-    plan::FaultPlan,
+    plan::Plan,
 };
+use holdfast_worker::info::describe;
 use memory::Memory;
 use std::sync::Arc;
 
@@ -102,7 +102,7 @@ struct Workload {
     changes: ChangeLog,
 }
 
-fn faults(seed: u64) -> FaultPlan {
+fn faults(seed: u64) -> Plan {
     cluster::faults(seed, &cluster::menu(NAME, 20 * SECOND, 120 * SECOND))
 }
 
@@ -137,7 +137,7 @@ async fn simulate(world: World) -> u64 {
 }
 
 /// Selects one service in rotation, so that consecutive seeds cover all, and up to two more in proportion to their sizes.
-fn select_services(seed: u64, rng: &mut SeededRng) -> Vec<&'static Service> {
+fn select_services(seed: u64, rng: &mut SeededRng) -> Vec<&'static Routes> {
     let by_path = OFFERED
         .iter()
         .flat_map(|service| service.paths.iter().map(|_| *service));

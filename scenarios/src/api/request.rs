@@ -112,8 +112,8 @@ impl<'a> Generator<'a> {
         let endpoint = self.endpoint;
         let is_restricted = self.profile().examples_only.contains(endpoint.id());
         let share = if endpoint.is_documented() { 0.6 } else { 0.9 };
-        if is_restricted || (!endpoint.examples.is_empty() && self.draws.chance(share)) {
-            let example = self.draws.pick(&endpoint.examples);
+        if is_restricted || (!endpoint.examples.is_empty() && self.rng.chance(share)) {
+            let example = self.rng.pick(&endpoint.examples);
             let mut request = self.example(example);
             if !is_restricted {
                 self.add_optional_fields(&mut request.body);
@@ -169,7 +169,7 @@ impl<'a> Generator<'a> {
         let endpoint = self.endpoint;
         for parameter in &endpoint.parameters {
             let name = parameter["name"].as_str().unwrap_or_default();
-            let is_included = parameter["required"] == true || self.draws.chance(self.optional);
+            let is_included = parameter["required"] == true || self.rng.chance(self.optional);
             if !is_included
                 || parameter["in"] == "path"
                 || [IDEMPOTENCY_KEY, SESSION].contains(&name)
@@ -189,14 +189,14 @@ impl<'a> Generator<'a> {
 
         let contents = endpoint.reply_contents().as_object();
         let media_types: Vec<&String> = contents.into_iter().flat_map(|all| all.keys()).collect();
-        if media_types.len() > 1 && self.draws.chance(self.optional) {
-            let media_type = *self.draws.pick(&media_types);
+        if media_types.len() > 1 && self.rng.chance(self.optional) {
+            let media_type = *self.rng.pick(&media_types);
             request.headers.push(("Accept", media_type.clone()));
         }
     }
 
     fn add_retry_key(&mut self, request: &mut Request<'a>) {
-        if self.draws.chance(0.1) {
+        if self.rng.chance(0.1) {
             return;
         }
         if self.endpoint.parameter(IDEMPOTENCY_KEY).is_some() {
@@ -213,9 +213,9 @@ impl<'a> Generator<'a> {
         let schema = endpoint.body_schema();
         if let Some(bodies) = self.profile().bodies.get(endpoint.id())
             && endpoint.operation.method != Method::GET
-            && (schema.is_none() || self.draws.chance(0.7))
+            && (schema.is_none() || self.rng.chance(0.7))
         {
-            let text = self.draws.pick(bodies);
+            let text = self.rng.pick(bodies);
             let mut body = self.example_body(text);
             self.add_optional_fields(&mut body);
             return body;
@@ -246,7 +246,7 @@ impl<'a> Generator<'a> {
     fn add_optional_fields(&mut self, body: &mut Body) {
         if let (Body::Json(Value::Object(fields)), Some(schema)) =
             (body, self.endpoint.body_schema())
-            && self.draws.chance(0.5)
+            && self.rng.chance(0.5)
             && let Value::Object(generated) = self.value("body", schema, 0)
         {
             for (name, value) in generated {

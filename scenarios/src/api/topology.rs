@@ -5,10 +5,8 @@ use holdfast_demo::serve_site;
 use holdfast_harness::cluster::{self, name};
 use holdfast_host::{Host, Stream, write_durably};
 use holdfast_invoices::{Secret, render::Format};
-use holdfast_node::{
-    config::{AuthKey, AuthMode, EngineConfig},
-    http::{ApiKey, Planted},
-};
+use holdfast_node::config::{AuthKey, AuthMode, EngineConfig};
+use holdfast_secrets::api_key::ApiKey;
 use holdfast_sim::{disk::SimDisk, draw::SeededRng, full::World};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::{
@@ -36,7 +34,7 @@ pub(super) fn start(world: &World, catalog: &Catalog, rng: &mut SeededRng) -> Ve
     let request_timeout = Duration::from_millis(*rng.pick(&[1_000, 5_000]));
 
     let accepted = api_keys.clone();
-    cluster::start(world, Planted::default(), move |node, runtime| {
+    cluster::start(world, move |node, runtime| {
         let config = &mut holdfast_node_harness::engine_config();
         config.change_base(|base| base.clone_from(runtime));
         config.limits.request_timeout = request_timeout;
@@ -45,7 +43,7 @@ pub(super) fn start(world: &World, catalog: &Catalog, rng: &mut SeededRng) -> Ve
             enable(service, node, config);
         }
         // Disabled services keep their routes, unlike in other scenarios.
-        *runtime = config.for_runtime();
+        *runtime = config.clone().into();
     });
     for node in 0..world.plan().nodes {
         let write =

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use holdfast_harness::cluster::{CLIENT_PORT, name};
 use holdfast_host::Host;
-use holdfast_node::http::HostIo;
+use holdfast_http::rt::HostIo;
 use holdfast_sim::full::World;
 use http::HeaderMap;
 use http_body_util::{BodyExt, Full};

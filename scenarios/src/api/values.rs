@@ -16,7 +16,7 @@ const MAX_DEPTH: usize = 6;
 pub(super) struct Generator<'a> {
     pub workload: &'a Workload,
     pub endpoint: &'a Endpoint,
-    pub draws: &'a mut SeededRng,
+    pub rng: &'a mut SeededRng,
     /// A number that no other step has.
     pub unique: u64,
     /// The client's time, in RFC 3339.
@@ -62,7 +62,7 @@ impl<'a> Generator<'a> {
             known.extend(memory.recall(&format!("{collection}/{name}")));
         }
 
-        if !self.draws.chance(self.boundary)
+        if !self.rng.chance(self.boundary)
             && let Some(value) = self.choose(known, &Value::Null)
         {
             return value;
@@ -96,7 +96,7 @@ impl<'a> Generator<'a> {
     pub fn value(&mut self, name: &str, schema: &Value, depth: usize) -> Value {
         let schemas = &self.workload.catalog.schemas;
         let schema = schemas.resolve(schema);
-        let is_boundary = self.draws.chance(self.boundary);
+        let is_boundary = self.rng.chance(self.boundary);
         if !is_boundary {
             let known = self.known(name);
             if let Some(value) = self.choose(known, schema) {
@@ -108,12 +108,12 @@ impl<'a> Generator<'a> {
             return constant.clone();
         }
         if let Some(choices) = schema["enum"].as_array() {
-            return self.draws.pick(choices).clone();
+            return self.rng.pick(choices).clone();
         }
         let mut choices: Vec<&Value> = alternatives(schema).iter().collect();
         choices.retain(|choice| choice["type"] != "null");
         if !choices.is_empty() {
-            let choice = *self.draws.pick(&choices);
+            let choice = *self.rng.pick(&choices);
             let mut value = self.value(name, choice, depth);
             if let Value::Object(fields) = &mut value {
                 fields.extend(self.object(name, schema, depth));
@@ -126,7 +126,7 @@ impl<'a> Generator<'a> {
         match types.first().copied().unwrap_or("any") {
             "object" => self.object(name, schema, depth).into(),
             "array" => self.array(name, schema, depth),
-            "boolean" => self.draws.chance(0.5).into(),
+            "boolean" => self.rng.chance(0.5).into(),
             kind if is_boundary => self.scalar(&format!("boundary {kind}"), schema),
             kind => self.scalar(kind, schema),
         }
@@ -135,7 +135,7 @@ impl<'a> Generator<'a> {
     fn object(&mut self, name: &str, schema: &Value, depth: usize) -> Map<String, Value> {
         let mut fields = Map::new();
         for (field, declared) in schema["properties"].as_object().into_iter().flatten() {
-            let is_included = depth < MAX_DEPTH && self.draws.chance(self.optional);
+            let is_included = depth < MAX_DEPTH && self.rng.chance(self.optional);
             if (is_included || is_required(schema, field))
                 && let Some(value) = self.field(field, declared, depth + 1)
             {
@@ -162,10 +162,10 @@ impl<'a> Generator<'a> {
     }
 
     fn length(&mut self, depth: usize) -> u64 {
-        if depth >= MAX_DEPTH || self.draws.chance(self.boundary) {
+        if depth >= MAX_DEPTH || self.rng.chance(self.boundary) {
             return 0;
         }
-        *self.draws.pick(&[1, 1, 2, 3])
+        *self.rng.pick(&[1, 1, 2, 3])
     }
 
     /// Chooses from the common profile's list for the schema's format or, if it has none, for `kind`.
@@ -185,7 +185,7 @@ impl<'a> Generator<'a> {
         if let Some(listed) = self.listed(name) {
             return listed;
         }
-        if self.draws.chance(0.2) {
+        if self.rng.chance(0.2) {
             return Vec::new();
         }
         let key = format!("{}.{name}", self.endpoint.service);
@@ -220,7 +220,7 @@ impl<'a> Generator<'a> {
         if values.is_empty() {
             return None;
         }
-        let first = self.draws.range(0, values.len() as u64);
+        let first = self.rng.range(0, values.len() as u64);
         values.rotate_left(first as usize);
         values.into_iter().find_map(|value| {
             let value = match value {

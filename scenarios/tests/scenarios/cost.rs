@@ -2,16 +2,17 @@
 //! a sync or a round trip shows here, on any machine.
 
 use futures_util::future::join_all;
-use holdfast_host::Host;
-use holdfast_node::{
-    Node,
-    client::{Call, Client, ClientConfig, Effect},
-    config::EngineConfig,
+use holdfast_client::{Call, Client, ClientConfig, Effect};
+use holdfast_harness::{
+    cluster::{endpoints, name},
+    run_world,
 };
-use holdfast_scenarios::custom::{configure_node, endpoints, name};
+use holdfast_host::Host;
+use holdfast_node::{Node, config::EngineConfig};
+use holdfast_scenarios::custom::configure_node;
 use holdfast_sim::{
-    full::{Settings, World, run},
-    plan::FaultPlan,
+    full::{Settings, World},
+    plan::Plan,
 };
 use hyper::Method;
 use serde_json::json;
@@ -130,8 +131,8 @@ async fn measure(world: World, host: Host) -> String {
 
 #[test]
 fn the_cost_of_a_request_is_known() {
-    let plan = FaultPlan::quiet("cost", 1, NODES, Duration::from_secs(600).as_nanos() as u64);
-    let ended = run(Settings::new(plan, 1), |world| async move {
+    let plan = Plan::quiet("cost", 1, NODES, Duration::from_secs(600).as_nanos() as u64);
+    let ended = run_world(Settings::new(plan, 1), |world| async move {
         for node in 0..NODES {
             world.machine(&name(node), move |host| async move {
                 let node = Node::launch(host, config(node)).await.expect("it starts");

@@ -6,7 +6,7 @@
 )]
 
 use holdfast_fixtures::skip;
-use holdfast_sim::plan::FaultPlan;
+use holdfast_sim::plan::Plan;
 use std::{
     io::{BufRead, BufReader, Read, Write},
     net::TcpStream,
@@ -65,7 +65,7 @@ fn explorer_replays_a_run_and_injects_faults_in_a_browser() {
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{stderr}");
     let saved = String::from_utf8_lossy(&output.stdout);
-    let plan = FaultPlan::load(Path::new(saved.trim())).expect("a plan");
+    let plan = Plan::load(Path::new(saved.trim())).expect("a plan");
     assert_eq!(plan.faults.len(), 3, "{plan:?}");
 }
 

@@ -5,12 +5,15 @@
     reason = "the test reads the repository's files"
 )]
 
+use holdfast_harness::FullLane;
+use holdfast_kv_scenario::RaftKv;
 use holdfast_record::{Lane, TimelineEvent};
-use holdfast_scenarios::{FullLane, Outcome, Run, Source, find, raft_kv::RaftKv};
+use holdfast_scenarios::find;
 use holdfast_sim::{
     full::{FaultEffect, FaultId, World},
-    plan::{Action, FaultPlan, NodeFilter, Plan, Trigger},
+    plan::{Action, NodeFilter, Plan, Trigger},
 };
+use holdfast_worker::{Outcome, Run, Source};
 use regex_lite::Regex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -147,11 +150,10 @@ fn missing<'a>(patterns: impl IntoIterator<Item = &'a String>, facts: &Facts) ->
     patterns.into_iter().filter(is_missing).collect()
 }
 
-fn run(lane: Lane, plan: FaultPlan) -> Run {
+fn run(lane: Lane, plan: Plan) -> Run {
     Run {
         lane,
         source: Source::Plan(plan),
-        mutant: None,
         black_box: false,
         timeline: true,
     }
@@ -219,7 +221,7 @@ fn effects(world: &World) -> Facts {
             }
         }
     }
-    if (0..world.plan().nodes).any(|node| world.disk(node, |disk| disk.cut_counts().kept) > 0) {
+    if (0..world.plan().nodes).any(|node| world.disk(node, |disk| disk.cut_counts().retained) > 0) {
         facts.insert("a power cut keeps unsynced sectors".to_owned());
     }
     facts
@@ -235,17 +237,16 @@ impl Script {
         let lane = full_lane(&self.scenario);
         let generated = lane.plan(seed);
         let nodes = self.nodes.unwrap_or(generated.nodes);
-        let base = FaultPlan::quiet(&self.scenario, seed, nodes, self.seconds * SECOND);
-        let mut plan = Plan::from(base);
+        let mut plan = Plan::quiet(&self.scenario, seed, nodes, self.seconds * SECOND);
         plan.liveness_ns = generated.liveness_ns;
         for (seconds, action) in &self.events {
             plan.add_event((seconds * 1e9) as u64, action.clone());
         }
         assert_eq!((plan.check(), lane.check(&plan.events)), (Ok(()), Ok(())));
 
-        let mut run = run(Lane::Full, plan.base);
+        let mut run = run(Lane::Full, plan);
         run.timeline = !self.observed.is_empty();
-        let (outcome, effects) = lane.run_and_inspect(&run, &plan.events, effects);
+        let (outcome, effects) = lane.run_and_inspect(&run, effects);
         (effects.unwrap_or_default(), recorded_facts(outcome))
     }
 }

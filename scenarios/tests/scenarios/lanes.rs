@@ -7,7 +7,7 @@
 )]
 
 use holdfast_record::{Lane, SeedRecord, Timeline, worker::Shrunk};
-use holdfast_sim::plan::{Action, FaultKind, FaultPlan, Loss, Plan, Target};
+use holdfast_sim::plan::{Action, FaultKind, Loss, Plan, Target};
 use std::{path::Path, process::Command};
 
 fn seeds(arguments: &[&str]) -> SeedRecord {
@@ -139,8 +139,9 @@ fn a_failure_in_an_overlay_shrinks_to_a_few_steps() {
 fn a_plan_that_ends_in_the_middle_of_calls_passes() {
     let file = tempfile::NamedTempFile::new().expect("a file");
     for seed in 0..10 {
-        let mut plan = FaultPlan::quiet("raft-kv", seed, 3, 5_000_000_000);
-        (plan.liveness_ns, plan.network.delay_min_ns) = (0, 15_000_000);
+        let mut plan = Plan::quiet("raft-kv", seed, 3, 5_000_000_000);
+        plan.liveness_ns = 0;
+        plan.network.delay_min_ns = 15_000_000;
         plan.lane = if seed == 0 { Lane::Full } else { Lane::Fast };
         std::fs::write(&file, plan.to_json()).expect("it is written");
         let record = seeds(&["run", "raft-kv", "--replay", &file.path().to_string_lossy()]);
@@ -151,7 +152,7 @@ fn a_plan_that_ends_in_the_middle_of_calls_passes() {
 #[test]
 fn a_lost_disk_and_every_operator_action_take_effect() {
     const SECOND: u64 = 1_000_000_000;
-    let mut plan = Plan::from(FaultPlan::quiet("clocks", 1, 3, 30 * SECOND));
+    let mut plan = Plan::from(Plan::quiet("clocks", 1, 3, 30 * SECOND));
     plan.lane = Lane::Full;
     let targets = vec![Target::Node(1)];
     let loss = Loss::Everything;
@@ -190,7 +191,7 @@ fn a_lost_disk_and_every_operator_action_take_effect() {
 
 #[test]
 fn a_plan_that_names_a_missing_client_is_rejected() {
-    let mut plan = FaultPlan::quiet("raft-kv", 1, 3, 1_000_000_000);
+    let mut plan = Plan::quiet("raft-kv", 1, 3, 1_000_000_000);
     plan.calls = Some(vec![holdfast_record::PlannedCall {
         at_ns: 0,
         client: 99,

@@ -3,21 +3,25 @@
 
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
-use holdfast_crdt::{Document, Reader, StateVector, put_buffer};
-use holdfast_host::{BoxFuture, Host};
-use holdfast_node::{
-    Node, TestHooks,
-    config::{AuthKey, AuthMode, EngineConfig},
-    http::{
-        ApiKey, HostExecutor, HostIo, HostTimer, Scope,
-        client::{Call, Client, ClientConfig, Effect},
-        grpc::GrpcServices,
-        table::Access,
-    },
+use holdfast_api::{
+    Scope,
+    client::{Call, Client, ClientConfig, Effect},
+    grpc::GrpcServices,
+    table::Access,
 };
+use holdfast_crdt::{Document, Reader, StateVector, put_buffer};
+use holdfast_harness::run_world;
+use holdfast_host::{BoxFuture, Host};
+use holdfast_http::rt::{HostExecutor, HostIo, HostTimer};
+use holdfast_node::{
+    Node,
+    config::{AuthKey, AuthMode, EngineConfig},
+};
+use holdfast_runtime::Hooks;
+use holdfast_secrets::api_key::ApiKey;
 use holdfast_sim::{
-    full::{Settings, World, run},
-    plan::{FaultPlan, PacketOrder},
+    full::{Settings, World},
+    plan::{PacketOrder, Plan},
 };
 use http_body_util::{BodyExt, Empty};
 use hyper::{
@@ -124,14 +128,14 @@ fn visit<F>(
 ) where
     F: Future<Output = ()> + Send + 'static,
 {
-    let mut settings = Settings::new(FaultPlan::quiet("doors", 7, 1, MINUTE.as_nanos() as u64), 1);
+    let mut settings = Settings::new(Plan::quiet("doors", 7, 1, MINUTE.as_nanos() as u64), 1);
     settings.plan.network.loss = 0.05;
     settings.plan.network.order = PacketOrder::Independent;
-    let ended = run(settings, move |world| async move {
+    let ended = run_world(settings, move |world| async move {
         world.machine("node-1", move |host| async move {
-            let hooks = TestHooks {
+            let hooks = Hooks {
                 grpc,
-                ..TestHooks::default()
+                ..Hooks::default()
             };
             let node = Node::launch_with(host, config(), hooks).await;
             let node = node.expect("it starts");

@@ -5,7 +5,7 @@
 
 use holdfast_fixtures::skip;
 use holdfast_host::tokio_host;
-use holdfast_scenarios::web::{StaticShape, serve::Loopback};
+use holdfast_web_scenario::links::web::{StaticShape, serve::Loopback};
 use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},

@@ -12,5 +12,6 @@ mod listeners;
 mod lychee;
 mod mixed;
 mod namespaces;
+mod planted;
 mod regressions;
 mod served;

@@ -11,8 +11,9 @@
     reason = "a worker is a process, and a test reads the plans that are kept beside it"
 )]
 
+use holdfast_harness::Planted;
 use holdfast_record::{Failure, Lane, SeedRecord};
-use holdfast_scenarios::{Planted, mutants};
+use holdfast_scenarios::mutants;
 use holdfast_sim::{first::first, plan::Plan};
 use serde::de::DeserializeOwned;
 use std::{
@@ -62,7 +63,7 @@ fn run(bug: &Planted, seed: u64, arguments: &[&str]) -> Option<Failure> {
     }
 
     let mut plan = Plan::load(&file(bug.name)).unwrap_or_else(|error| panic!("{error}"));
-    plan.luck += seed as u32;
+    plan.seed_offset += seed as u32;
     let varied = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&varied, plan.to_json()).unwrap();
     failure_of(command.arg("--replay").arg(varied.path()))

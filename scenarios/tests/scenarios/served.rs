@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 use holdfast_host::tokio_host;
-use holdfast_scenarios::web::{StaticShape, serve::Loopback};
+use holdfast_web_scenario::links::web::{StaticShape, serve::Loopback};
 use std::{
     io::{ErrorKind, Read, Write},
     net::TcpStream,

@@ -11,7 +11,7 @@ mod measure;
 
 use holdfast_sim::{
     full::{Settings, World, run},
-    plan::FaultPlan,
+    plan::Plan,
 };
 use measure::{baseline_row, median, on_cpu};
 use std::{
@@ -88,8 +88,9 @@ fn server() -> SocketAddr {
 }
 
 fn in_full_lane() {
-    let mut plan = FaultPlan::quiet("echo", 1, 1, LONG.as_nanos() as u64);
-    (plan.network.delay_min_ns, plan.network.delay_tail_ns) = (DELAY.as_nanos() as u64, 0);
+    let mut plan = Plan::quiet("echo", 1, 1, LONG.as_nanos() as u64);
+    plan.network.delay_min_ns = DELAY.as_nanos() as u64;
+    plan.network.delay_tail_ns = 0;
     let ended = run(Settings::new(plan, CLIENTS), |world| async move {
         world.machine("server", |host| async move {
             let mut listener = host.network.listen(ANY).await.expect("the port is free");

@@ -3,9 +3,9 @@
 use crate::measure::Result;
 use holdfast_fulltext::{
     Absent, Action, Command, Page, QueryBuilder, Search, Store, StoreOptions, View, Write,
-    lucene::Syntax,
 };
 use holdfast_host::Disk;
+use holdfast_lucene::Syntax;
 use std::sync::Arc;
 use tantivy::{
     Index, Searcher, TantivyDocument, Term,
@@ -67,8 +67,8 @@ impl Ours {
         while let Some(merged) = self.store.begin_merge(disk)?.map(|merge| merge.run(disk)) {
             self.store.finish_merge(disk, merged)?;
         }
-        self.views = self.store.views(disk, INDEX, Absent::Refused)?;
-        Ok(self.store.describe(INDEX, Absent::Refused)?[0].documents)
+        self.views = self.store.views(disk, INDEX, Absent::Rejected)?;
+        Ok(self.store.describe(INDEX, Absent::Rejected)?[0].documents)
     }
 
     /// Returns the number of hits or of matches.

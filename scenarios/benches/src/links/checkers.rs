@@ -2,7 +2,7 @@
 
 use super::process::{self, Usage};
 use crate::measure::Result;
-use holdfast_scenarios::web::resolve;
+use holdfast_web_scenario::links::web::resolve;
 use serde::Deserialize;
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -10,7 +10,7 @@ mod process;
 use crate::{measure::Result, measure::median, site::Site};
 use checkers::{Checker, Task};
 use holdfast_record::worker::CheckerRow;
-use holdfast_scenarios::web::{Truth, serve::Summary};
+use holdfast_web_scenario::links::web::{Truth, serve::Summary};
 use serde::de::DeserializeOwned;
 use std::{
     collections::BTreeSet,

@@ -45,7 +45,6 @@ impl Trio {
                 check_quorum: true,
                 lease_reads: false,
                 max_clock_drift_ppm: 0,
-                mutant: None,
             };
             let rng = ChaCha8Rng::seed_from_u64(id);
             Replica {
@@ -117,10 +116,10 @@ impl Replica {
                 Output::Send(message) => network.push_back(message),
                 Output::Persist(persist) => self.persist(persist, network),
                 Output::Apply(entries) => self.apply(&entries),
-                Output::ReadReady { .. } | Output::ReadRefused { .. } => {
+                Output::ReadReady { .. } | Output::ReadRejected { .. } => {
                     unreachable!("the benchmark issues no reads")
                 }
-                Output::ProposalRefused { .. } => {
+                Output::ProposalRejected { .. } => {
                     unreachable!("proposals go to the leader and stay within its limit")
                 }
                 Output::Event(_) => {}

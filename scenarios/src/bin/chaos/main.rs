@@ -14,8 +14,9 @@ mod records;
 use clap::Parser;
 use faults::Faults;
 use holdfast_host::tokio_host;
-use holdfast_scenarios::raft_kv::real::{self, Load, Nodes, Recorder};
-use holdfast_sim::check::{Violation, kv::Operation};
+use holdfast_kv_fast_lane::check::kv::Operation;
+use holdfast_kv_scenario::real::{self, Load, Nodes, Recorder};
+use holdfast_sim::check::Violation;
 use machines::Machines;
 use std::{path::PathBuf, process::ExitCode, sync::Arc, time::Duration};
 
@@ -28,8 +29,8 @@ struct Arguments {
     #[arg(long)]
     engine: PathBuf,
     /// Directory for logs.
-    #[arg(long)]
-    folder: PathBuf,
+    #[arg(long = "folder")]
+    directory: PathBuf,
     /// Duration in seconds.
     #[arg(long)]
     seconds: u64,
@@ -39,17 +40,17 @@ struct Arguments {
     /// Seed for the fault schedule.
     #[arg(long)]
     seed: u64,
-    /// Corrupt this many places in one node's files, instead of injecting the other faults.
-    #[arg(long)]
-    places: Option<u64>,
+    /// Corrupt this many sites in one node's files, instead of injecting the other faults.
+    #[arg(long = "places")]
+    sites: Option<u64>,
 }
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    let config = arguments.places.map_or("", |_| corruption::CONFIG);
+    let config = arguments.sites.map_or("", |_| corruption::CONFIG);
     let started = Machines::start(
         &arguments.engine,
-        &arguments.folder,
+        &arguments.directory,
         arguments.nodes,
         config,
     );
@@ -60,7 +61,7 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    let ended = match arguments.places {
+    let ended = match arguments.sites {
         Some(sites) => corruption::run(&mut machines, arguments.seed, sites),
         None => run_raft_kv(machines, &arguments).map_err(|violation| violation.to_string()),
     };
@@ -71,7 +72,7 @@ fn main() -> ExitCode {
         }
         Err(violation) => {
             println!("chaos: FAILED, {violation}");
-            println!("node logs: {}", arguments.folder.display());
+            println!("node logs: {}", arguments.directory.display());
             ExitCode::from(1)
         }
     }
@@ -79,7 +80,7 @@ fn main() -> ExitCode {
 
 fn run_raft_kv(machines: Machines, arguments: &Arguments) -> Result<String, Violation> {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let host = tokio_host::host(arguments.folder.clone(), runtime.handle().clone());
+    let host = tokio_host::host(arguments.directory.clone(), runtime.handle().clone());
     let nodes = Nodes::new(&host, machines.endpoints());
     let history = runtime.block_on(run(&nodes, machines, arguments))?;
     let unknown = history

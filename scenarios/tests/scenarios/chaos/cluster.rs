@@ -1,7 +1,7 @@
 //! Three processes on this machine: started, killed, started again, looked at, stopped.
 
 use holdfast_host::Host;
-use holdfast_scenarios::raft_kv::real::{self, Nodes};
+use holdfast_kv_scenario::real::{self, Nodes};
 use rustix::process::{Pid, Signal, kill_process};
 use std::{
     fs::OpenOptions,

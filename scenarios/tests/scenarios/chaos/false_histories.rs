@@ -1,12 +1,12 @@
 //! That the verdict is not always the same: stories of a store in memory, true ones and ones in which an acknowledged
 //! write was lost.
 
-use holdfast_kv::{KeyRange, Kv};
-use holdfast_scenarios::raft_kv::{
-    real::{Recorder, check_history},
+use holdfast_kv_core::{KeyRange, Kv};
+use holdfast_kv_fast_lane::{
+    check::kv::{self, Body, Change, Operation},
     workload::{self, Generator},
 };
-use holdfast_sim::check::kv::{self, Body, Change, Operation};
+use holdfast_kv_scenario::real::{Recorder, check_history};
 
 const CLIENTS: u32 = 3;
 const KEYS: u32 = 5;

@@ -8,7 +8,7 @@ use crate::chaos::{
 };
 use holdfast_host::{Host, tokio_host};
 use holdfast_http::{BodyPolicy, Client, ClientConfig, Request, tls::Roots};
-use holdfast_scenarios::web::{StaticShape, serve::Loopback};
+use holdfast_web_scenario::links::web::{StaticShape, serve::Loopback};
 use http::Method;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, path::Path, time::Duration};
@@ -193,7 +193,7 @@ fn check(site: &Loopback, job: &Value, results: &[Value]) {
     let expected = site.web.truth_of(0);
     let mut missing = Vec::new();
     for (page, target, location) in site.web.links() {
-        let target = holdfast_scenarios::web::normal(target);
+        let target = holdfast_web_scenario::links::web::normal(target);
         let key = (page.to_owned(), target.clone());
         let is_known = expected
             .get(&target)

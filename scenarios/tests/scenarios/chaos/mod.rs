@@ -11,7 +11,7 @@ mod links;
 use cluster::{Cluster, ELECTION_TIMEOUT};
 use holdfast_fixtures::skip;
 use holdfast_host::{Host, tokio_host};
-use holdfast_scenarios::raft_kv::real::{self, Load, Recorder, TIMEOUT};
+use holdfast_kv_scenario::real::{self, Load, Recorder, TIMEOUT};
 use std::{
     io::Write,
     path::{Path, PathBuf},
@@ -152,7 +152,7 @@ impl Times {
 }
 
 /// The numbers, on one line.
-fn summary(times: &Times, history: &[holdfast_sim::check::kv::Operation]) -> String {
+fn summary(times: &Times, history: &[holdfast_kv_fast_lane::check::kv::Operation]) -> String {
     let timeout = ELECTION_TIMEOUT.as_millis();
     let in_ms = |time: &f64| format!("{:.0}", time * timeout as f64);
     let all: Vec<String> = times.all.iter().map(in_ms).collect();

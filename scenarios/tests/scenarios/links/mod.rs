@@ -6,13 +6,17 @@
 )]
 
 use holdfast_host::{Host, tokio_host};
-use holdfast_links::{
-    CheckJob, Command, JobId, JobOptions, LinkResult, Links, NewJob, Outcome, Verdict, query,
+use holdfast_links_state::{
+    command::{Command, NewJob, Outcome},
+    job::{CheckJob, JobId, JobOptions, LinkResult},
+    query,
+    service::Links,
+    verdict::Verdict,
 };
 use holdfast_node::{Node, config::EngineConfig};
 use holdfast_replica::Consistency;
-use holdfast_scenarios::web::{self, StaticShape, serve::Loopback};
 use holdfast_tables::TablesHandle;
+use holdfast_web_scenario::links::web::{self, StaticShape, serve::Loopback};
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},

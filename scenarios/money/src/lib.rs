@@ -1,0 +1,4 @@
+//! The scenarios of the services that handle money.
+
+pub mod invoices;
+pub mod payouts;
