@@ -61,7 +61,7 @@ pub fn nacha(input: &[u8]) -> Option<()> {
 
 pub fn onnx(input: &[u8]) -> Option<()> {
     let _ = holdfast_onnx::describe(input);
-    let model = Exact::default().load(input).ok()?;
+    let model = Exact.load(input).ok()?;
 
     let zeros = |spec: &Spec| {
         let dimensions = spec.shape.iter().flatten();

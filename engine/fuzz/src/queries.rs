@@ -10,7 +10,7 @@ use std::{cell::Cell, ops::Range, sync::LazyLock};
 struct Whitespace;
 
 impl Analysis for Whitespace {
-    fn places(&self, text: &str) -> Vec<TermSlot> {
+    fn slots(&self, text: &str) -> Vec<TermSlot> {
         let term = |(word, position): (&str, u32)| TermSlot {
             position,
             wordings: vec![Wording {
@@ -116,7 +116,7 @@ fn run(query: holdfast_sql::Query) -> Result<(), Error> {
     let mut context = Context {
         files: &mut Database,
         budget: &Budget::new(16 << 20),
-        is_wanted: &|| steps.replace(steps.get() + 1) < 50,
+        should_continue: &|| steps.replace(steps.get() + 1) < 50,
         scanned: Scanned::default(),
     };
 

@@ -26,7 +26,7 @@ pub fn etcd(input: &[u8]) -> Option<()> {
     for method in Method::ALL {
         match &json {
             Some(json) => drop(method.request_of(json)),
-            None => drop(method.answer_to_json(input.to_vec().into())),
+            None => drop(method.response_to_json(input.to_vec().into())),
         }
     }
     decode::<messages::WatchRequest>(input);
@@ -43,7 +43,7 @@ pub fn gnutella(input: &[u8]) -> Option<()> {
     let mut tables = Receiver::default();
     let mut visit = |header: wire::Header, payload: &[u8]| {
         if header.kind == kind::TABLE {
-            let _ = tables.take(payload, None);
+            let _ = tables.take(payload);
         }
         gnutella_payload(payload);
         ControlFlow::Continue(())

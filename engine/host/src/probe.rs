@@ -33,7 +33,6 @@ pub trait Probe: Send + Sync {
 
 /// The effect of a fault point on the task that reaches it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Injection {
     /// The task continues.
     None,
@@ -45,7 +44,6 @@ pub enum Injection {
 
 /// The error that a simulator has injected at a fault point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct InjectedError;
 
 impl Host {

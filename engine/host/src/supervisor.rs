@@ -18,7 +18,6 @@ use tokio::sync::watch;
 
 /// The unit that fails when a task panics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Owner {
     /// One request, stream or connection. Only the task ends.
     Request,
@@ -49,13 +48,7 @@ pub struct Supervisor {
 
 impl Supervisor {
     /// Returns a host whose tasks are supervised. `owner` maps the name of a task to its owner.
-    pub fn attach(host: &Host, owner: fn(&str) -> Owner) -> Host {
-        Supervisor::attach_with(host, owner)
-    }
-
-    /// Like [`attach`](Self::attach), with a closure.
-    #[doc(hidden)]
-    pub fn attach_with(host: &Host, owner: impl Fn(&str) -> Owner + Send + Sync + 'static) -> Host {
+    pub fn attach(host: &Host, owner: impl Fn(&str) -> Owner + Send + Sync + 'static) -> Host {
         let supervisor = Supervisor {
             tasks: host.tasks.clone(),
             owner: Arc::new(owner),

@@ -15,7 +15,6 @@ pub type Job = Box<dyn FnOnce(&mut dyn Disk) + Send>;
 
 /// The thread on which a [`Job`] runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Execution {
     /// The blocking pool. Switching threads and back costs more than a few lookups do.
     Blocking,

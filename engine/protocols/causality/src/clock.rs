@@ -110,7 +110,8 @@ impl<N: Ord> PartialOrd for Clock<N> {
             // The names are usually equal, and testing for equality is faster than ordering them.
             match a == b {
                 true => {
-                    (left, right) = (left_rest, right_rest);
+                    left = left_rest;
+                    right = right_rest;
                     is_greater |= m > n;
                     is_less |= m < n;
                 }

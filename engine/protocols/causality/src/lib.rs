@@ -40,5 +40,5 @@ pub mod token;
 
 pub use clock::Clock;
 pub use hybrid::{HybridClock, HybridTime, TooFarAhead};
-pub use server::{Mutant, Server};
+pub use server::Server;
 pub use siblings::Siblings;

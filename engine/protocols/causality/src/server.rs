@@ -3,41 +3,6 @@ use holdfast_planted::planted;
 use rand_chacha::rand_core::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A bug that Riak once had, planted in a [`Server`]. Takes effect only with debug assertions enabled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mutant {
-    /// A server that has lost writes keeps its actor id and reuses counters.
-    NameKept,
-    /// Actor ids come from a range so small that two servers may collide.
-    NamesFromFew,
-    /// The tombstone of a deleted key is dropped immediately.
-    DeletedForgotten,
-    /// The stable cut omits the server that lags the most.
-    SlowestLeftOut,
-    /// Clocks are pruned to their two highest entries.
-    Pruned,
-    /// A value is replaced only if the context covers the key's whole clock, as with plain version vectors.
-    NoDots,
-    /// Only the last of several concurrent values is kept.
-    LastWriteWins,
-    /// A server is considered up to date after a sync that skipped some keys.
-    HalfCopied,
-}
-
-impl Mutant {
-    /// All variants.
-    pub const ALL: [Mutant; 8] = [
-        Mutant::NameKept,
-        Mutant::NamesFromFew,
-        Mutant::DeletedForgotten,
-        Mutant::SlowestLeftOut,
-        Mutant::Pruned,
-        Mutant::NoDots,
-        Mutant::LastWriteWins,
-        Mutant::HalfCopied,
-    ];
-}
-
 /// One server's replica of all keys.
 ///
 /// It accepts writes independently and syncs from other servers in any order. Its writes share one counter across all
@@ -50,18 +15,16 @@ pub struct Server<K, V> {
     /// The stable cut: the writes that all servers have applied. Keys without newer writes need no clock.
     stable: Clock<u64>,
     keys: BTreeMap<K, Siblings<u64, V>>,
-    mutant: Option<Mutant>,
 }
 
 impl<K: Ord + Clone, V: Clone> Server<K, V> {
     /// Creates an empty server with a random actor id from `rng`.
-    pub fn new(rng: &mut impl Rng, mutant: Option<Mutant>) -> Self {
+    pub fn new(rng: &mut impl Rng) -> Self {
         let mut server = Server {
             name: 0,
             reflects: Clock::default(),
             stable: Clock::default(),
             keys: BTreeMap::new(),
-            mutant,
         };
         server.rename(rng);
         server
@@ -69,11 +32,11 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
 
     /// Picks a new actor id. Required after every restart from disk, which may be missing the latest writes.
     pub fn rename(&mut self, rng: &mut impl Rng) {
-        if planted!(self.mutant, NameKept) && self.name != 0 {
+        if planted!("name-kept") && self.name != 0 {
             return;
         }
         let name = rng.next_u64().max(1);
-        self.name = if planted!(self.mutant, NamesFromFew) {
+        self.name = if planted!("names-from-few") {
             name % 8 + 1
         } else {
             name
@@ -113,8 +76,8 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
     /// Writes a value, replacing those covered by `context`. Returns its dot.
     pub fn put(&mut self, key: K, context: &Clock<u64>, value: V) -> (u64, u64) {
         let dot = (self.name, self.reflects.increment(self.name));
-        let no_dots = planted!(self.mutant, NoDots);
-        let last_wins = planted!(self.mutant, LastWriteWins);
+        let no_dots = planted!("no-dots");
+        let last_wins = planted!("last-write-wins");
         let siblings = self.keys.entry(key).or_default();
         if last_wins {
             siblings.values.clear();
@@ -124,7 +87,7 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
         } else {
             siblings.put(dot, &Clock::default(), value);
         }
-        if planted!(self.mutant, Pruned) {
+        if planted!("clocks-pruned") {
             self.prune();
         }
         dot
@@ -132,7 +95,7 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
 
     /// Deletes the values covered by `context`.
     pub fn delete(&mut self, key: &K, context: &Clock<u64>) {
-        let is_forgotten = planted!(self.mutant, DeletedForgotten);
+        let is_forgotten = planted!("deleted-forgotten");
         let number = self.reflects.increment(self.name);
         let siblings = self.keys.entry(key.clone()).or_default();
         siblings.delete(context);
@@ -147,7 +110,7 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
     pub fn copy(&mut self, other: &Self) {
         let none = Siblings::default();
         let all: BTreeSet<K> = self.keys.keys().chain(other.keys.keys()).cloned().collect();
-        let some = if planted!(self.mutant, HalfCopied) {
+        let some = if planted!("half-copied") {
             all.len() / 2 + 1
         } else {
             all.len()
@@ -168,7 +131,7 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
     /// server.
     pub fn settle<'a>(&mut self, servers: impl IntoIterator<Item = &'a Clock<u64>>) {
         let mut servers: Vec<_> = servers.into_iter().collect();
-        if planted!(self.mutant, SlowestLeftOut) && servers.len() > 1 {
+        if planted!("slowest-left-out") && servers.len() > 1 {
             let size = |clock: &&Clock<u64>| clock.iter().map(|(_, number)| number).sum::<u64>();
             servers.sort_by_key(size);
             servers.remove(0);
@@ -187,7 +150,7 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
         });
     }
 
-    /// Prunes clocks as described for [`Mutant::Pruned`].
+    /// Prunes clocks as described for `clocks-pruned`.
     fn prune(&mut self) {
         for siblings in self.keys.values_mut() {
             let mut entries: Vec<_> = siblings.clock.iter().map(|(name, n)| (n, *name)).collect();

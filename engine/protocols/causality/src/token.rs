@@ -15,7 +15,7 @@ const MAX_TOKEN_LEN: usize = 64 << 10;
 pub enum TokenError {
     /// The token is truncated or modified.
     #[error("the context is corrupt; send it back exactly as received")]
-    Damaged,
+    Corrupt,
     /// The token belongs to a different key.
     #[error("the context came from a read of another key")]
     OtherKey,
@@ -38,19 +38,19 @@ pub fn encode<N: Ord + Clone + Serialize>(key: &[u8], clock: &Clock<N>) -> Strin
 pub fn decode<N: Ord + DeserializeOwned>(key: &[u8], token: &str) -> Result<Clock<N>, TokenError> {
     let is_long = token.len() > MAX_TOKEN_LEN;
     let bytes = BASE64.decode(token).ok().filter(|_| !is_long);
-    let bytes = bytes.ok_or(TokenError::Damaged)?;
-    let (bytes, of_key) = bytes.split_last_chunk::<4>().ok_or(TokenError::Damaged)?;
-    let (bytes, sum) = bytes.split_last_chunk::<4>().ok_or(TokenError::Damaged)?;
+    let bytes = bytes.ok_or(TokenError::Corrupt)?;
+    let (bytes, of_key) = bytes.split_last_chunk::<4>().ok_or(TokenError::Corrupt)?;
+    let (bytes, sum) = bytes.split_last_chunk::<4>().ok_or(TokenError::Corrupt)?;
     if crc32c::crc32c(bytes) != u32::from_le_bytes(*sum) {
-        return Err(TokenError::Damaged);
+        return Err(TokenError::Corrupt);
     }
     let is_of_key = crc32c::crc32c(key) == u32::from_le_bytes(*of_key);
     match bytes {
         [VERSION, clock @ ..] if is_of_key => {
-            postcard::from_bytes(clock).map_err(|_| TokenError::Damaged)
+            postcard::from_bytes(clock).map_err(|_| TokenError::Corrupt)
         }
         [VERSION, ..] => Err(TokenError::OtherKey),
         [version, ..] => Err(TokenError::Version(*version)),
-        [] => Err(TokenError::Damaged),
+        [] => Err(TokenError::Corrupt),
     }
 }

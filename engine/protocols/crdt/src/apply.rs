@@ -1,7 +1,6 @@
 //! Applies updates from other replicas.
 
 use crate::{
-    Mutant,
     document::{Document, PendingUpdate, RUN_BYTES},
     update::{Deletions, Id, Kind, Parent, Run, Update},
     wire::Malformed,
@@ -118,7 +117,6 @@ impl Document {
     }
 
     /// Returns a number that grows whenever an update unblocks [waiting](Document::waiting) ones.
-    #[doc(hidden)]
     pub fn retries(&self) -> u64 {
         self.retries
     }
@@ -178,7 +176,7 @@ impl Document {
             missing.extend(ids);
         }
         let deletions = self.delete_all(update.deletions, &mut missing);
-        if missing.is_empty() || planted!(self.mutant, LateDropped) {
+        if missing.is_empty() || planted!("late-dropped") {
             return Ok(());
         }
         let rest = queues
@@ -221,7 +219,7 @@ impl Document {
                 {
                     self.delete_units(client, clock, end.min(known));
                 }
-                if end > known && !planted!(self.mutant, DeletionsDropped) {
+                if end > known && !planted!("deletions-dropped") {
                     let clock = clock.max(known);
                     rest.add(client, clock, end - clock);
                     missing.push(Id { client, clock });
@@ -240,7 +238,7 @@ impl Document {
                 if item.first.clock < clock {
                     number = self.split(number, clock - item.first.clock);
                 }
-                if item.end() > end && !planted!(self.mutant, WrongRange) {
+                if item.end() > end && !planted!("deleted-again") {
                     self.split(number, end - self.items[number as usize].first.clock);
                 }
                 self.delete(number);

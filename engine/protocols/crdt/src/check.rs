@@ -22,7 +22,8 @@ impl Document {
                 length += item.count();
                 items += 1;
                 marks += u32::from(item.kind == Kind::Format);
-                (left, next) = (next, item.right);
+                left = next;
+                next = item.right;
             }
             assert_eq!(list.last, left);
             assert_eq!(

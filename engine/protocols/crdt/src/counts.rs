@@ -54,7 +54,8 @@ impl Node {
         let width = self.width();
         self.children.copy_within(index..width, index + 1);
         self.counts.copy_within(index..width, index + 1);
-        (self.children[index], self.counts[index]) = (child, count);
+        self.children[index] = child;
+        self.counts[index] = count;
         self.width += 1;
     }
 }
@@ -243,7 +244,8 @@ impl Counts {
             before += current.counts[..current.index_of(child)]
                 .iter()
                 .sum::<u32>();
-            (child, node) = (node, current.parent);
+            child = node;
+            node = current.parent;
         }
         before
     }
@@ -257,7 +259,8 @@ impl Counts {
             while node != NONE {
                 let current = &self.nodes[node as usize];
                 indexes.push(current.index_of(child));
-                (child, node) = (node, current.parent);
+                child = node;
+                node = current.parent;
             }
             indexes.reverse();
             indexes

@@ -96,8 +96,10 @@ impl Document {
                         }
                     }
                     let collected = &mut self.items[number as usize];
-                    (collected.kind, collected.list) = (Kind::Gone, NONE);
-                    (collected.origin, collected.right_origin) = (NOTHING, NOTHING);
+                    collected.kind = Kind::Gone;
+                    collected.list = NONE;
+                    collected.origin = NOTHING;
+                    collected.right_origin = NOTHING;
                     self.merge_collected(number);
                 }
             }

@@ -10,7 +10,7 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Changed {
     /// Text that is present in both states.
-    Kept(String),
+    Unchanged(String),
     /// Text inserted since the earlier state.
     Inserted(String),
     /// Text deleted since the earlier state.
@@ -20,7 +20,7 @@ pub enum Changed {
 impl Changed {
     fn text(&mut self) -> &mut String {
         match self {
-            Changed::Kept(text) | Changed::Inserted(text) | Changed::Deleted(text) => text,
+            Changed::Unchanged(text) | Changed::Inserted(text) | Changed::Deleted(text) => text,
         }
     }
 }
@@ -51,7 +51,7 @@ impl Document {
                 if let Some((document, of)) = source {
                     let text = document.part(of, clock, end);
                     let mut segment = match (is_visible, was_visible) {
-                        (true, true) => Changed::Kept(text),
+                        (true, true) => Changed::Unchanged(text),
                         (true, false) => Changed::Inserted(text),
                         _ => Changed::Deleted(text),
                     };

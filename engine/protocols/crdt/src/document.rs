@@ -1,5 +1,4 @@
 use crate::{
-    Mutant,
     item::{Item, List, NONE, NOTHING, Type, Unit},
     undo::Removed,
     units::Units,
@@ -56,7 +55,6 @@ pub struct Document {
     pub(crate) edit_deletions: Option<Deletions>,
     /// Copies of deleted content, recorded while an undoable edit is in progress.
     pub(crate) removed: Option<Vec<Removed>>,
-    pub(crate) mutant: Option<Mutant>,
 }
 
 /// The part of an update whose dependencies are missing.
@@ -103,13 +101,7 @@ impl Document {
             retries: 0,
             edit_deletions: None,
             removed: None,
-            mutant: None,
         }
-    }
-
-    /// Enables a planted bug.
-    pub fn plant(&mut self, mutant: Option<Mutant>) {
-        self.mutant = mutant;
     }
 
     /// Returns the number of units known from each client.
@@ -210,7 +202,8 @@ impl Document {
             match cut(left.kind, self.bytes_of(&left), units) {
                 (Cow::Borrowed(head), _) => {
                     let head_bytes = head.len() as u32;
-                    (right.begin, right.bytes) = (left.begin + head_bytes, left.bytes - head_bytes);
+                    right.begin = left.begin + head_bytes;
+                    right.bytes = left.bytes - head_bytes;
                     left.bytes = head_bytes;
                 }
                 (Cow::Owned(head), other) => {
@@ -284,7 +277,8 @@ impl Document {
             _ => self.store(bytes),
         };
         let entry = &mut self.lists[list as usize];
-        (item.list, item.left) = (list, left);
+        item.list = list;
+        item.left = left;
         item.right = match left {
             NONE => entry.first,
             left => self.items[left as usize].right,
@@ -316,7 +310,7 @@ impl Document {
             // Only the last value of a map entry stays visible.
             let outdated = match item.right {
                 NONE => left,
-                _ if planted!(self.mutant, LastComerWins) => self.lists[list as usize].last,
+                _ if planted!("last-comer-wins") => self.lists[list as usize].last,
                 _ => number,
             };
             if outdated != NONE {
@@ -412,6 +406,7 @@ impl Document {
             item.begin = content.len() as u32;
             content.extend_from_slice(bytes);
         }
-        (self.content, self.garbage) = (content, 0);
+        self.content = content;
+        self.garbage = 0;
     }
 }

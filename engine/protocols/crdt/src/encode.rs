@@ -1,7 +1,6 @@
 //! Encodes updates for other replicas.
 
 use crate::{
-    Mutant,
     document::Document,
     item::{NONE, NOTHING, Unit},
     update::{Deletions, Id, Kind, Parent, Run, StateVector, Writer, cut},
@@ -16,7 +15,7 @@ impl Document {
         for client in self.numbers.values().rev() {
             let units = &self.clients[*client as usize];
             let mut known = known.get(units.id);
-            if known > 0 && planted!(self.mutant, ShortDifference) {
+            if known > 0 && planted!("short-difference") {
                 known += 1;
             }
             self.write(&mut writer, *client, known);

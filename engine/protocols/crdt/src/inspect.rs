@@ -7,7 +7,6 @@ use crate::{
 use std::collections::BTreeMap;
 
 /// The units that an update involves.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Extent {
     /// Covers every unit that the update inserts, deletes or depends on.
@@ -71,7 +70,6 @@ impl Extent {
 ///
 /// # Errors
 /// Fails if an update is malformed.
-#[doc(hidden)]
 pub fn merge_updates<'a>(
     updates: impl IntoIterator<Item = &'a [u8]>,
 ) -> Result<Vec<u8>, Malformed> {

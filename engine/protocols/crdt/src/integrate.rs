@@ -1,7 +1,6 @@
 //! Determines the position of remotely inserted units.
 
 use crate::{
-    Mutant,
     document::{Document, Order},
     item::{Item, NONE, NOTHING, Unit},
     update::{Id, Kind, Parent, Run, cut},
@@ -19,7 +18,7 @@ impl Document {
         let known = self.clients[client as usize].known;
         match known.saturating_sub(run.clock) {
             0 => self.insert(client, run),
-            before if before >= run.length || planted!(self.mutant, OverlapSkipped) => {}
+            before if before >= run.length || planted!("overlap-skipped") => {}
             before => {
                 let rest = cut(run.kind, run.bytes, before).1;
                 self.insert(client, &run.behind(id, before, &rest));
@@ -99,11 +98,10 @@ impl Document {
             passed.insert(next, passed_count);
             if other.origin == item.origin {
                 let is_first = self.id(other.first) < self.id(item.first);
-                if is_first || planted!(self.mutant, OrderOfArrival) {
-                    (left, settled) = (next, passed_count + 1);
-                } else if other.right_origin == item.right_origin
-                    || planted!(self.mutant, RightIgnored)
-                {
+                if is_first || planted!("order-of-arrival") {
+                    left = next;
+                    settled = passed_count + 1;
+                } else if other.right_origin == item.right_origin || planted!("right-ignored") {
                     break;
                 }
             } else {

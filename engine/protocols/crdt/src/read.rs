@@ -49,7 +49,7 @@ impl Content {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Span {
     /// A string or an embedded object.
-    pub held: Content,
+    pub content: Content,
     /// The marks on the span.
     pub marks: Marks,
 }
@@ -357,12 +357,12 @@ impl Document {
                 let joins = std::mem::replace(&mut ends_in_text, is_text) && is_text;
                 if let Some(last) = spans.last_mut().filter(|last| joins && last.marks == marks)
                     && let (Content::Value(Any::Text(text)), Content::Value(Any::Text(more))) =
-                        (&mut last.held, &content)
+                        (&mut last.content, &content)
                 {
                     return text.push_str(more);
                 }
                 spans.push(Span {
-                    held: content,
+                    content,
                     marks: marks.clone(),
                 });
             });
@@ -420,7 +420,7 @@ fn write_span(span: &Span, reading: Reading, out: &mut String) {
         }
         out.push('>');
     }
-    *out += &plain(&span.held, reading);
+    *out += &plain(&span.content, reading);
     for name in span.marks.keys().rev() {
         *out += &format!("</{}>", reading.text(name));
     }

@@ -8,7 +8,6 @@ use crate::{
 
 impl Document {
     /// Returns whether the whole document encodes to more than `limit` bytes.
-    #[doc(hidden)]
     pub fn encodes_to_more_than(&mut self, limit: usize) -> bool {
         if self.size_bound.bytes > limit && self.size_bound.measured_at != self.edits() {
             self.size_bound = SizeBound {
@@ -23,7 +22,6 @@ impl Document {
     ///
     /// # Errors
     /// Fails if the update is malformed.
-    #[doc(hidden)]
     pub fn freed_size(&self, update: &[u8]) -> Result<usize, Malformed> {
         let mut freed = 0;
         for (client, mut ranges) in Update::decode(update)?.deletions.0 {

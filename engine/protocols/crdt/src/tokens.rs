@@ -14,8 +14,8 @@
 //! only after concurrent writes. Counters keep all members.
 
 use crate::{
-    Any, Document, Edit, EditError, Mutant, TypeRef, any::MAX_EXACT, item::NONE, json,
-    update::Kind, wire::Reader,
+    Any, Document, Edit, EditError, TypeRef, any::MAX_EXACT, item::NONE, json, update::Kind,
+    wire::Reader,
 };
 use holdfast_planted::planted;
 use serde_json::Value;
@@ -233,7 +233,7 @@ impl Edit<'_> {
     }
 
     fn own_member(&self, path: &[Value]) -> String {
-        let author = if planted!(self.document().mutant, SharedMembers) {
+        let author = if planted!("shared-members") {
             0
         } else {
             self.next_unit().client

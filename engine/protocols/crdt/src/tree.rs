@@ -4,7 +4,7 @@
 //! `[tree, node, "place"]` is its position: `{"under": node or null, "at": [numbers], "before": previous position}`.
 //! Siblings are ordered lexicographically by `at`.
 
-use crate::{Any, Document, Edit, EditError, Mutant, json::well_formed};
+use crate::{Any, Document, Edit, EditError, json::well_formed};
 use holdfast_planted::planted;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -101,7 +101,7 @@ impl Tree {
             nodes: nodes.collect(),
             branches: BTreeMap::new(),
         };
-        if !planted!(document.mutant, CirclesLeft) {
+        if !planted!("circles-left") {
             tree.repair();
         }
         for (id, node) in &tree.nodes {

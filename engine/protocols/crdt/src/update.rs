@@ -480,7 +480,8 @@ impl Writer {
     /// Starts the block of another client.
     pub fn begin(&mut self, client: u64, clock: u32) {
         self.close();
-        (self.client, self.clock) = (client, clock);
+        self.client = client;
+        self.clock = clock;
     }
 
     pub fn run(&mut self, run: &Run<'_>) {

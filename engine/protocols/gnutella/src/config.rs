@@ -1,6 +1,6 @@
 //! Servent configuration.
 
-use crate::{Mutant, Nanos, Rate, SECOND};
+use crate::{Nanos, Rate, SECOND};
 
 /// The maximum number of links per servent, including those still in the handshake.
 pub const MAX_LINKS: usize = 4_096;
@@ -82,8 +82,6 @@ pub struct Config {
     pub output: Rate,
     /// The per-link limit on incoming bytes, after decompression. A link that exceeds it is closed.
     pub input: Rate,
-    /// The planted bug to enable, if any.
-    pub mutant: Option<Mutant>,
 }
 
 impl Default for Config {
@@ -113,7 +111,6 @@ impl Default for Config {
             ],
             output: rate(SECOND / (64 << 10), 1 << 20),
             input: rate(SECOND / (512 << 10), 8 << 20),
-            mutant: None,
         }
     }
 }

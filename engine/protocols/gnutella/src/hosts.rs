@@ -1,8 +1,8 @@
 //! The host cache: addresses of ultrapeers that a servent may connect to.
 
-use crate::{Mutant, Nanos, SECOND};
+use crate::{Nanos, SECOND};
 use holdfast_planted::planted;
-use rand::{RngExt, Rng};
+use rand::{Rng, RngExt};
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 /// The maximum reconnect backoff for a configured peer and for any other host.
@@ -52,15 +52,13 @@ struct Host {
 pub(crate) struct Hosts {
     hosts: Vec<Host>,
     capacity: usize,
-    mutant: Option<Mutant>,
 }
 
 impl Hosts {
-    pub fn new(capacity: usize, mutant: Option<Mutant>) -> Hosts {
+    pub fn new(capacity: usize) -> Hosts {
         Hosts {
             hosts: Vec::new(),
             capacity,
-            mutant,
         }
     }
 
@@ -126,7 +124,7 @@ impl Hosts {
 
     /// Records a failed connection attempt or a closed link. The backoff doubles with each consecutive failure.
     pub fn failed(&mut self, address: SocketAddrV4, now: Nanos, rng: &mut dyn Rng) {
-        if planted!(self.mutant, HostsForgotten) {
+        if planted!("hosts-forgotten") {
             return self.remove(address);
         }
         let Some(host) = self.find(address) else {

@@ -13,7 +13,8 @@ impl Guid {
     pub fn random(rng: &mut dyn Rng) -> Guid {
         let mut bytes = [0; 16];
         rng.fill_bytes(&mut bytes);
-        (bytes[8], bytes[15]) = (0xff, 0);
+        bytes[8] = 0xff;
+        bytes[15] = 0;
         Guid(bytes)
     }
 

@@ -36,13 +36,11 @@
 //! ```
 
 mod budget;
-mod compat;
 mod config;
 pub mod handshake;
 mod hosts;
 mod ids;
 mod library;
-mod mutant;
 mod output;
 pub mod qrp;
 mod routes;
@@ -51,12 +49,10 @@ pub mod wire;
 mod words;
 
 pub use budget::Rate;
-pub use compat::*;
 pub use config::{Config, MAX_LINKS, Role, Strategy};
 pub use hosts::may_call;
 pub use ids::{Guid, MalformedSha1, Sha1};
 pub use library::{Library, MAX_FILES, SharedFile};
-pub use mutant::Mutant;
 pub use output::{
     Action, Counts, Ending, Event, Found, LinkId, Outbox, PeerInfo, SearchId, Source, Turn,
 };

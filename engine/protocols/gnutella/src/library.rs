@@ -55,7 +55,9 @@ fn partition_near(sorted: &[u32], guess: usize, is_before: impl Fn(u32) -> bool)
         (start, end, step) = (start.saturating_sub(step), start, step * 4);
     }
     while end < sorted.len() && is_before(sorted[end]) {
-        (start, end, step) = (end, sorted.len().min(end + step), step * 4);
+        start = end;
+        end = sorted.len().min(end + step);
+        step = step * 4;
     }
     start + sorted[start..end].partition_point(|posting| is_before(*posting))
 }

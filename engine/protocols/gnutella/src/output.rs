@@ -208,7 +208,7 @@ pub struct PeerInfo {
     /// The time at which the link was created.
     pub since: Nanos,
     /// The time at which the last message was received.
-    pub heard: Nanos,
+    pub last_received: Nanos,
     /// Bytes received, as counted on the wire.
     pub received: u64,
     /// Bytes sent, as counted on the wire.
@@ -227,7 +227,7 @@ pub struct Counts {
     /// Duplicate queries received.
     pub duplicates: u64,
     /// Queries that matched local files.
-    pub answered: u64,
+    pub responded: u64,
     /// Incoming or outgoing messages dropped by a rate limit.
     pub throttled: u64,
     /// Messages dropped as malformed, forged or unknown.

@@ -144,7 +144,8 @@ fn add_parts(name: &str, others: &mut String) {
             if start > 0 && run.as_bytes()[start].is_ascii_digit() {
                 others.extend([" ", &run[before..end]]);
             }
-            (before, start) = (start, end);
+            before = start;
+            start = end;
         }
     }
 }

@@ -1,7 +1,4 @@
-use crate::{
-    CodecMutant, Id, StoreMutant, items::ItemLimits, limiter::RateLimits, pace::Pace,
-    peers::PeerLimits,
-};
+use crate::{Id, items::ItemLimits, limiter::RateLimits, pace::Pace, peers::PeerLimits};
 use holdfast_planted::planted;
 use std::net::SocketAddr;
 
@@ -49,8 +46,6 @@ pub struct Config {
     pub learns_address: bool,
     /// The client identifier sent in every message: two letters and a two-character version (BEP 20).
     pub version: Option<[u8; 4]>,
-    /// The planted bug to enable, if any. Takes effect only with debug assertions enabled.
-    pub mutant: Option<Mutant>,
 }
 
 /// The maximum number of disjoint paths per lookup.
@@ -76,7 +71,6 @@ impl Default for Config {
             pace: None,
             learns_address: false,
             version: None,
-            mutant: None,
         }
     }
 }
@@ -94,78 +88,6 @@ impl Config {
     }
 }
 
-/// A planted bug in a node. Takes effect only with debug assertions enabled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Mutant {
-    /// Truncating a lookup's shortlist to its closest entries also drops entries with queries in flight.
-    ShortlistDropsAsked,
-    /// Distances are compared starting from the last byte.
-    DistanceBackwards,
-    /// Contacts returned by other nodes are added to the routing table without verification.
-    UnverifiedContacts,
-    /// A bucket may hold more than k contacts after a split.
-    BucketOverfull,
-    /// A contact is considered alive when it sends a query rather than a response.
-    AliveByAsking,
-    /// A new contact replaces a live one.
-    LiveReplaced,
-    /// A response is accepted from any source address.
-    ReplyFromAnywhere,
-    /// Only the bucket that covers the node's own id is refreshed.
-    OwnBucketRefreshed,
-    /// A node with no live contacts does not bootstrap again.
-    NoSecondBootstrap,
-    /// A responder's id is not compared with the id under which it was advertised.
-    IdNotCompared,
-    /// A lookup always waits for the maximum timeout, ignoring measured round-trip times.
-    FixedTimeout,
-    /// Unverified addresses are not rate-limited.
-    Amplified,
-    /// Responses are not trimmed to the datagram size limit.
-    ReplyOverlong,
-    /// Unverified contacts count towards the per-subnet limit.
-    UnverifiedCounted,
-    /// The BEP 42 checksum is computed over the wrong address bits.
-    SecureIdOfOtherBits,
-    /// A returned item is accepted without verifying its hash or signature.
-    ItemUnverified,
-    /// The last item version received wins instead of the newest.
-    LastItemTold,
-    /// Data is stored only on the closest node.
-    StoredAtOne,
-    /// Data is stored on the first k nodes that respond, regardless of distance.
-    StoredAtFirst,
-    /// A rejected store is counted as successful.
-    RefusalCounted,
-    /// A saved routing table is loaded despite a checksum mismatch.
-    TableUnchecked,
-    /// A bug in the node's storage.
-    Store(StoreMutant),
-    /// A bug in datagram decoding.
-    Codec(CodecMutant),
-}
-
-impl Mutant {
-    /// Returns whether this bug is the planted one.
-    pub fn is_in(self, planted: Option<Mutant>) -> bool {
-        holdfast_planted::ENABLED && planted == Some(self)
-    }
-
-    pub(crate) fn store(planted: Option<Mutant>) -> Option<StoreMutant> {
-        match planted {
-            Some(Mutant::Store(mutant)) => Some(mutant),
-            _ => None,
-        }
-    }
-
-    pub(crate) fn codec(planted: Option<Mutant>) -> Option<CodecMutant> {
-        match planted {
-            Some(Mutant::Codec(mutant)) => Some(mutant),
-            _ => None,
-        }
-    }
-}
-
 /// Returns the subnet of an address, or `None` for exempt loopback and private addresses.
 pub(crate) fn network_of(address: SocketAddr) -> Option<u64> {
     if crate::secure_id::is_exempt(address.ip()) {
@@ -177,9 +99,9 @@ pub(crate) fn network_of(address: SocketAddr) -> Option<u64> {
     })
 }
 
-/// Returns the distance from `id` to `target`, applying the planted bug if enabled.
-pub(crate) fn distance(target: Id, id: Id, mutant: Option<Mutant>) -> crate::Distance {
-    if planted!(mutant, DistanceBackwards) {
+/// Returns the distance from `id` to `target`.
+pub(crate) fn distance(target: Id, id: Id) -> crate::Distance {
+    if planted!("distance-backwards") {
         let mut bytes = [0; Id::LEN];
         for (to, (a, b)) in bytes
             .iter_mut()

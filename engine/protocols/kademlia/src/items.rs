@@ -5,7 +5,7 @@ use crate::expiry::{SECOND, sweep_time};
 use crate::item::{self, ItemError, MutableItem};
 use crate::krpc::{ErrorCode, Item, KEY_LEN, Put, SIGNATURE_LEN};
 use crate::source::{Shares, Source};
-use crate::{Id, Nanos, StoreMutant};
+use crate::{Id, Nanos};
 use holdfast_planted::planted;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -104,20 +104,19 @@ impl ItemStore {
         put: &Put<'_>,
         from: IpAddr,
         limits: &ItemLimits,
-        planted: Option<StoreMutant>,
     ) -> Result<Id, ErrorCode> {
         check_form(put).map_err(code)?;
         let source = Source::of(from);
-        let target = target(put, planted);
+        let target = target(put);
         // Treat an expired item as absent.
         self.expire_at(now, target);
         let effect = match self.items.get(&target) {
-            Some(stored) => stored.effect(put, planted)?,
+            Some(stored) => stored.effect(put)?,
             None => Effect::Insert(self.victim(now, own, source, target, limits)?),
         };
         if let Some(mutable) = put.mutable
             && !self.has_signature(target, put)
-            && !planted!(planted, StoreMutant::SignatureUnchecked)
+            && !planted!("signature-unchecked")
         {
             let item = MutableItem::of_put(mutable, put.value);
             item.verify().map_err(code)?;
@@ -131,7 +130,7 @@ impl ItemStore {
             }
             Effect::Replace => {
                 if let Some(stored) = self.items.get_mut(&target) {
-                    *stored = Stored::new(put, stored.source, expires, planted);
+                    *stored = Stored::new(put, stored.source, expires);
                 }
             }
             Effect::Insert(victim) => {
@@ -139,7 +138,7 @@ impl ItemStore {
                     self.remove(victim);
                 }
                 self.shares.add(source, target);
-                let stored = Stored::new(put, source, expires, planted);
+                let stored = Stored::new(put, source, expires);
                 self.items.insert(target, stored);
             }
         }
@@ -270,7 +269,7 @@ impl ItemStore {
 }
 
 impl Stored {
-    fn new(put: &Put<'_>, source: Source, expires: Nanos, planted: Option<StoreMutant>) -> Stored {
+    fn new(put: &Put<'_>, source: Source, expires: Nanos) -> Stored {
         let signed = put.mutable.map(|mutable| Signed {
             key: *mutable.key,
             sequence: mutable.sequence,
@@ -279,7 +278,7 @@ impl Stored {
         Stored {
             source,
             expires,
-            value: if planted!(planted, StoreMutant::ValueReencoded) {
+            value: if planted!("value-reencoded") {
                 reencoded(put.value).into()
             } else {
                 put.value.bytes().into()
@@ -289,7 +288,7 @@ impl Stored {
     }
 
     /// Returns the effect of a put on this existing item (BEP 44, "put message" and "CAS").
-    fn effect(&self, put: &Put<'_>, planted: Option<StoreMutant>) -> Result<Effect, ErrorCode> {
+    fn effect(&self, put: &Put<'_>) -> Result<Effect, ErrorCode> {
         let is_same_value = *self.value == *put.value.bytes();
         let (signed, put) = match (&self.signed, put.mutable) {
             (None, None) if is_same_value => return Ok(Effect::Refresh),
@@ -297,7 +296,7 @@ impl Stored {
             _ => return Err(ErrorCode::Protocol),
         };
         let is_expected = |cas| {
-            if planted!(planted, StoreMutant::CasAtLeast) {
+            if planted!("cas-at-least") {
                 signed.sequence >= cas
             } else {
                 signed.sequence == cas
@@ -308,7 +307,7 @@ impl Stored {
             return Err(ErrorCode::CasMismatch);
         }
         match put.sequence.cmp(&signed.sequence) {
-            _ if planted!(planted, StoreMutant::LastPutWins) => Ok(Effect::Replace),
+            _ if planted!("last-put-wins") => Ok(Effect::Replace),
             std::cmp::Ordering::Greater => Ok(Effect::Replace),
             std::cmp::Ordering::Equal if is_same_value => Ok(Effect::Refresh),
             // For two values with the same sequence number, the first wins. Otherwise the result would depend on
@@ -345,17 +344,15 @@ fn code(error: ItemError) -> ErrorCode {
     }
 }
 
-fn target(put: &Put<'_>, planted: Option<StoreMutant>) -> Id {
+fn target(put: &Put<'_>) -> Id {
     match put.mutable {
         None => item::immutable_target(put.value),
-        Some(mutable) if planted!(planted, StoreMutant::SaltLeftOut) => {
-            item::mutable_target(mutable.key, b"")
-        }
+        Some(mutable) if planted!("salt-left-out") => item::mutable_target(mutable.key, b""),
         Some(mutable) => item::mutable_target(mutable.key, mutable.salt),
     }
 }
 
-/// Re-encodes a value with 64-bit integers, for the planted bug [`StoreMutant::ValueReencoded`].
+/// Re-encodes a value with 64-bit integers, for the planted bug `value-reencoded`.
 fn reencoded(value: Raw<'_>) -> Vec<u8> {
     let mut decoder = value.decoder();
     match decoder.value() {

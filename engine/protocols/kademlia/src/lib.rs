@@ -40,8 +40,6 @@
 
 pub mod bencode;
 pub mod bloom;
-mod codec_mutant;
-mod compat;
 mod config;
 mod expiry;
 mod external_address;
@@ -64,14 +62,11 @@ mod saved;
 pub mod secure_id;
 mod server;
 mod source;
-mod store_mutant;
 mod table;
 mod time;
 pub mod token;
 
-pub use codec_mutant::CodecMutant;
-pub use compat::*;
-pub use config::{Config, MAX_PATHS, Mutant};
+pub use config::{Config, MAX_PATHS};
 pub use expiry::SWEEP_INTERVAL;
 pub use id::{Distance, Id, IdError};
 pub use krpc::Message;
@@ -82,7 +77,6 @@ pub use request::{PutRequest, Request, SignedPut};
 pub use rpc::MAX_UNDER_WAY;
 pub use saved::{SAVED_LIMIT_BYTES, Saved, SavedError};
 pub use server::Sibling;
-pub use store_mutant::StoreMutant;
 pub use table::{
     BAD_AFTER, ContactOutcome, Health, MAX_REPLACEMENTS, QUESTIONABLE_AFTER, REFRESH_AFTER,
     RoundTrips, Table,

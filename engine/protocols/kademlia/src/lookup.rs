@@ -9,7 +9,7 @@
 
 use crate::{
     Distance, Id,
-    config::{Config, Mutant, distance},
+    config::{Config, distance},
     item::{Found, MutableItem},
     krpc::{Contact, Endpoint, Item, Reply},
     output::{Event, Finished, LookupId, Outbox, Step},
@@ -254,7 +254,7 @@ impl<A: Endpoint> Lookup<A> {
         named_by: Option<u16>,
         config: &Config,
     ) {
-        let distance = distance(self.target, contact.id, config.mutant);
+        let distance = distance(self.target, contact.id);
         let list = &self.paths[path];
         // Most returned contacts are already known, or farther than all retained ones.
         let capacity = config.k * CANDIDATES_PER_K;
@@ -280,7 +280,7 @@ impl<A: Endpoint> Lookup<A> {
                 token: Token::None,
             },
         );
-        if planted!(config.mutant, ShortlistDropsAsked) {
+        if planted!("shortlist-drops-asked") {
             list.truncate(config.k * 2);
             return;
         }
@@ -354,8 +354,8 @@ impl<A: Endpoint> Lookup<A> {
                 contact: candidate.contact,
                 named_by: candidate.named_by,
                 path: path as u8,
-                asked_after: now - self.began,
-                answered_after: None,
+                queried_after: now - self.began,
+                responded_after: None,
             });
             return Some(candidate.contact);
         }
@@ -415,7 +415,7 @@ impl<A: Endpoint> Lookup<A> {
         self.replies += 1;
         let sent_after = sent - self.began;
         let is_of =
-            |step: &Step<A>| step.contact == candidate.contact && step.asked_after == sent_after;
+            |step: &Step<A>| step.contact == candidate.contact && step.queried_after == sent_after;
         let last = candidate.step?;
         let step = if is_of(&self.steps[usize::from(last)]) {
             last
@@ -424,7 +424,7 @@ impl<A: Endpoint> Lookup<A> {
             self.steps.iter().position(is_of)? as u16
         };
         candidate.step = Some(step);
-        self.steps[usize::from(step)].answered_after = Some(now - self.began);
+        self.steps[usize::from(step)].responded_after = Some(now - self.began);
         Some(step)
     }
 
@@ -432,7 +432,7 @@ impl<A: Endpoint> Lookup<A> {
     pub fn worsen(&mut self, path: usize, index: usize, sent: Nanos, state: State) {
         let candidate = &mut self.paths[path][index];
         let Some(step) = candidate.step else { return };
-        let is_last = self.steps[usize::from(step)].asked_after == sent - self.began;
+        let is_last = self.steps[usize::from(step)].queried_after == sent - self.began;
         if candidate.state != State::Responded && (is_last || state == State::Failed) {
             candidate.state = state;
         }
@@ -520,7 +520,7 @@ impl<A: Endpoint> Lookup<A> {
         let all = self.paths.iter().flatten();
         let mut responders: Vec<&Candidate<A>> =
             all.filter(|c| c.state == State::Responded).collect();
-        let after = |step: u16| self.steps[usize::from(step)].answered_after;
+        let after = |step: u16| self.steps[usize::from(step)].responded_after;
         responders.sort_by_key(|candidate| candidate.step.and_then(after));
         responders.truncate(config.k);
         responders
@@ -543,7 +543,7 @@ impl<A: Endpoint> Lookup<A> {
         let closest = self.closest(config);
         let nearest = closest.first().and_then(|closest| closest.step);
         let (hops, path) = self.referral_chain(nearest);
-        let nearest = nearest.and_then(|step| self.steps[usize::from(step)].answered_after);
+        let nearest = nearest.and_then(|step| self.steps[usize::from(step)].responded_after);
         Finished {
             lookup: self.id,
             target: self.target,
@@ -556,7 +556,7 @@ impl<A: Endpoint> Lookup<A> {
             path,
             hops,
             stored: self.stored,
-            refusals: self.rejections.clone(),
+            rejections: self.rejections.clone(),
             is_cut_short: self.is_cut_short,
         }
     }
@@ -564,12 +564,12 @@ impl<A: Endpoint> Lookup<A> {
     /// Returns the closest nodes that issued a token, with their tokens. Skips nodes whose ids do not match their
     /// addresses (BEP 42), unless they are the majority of responders.
     pub fn holders(&self, config: &Config) -> Vec<(Contact<A>, Token)> {
-        let limit = if planted!(config.mutant, StoredAtOne) {
+        let limit = if planted!("stored-at-one") {
             1
         } else {
             config.k
         };
-        let closest = if planted!(config.mutant, StoredAtFirst) {
+        let closest = if planted!("stored-at-first") {
             self.first(config)
         } else {
             self.responders_by_distance()
@@ -593,8 +593,8 @@ impl<A: Endpoint> Lookup<A> {
             let step = &self.steps[usize::from(step)];
             hops += 1;
             elapsed += step
-                .answered_after
-                .map_or(0, |responded_after| responded_after - step.asked_after);
+                .responded_after
+                .map_or(0, |responded_after| responded_after - step.queried_after);
             at = step.named_by;
         }
         (hops, elapsed)
@@ -602,14 +602,9 @@ impl<A: Endpoint> Lookup<A> {
 }
 
 /// Returns the item in a response if it verifies against the target.
-fn found<'a>(
-    item: &Item<'a>,
-    target: Id,
-    salt: &'a [u8],
-    planted: Option<Mutant>,
-) -> Option<Found<'a>> {
+fn found<'a>(item: &Item<'a>, target: Id, salt: &'a [u8]) -> Option<Found<'a>> {
     let found = Found::verify(item, target, salt).ok();
-    if found.is_some() || !planted!(planted, ItemUnverified) {
+    if found.is_some() || !(planted!("item-unverified") || planted!("unsigned-list-believed")) {
         return found;
     }
     let value = item.value?;
@@ -630,13 +625,7 @@ pub const MAX_PEERS: usize = 2_000;
 
 impl<A: Endpoint> Lookup<A> {
     /// Emits events for the peers, item or samples in a response.
-    pub fn take_values(
-        &mut self,
-        from: Contact<A>,
-        reply: &Reply<'_>,
-        planted: Option<Mutant>,
-        out: &mut Outbox<A>,
-    ) {
+    pub fn take_values(&mut self, from: Contact<A>, reply: &Reply<'_>, out: &mut Outbox<A>) {
         let lookup = self.id;
         match &self.request {
             Request::GetPeers { .. } | Request::Announce { .. } => {
@@ -659,7 +648,7 @@ impl<A: Endpoint> Lookup<A> {
                 salt,
                 is_mutable,
             } => {
-                let Some(found) = found(&reply.item, *target, salt, planted) else {
+                let Some(found) = found(&reply.item, *target, salt) else {
                     return;
                 };
                 let (value, version) = match found {
@@ -667,7 +656,7 @@ impl<A: Endpoint> Lookup<A> {
                     Found::Mutable(item) => (item.value, Some((item.sequence, *item.signature))),
                 };
                 let sequence = version.map(|(sequence, _)| sequence);
-                let is_older = self.version > sequence && !planted!(planted, LastItemTold);
+                let is_older = self.version > sequence && !planted!("last-item-told");
                 if self.has_reported_item && (is_older || self.version == sequence) {
                     return;
                 }

@@ -76,7 +76,7 @@ pub struct Finished<A> {
     /// The number of nodes that acknowledged the store request.
     pub stored: u32,
     /// The rejected store requests, as pairs of error code and count (BEP 5, BEP 44).
-    pub refusals: Vec<(i64, u32)>,
+    pub rejections: Vec<(i64, u32)>,
     /// Whether the query budget ran out before the lookup converged.
     pub is_cut_short: bool,
 }
@@ -91,9 +91,9 @@ pub struct Step<A> {
     /// The index of the lookup path.
     pub path: u8,
     /// The time of the query, relative to the start of the lookup.
-    pub asked_after: Nanos,
+    pub queried_after: Nanos,
     /// The time of the response, relative to the start of the lookup, or `None` if there was none.
-    pub answered_after: Option<Nanos>,
+    pub responded_after: Option<Nanos>,
 }
 
 /// A reusable buffer for a node's outgoing datagrams and events, which the driver drains.

@@ -4,7 +4,7 @@ use crate::bloom::BloomFilter;
 use crate::expiry::{SECOND, sweep_time};
 use crate::krpc::{AnnouncedPort, Endpoint, ErrorCode, Samples};
 use crate::source::{Shares, Source};
-use crate::{Id, Nanos, StoreMutant};
+use crate::{Id, Nanos};
 use holdfast_planted::planted;
 use rand::RngExt;
 use rand::seq::{IteratorRandom, SliceRandom};
@@ -125,7 +125,6 @@ impl<A: Endpoint> PeerStore<A> {
         announcement: Announcement<A>,
         rng: &mut impl RngExt,
         limits: &PeerLimits,
-        planted: Option<StoreMutant>,
     ) -> Result<(), ErrorCode> {
         let Announcement {
             info_hash,
@@ -134,9 +133,7 @@ impl<A: Endpoint> PeerStore<A> {
             is_seed,
         } = announcement;
         let address = match port {
-            AnnouncedPort::Implied { fallback }
-                if planted!(planted, StoreMutant::ImpliedPortIgnored) =>
-            {
+            AnnouncedPort::Implied { fallback } if planted!("implied-port-ignored") => {
                 from.with_port(fallback.map_or(0, |port| port.get()))
             }
             port => {

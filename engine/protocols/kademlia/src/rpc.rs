@@ -2,7 +2,7 @@
 
 use crate::{
     Id,
-    config::{Config, Mutant},
+    config::Config,
     krpc::Endpoint,
     output::LookupId,
     table::{RoundTrips, SOFT_TIMEOUT_RANGE},
@@ -121,7 +121,7 @@ impl<A: Endpoint> Rpcs<A> {
         let soft_timeout = known
             .soft_timeout(deviations)
             .or(self.trips.soft_timeout(deviations));
-        let soft_timeout = if planted!(config.mutant, FixedTimeout) {
+        let soft_timeout = if planted!("fixed-timeout") {
             SOFT_TIMEOUT_RANGE.1
         } else {
             soft_timeout.unwrap_or(INITIAL_TIMEOUT)
@@ -140,14 +140,9 @@ impl<A: Endpoint> Rpcs<A> {
     }
 
     /// Removes and returns the query that matches a response from `from`.
-    pub fn take_matching(
-        &mut self,
-        from: A,
-        transaction: &[u8],
-        mutant: Option<Mutant>,
-    ) -> Option<Rpc<A>> {
+    pub fn take_matching(&mut self, from: A, transaction: &[u8]) -> Option<Rpc<A>> {
         let transaction = u32::from_be_bytes(transaction.try_into().ok()?);
-        let is_from = |rpc: &Rpc<A>| rpc.to == from || planted!(mutant, ReplyFromAnywhere);
+        let is_from = |rpc: &Rpc<A>| rpc.to == from || planted!("reply-from-anywhere");
         let index = self
             .rpcs
             .iter()

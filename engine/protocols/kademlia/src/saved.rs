@@ -2,7 +2,7 @@
 //! node then starts with a new id and an empty table.
 
 use crate::{
-    Id, Mutant,
+    Id,
     bencode::{self, Decoder, Value},
     krpc::{Contact, ContactV4, ContactV6, Contacts, Endpoint},
 };
@@ -38,7 +38,7 @@ pub enum SavedError {
     TooLong,
     /// The checksum does not match, due to a torn write or disk corruption.
     #[error("the checksum does not match")]
-    Damaged,
+    Corrupt,
     /// The checksum matches, but the contents are not a valid table.
     #[error("{0} is missing or malformed")]
     Malformed(&'static str),
@@ -65,19 +65,14 @@ impl Saved {
 
     /// Decodes the file contents.
     pub fn decode(bytes: &[u8]) -> Result<Saved, SavedError> {
-        Saved::decode_planted(bytes, None)
-    }
-
-    /// Decodes the file contents with a planted bug enabled.
-    pub fn decode_planted(bytes: &[u8], mutant: Option<Mutant>) -> Result<Saved, SavedError> {
         if bytes.len() > SAVED_LIMIT_BYTES {
             return Err(SavedError::TooLong);
         }
         let (head, body) = bytes.split_at_checked(HEAD).ok_or(SavedError::NotOne)?;
         let sum = head.strip_prefix(MAGIC).ok_or(SavedError::NotOne)?;
         let is_right = sum == crc32c::crc32c(body).to_be_bytes();
-        if !is_right && !planted!(mutant, TableUnchecked) {
-            return Err(SavedError::Damaged);
+        if !is_right && !planted!("table-unchecked") {
+            return Err(SavedError::Corrupt);
         }
         let malformed = |_| SavedError::Malformed("the dictionary");
         let mut decoder = Decoder::new(body);

@@ -4,7 +4,7 @@
 //! The first 21 bits are a CRC-32C of some address bits and three random bits, which are also the last three bits of
 //! the id. An address has eight possible prefixes, and a whole subnet has few more.
 
-use crate::{Id, Mutant};
+use crate::Id;
 use holdfast_planted::planted;
 use rand::RngExt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -34,10 +34,10 @@ pub fn is_valid(id: Id, ip: IpAddr) -> bool {
     is_exempt(ip) || matches(id, ip)
 }
 
-/// Validates an id with a planted bug enabled.
-pub(crate) fn is_valid_planted(id: Id, ip: IpAddr, planted: Option<Mutant>) -> bool {
+/// Returns whether a routing table that enforces BEP 42 admits `id` at `ip`.
+pub(crate) fn is_admissible(id: Id, ip: IpAddr) -> bool {
     match ip {
-        IpAddr::V4(v4) if planted!(planted, SecureIdOfOtherBits) && !is_exempt(ip) => {
+        IpAddr::V4(v4) if planted!("secure-id-of-other-bits") && !is_exempt(ip) => {
             // Apply the mask in the wrong byte order.
             let masked = u32::from(v4) & MASK_V4.swap_bytes();
             let last = id.as_bytes()[Id::LEN - 1];
@@ -103,10 +103,10 @@ mod tests {
         let ips = (1..100_u32).map(|n| IpAddr::V4(Ipv4Addr::from(0x5500_0000 + n * 65_537)));
         for ip in ips {
             let id = generate(ip, &mut rng);
-            assert!(is_valid_planted(id, ip, None));
-            let planted = Some(Mutant::SecureIdOfOtherBits);
-            let is_valid = is_valid_planted(id, ip, planted);
-            assert_eq!(is_valid, !cfg!(debug_assertions), "{ip}");
+            assert!(is_admissible(id, ip));
+
+            let _bug = holdfast_planted::select(Some("secure-id-of-other-bits"));
+            assert_eq!(is_admissible(id, ip), !holdfast_planted::ENABLED, "{ip}");
         }
     }
 }

@@ -4,9 +4,7 @@
 //! owner, so an unverified address ([`crate::proven`]) gets at most five per second.
 
 use crate::{
-    Id, Node,
-    config::Mutant,
-    item,
+    Id, Node, item,
     krpc::{
         Call, Contact, ContactV4, ContactV6, Contacts, DATAGRAM_LIMIT_BYTES, Endpoint, ErrorCode,
         ErrorReply, ITEM_REPLY_LIMIT_BYTES, Message, MutablePut, Put, Query, REPLY_LIMIT_BYTES,
@@ -53,7 +51,7 @@ impl<A: Endpoint> Node<A> {
         } else {
             config.rates
         };
-        let skips_amplification_limit = !is_proven && planted!(config.mutant, Amplified);
+        let skips_amplification_limit = !is_proven && planted!("amplified");
         !config.read_only
             && (skips_amplification_limit || self.limiter.admit(now, from.ip_address(), &rates))
     }
@@ -71,7 +69,7 @@ impl<A: Endpoint> Node<A> {
         } else {
             REPLY_LIMIT_BYTES
         };
-        let limit = if planted!(self.config.mutant, ReplyOverlong) {
+        let limit = if planted!("reply-overlong") {
             DATAGRAM_LIMIT_BYTES
         } else {
             limit
@@ -106,7 +104,6 @@ impl<A: Endpoint> Node<A> {
         let ip = context.from.ip_address();
         let mut rng = rng;
         let config = self.config.clone();
-        let planted = Mutant::store(config.mutant);
         let (target, want) = match query.call {
             Call::FindNode { target, want }
             | Call::Get { target, want, .. }
@@ -131,15 +128,9 @@ impl<A: Endpoint> Node<A> {
                     port,
                     is_seed,
                 };
-                let stored = if self.tokens.check(now, ip, info_hash, token, planted) {
-                    self.peers.announce(
-                        now,
-                        self.id,
-                        announcement,
-                        &mut rng,
-                        &config.peers,
-                        planted,
-                    )
+                let stored = if self.tokens.check(now, ip, info_hash, token) {
+                    self.peers
+                        .announce(now, self.id, announcement, &mut rng, &config.peers)
                 } else {
                     Err(ErrorCode::Protocol)
                 };
@@ -147,9 +138,9 @@ impl<A: Endpoint> Node<A> {
             }
             Call::Put(put) => {
                 let target = target_of(&put);
-                let stored = if self.tokens.check(now, ip, target, put.token, planted) {
+                let stored = if self.tokens.check(now, ip, target, put.token) {
                     self.items
-                        .put(now, self.id, &put, ip, &config.items, planted)
+                        .put(now, self.id, &put, ip, &config.items)
                         .map(|_| ())
                 } else {
                     Err(ErrorCode::Protocol)
@@ -162,8 +153,7 @@ impl<A: Endpoint> Node<A> {
         let want = want.unwrap_or(Want::of_source(from.into()));
         let is_v4 = from.into().is_ipv4();
         if (is_v4 && want.ipv4) || (!is_v4 && want.ipv6) {
-            self.table
-                .closest(target, config.k, false, &config, &mut contacts);
+            self.table.closest(target, config.k, false, &mut contacts);
             contacts.retain(|contact| contact.id != query.id);
         }
         let others = SiblingContacts::of(sibling, want, target);
@@ -206,7 +196,7 @@ impl<A: Endpoint> Node<A> {
             }
             Call::SampleInfohashes { .. } => {
                 let mut store = std::mem::take(&mut self.peers);
-                let limit = if planted!(config.mutant, ReplyOverlong) {
+                let limit = if planted!("reply-overlong") {
                     SAMPLE_LIMIT * 3
                 } else {
                     SAMPLE_LIMIT
@@ -262,8 +252,7 @@ impl SiblingContacts {
         fn closest<B: Endpoint>(node: &Node<B>, target: Id) -> Vec<Contact<B>> {
             let mut found = Vec::new();
             let config = &node.config;
-            node.table
-                .closest(target, config.k, false, config, &mut found);
+            node.table.closest(target, config.k, false, &mut found);
             found
         }
         match sibling {

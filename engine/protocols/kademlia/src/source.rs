@@ -102,7 +102,9 @@ mod tests {
             source in 0_u64..6,
             own in any::<[u8; 20]>(),
         ) {
-            let (own, candidate, source) = (Id::new(own), Id::new(candidate), Source(source));
+            let own = Id::new(own);
+            let candidate = Id::new(candidate);
+            let source = Source(source);
             let mut all: Vec<(Source, Id)> = entries
                 .into_iter()
                 .map(|(id, source)| (Source(source), Id::new(id)))

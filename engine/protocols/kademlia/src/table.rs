@@ -7,7 +7,7 @@
 
 use crate::{
     Id,
-    config::{Config, Mutant, distance, network_of},
+    config::{Config, distance, network_of},
     krpc::{Contact, Endpoint},
     secure_id,
     time::{MINUTE, Nanos, SECOND},
@@ -121,7 +121,7 @@ pub enum ContactOutcome<A> {
     /// pinged, if any.
     Spare(Option<Contact<A>>),
     /// The contact was rejected, for example because its id does not match its address or its subnet is at its limit.
-    KeptOut,
+    Excluded,
 }
 
 /// Routing table statistics.
@@ -134,7 +134,7 @@ pub struct Health {
     /// The number of contacts that repeatedly failed to respond.
     pub bad: usize,
     /// The number of contacts in the replacement cache.
-    pub spares: usize,
+    pub replacements: usize,
     /// The number of buckets.
     pub buckets: usize,
 }
@@ -187,7 +187,7 @@ impl<A: Endpoint> Table<A> {
     /// Returns the table's statistics.
     pub fn health(&self, now: Nanos) -> Health {
         let mut health = Health {
-            spares: self.replacements.len(),
+            replacements: self.replacements.len(),
             buckets: self.buckets.len(),
             ..Health::default()
         };
@@ -267,7 +267,7 @@ impl<A: Endpoint> Table<A> {
         config: &Config,
     ) -> ContactOutcome<A> {
         if contact.id == self.own {
-            return ContactOutcome::KeptOut;
+            return ContactOutcome::Excluded;
         }
         if let Some(index) = self.position(contact.id) {
             let entry = &mut self.entries[index];
@@ -284,7 +284,7 @@ impl<A: Endpoint> Table<A> {
             }
             // Another address has this id, and keeps it unless it has gone bad.
             if !entry.is_bad() {
-                return ContactOutcome::KeptOut;
+                return ContactOutcome::Excluded;
             }
             self.remove(index);
         }
@@ -297,8 +297,8 @@ impl<A: Endpoint> Table<A> {
             self.remove(index);
         }
         let ip = contact.address.into().ip();
-        if config.secure_ids && !secure_id::is_valid_planted(contact.id, ip, config.mutant) {
-            return ContactOutcome::KeptOut;
+        if config.secure_ids && !secure_id::is_admissible(contact.id, ip) {
+            return ContactOutcome::Excluded;
         }
         self.enter(now, contact, rtt, config)
     }
@@ -323,11 +323,11 @@ impl<A: Endpoint> Table<A> {
         loop {
             let bucket = self.bucket_of(contact.id);
             if !self.is_diverse(bucket, contact.address, config) {
-                return ContactOutcome::KeptOut;
+                return ContactOutcome::Excluded;
             }
             let range = self.range(bucket);
-            let is_full = range.len() >= self.capacity(bucket, config)
-                && !planted!(config.mutant, BucketOverfull);
+            let is_full =
+                range.len() >= self.capacity(bucket, config) && !planted!("bucket-overfull");
             if !is_full {
                 self.insert(bucket, entry);
                 return ContactOutcome::Entered;
@@ -338,7 +338,7 @@ impl<A: Endpoint> Table<A> {
             }
             let bad = range.clone().find(|index| self.entries[*index].is_bad());
             let replaced = match bad {
-                None if planted!(config.mutant, LiveReplaced) => Some(range.start),
+                None if planted!("live-replaced") => Some(range.start),
                 bad => bad,
             };
             if let Some(index) = replaced {
@@ -412,7 +412,7 @@ impl<A: Endpoint> Table<A> {
             |entry: &&Entry<A>| network_of(entry.contact.address.into()) == Some(network);
         let entries = self.entries[self.range(bucket)].iter();
         let mut count = entries.filter(of_network).count();
-        if planted!(config.mutant, UnverifiedCounted) {
+        if planted!("unverified-counted") {
             let of_network = |replacement: &&Contact<A>| {
                 network_of(replacement.address.into()) == Some(network)
                     && self.bucket_of(replacement.id) == bucket
@@ -423,7 +423,7 @@ impl<A: Endpoint> Table<A> {
     }
 
     /// Adds the unverified sender of a query to the replacement cache, for the planted bug
-    /// [`Mutant::UnverifiedCounted`].
+    /// `unverified-counted`.
     pub(crate) fn keep_unverified(&mut self, contact: Contact<A>, config: &Config) {
         if contact.id != self.own && self.position(contact.id).is_none() {
             self.add_replacement(contact, config);
@@ -478,14 +478,7 @@ impl<A: Endpoint> Table<A> {
 
     /// Appends at most `count` of the contacts closest to `target` to `out`, closest first. Bad contacts are included
     /// only if `with_bad` is set.
-    pub fn closest(
-        &self,
-        target: Id,
-        count: usize,
-        with_bad: bool,
-        config: &Config,
-        out: &mut Vec<Contact<A>>,
-    ) {
+    pub fn closest(&self, target: Id, count: usize, with_bad: bool, out: &mut Vec<Contact<A>>) {
         let begin = out.len();
         let bucket = self.bucket_of(target);
         // The target's own bucket is closest. Next are all deeper buckets, whose contacts share equally many bits with
@@ -497,7 +490,7 @@ impl<A: Endpoint> Table<A> {
             out.len() - begin >= count
         };
         let mut has_enough = take(self.range(bucket));
-        if !has_enough || planted!(config.mutant, DistanceBackwards) {
+        if !has_enough || planted!("distance-backwards") {
             has_enough = take(self.range(bucket).end..self.entries.len());
         }
         let mut before = bucket;
@@ -505,14 +498,14 @@ impl<A: Endpoint> Table<A> {
             before -= 1;
             has_enough = take(self.range(before));
         }
-        out[begin..].sort_unstable_by_key(|contact| distance(target, contact.id, config.mutant));
+        out[begin..].sort_unstable_by_key(|contact| distance(target, contact.id));
         out.truncate(begin + count);
     }
 
     /// Returns the depth of a bucket that has had no response for [`REFRESH_AFTER`], and marks it as refreshed.
-    pub fn take_stale(&mut self, now: Nanos, config: &Config) -> Option<u32> {
+    pub fn take_stale(&mut self, now: Nanos) -> Option<u32> {
         let is_stale = |bucket: &Bucket| bucket.touched.age(now) >= REFRESH_AFTER;
-        if planted!(config.mutant, OwnBucketRefreshed) {
+        if planted!("own-bucket-refreshed") {
             let others = self.buckets.len() - 1;
             let others = self.buckets[..others].iter_mut();
             for bucket in others.filter(|bucket| is_stale(bucket)) {

@@ -1,7 +1,7 @@
 //! Write tokens (BEP 5, "Queries"): an announce or put requires a token from an earlier query from the same address,
 //! which prevents writes from spoofed addresses.
 
-use crate::{Id, Nanos, StoreMutant};
+use crate::{Id, Nanos};
 use holdfast_planted::planted;
 use rand::RngExt;
 use sha2::{Digest, Sha256};
@@ -45,24 +45,17 @@ impl Tokens {
 
     /// Returns whether `token` was issued to `ip` for `id` in the current or previous period. The timing does not
     /// reveal how much of an invalid token is correct.
-    pub fn check(
-        &self,
-        now: Nanos,
-        ip: IpAddr,
-        id: Id,
-        token: &[u8],
-        planted: Option<StoreMutant>,
-    ) -> bool {
+    pub fn check(&self, now: Nanos, ip: IpAddr, id: Id, token: &[u8]) -> bool {
         let Ok(token) = <[u8; TOKEN_LEN]>::try_from(token) else {
             return false;
         };
-        if planted!(planted, StoreMutant::TokenOfAnyAddress) {
+        if planted!("token-of-any-address") {
             return true;
         }
         let token = u64::from_ne_bytes(token);
         let period = now / TOKEN_PERIOD;
         let is_of = |period| token == u64::from_ne_bytes(self.token(period, ip, id));
-        let before = if planted!(planted, StoreMutant::OldTokenRefused) {
+        let before = if planted!("old-token-refused") {
             None
         } else {
             period.checked_sub(1)

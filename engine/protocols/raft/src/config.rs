@@ -1,5 +1,4 @@
 use crate::{Membership, Nanos, NodeId};
-use serde::{Deserialize, Serialize};
 
 /// Settings of a replica. All replicas must use the same values, except for `id`.
 #[derive(Clone, Debug)]
@@ -34,8 +33,6 @@ pub struct Config {
     pub lease_reads: bool,
     /// Maximum drift rate between two nodes' monotonic clocks, in parts per million. Leases are shortened accordingly.
     pub max_clock_drift_ppm: u32,
-    /// The planted bug to enable. Has an effect only in builds with debug assertions.
-    pub mutant: Option<Mutant>,
 }
 
 impl Config {
@@ -62,7 +59,6 @@ impl Config {
             check_quorum: true,
             lease_reads: false,
             max_clock_drift_ppm: 500,
-            mutant: None,
         }
     }
 
@@ -111,50 +107,6 @@ impl Config {
             None => Ok(()),
         }
     }
-}
-
-/// Planted bugs, modeled on known bugs in consensus implementations, that the simulator must find.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Mutant {
-    /// R1: an entry of an older term is committed by counting replicas (Raft §5.4.2, figure 8).
-    CommitOldTermByCounting,
-    /// R3: a vote is granted before the term and vote are durable.
-    VoteBeforeSync,
-    /// R7: a follower truncates its log on every append, even without a conflict.
-    TruncateWithoutConflict,
-    /// R8: the follower acknowledges its own last index instead of the last entry that the append covered.
-    AcknowledgeLastIndex,
-    /// R9: appended entries are acknowledged before they are durable.
-    AcknowledgeBeforeSync,
-    /// R11: reads are served before the leader has committed an entry of its own term.
-    ReadBeforeCommitInTerm,
-    /// H1: a leader appends a forwarded proposal twice if the network duplicates it.
-    ProposalTakenTwice,
-    /// Similar to R12: the response to a read from before a restart is accepted for a new read with the same id.
-    ReadNamesReused,
-    /// R13: a lease lasts a full election timeout on the leader's clock, with no margin for clock drift.
-    LeaseWithoutDriftMargin,
-    /// The commit index persisted with the term and vote is ahead of the durable log.
-    CommitHintAheadOfDisk,
-    /// M21: a replica that has lost its disk votes as if it had never voted.
-    EmptyDiskVotes,
-    /// M22: a replica that has lost its disk is admitted before the other replicas have every entry that it had
-    /// acknowledged.
-    AdmittedAtOnce,
-    /// In a joint configuration, a majority of the new voters commits without a majority of the old ones.
-    OldMajorityIgnored,
-    /// M23: a membership change starts before the previous one is applied.
-    ChangesOverlap,
-    /// M24: a restarted replica uses the configuration in its snapshot and ignores later ones in its log.
-    ChangeForgotten,
-    /// R14: a leader keeps its lease after sending `TimeoutNow` to another node.
-    LeaseOutlivesOrder,
-    /// R2: a candidate that starts a new election still counts the votes from its previous term.
-    VotesKept,
-    /// R12: a read is confirmed by heartbeats that were sent before it began.
-    ReadJoinsRound,
-    /// R15: rejected proposals count towards the limit of uncommitted bytes.
-    RefusedBytesCounted,
 }
 
 /// An error from validating a [`Config`].

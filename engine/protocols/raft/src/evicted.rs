@@ -5,7 +5,6 @@ use std::collections::VecDeque;
 
 /// A request to read evicted entries. See [`Raft::poll_log_read`](crate::Raft::poll_log_read).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LogRead {
     /// The follower that needs them.
     pub to: NodeId,

@@ -1,9 +1,8 @@
 //! The leader role: log replication, heartbeats, reads and leadership transfer.
 
 use crate::{
-    Body, Entry, Event, GroupChange, Index, LogRead, Message, Mutant, Nanos, NodeId, Output,
-    Progress, Raft, ReadError, Role, SnapshotMeta, Term, log::RaftLog, progress::Mode, quorum,
-    reads::Read,
+    Body, Entry, Event, GroupChange, Index, LogRead, Message, Nanos, NodeId, Output, Progress,
+    Raft, ReadError, Role, SnapshotMeta, Term, log::RaftLog, progress::Mode, quorum, reads::Read,
 };
 use holdfast_planted::planted;
 
@@ -47,7 +46,7 @@ impl Raft {
                 events.push(if is_silent {
                     Event::Silent { node }
                 } else {
-                    Event::Answers { node }
+                    Event::Responsive { node }
                 });
             }
             progress.active = progress.id == own;
@@ -71,13 +70,13 @@ impl Raft {
                 // Only `take_change` may append a membership change, whatever the sender has checked.
                 payloads.retain(|payload| !GroupChange::is_marked(payload));
                 let is_new = self.seen_proposals.take(from, incarnation, number)
-                    || planted!(self.config.mutant, ProposalTakenTwice);
+                    || planted!("proposal-taken-twice");
                 // A rejected proposal is also recorded as seen, so that a duplicate of it is never appended.
                 if is_new
                     && !payloads.is_empty()
                     && (is_outside || self.propose_as_leader(now, payloads).is_err())
                 {
-                    let rejection = Body::ProposalRefused {
+                    let rejection = Body::ProposalRejected {
                         incarnation,
                         number,
                     };
@@ -94,7 +93,7 @@ impl Raft {
                     context,
                 };
                 if is_outside || self.take_read(now, read).is_err() {
-                    let rejection = Body::ReadRefused {
+                    let rejection = Body::ReadRejected {
                         incarnation,
                         context,
                     };
@@ -241,7 +240,7 @@ impl Raft {
             None => self.log.snapshot.clone(),
         };
         if meta.index == 0 {
-            self.push(Output::Event(Event::SnapshotWanted));
+            self.push(Output::Event(Event::SnapshotRequested));
             return false;
         }
         assert!(
@@ -318,7 +317,7 @@ impl Raft {
         } else {
             hint_index
         };
-        let trusting = planted!(self.config.mutant, AcknowledgeLastIndex);
+        let trusting = planted!("acknowledge-last-index");
         let progress = &mut self.progress[at];
         progress.active = true;
         let had = progress.matched;
@@ -356,7 +355,7 @@ impl Raft {
     /// (§5.4.2). Returns whether it advanced.
     pub(crate) fn advance_commit(&mut self) -> bool {
         let progress = &self.progress;
-        let halves = if planted!(self.config.mutant, OldMajorityIgnored) {
+        let halves = if planted!("old-majority-ignored") {
             [&self.configuration.voters[..], &[]]
         } else {
             self.configuration.halves()
@@ -368,7 +367,7 @@ impl Raft {
         if index <= self.log.commit {
             return false;
         }
-        let by_counting = planted!(self.config.mutant, CommitOldTermByCounting);
+        let by_counting = planted!("commit-old-term-by-counting");
         // An entry of an earlier term can be on a majority and still be overwritten by a later leader (figure 8).
         if !by_counting && self.log.term_at(index) != Some(self.term) {
             return false;
@@ -442,7 +441,7 @@ impl Raft {
         }
         // Reads are batched: one heartbeat round at a time confirms all reads that arrived before it.
         let idle = self.reads.add(read);
-        if planted!(self.config.mutant, ReadJoinsRound) {
+        if planted!("read-joins-round") {
             self.reads.join_first_round();
         }
         if idle {
@@ -454,7 +453,7 @@ impl Raft {
     /// Returns whether the leader has committed an entry in its own term. Until then, its commit index may be stale
     /// (§6.4).
     fn may_read(&self) -> bool {
-        planted!(self.config.mutant, ReadBeforeCommitInTerm)
+        planted!("read-before-commit-in-term")
             || self.log.term_at(self.log.commit) == Some(self.term)
     }
 
@@ -469,7 +468,7 @@ impl Raft {
         if !(self.config.lease_reads && self.config.check_quorum) || self.transferee().is_some() {
             return false;
         }
-        let drift = if planted!(self.config.mutant, LeaseWithoutDriftMargin) {
+        let drift = if planted!("lease-without-drift-margin") {
             0
         } else {
             u128::from(self.config.max_clock_drift_ppm)
@@ -541,7 +540,7 @@ impl Raft {
 
     fn send_timeout_now(&mut self, to: NodeId) {
         // The target's vote requests bypass the voters' promises, on which the lease rests.
-        if !planted!(self.config.mutant, LeaseOutlivesOrder) {
+        if !planted!("lease-outlives-order") {
             self.reads.void_lease();
         }
         self.send(to, Body::TimeoutNow);

@@ -58,7 +58,7 @@ pub mod quorum;
 mod raft;
 mod reads;
 
-pub use config::{Config, ConfigError, Mutant};
+pub use config::{Config, ConfigError};
 pub use configuration::{Change, ChangeError, Configuration, GroupChange, Joint, Transition};
 pub use evicted::LogRead;
 pub use message::{

@@ -228,14 +228,14 @@ pub enum Body {
     TimeoutNow,
     /// Rejects a `Propose` because the leader is overloaded or is transferring leadership. The proposal will never be
     /// applied.
-    ProposalRefused {
+    ProposalRejected {
         /// As in `Propose`.
         incarnation: u64,
         /// As in `Propose`.
         number: u64,
     },
     /// Rejects a `ReadIndex` because too many reads are pending.
-    ReadRefused {
+    ReadRejected {
         /// As in `ReadIndex`.
         incarnation: u64,
         /// As in `ReadIndex`.
@@ -248,7 +248,7 @@ pub enum Body {
         incarnation: u64,
     },
     /// The response to `Ask`, and to a vote request from a candidate that has been removed from the group.
-    Answer {
+    AskResponse {
         /// As in `Ask`, or zero in a response to a candidate.
         incarnation: u64,
         /// Whether the sender has a log.

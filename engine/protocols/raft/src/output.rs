@@ -18,12 +18,12 @@ pub enum Output {
         index: Index,
     },
     /// The leader rejected the forwarded proposal with this number. It was not appended to any log and never will be.
-    ProposalRefused {
+    ProposalRejected {
         /// As in [`Proposal::Forwarded`](crate::Proposal::Forwarded).
         number: u64,
     },
     /// The leader rejected the read identified by `context`.
-    ReadRefused {
+    ReadRejected {
         /// As in [`Raft::read`](crate::Raft::read).
         context: u64,
     },
@@ -104,7 +104,7 @@ pub enum Event {
         node: NodeId,
     },
     /// An unresponsive member is responding again.
-    Answers {
+    Responsive {
         /// The member's id.
         node: NodeId,
     },
@@ -119,9 +119,9 @@ pub enum Event {
     /// The configuration changed. See [`Raft::configuration`](crate::Raft::configuration).
     GroupChanged,
     /// A member needs a snapshot, but none is available to send. The host should take one.
-    SnapshotWanted,
+    SnapshotRequested,
     /// A member is new or has lost its disk. It is admitted once the other members have all committed entries.
-    Newcomer {
+    Joining {
         /// The member's id.
         node: NodeId,
     },
@@ -156,12 +156,12 @@ impl Event {
             Event::CampaignOrdered => "ordered_campaigns",
             Event::LostQuorum => "lost_quorums",
             Event::Silent { .. } => "members_silent",
-            Event::Answers { .. } => "members_back",
+            Event::Responsive { .. } => "members_back",
             Event::Dismissed => "dismissals",
             Event::Contradiction { .. } => "contradictions",
             Event::GroupChanged => "group_changes",
-            Event::SnapshotWanted => "snapshots_wanted",
-            Event::Newcomer { .. } => "newcomers",
+            Event::SnapshotRequested => "snapshots_wanted",
+            Event::Joining { .. } => "newcomers",
             Event::Forgot { .. } => "logs_forgotten",
             Event::Rests => "rests",
             Event::Woke => "wakes",

@@ -1,9 +1,9 @@
 //! The JSON response for the cluster's member list in the DHT.
 
-use super::{DiscoveryState, SignedRoster};
+use super::DiscoveryState;
 use holdfast_api::rfc3339;
 use holdfast_kademlia::Id;
-use holdfast_peers::api::types::DhtMember;
+use holdfast_peers::{api::types::DhtMember, cluster::SignedRoster};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

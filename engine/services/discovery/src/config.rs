@@ -1,16 +1,21 @@
-use crate::{ClusterKey, is_address};
-use holdfast_api::units::{self, format_duration};
+use holdfast_api::ConfigError;
 use holdfast_cluster::config::{Config, NodeSection};
-use holdfast_peers::DhtSection;
+use holdfast_peers::{
+    DhtSection,
+    cluster::{ClusterKey, is_address},
+};
+use holdfast_units::format_duration;
 use serde::Deserialize;
-use std::{net::SocketAddr, path::PathBuf, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
 /// The configuration sections that discovery reads.
 #[derive(Clone)]
-#[doc(hidden)]
 pub struct DiscoveryConfig<'a> {
+    /// The sections of the node and its cluster.
     pub base: Config,
+    /// `[discovery]`.
     pub discovery: &'a DiscoverySection,
+    /// `[dht]`.
     pub dht: &'a DhtSection,
 }
 
@@ -32,15 +37,11 @@ pub struct DiscoverySection {
     /// The client address to advertise, as `host:port`. Defaults to `node.listen`.
     pub advertise_client: Option<String>,
     /// Interval at which the item is looked up and republished. DHT nodes expire items after two hours (BEP 44).
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub interval: Duration,
     /// Timeout for discovering the members on a node that has none configured.
-    #[serde(
-        rename = "timeout",
-        alias = "patience",
-        deserialize_with = "units::duration"
-    )]
-    pub patience: Duration,
+    #[serde(alias = "patience", deserialize_with = "holdfast_units::duration")]
+    pub timeout: Duration,
 }
 
 impl Default for DiscoverySection {
@@ -51,7 +52,7 @@ impl Default for DiscoverySection {
             advertise_peer: None,
             advertise_client: None,
             interval: Duration::from_secs(3_600),
-            patience: Duration::from_secs(120),
+            timeout: Duration::from_secs(120),
         }
     }
 }
@@ -62,30 +63,28 @@ impl DiscoverySection {
         self.key.is_some() || self.key_file.is_some()
     }
 
-    /// Validates the section, returning an error message if it is invalid.
-    #[doc(hidden)]
-    pub fn fault(&self, dht: &DhtSection, node: &NodeSection) -> Option<String> {
+    /// Validates the section.
+    pub fn validate(&self, dht: &DhtSection, node: &NodeSection) -> Result<(), ConfigError> {
         if !self.is_on() {
-            return None;
+            return Ok(());
         }
         if !dht.enabled {
-            return Some(
-                "discovery.key requires the DHT, which is disabled on this node: set dht.enabled = true"
-                    .to_owned(),
-            );
+            return Err(ConfigError::new(
+                "discovery.key requires the DHT, which is disabled on this node: set dht.enabled = true",
+            ));
         }
         let min = Duration::from_secs(1);
         let max = Duration::from_secs(2 * 3_600);
         if !(min..=max).contains(&self.interval) {
-            return Some(format!(
+            return Err(ConfigError::new(format!(
                 "discovery.interval is {}; it must be from 1s to 2h, because DHT items expire after 2h",
                 format_duration(self.interval)
-            ));
+            )));
         }
-        if self.patience.is_zero() || self.patience > Duration::from_secs(86_400) {
-            return Some(
-                "discovery.timeout must be greater than zero and at most one day".to_owned(),
-            );
+        if self.timeout.is_zero() || self.timeout > Duration::from_secs(86_400) {
+            return Err(ConfigError::new(
+                "discovery.timeout must be greater than zero and at most one day",
+            ));
         }
         let advertised = [
             (
@@ -101,21 +100,19 @@ impl DiscoverySection {
                 node.listen,
             ),
         ];
-        advertised
-            .into_iter()
-            .find_map(|(key, advertised, listens, address)| match advertised {
-                Some(text) => (!is_address(text))
-                    .then(|| format!("discovery.{key} must be `host:port`, not `{text}`")),
-                None => self.fault_of_address(key, listens, address),
-            })
-    }
-
-    fn fault_of_address(&self, key: &str, listens: &str, address: SocketAddr) -> Option<String> {
-        let is_unspecified = self.key_file.is_some() && address.ip().is_unspecified();
-        is_unspecified.then(|| {
-            format!(
-                "node.{listens} is {address}, which cannot be advertised as this node's address: set discovery.{key}"
-            )
-        })
+        for (key, advertised, listen_key, address) in advertised {
+            if let Some(text) = advertised {
+                if !is_address(text) {
+                    return Err(ConfigError::new(format!(
+                        "discovery.{key} must be `host:port`, not `{text}`"
+                    )));
+                }
+            } else if self.key_file.is_some() && address.ip().is_unspecified() {
+                return Err(ConfigError::new(format!(
+                    "node.{listen_key} is {address}, which cannot be advertised as this node's address: set discovery.{key}"
+                )));
+            }
+        }
+        Ok(())
     }
 }

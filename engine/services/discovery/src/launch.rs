@@ -1,18 +1,19 @@
 //! Starts the task that publishes and follows the members' addresses.
 
 use crate::{DiscoveryConfig, Publisher, PublisherParts, SERVICE, secret_of};
-use holdfast_api::launch::{
-    LaunchError, Launcher, Manifest, NodeSettings, Setup, StartContext, Step,
+use holdfast_api::{
+    ConfigError,
+    launch::{LaunchError, Launcher, Manifest, NodeSettings, Setup, StartContext, Step},
 };
 use holdfast_cluster::{data_dir::roster_file, groups::Starter};
 use holdfast_peers::DhtHandle;
 
-#[doc(hidden)]
+/// Describes the service to the node.
 pub const MANIFEST: Manifest = Manifest::new(&SERVICE);
 
 impl Launcher for DiscoveryConfig<'_> {
-    fn validate(&self, _node: &NodeSettings) -> Option<String> {
-        self.discovery.fault(self.dht, &self.base.node)
+    fn validate(&self, _node: &NodeSettings) -> Result<(), ConfigError> {
+        self.discovery.validate(self.dht, &self.base.node)
     }
 
     fn load<'a>(&'a self, setup: &'a mut Setup) -> Step<'a> {
@@ -44,9 +45,8 @@ impl Launcher for DiscoveryConfig<'_> {
                 client: context.address,
                 initial_members: initial_members.iter().copied().collect(),
                 file: roster_file(&setup.node.data),
-                mutant: setup.planted.get(),
             };
-            if let Some(discovery) = Publisher::start_with_mutant(parts, setup.planted.get())
+            if let Some(discovery) = Publisher::start(parts)
                 .await
                 .map_err(LaunchError::service)?
             {

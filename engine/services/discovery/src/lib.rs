@@ -33,7 +33,6 @@
 //! The item's contents are public: its public key is enough to read it.
 
 pub mod api;
-mod compat;
 mod config;
 mod handlers;
 mod launch;
@@ -42,19 +41,8 @@ mod publisher;
 mod resolve;
 mod table;
 
-pub use compat::*;
-pub use config::DiscoverySection;
-pub use holdfast_peers::cluster::{
-    Addresses, ClusterKey, ClusterSecret, ItemName, LookError, MAX_MEMBERS, MalformedClusterKey,
-    Roster, RosterError, SignError, SignedRoster, Unusable, is_address, seed_digits,
-};
+pub use config::{DiscoveryConfig, DiscoverySection};
 pub use launch::MANIFEST;
-pub use publisher::{DiscoveryHandle, DiscoveryState, RoundError};
-pub use resolve::{DiscoveryError, RosterMutant};
+pub use publisher::{DiscoveryHandle, DiscoveryState, Publisher, PublisherParts, RoundError};
+pub use resolve::{DiscoveryError, find_members, secret_of};
 pub use table::SERVICE;
-
-// Used by the node's wiring.
-#[doc(hidden)]
-pub use config::DiscoveryConfig;
-pub use publisher::{Publisher, PublisherParts};
-pub use resolve::{dht_mutant, find_members, find_members_planted, secret_of};

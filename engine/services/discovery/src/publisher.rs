@@ -1,21 +1,19 @@
 //! The background task that periodically looks up, updates and republishes the cluster's item.
 
-use super::{
-    Addresses, ClusterSecret, ItemName, LookError, Roster, RosterError, SignError, SignedRoster,
-    Unusable,
-    resolve::{DiscoveryError, RosterMutant, key_of, save},
-};
+use super::resolve::{DiscoveryError, key_of, save};
 use crate::config::DiscoveryConfig;
-use holdfast_cluster::Mutant;
 use holdfast_host::{
     Host, Moment, UnixTime,
     race::{First, first},
 };
 use holdfast_kademlia::{PutRequest, Request, SignedPut};
-use holdfast_kv::Kv;
+use holdfast_kv_core::Kv;
 use holdfast_peers::{
     DhtError, DhtHandle, Outcome, Via,
-    cluster::{load, look},
+    cluster::{
+        Addresses, ClusterSecret, ItemName, LookError, Roster, RosterError, SignError,
+        SignedRoster, Unusable, load, look,
+    },
 };
 use holdfast_planted::planted;
 use holdfast_raft::Term;
@@ -163,12 +161,16 @@ impl DiscoveryHandle {
 }
 
 /// The task's dependencies.
-#[doc(hidden)]
 pub struct PublisherParts<'a> {
+    /// The node's host.
     pub host: &'a Host,
+    /// The node's configuration.
     pub config: DiscoveryConfig<'a>,
+    /// The cluster's secret key, if this node has it.
     pub secret: Option<ClusterSecret>,
+    /// The node's DHT service.
     pub dht: DhtHandle,
+    /// The replica of the first Raft group.
     pub replica: ReplicaHandle<Kv>,
     /// The bound address of this node's client listener.
     pub client: SocketAddr,
@@ -176,12 +178,9 @@ pub struct PublisherParts<'a> {
     pub initial_members: BTreeSet<u64>,
     /// The file that caches the last list found.
     pub file: PathBuf,
-    /// A bug to plant.
-    pub mutant: Option<Mutant>,
 }
 
 /// The discovery task.
-#[doc(hidden)]
 pub struct Publisher {
     host: Host,
     dht: DhtHandle,
@@ -201,21 +200,12 @@ pub struct Publisher {
     rng: ChaCha8Rng,
     state: Arc<Mutex<DiscoveryState>>,
     known: Option<SignedRoster>,
-    mutant: Option<Mutant>,
-    roster_mutant: Option<RosterMutant>,
 }
 
 impl Publisher {
     /// Starts the task. Returns `None` if discovery is disabled.
     pub async fn start(
         parts: PublisherParts<'_>,
-    ) -> Result<Option<DiscoveryHandle>, DiscoveryError> {
-        Publisher::start_with_mutant(parts, None).await
-    }
-
-    pub(crate) async fn start_with_mutant(
-        parts: PublisherParts<'_>,
-        roster_mutant: Option<RosterMutant>,
     ) -> Result<Option<DiscoveryHandle>, DiscoveryError> {
         let PublisherParts {
             host,
@@ -226,7 +216,6 @@ impl Publisher {
             client,
             initial_members,
             file,
-            mutant,
         } = parts;
         if !config.discovery.is_on() {
             return Ok(None);
@@ -275,8 +264,6 @@ impl Publisher {
             file,
             state: state.clone(),
             known,
-            mutant,
-            roster_mutant,
         };
         drop(host.spawn("discovery", publisher.run(queue)));
         Ok(Some(DiscoveryHandle { requests, state }))
@@ -388,7 +375,7 @@ impl Publisher {
                 None => {
                     let last = found.max(newest.map(SignedRoster::sequence));
                     let mut sequence = next_sequence(last, self.host.unix_time())?;
-                    if planted!(self.mutant, SequenceNotRaised) {
+                    if planted!("list-number-not-raised") {
                         sequence = last.unwrap_or(sequence);
                     }
                     SignedRoster::sign(secret, &self.name, sequence, desired)?
@@ -433,7 +420,7 @@ impl Publisher {
             Err(LookError::Unusable(unusable)) if replace => return Ok(Some(unusable.sequence)),
             Err(LookError::Unusable(unusable)) => return Err(unusable.into()),
         };
-        if planted!(self.roster_mutant, RosterMutant::ListedNodesAdded) {
+        if planted!("listed-nodes-added") {
             for (&node, addresses) in found.roster().members() {
                 if let Some(address) = addresses.peer.clone()
                     && !self.members.contains_key(&node)
@@ -461,7 +448,7 @@ impl Publisher {
         }
         // On equal sequence numbers, prefer the item that other nodes will find.
         let known = self.known.as_ref().map(SignedRoster::sequence);
-        if known <= Some(sequence) || planted!(self.mutant, OlderListTaken) {
+        if known <= Some(sequence) || planted!("older-list-taken") {
             self.know(found).await;
         }
         Ok(Some(sequence))
@@ -479,7 +466,7 @@ impl Publisher {
     }
 
     fn hint(&self, roster: &Roster) {
-        if planted!(self.mutant, HintsForgotten) {
+        if planted!("hints-forgotten") {
             return;
         }
         for (&member, addresses) in roster.members() {

@@ -1,16 +1,14 @@
 //! Member discovery before startup, for a node with no configured members.
 
-use super::{ClusterKey, ClusterSecret, ItemName, LookError, Roster, SignedRoster};
 use crate::config::DiscoveryConfig;
-use holdfast_cluster::{
-    Mutant,
-    config::ConfigError,
-    data_dir::{self, DataDirError},
-};
+use holdfast_api::ConfigError;
+use holdfast_cluster::data_dir::{self, DataDirError};
 use holdfast_host::{Host, read_file};
 use holdfast_peers::{
     Dht, DhtHandle, Settings,
-    cluster::{load, look},
+    cluster::{
+        Addresses, ClusterKey, ClusterSecret, ItemName, LookError, Roster, SignedRoster, load, look,
+    },
 };
 use holdfast_planted::planted;
 use std::{
@@ -25,16 +23,6 @@ const MAX_SECRET_BYTES: u64 = 1 << 10;
 /// Initial and maximum backoff after an unsuccessful lookup.
 const LOOK_AGAIN: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(15));
 
-/// A planted bug in the validation of a member list.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RosterMutant {
-    /// A new node accepts a list that names only itself.
-    AloneAccepted,
-    /// A member adds the nodes of a list to the cluster.
-    ListedNodesAdded,
-}
-
 /// An error from discovering the members to join.
 #[derive(Debug, thiserror::Error)]
 pub enum DiscoveryError {
@@ -47,27 +35,27 @@ pub enum DiscoveryError {
         detail: String,
     },
     /// The secret key does not match the configured public key.
-    #[error("discovery.key is {told}, but discovery.key_file has the secret of {found}")]
+    #[error("discovery.key is {configured}, but discovery.key_file has the secret of {found}")]
     OtherKey {
         /// The configured public key.
-        told: ClusterKey,
+        configured: ClusterKey,
         /// The public key derived from the secret key.
         found: ClusterKey,
     },
     /// The data directory cannot be read.
     #[error(transparent)]
-    Folder(#[from] DataDirError),
+    DataDir(#[from] DataDirError),
     /// The DHT client failed to start.
     #[error(transparent)]
     Dht(#[from] holdfast_peers::StartError),
     /// No usable list was found before the timeout.
     #[error(
         "no members were found through the DHT in {}: {last}. To bootstrap a cluster, list them with --peer or cluster.peers",
-        holdfast_api::units::format_duration(*.patience)
+        holdfast_units::format_duration(*.timeout)
     )]
     NotFound {
         /// The timeout that elapsed.
-        patience: Duration,
+        timeout: Duration,
         /// The error of the last attempt.
         last: ResolveError,
     },
@@ -81,7 +69,7 @@ pub enum DiscoveryError {
 pub enum ResolveError {
     /// No lookup has completed yet.
     #[error("the DHT did not respond")]
-    NoAnswer,
+    NoResponse,
     /// The lookup found no usable item.
     #[error(transparent)]
     Look(#[from] LookError),
@@ -131,22 +119,9 @@ fn list(members: &BTreeSet<u64>) -> String {
 
 /// Discovers the members, unless they are configured or discovery is disabled. Returns `None` if the configuration
 /// needs no change.
-#[doc(hidden)]
 pub async fn find_members(
     host: &Host,
     config: &DiscoveryConfig<'_>,
-    mutant: Option<Mutant>,
-) -> Result<Option<BTreeMap<u64, String>>, DiscoveryError> {
-    find_members_planted(host, config, mutant, None).await
-}
-
-/// Like [`find_members`], with either kind of planted bug.
-#[doc(hidden)]
-pub async fn find_members_planted(
-    host: &Host,
-    config: &DiscoveryConfig<'_>,
-    mutant: Option<Mutant>,
-    roster_mutant: Option<RosterMutant>,
 ) -> Result<Option<BTreeMap<u64, String>>, DiscoveryError> {
     if !config.discovery.is_on() || !config.base.cluster.peers.is_empty() {
         return Ok(None);
@@ -164,7 +139,7 @@ pub async fn find_members_planted(
     let (members, saved) = looked.await?;
     let validator = RosterValidator {
         node: config.base.node.id,
-        has_data: members.is_some() || planted!(roster_mutant, RosterMutant::AloneAccepted),
+        has_data: members.is_some() || planted!("list-of-one-accepted"),
         seen: saved.as_ref().map(SignedRoster::sequence),
     };
     let known = saved.and_then(|saved| validator.validate(&saved).ok());
@@ -172,14 +147,13 @@ pub async fn find_members_planted(
         Some(peers) if validator.has_data => peers,
         // The cluster was bootstrapped as a single node: the replicated log has the addresses of later members.
         _ if members.is_some_and(|members| members == [config.base.node.id]) => return Ok(None),
-        _ => find(host, config, &name, &validator, mutant).await?,
+        _ => find(host, config, &name, &validator).await?,
     };
     tracing::info!(members = ?peers, "members found through the DHT");
     Ok(Some(peers))
 }
 
 /// Reads the secret key, if one is configured.
-#[doc(hidden)]
 pub async fn secret_of(
     host: &Host,
     config: &DiscoveryConfig<'_>,
@@ -210,10 +184,9 @@ pub(super) fn key_of(
 ) -> Result<ClusterKey, DiscoveryError> {
     let found = secret.map(ClusterSecret::public);
     match (config.discovery.key, found) {
-        (Some(configured), Some(found)) if configured != found => Err(DiscoveryError::OtherKey {
-            told: configured,
-            found,
-        }),
+        (Some(configured), Some(found)) if configured != found => {
+            Err(DiscoveryError::OtherKey { configured, found })
+        }
         (configured, found) => Ok(configured.or(found).expect("discovery is on")),
     }
 }
@@ -225,26 +198,14 @@ async fn find(
     config: &DiscoveryConfig<'_>,
     name: &ItemName,
     validator: &RosterValidator,
-    mutant: Option<Mutant>,
 ) -> Result<BTreeMap<u64, String>, DiscoveryError> {
-    let timeout = config.discovery.patience;
-    let mut settings = visitor(config);
-    settings.config.mutant = dht_mutant(mutant);
-    let dht = Dht::start(host, settings).await?;
-    let mut last = ResolveError::NoAnswer;
+    let timeout = config.discovery.timeout;
+    let dht = Dht::start(host, visitor(config)).await?;
+    let mut last = ResolveError::NoResponse;
     let lookup = poll_members(host, &dht, name, validator, &mut last);
     let found = host.timeout(timeout, lookup).await;
     dht.shutdown().await;
-    found.map_err(|_| DiscoveryError::NotFound {
-        patience: timeout,
-        last,
-    })
-}
-
-/// Maps a planted bug of the node to the corresponding one in the DHT core.
-#[doc(hidden)]
-pub fn dht_mutant(planted: Option<Mutant>) -> Option<holdfast_kademlia::Mutant> {
-    planted!(planted, UnsignedBelieved).then_some(holdfast_kademlia::Mutant::ItemUnverified)
+    found.map_err(|_| DiscoveryError::NotFound { timeout, last })
 }
 
 fn visitor(config: &DiscoveryConfig<'_>) -> Settings {
@@ -323,7 +284,7 @@ impl RosterValidator {
             false if roster.members().len() == 1 => return Err(ResolveError::Alone),
             _ => {}
         }
-        let address = |(&member, addresses): (&u64, &super::Addresses)| {
+        let address = |(&member, addresses): (&u64, &Addresses)| {
             let peer = addresses.peer.clone();
             Ok((member, peer.ok_or(ResolveError::NoAddress { member })?))
         };
@@ -349,7 +310,6 @@ pub(super) async fn save(host: &Host, file: &Path, signed: &SignedRoster) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Addresses;
     use std::assert_matches;
 
     fn signed(sequence: i64, members: &[u64]) -> SignedRoster {

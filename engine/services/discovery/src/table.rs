@@ -3,13 +3,13 @@
 use crate::{api::DhtClusterReply, handlers};
 use holdfast_api::{
     ProblemKind as P, Scope,
-    table::{Access, Effect, Head, Kind, Operation, Parameter, Path, Reply, Service},
+    table::{Access, Effect, Head, Kind, Operation, Parameter, Path, Reply, Routes},
 };
 use holdfast_peers::api::{NONE, SEARCHED, STORED};
 use http::Method;
 
 /// The routes.
-pub static SERVICE: Service = Service {
+pub static SERVICE: Routes = Routes {
     name: "discovery",
     about: "The addresses of the cluster's members as published in the DHT. Requires `[discovery]` in the configuration.",
     paths: &[Path {
@@ -18,7 +18,7 @@ pub static SERVICE: Service = Service {
         parameters: &[],
         operations: &[CLUSTER, PUBLISH],
     }],
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 const CLUSTER: Operation = Operation {
@@ -32,7 +32,7 @@ const CLUSTER: Operation = Operation {
     parameters: &[],
     request: None,
     reply: Reply::json::<DhtClusterReply>("The result of the last lookup."),
-    refusals: &[NONE, SEARCHED],
+    errors: &[NONE, SEARCHED],
     run: |call| Box::pin(handlers::dht_cluster(call)),
 };
 
@@ -51,6 +51,6 @@ const PUBLISH: Operation = Operation {
     )],
     request: None,
     reply: Reply::json::<DhtClusterReply>("The state of the item after publishing."),
-    refusals: &[NONE, STORED, &[P::WrongStatus]],
+    errors: &[NONE, STORED, &[P::WrongStatus]],
     run: |call| Box::pin(handlers::dht_publish(call)),
 };

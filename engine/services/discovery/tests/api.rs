@@ -5,11 +5,17 @@
     reason = "the tests use real sockets, threads and files"
 )]
 
-use holdfast_cluster::config::ClusterSection;
-use holdfast_discovery::{ClusterSecret, DiscoveryConfig, DiscoverySection, ItemName, MANIFEST};
+use holdfast_cluster::{
+    Catalog,
+    config::{ClusterSection, Config},
+};
+use holdfast_discovery::{DiscoveryConfig, DiscoverySection, MANIFEST};
 use holdfast_fixtures::free_ports;
-use holdfast_peers::{DhtSection, NewItem};
-use holdfast_runtime::{BaseConfig, Catalog, Launchers, Services, catalog};
+use holdfast_peers::{
+    DhtSection, NewItem,
+    cluster::{ClusterSecret, ItemName},
+};
+use holdfast_runtime::{Launchers, Services, catalog};
 use holdfast_test_node::{
     TestNode,
     dht::{self, network},
@@ -33,7 +39,7 @@ impl Services for Discovery {
         &CATALOG
     }
 
-    fn launchers(&self, base: &BaseConfig) -> Launchers<'_> {
+    fn launchers(&self, base: &Config) -> Launchers<'_> {
         let discovery = DiscoveryConfig {
             base: base.clone(),
             discovery: &self.discovery,
@@ -44,7 +50,7 @@ impl Services for Discovery {
 }
 
 /// Returns the services of a node that publishes its addresses, but only when a test requests it.
-fn publishing(base: &BaseConfig) -> Discovery {
+fn publishing(base: &Config) -> Discovery {
     let file = base.node.data.with_file_name("cluster-key");
     std::fs::write(&file, "5e".repeat(32)).expect("written");
     Discovery {

@@ -1,7 +1,7 @@
 //! The configuration of the service.
 
-use crate::{BlobStore, Mutant};
-use holdfast_api::units;
+use crate::BlobStore;
+use holdfast_api::ConfigError;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -47,10 +47,10 @@ pub struct GnutellaSection {
     /// Whether to advertise this node as unreachable, so that downloaders send a push request.
     pub firewalled: bool,
     /// The directories and files to share at startup.
-    #[serde(alias = "directories")]
-    pub folders: Vec<PathBuf>,
+    #[serde(rename = "folders", alias = "directories")]
+    pub directories: Vec<PathBuf>,
     /// The interval between scans of the shares.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub rescan: Duration,
     /// The maximum number of connections to ultrapeers. Defaults to 32 for an ultrapeer and 3 for a leaf.
     pub ultrapeers: Option<usize>,
@@ -59,18 +59,17 @@ pub struct GnutellaSection {
     /// The maximum number of concurrent uploads. One address can use at most half of the slots.
     pub upload_slots: usize,
     /// The maximum total size of all downloads, complete or not.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub download_bytes: u64,
     /// A download fails if no source sends data for this long.
     #[serde(
-        rename = "download_timeout",
         alias = "download_patience",
-        deserialize_with = "units::duration"
+        deserialize_with = "holdfast_units::duration"
     )]
-    pub download_patience: Duration,
+    pub download_timeout: Duration,
     /// The size of one download range, in bytes. Set only by tests and simulations.
     #[serde(skip)]
-    pub piece_bytes: u64,
+    pub chunk_bytes: u64,
     /// The maximum number of sockets; further incoming connections are rejected. Derived from the node's open file
     /// limit.
     #[serde(skip)]
@@ -86,14 +85,14 @@ impl Default for GnutellaSection {
             peers: Vec::new(),
             discover: true,
             firewalled: false,
-            folders: Vec::new(),
+            directories: Vec::new(),
             rescan: Duration::from_secs(300),
             ultrapeers: None,
             leaves: 128,
             upload_slots: 16,
             download_bytes: 16 << 30,
-            download_patience: Duration::from_secs(3600),
-            piece_bytes: 1 << 20,
+            download_timeout: Duration::from_secs(3600),
+            chunk_bytes: 1 << 20,
             sockets: usize::MAX,
         }
     }
@@ -129,38 +128,51 @@ impl GnutellaSection {
             .map_or(0, |_| self.leaves + MAX_ULTRAPEERS + MAX_CALLERS.0)
     }
 
-    /// Validates the section, returning an error message if it is invalid.
-    pub fn fault(&self) -> Option<String> {
-        if let Some(fault) = self.peers.iter().find_map(|peer| split_peer(peer).err()) {
-            return Some(format!("gnutella.peers: {fault}"));
+    /// Validates the section.
+    pub fn validate(&self) -> Result<(), ConfigError> {
+        for peer in &self.peers {
+            split_peer(peer)
+                .map_err(|error| ConfigError::new(format!("gnutella.peers: {error}")))?;
         }
+        if self.peers.len() > MAX_PEERS {
+            return Err(ConfigError::new("gnutella.peers may list at most 64 hosts"));
+        }
+        if let Some(address) = self.advertise
+            && (address.ip().is_unspecified() || address.port() == 0)
+        {
+            return Err(ConfigError::new(
+                "gnutella.advertise must be an address and port that peers can connect to",
+            ));
+        }
+
         let is_invalid = |path: &PathBuf| {
             path.as_os_str().is_empty()
                 || path.components().any(|part| part == Component::ParentDir)
         };
-        let fault = if self.peers.len() > MAX_PEERS {
-            "gnutella.peers may list at most 64 hosts"
-        } else if self
-            .advertise
-            .is_some_and(|address| address.ip().is_unspecified() || address.port() == 0)
+        if self.directories.iter().any(is_invalid) {
+            return Err(ConfigError::new(
+                "a path in gnutella.folders is empty or contains `..`: use the full path",
+            ));
+        }
+
+        if let Some(count) = self.ultrapeers
+            && !(1..=MAX_ULTRAPEERS).contains(&count)
         {
-            "gnutella.advertise must be an address and port that peers can connect to"
-        } else if self.folders.iter().any(is_invalid) {
-            "a path in gnutella.folders is empty or contains `..`: use the full path"
-        } else if self
-            .ultrapeers
-            .is_some_and(|count| !(1..=MAX_ULTRAPEERS).contains(&count))
-        {
-            "gnutella.ultrapeers must be between 1 and 64"
-        } else if self.leaves > 1000 || self.upload_slots > 256 {
-            "gnutella.leaves must be at most 1000, and gnutella.upload_slots at most 256"
-        } else if self.rescan.is_zero() || self.download_patience.is_zero() || self.piece_bytes == 0
-        {
-            "gnutella.rescan and gnutella.download_timeout must be greater than zero"
-        } else {
-            return None;
-        };
-        Some(fault.to_owned())
+            return Err(ConfigError::new(
+                "gnutella.ultrapeers must be between 1 and 64",
+            ));
+        }
+        if self.leaves > 1000 || self.upload_slots > 256 {
+            return Err(ConfigError::new(
+                "gnutella.leaves must be at most 1000, and gnutella.upload_slots at most 256",
+            ));
+        }
+        if self.rescan.is_zero() || self.download_timeout.is_zero() || self.chunk_bytes == 0 {
+            return Err(ConfigError::new(
+                "gnutella.rescan and gnutella.download_timeout must be greater than zero",
+            ));
+        }
+        Ok(())
     }
 }
 
@@ -170,13 +182,11 @@ pub struct Settings {
     /// The configuration section, in which `listen` must be set.
     pub section: GnutellaSection,
     /// The directory for the service's state and downloads.
-    pub folder: PathBuf,
+    pub directory: PathBuf,
     /// A directory that contains all of these names is a data directory, and is never shared.
     pub private_signs: Vec<String>,
     /// The blobs that can be shared.
     pub blobs: Option<Arc<dyn BlobStore>>,
-    /// A bug to plant.
-    pub mutant: Option<Mutant>,
 }
 
 impl Settings {
@@ -184,10 +194,9 @@ impl Settings {
     pub fn new(section: GnutellaSection, directory: PathBuf) -> Settings {
         Settings {
             section,
-            folder: directory,
+            directory,
             private_signs: Vec::new(),
             blobs: None,
-            mutant: None,
         }
     }
 }

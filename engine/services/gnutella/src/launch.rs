@@ -1,11 +1,14 @@
 //! Starts Gnutella if `gnutella.listen` is set.
 
 use crate::{Gnutella, GnutellaSection, Settings, api::SERVICE, check_directories};
-use holdfast_api::launch::{LaunchError, Launcher, Manifest, NodeSettings, StartContext, Step};
+use holdfast_api::{
+    ConfigError,
+    launch::{LaunchError, Launcher, Manifest, NodeSettings, StartContext, Step},
+};
 use holdfast_host::{BoxFuture, Host};
 use std::net::SocketAddr;
 
-#[doc(hidden)]
+/// Describes the service to the node.
 pub const MANIFEST: Manifest = Manifest {
     has_alarm: true,
     request_tasks: &[
@@ -25,7 +28,6 @@ const DATA_DIRECTORY_FILES: [&str; 2] = ["identity", "lock"];
 impl GnutellaSection {
     /// Limits the number of sockets to `max`, so that untrusted peers cannot exhaust the file descriptors that clients
     /// need. Returns the resulting limit.
-    #[doc(hidden)]
     pub fn limit_sockets(&mut self, max: usize) -> usize {
         let needed = self.sockets_needed();
         if max < needed {
@@ -39,7 +41,7 @@ impl GnutellaSection {
 }
 
 impl Launcher for GnutellaSection {
-    fn validate(&self, node: &NodeSettings) -> Option<String> {
+    fn validate(&self, node: &NodeSettings) -> Result<(), ConfigError> {
         let clashes = |other: &SocketAddr| {
             self.listen.is_some_and(|listen| {
                 let is_same_host = other.ip() == *listen.ip()
@@ -51,16 +53,18 @@ impl Launcher for GnutellaSection {
                     && is_same_host
             })
         };
-        match [node.listen, node.peer_listen].into_iter().find(clashes) {
-            Some(address) => Some(format!(
+        if let Some(address) = [node.listen, node.peer_listen].into_iter().find(clashes) {
+            return Err(ConfigError::new(format!(
                 "gnutella.listen needs its own port: the node already listens on {address}"
-            )),
-            None => self.fault(),
+            )));
         }
+        GnutellaSection::validate(self)
     }
 
     fn warnings<'a>(&'a self, host: &'a Host) -> BoxFuture<'a, Vec<String>> {
-        let directories = self.listen.map_or_else(Vec::new, |_| self.folders.clone());
+        let directories = self
+            .listen
+            .map_or_else(Vec::new, |_| self.directories.clone());
         let private = DATA_DIRECTORY_FILES.map(str::to_owned);
         Box::pin(host.blocking(move |disk| check_directories(disk, &directories, &private)))
     }
@@ -74,10 +78,9 @@ impl Launcher for GnutellaSection {
             let setup = &mut context.setup;
             let settings = Settings {
                 section: self.clone(),
-                folder: setup.node.data.join("gnutella"),
+                directory: setup.node.data.join("gnutella"),
                 private_signs: DATA_DIRECTORY_FILES.map(str::to_owned).into(),
                 blobs: setup.resources.remove(),
-                mutant: setup.planted.get(),
             };
             let started = Box::pin(Gnutella::start(&setup.host, settings)).await;
             context.add_service(started.map_err(LaunchError::service)?);

@@ -11,7 +11,6 @@
 //! - Symbolic links, hidden files and data directories inside a share are not offered.
 
 pub mod api;
-mod compat;
 mod config;
 mod connection_limits;
 mod download;
@@ -20,7 +19,6 @@ mod launch;
 mod lifecycle;
 mod listener;
 mod metrics;
-mod mutant;
 mod names;
 mod overlay;
 mod push;
@@ -32,13 +30,9 @@ mod tasks;
 mod types;
 mod upload;
 
-pub use compat::*;
 pub use config::{GnutellaSection, Role, Settings};
 pub use error::{Error, StartError};
-pub use holdfast_api::ByteRange;
-pub use holdfast_gnutella::Sha1;
 pub use launch::MANIFEST;
-pub use mutant::{Mutant, RestartMutant};
 pub use names::file_name;
 pub use search::Magnet;
 pub use service::Gnutella;

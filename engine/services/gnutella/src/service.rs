@@ -1,7 +1,7 @@
 //! The handle of a running service, with startup and shutdown.
 
 use crate::{
-    BlobStore, Error, GnutellaSection, Mutant, RestartMutant, Settings, StartError,
+    BlobStore, Error, GnutellaSection, Settings, StartError,
     config::MAX_CALLERS,
     connection_limits::Slots,
     download::{self, Downloads},
@@ -33,8 +33,6 @@ pub(crate) struct Shared {
     pub directory: PathBuf,
     pub address: SocketAddrV4,
     pub blobs: Option<Arc<dyn BlobStore>>,
-    pub mutant: Option<Mutant>,
-    pub restart_mutant: Option<RestartMutant>,
     pub stop: Signal,
     pub overlay: Overlay,
     pub shares: Shares,
@@ -71,23 +69,12 @@ impl Gnutella {
     /// Opens the port, loads the service's directory, and starts connecting to peers, scanning shares and resuming
     /// downloads.
     pub async fn start(host: &Host, settings: Settings) -> Result<Gnutella, StartError> {
-        Gnutella::start_planted(host, settings, None).await
-    }
-
-    /// Like [`start`](Self::start), with a planted bug.
-    #[doc(hidden)]
-    pub async fn start_planted(
-        host: &Host,
-        settings: Settings,
-        restart_mutant: Option<RestartMutant>,
-    ) -> Result<Gnutella, StartError> {
         let unset = || StartError::Settings("gnutella.listen is not set".to_owned());
         let mut address = settings.section.listen.ok_or_else(unset)?;
         settings
             .section
-            .fault()
-            .map(StartError::Settings)
-            .map_or(Ok(()), Err)?;
+            .validate()
+            .map_err(|error| StartError::Settings(error.message))?;
         let listener = host.network.listen(address.into()).await;
         let listener = listener.map_err(|error| StartError::Listen { address, error })?;
         address.set_port(listener.local_addr().port());
@@ -95,15 +82,14 @@ impl Gnutella {
         let opened = host.blocking(move |disk| {
             let shares = Shares::open(disk, &task_settings)?;
             let downloads = Downloads::open(disk, &task_settings)?;
-            let saved = overlay::SavedHosts::load(disk, &task_settings.folder)?;
+            let saved = overlay::SavedHosts::load(disk, &task_settings.directory)?;
             Ok::<_, StartError>((shares, downloads, saved))
         });
         let (shares, downloads, saved) = opened.await?;
         let Settings {
             section,
-            folder: directory,
+            directory,
             blobs,
-            mutant,
             ..
         } = settings;
         let shared = Arc::new_cyclic(|shared| Shared {
@@ -115,8 +101,6 @@ impl Gnutella {
             directory,
             address,
             blobs,
-            mutant,
-            restart_mutant,
             stop: Signal::default(),
             shares,
             searches: Searches::default(),

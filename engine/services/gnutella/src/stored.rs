@@ -1,6 +1,6 @@
 //! The service's small state files, each with a version, a value, the file's name and a checksum.
 //!
-//! The name reveals a misdirected write. Files of earlier releases have none, and those releases ignore it.
+//! The name reveals a misdirected write. A file without a name is accepted, because old data directories have such files.
 
 use holdfast_host::{Disk, read_file, write_durably};
 use serde::{Serialize, de::DeserializeOwned};

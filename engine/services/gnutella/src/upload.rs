@@ -1,7 +1,6 @@
 //! Serves shared files over HTTP.
 
 use crate::{
-    ByteRange,
     connection_limits::Slot,
     metrics::add,
     service::{AGENT, Shared},
@@ -9,7 +8,7 @@ use crate::{
     tasks::lock,
 };
 use bytes::Bytes;
-use holdfast_api::{BrokenOff, ReplyBody};
+use holdfast_api::{BrokenOff, ByteRange, ReplyBody};
 use holdfast_host::Stream;
 use holdfast_http::rt::{HostIo, HostTimer};
 use http::{HeaderValue, Method, Response, StatusCode, Uri, header, request::Parts};

@@ -1,7 +1,7 @@
 //! The `[dht]` section of a node's configuration.
 
 use crate::{LocalNode, MAX_BOOTSTRAP, PUBLIC_ROUTERS, Settings};
-use holdfast_api::units;
+use holdfast_api::ConfigError;
 use holdfast_kademlia::{Config, pace::Pace, secure_id};
 use serde::Deserialize;
 use std::{
@@ -49,15 +49,11 @@ pub struct DhtSection {
     /// The maximum number of concurrent lookups.
     pub lookups: usize,
     /// The interval between saves of the routing table. It is also saved at shutdown.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub save_interval: Duration,
     /// The lookup timeout.
-    #[serde(
-        rename = "lookup_timeout",
-        alias = "patience",
-        deserialize_with = "units::duration"
-    )]
-    pub patience: Duration,
+    #[serde(alias = "patience", deserialize_with = "holdfast_units::duration")]
+    pub lookup_timeout: Duration,
 }
 
 impl Default for DhtSection {
@@ -78,29 +74,29 @@ impl Default for DhtSection {
             paths: config.paths,
             lookups: config.lookups,
             save_interval: settings.save_interval,
-            patience: settings.patience,
+            lookup_timeout: settings.lookup_timeout,
         }
     }
 }
 
 impl DhtSection {
-    /// Validates the section, returning an error message if it is invalid.
-    pub fn fault(&self) -> Option<String> {
+    /// Validates the section.
+    pub fn validate(&self) -> Result<(), ConfigError> {
         if !self.enabled {
-            return None;
+            return Ok(());
         }
         if self.bootstrap.len() + PUBLIC_ROUTERS.len() > MAX_BOOTSTRAP {
             let max = MAX_BOOTSTRAP - PUBLIC_ROUTERS.len();
-            return Some(format!("dht.bootstrap may list at most {max} nodes"));
+            return Err(ConfigError::new(format!(
+                "dht.bootstrap may list at most {max} nodes"
+            )));
         }
-        if let Some(fault) = self.addresses_fault() {
-            return Some(fault);
-        }
+        self.validate_addresses()?;
+
         let settings = self.settings(PathBuf::new());
         settings
             .validate()
-            .err()
-            .map(|error| format!("dht: {error}"))
+            .map_err(|error| ConfigError::new(format!("dht: {error}")))
     }
 
     /// Returns all listen addresses.
@@ -112,27 +108,29 @@ impl DhtSection {
 
     /// Checks the BEP 45 rules for multiple addresses. A wildcard address makes the source address of responses
     /// unpredictable, and two ports on one IP address look like a single node that sends too many queries.
-    fn addresses_fault(&self) -> Option<String> {
+    fn validate_addresses(&self) -> Result<(), ConfigError> {
         if self.also.len() > MAX_ALSO {
-            return Some(format!("dht.also may list at most {MAX_ALSO} addresses"));
+            return Err(ConfigError::new(format!(
+                "dht.also may list at most {MAX_ALSO} addresses"
+            )));
         }
         let mut known = BTreeSet::new();
         for address in self.addresses() {
             let ip = address.ip().to_canonical();
             let is_several = self.also.iter().any(|a| a.is_ipv4() == address.is_ipv4());
             if ip.is_unspecified() && is_several {
-                return Some(format!(
+                return Err(ConfigError::new(format!(
                     "dht: {address} is a wildcard address; with several nodes (dht.also), each needs a specific address"
-                ));
+                )));
             }
             // Loopback addresses are not visible to other hosts, so they may be shared.
             if !ip.is_loopback() && !known.insert(ip) {
-                return Some(format!(
+                return Err(ConfigError::new(format!(
                     "dht: two nodes share the IP address {ip} (dht.also)"
-                ));
+                )));
             }
         }
-        None
+        Ok(())
     }
 
     /// Returns the first two IPv6 addresses in the same /64 network, which other nodes may treat as one node (BEP 45).
@@ -194,9 +192,8 @@ impl DhtSection {
             bootstrap: self.bootstrap.iter().cloned().chain(routers).collect(),
             directory: Some(directory),
             save_interval: self.save_interval,
-            patience: self.patience,
+            lookup_timeout: self.lookup_timeout,
             is_direct: false,
-            mutant: None,
         }
     }
 }
@@ -218,7 +215,7 @@ mod tests {
     #[test]
     fn each_listen_address_gets_a_separate_node() {
         let section = section("192.0.2.1:6881", &["192.0.2.9:6881", "[2001:db8::9]:1"]);
-        assert_eq!(section.fault(), None);
+        assert_eq!(section.validate(), Ok(()));
         let nodes = section.settings(PathBuf::new()).nodes;
         let at = |node: &LocalNode| {
             let v4 = node.v4.map(SocketAddr::V4);
@@ -243,7 +240,10 @@ mod tests {
     #[test]
     fn conflicting_listen_addresses_are_rejected() {
         let check = |listen: &str, also: &[&str], expected: Option<&str>| {
-            let error = section(listen, also).fault();
+            let error = section(listen, also)
+                .validate()
+                .err()
+                .map(|error| error.message);
             match expected {
                 None => assert_eq!(error, None),
                 Some(part) => assert!(error.expect(part).contains(part), "{part}"),

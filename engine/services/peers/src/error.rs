@@ -27,7 +27,7 @@ pub enum DhtError {
     TimedOut,
     /// The request stores nothing, so it cannot be republished.
     #[error("only announcements and items can be republished")]
-    NotKept,
+    NotRepublishable,
     /// The limit of republished entries is reached.
     #[error("limit of {MAX_REPUBLISHED} republished announcements and items reached")]
     KeepsEnough,

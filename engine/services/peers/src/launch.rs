@@ -4,23 +4,23 @@ use crate::{
     Dht, DhtHandle, DhtSection,
     api::{DhtApi, SERVICE},
 };
-use holdfast_api::launch::{
-    LaunchError, Launcher, Manifest, NodeSettings, Setup, StartContext, Step,
+use holdfast_api::{
+    ConfigError,
+    launch::{LaunchError, Launcher, Manifest, NodeSettings, Setup, StartContext, Step},
 };
 
-#[doc(hidden)]
+/// Describes the service to the node.
 pub const MANIFEST: Manifest = Manifest::new(&SERVICE);
 
 impl Launcher for DhtSection {
-    fn validate(&self, _node: &NodeSettings) -> Option<String> {
-        self.fault()
+    fn validate(&self, _node: &NodeSettings) -> Result<(), ConfigError> {
+        DhtSection::validate(self)
     }
 
     fn bind<'a>(&'a self, setup: &'a mut Setup) -> Step<'a> {
         Box::pin(async move {
             if self.enabled {
-                let mut settings = self.settings(setup.node.data.join("dht"));
-                settings.config.mutant = setup.planted.get();
+                let settings = self.settings(setup.node.data.join("dht"));
                 let started = Dht::start(&setup.host, settings).await;
                 let dht = started.map_err(LaunchError::service)?;
                 setup.resources.insert(dht);

@@ -23,7 +23,6 @@
 
 pub mod api;
 pub mod cluster;
-mod compat;
 mod config;
 mod crawl;
 mod direct;
@@ -43,12 +42,10 @@ mod status;
 mod time;
 mod via;
 
-pub use compat::*;
 pub use config::DhtSection;
 pub use crawl::{Crawl, CrawlLimits};
 pub use error::DhtError;
 pub use handle::{DhtHandle, Lookup, NewItem};
-pub use holdfast_planted::peers::Mutant;
 pub use launch::MANIFEST;
 pub use pending::{Family, Found, FoundItem, FoundSamples, Hop, NodeContact, Outcome, Report};
 pub use republish::{

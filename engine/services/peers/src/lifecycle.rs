@@ -58,7 +58,7 @@ fn write_dht(page: &mut Page, status: &Status) {
         (
             "holdfast_dht_kept",
             "Items and announcements that this node republishes.",
-            status.kept,
+            status.republished,
         ),
     ];
     for (name, help, value) in gauges {

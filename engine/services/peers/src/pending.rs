@@ -58,9 +58,9 @@ pub struct Hop {
     /// The index of the disjoint lookup path.
     pub path: u8,
     /// The time of the query, relative to the start of the lookup.
-    pub asked_after: Duration,
+    pub queried_after: Duration,
     /// The time of the response, relative to the start of the lookup; `None` if there was none.
-    pub answered_after: Option<Duration>,
+    pub responded_after: Option<Duration>,
 }
 
 /// The result of a lookup in one address family.
@@ -87,7 +87,7 @@ pub struct Report {
     /// The number of nodes that acknowledged the write.
     pub stored: u32,
     /// The error codes of rejected writes, each with its node count (BEP 5, BEP 44). Code 0 means no response.
-    pub refusals: Vec<(i64, u32)>,
+    pub rejections: Vec<(i64, u32)>,
     /// Whether the lookup exhausted its query budget before it finished.
     pub is_cut_short: bool,
 }
@@ -154,7 +154,7 @@ impl Outcome {
 
 /// Returns the number of nodes in these reports that responded with this error code.
 pub(crate) fn rejected_with(reports: &[Report], number: i64) -> u32 {
-    let all = reports.iter().flat_map(|report| &report.refusals);
+    let all = reports.iter().flat_map(|report| &report.rejections);
     let same = all.filter(|(known, _)| *known == number);
     same.map(|(_, count)| count).sum()
 }
@@ -217,7 +217,8 @@ impl Pending {
         let named: Vec<NodeContact> = named.copied().collect();
         let started = self.outcome.reports.len();
         if let Some(rounds) = &mut self.rounds {
-            (rounds.named, rounds.started) = (named, started);
+            rounds.named = named;
+            rounds.started = started;
         }
     }
 
@@ -322,8 +323,8 @@ fn report<A: krpc::Endpoint>(node: usize, family: Family, finished: Finished<A>)
         node: step.contact.into(),
         named_by: step.named_by.map(usize::from),
         path: step.path,
-        asked_after: duration(step.asked_after),
-        answered_after: step.answered_after.map(duration),
+        queried_after: duration(step.queried_after),
+        responded_after: step.responded_after.map(duration),
     };
     Report {
         node,
@@ -336,7 +337,7 @@ fn report<A: krpc::Endpoint>(node: usize, family: Family, finished: Finished<A>)
         depth: finished.hops,
         way: duration(finished.path),
         stored: finished.stored,
-        refusals: finished.refusals,
+        rejections: finished.rejections,
         is_cut_short: finished.is_cut_short,
     }
 }

@@ -1,6 +1,5 @@
 //! Saved routing tables: one file per node, replaced atomically.
 
-use crate::Mutant;
 use holdfast_host::{Disk, OpenMode, read_file, write_all_at};
 use holdfast_kademlia::{SAVED_LIMIT_BYTES, Saved};
 use holdfast_planted::planted;
@@ -15,12 +14,7 @@ pub(crate) fn file(directory: &Path, number: usize) -> PathBuf {
 }
 
 /// Loads the saved state of `count` nodes. A missing or corrupt file yields `None`, and a corrupt one is logged.
-pub(crate) fn load(
-    disk: &mut dyn Disk,
-    directory: &Path,
-    count: usize,
-    mutant: Option<holdfast_kademlia::Mutant>,
-) -> Vec<Option<Saved>> {
+pub(crate) fn load(disk: &mut dyn Disk, directory: &Path, count: usize) -> Vec<Option<Saved>> {
     let read = |disk: &mut dyn Disk, number| {
         let path = file(directory, number);
         let failure = |error: &dyn std::fmt::Display| {
@@ -35,7 +29,7 @@ pub(crate) fn load(
                 return None;
             }
         };
-        Saved::decode_planted(&bytes, mutant)
+        Saved::decode(&bytes)
             .inspect_err(|error| failure(error))
             .ok()
     };
@@ -47,12 +41,11 @@ pub(crate) fn save(
     disk: &mut dyn Disk,
     directory: &Path,
     tables: &[(usize, Vec<u8>)],
-    mutant: Option<Mutant>,
 ) -> io::Result<()> {
     disk.create_dir(directory)?;
     for (number, bytes) in tables {
         let path = file(directory, *number);
-        let new = if planted!(mutant, TableInPlace) {
+        let new = if planted!("table-in-place") {
             path.clone()
         } else {
             path.with_extension("new")

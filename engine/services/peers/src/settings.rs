@@ -1,4 +1,3 @@
-use crate::Mutant;
 use holdfast_kademlia::{Config, Id};
 use std::{
     collections::BTreeMap,
@@ -38,12 +37,10 @@ pub struct Settings {
     /// Interval between saves of the routing tables. They are also saved at shutdown.
     pub save_interval: Duration,
     /// The lookup timeout. Lookups finish much sooner unless the node is overloaded.
-    pub patience: Duration,
+    pub lookup_timeout: Duration,
     /// Whether datagrams between local nodes bypass the network. Suitable for running many nodes in one process, but
     /// not if they should see the same network conditions as unrelated nodes.
     pub is_direct: bool,
-    /// A bug to plant; has an effect only where debug assertions are on.
-    pub mutant: Option<Mutant>,
 }
 
 impl Default for Settings {
@@ -55,9 +52,8 @@ impl Default for Settings {
             bootstrap: Vec::new(),
             directory: None,
             save_interval: Duration::from_secs(300),
-            patience: Duration::from_secs(60),
+            lookup_timeout: Duration::from_secs(60),
             is_direct: false,
-            mutant: None,
         }
     }
 }
@@ -137,7 +133,7 @@ impl Settings {
         }
         for (name, time) in [
             ("save_interval", self.save_interval),
-            ("lookup_timeout", self.patience),
+            ("lookup_timeout", self.lookup_timeout),
         ] {
             if time < Duration::from_secs(1) {
                 return Err(SettingsError::TooShort(name));
@@ -208,7 +204,8 @@ mod tests {
         );
         let same = |s: &mut Settings| {
             s.nodes = vec![LocalNode::default(); 3];
-            (s.nodes[0].id, s.nodes[2].id) = (Some(Id::MAX), Some(Id::MAX));
+            s.nodes[0].id = Some(Id::MAX);
+            s.nodes[2].id = Some(Id::MAX);
         };
         assert_eq!(settings(same), SettingsError::SameId(0, 2));
         assert_eq!(
@@ -216,7 +213,7 @@ mod tests {
             SettingsError::Bootstrap(33)
         );
         assert_eq!(
-            settings(|s| s.patience = Duration::ZERO),
+            settings(|s| s.lookup_timeout = Duration::ZERO),
             SettingsError::TooShort("lookup_timeout")
         );
         assert_eq!(

@@ -1,5 +1,5 @@
 use crate::{
-    LocalNode, Mutant, Settings, SettingsError,
+    LocalNode, Settings, SettingsError,
     driver::Driver,
     handle::{COMMANDS, Command, DhtHandle, LocalInfo},
     local::{AddressFamily, FamilyState, Local},
@@ -62,8 +62,7 @@ impl Dht {
             None => settings.nodes.iter().map(|_| None).collect(),
             Some(directory) => {
                 let count = settings.nodes.len();
-                let planted = settings.config.mutant;
-                host.blocking(move |disk| saves::load(disk, &directory, count, planted))
+                host.blocking(move |disk| saves::load(disk, &directory, count))
                     .await
             }
         };
@@ -79,7 +78,6 @@ impl Dht {
                 rng: &mut rng,
                 ids: &mut ids,
                 number: number as u32,
-                mutant: settings.mutant,
             };
             locals.push(start.local(node, saved).await?);
         }
@@ -173,14 +171,13 @@ struct Start<'a> {
     rng: &'a mut ChaCha8Rng,
     ids: &'a mut Ids,
     number: u32,
-    mutant: Option<Mutant>,
 }
 
 impl Start<'_> {
     async fn local(&mut self, node: &LocalNode, saved: Option<Saved>) -> Result<Local, StartError> {
         let fits = |id: Id| node.external.is_none_or(|ip| secure_id::is_valid(id, ip));
         let saved_id = saved.as_ref().map(|saved| saved.id).filter(|id| fits(*id));
-        let forgets = planted!(self.mutant, IdForgotten);
+        let forgets = planted!("id-forgotten");
         // Two nodes' files may be copies of each other, with the same ID.
         let saved_id = saved_id.filter(|id| !forgets && !self.ids.has(*id));
         let id = match node.id.or(saved_id) {

@@ -39,7 +39,7 @@ pub struct Status {
     /// The number of pending lookups.
     pub lookups: usize,
     /// The number of republished entries.
-    pub kept: usize,
+    pub republished: usize,
 }
 
 /// The status of a local node.

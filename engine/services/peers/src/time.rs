@@ -1,6 +1,5 @@
 //! The nodes' time source: the host's monotonic clock.
 
-use crate::Mutant;
 use holdfast_host::{Host, Moment, Sleep};
 use holdfast_kademlia::Nanos;
 use holdfast_planted::planted;
@@ -12,7 +11,7 @@ pub(crate) struct Time {
     wall: Option<Wall>,
 }
 
-/// The planted bug [`Mutant::ClockOfTheWall`].
+/// The planted bug `clock-of-the-wall`.
 struct Wall {
     /// The initial readings of the monotonic clock and the wall clock.
     began: (Nanos, u64),
@@ -21,9 +20,9 @@ struct Wall {
 }
 
 impl Time {
-    pub fn new(host: &Host, mutant: Option<Mutant>) -> Time {
+    pub fn new(host: &Host) -> Time {
         let now = host.now().as_nanos();
-        let wall = planted!(mutant, ClockOfTheWall).then(|| Wall {
+        let wall = planted!("clock-of-the-wall").then(|| Wall {
             began: (now, host.unix_time().as_nanos()),
             latest: Cell::new(now),
         });

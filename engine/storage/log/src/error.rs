@@ -52,7 +52,7 @@ pub enum LogError {
     },
     /// Durable records are corrupt. Nothing was changed on disk.
     #[error("records {first} to {last} are corrupt: {reason} at byte {offset} of {segment}")]
-    Damaged {
+    Corrupt {
         /// The segment's file name.
         segment: String,
         /// The first corrupt record.
@@ -105,7 +105,7 @@ impl LogError {
         match self {
             LogError::Io { source, .. } => holdfast_host::is_corruption(source),
             LogError::Manifest(error) => error.is_corruption(),
-            LogError::Damaged { .. }
+            LogError::Corrupt { .. }
             | LogError::MissingSegment { .. }
             | LogError::WrongIdentity { .. }
             | LogError::Inconsistent(_) => true,
@@ -133,7 +133,7 @@ pub enum CorruptionReason {
     Chain,
     /// A payload does not match its checksum.
     Payload,
-    /// A torn tail. It is an error only with [`Mutant::TornTailIsFatal`](crate::Mutant::TornTailIsFatal).
+    /// A torn tail. It is an error only with `torn-tail-is-fatal`.
     TornTail,
 }
 

@@ -1,7 +1,7 @@
 //! The list of segments, and reading from segments that are known to be intact.
 
 use crate::{
-    CorruptionReason, LogError, Mutant, Options,
+    CorruptionReason, LogError, Options,
     error::io_error,
     format::{RecordHeader, SECTOR_BYTES, SEGMENT_HEADER_BYTES, SegmentHeader, seed, segment_name},
     reader::{Cursor, ReadOptions, SegmentReader, Step},
@@ -93,8 +93,8 @@ impl Layout {
             seed: self.seed,
             segment_bytes: self.options.segment_bytes,
             max_record_bytes: self.options.max_record_bytes,
-            zero_record_valid: planted!(self.options.mutant, ZeroRecordValid),
-            padding_read_last: planted!(self.options.mutant, PaddingReadLast),
+            zero_record_valid: planted!("zero-record-valid"),
+            padding_read_last: planted!("padding-read-last"),
         };
         let path = self.path(first);
         SegmentReader::open(disk, &path, options).map_err(io_error("open", &path))
@@ -167,7 +167,7 @@ impl Layout {
             Step::TooLarge { length } => return self.too_large(cursor.position, length),
             Step::End | Step::Record { .. } => (cursor.offset, CorruptionReason::Short),
         };
-        LogError::Damaged {
+        LogError::Corrupt {
             segment: segment_name(segment),
             first: cursor.position,
             last: cursor.position,

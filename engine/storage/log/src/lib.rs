@@ -1,12 +1,10 @@
 //! A segmented append-only log and a crash-atomic register on a [`Disk`](holdfast_host::Disk).
 
-mod compat;
 mod error;
 mod format;
 mod layout;
 mod log;
 mod manifest;
-mod mutant;
 mod options;
 mod reader;
 mod recovery;
@@ -15,10 +13,8 @@ mod split_register;
 mod truncate;
 mod verify;
 
-pub use compat::*;
 pub use error::{CorruptionReason, LogError};
 pub use log::{Log, Record, WRITE_BUFFER_BYTES, oldest_segment};
-pub use mutant::Mutant;
 pub use options::Options;
 pub use recovery::{Recovery, TornTail};
 pub use register::{REGISTER_MAX_BYTES, Register, RegisterError, RegisterOptions};

@@ -335,7 +335,7 @@ impl Log {
     /// flushed part of the log ends. Reads at least one record if there is one. Returns the position after the last
     /// record read. This opens each segment that it reads, so it is meant for lagging peers, not for the hot path.
     ///
-    /// Returns [`LogError::Damaged`] if the data has been corrupted since it was written. Records visited before the
+    /// Returns [`LogError::Corrupt`] if the data has been corrupted since it was written. Records visited before the
     /// error are valid.
     pub fn read_from(
         &self,

@@ -8,7 +8,7 @@ use crate::{
 use holdfast_host::Disk;
 use std::path::Path;
 
-const NAME: &str = "manifest";
+pub(crate) const NAME: &str = "manifest";
 const BYTES: usize = 40;
 
 /// A truncation that removes all records from `from` onwards and starts a new segment there.
@@ -83,12 +83,7 @@ impl Manifest {
         directory: &Path,
         identity: u64,
     ) -> Result<(Self, Option<ManifestState>), LogError> {
-        // The register's planted bug targets Raft's hard state. Enabling it here would only obscure which bug was
-        // detected.
-        let options = RegisterOptions {
-            identity,
-            mutant: None,
-        };
+        let options = RegisterOptions { identity };
         let (mut register, value) = Register::open(disk, &directory.join(NAME), options)?;
         match value.map(|bytes| ManifestState::decode(&bytes)).transpose() {
             Ok(state) => Ok((Manifest { register }, state)),
@@ -105,10 +100,7 @@ impl Manifest {
         directory: &Path,
         identity: u64,
     ) -> Result<Option<ManifestState>, LogError> {
-        let options = RegisterOptions {
-            identity,
-            mutant: None,
-        };
+        let options = RegisterOptions { identity };
         let value = Register::peek(disk, &directory.join(NAME), options)?;
         value.map(|bytes| ManifestState::decode(&bytes)).transpose()
     }

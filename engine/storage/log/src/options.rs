@@ -1,7 +1,5 @@
 //! The log's configuration.
 
-use crate::Mutant;
-
 /// Storage options for a [`Log`](crate::Log).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
@@ -11,6 +9,4 @@ pub struct Options {
     pub max_record_bytes: u32,
     /// An ID that is mixed into every checksum, so that files from another cluster, node or log never validate.
     pub identity: u64,
-    /// A planted bug to enable.
-    pub mutant: Option<Mutant>,
 }

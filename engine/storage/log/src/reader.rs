@@ -194,7 +194,7 @@ impl SegmentReader {
         Ok(Step::Record { offset, header })
     }
 
-    /// Implements [`Mutant::ZeroRecordValid`](crate::Mutant::ZeroRecordValid).
+    /// Implements `zero-record-valid`.
     fn or_zero_record(
         &mut self,
         disk: &mut dyn Disk,

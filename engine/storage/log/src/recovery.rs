@@ -1,7 +1,7 @@
 //! Log recovery: scanning all records on open, and distinguishing a torn tail from corruption.
 
 use crate::{
-    CorruptionReason, Log, LogError, Mutant, Options, Record,
+    CorruptionReason, Log, LogError, Options, Record,
     error::io_error,
     format::{BadSegmentHeader, SECTOR_BYTES, SegmentHeader, round_up, segment_name},
     layout::{Layout, Segment, TEMPORARY, after},
@@ -168,7 +168,7 @@ fn recover(
     // Classify before repairing, so that the segments of a corrupt log are left as they were found.
     let torn = scan.classify_hole(disk, &firsts, hole)?;
     // Planted bugs are left for the simulator's checkers to find.
-    if !holdfast_planted::ENABLED || scan.layout.options.mutant.is_none() {
+    if !holdfast_planted::ENABLED || holdfast_planted::selected().is_none() {
         let durable_next = scan
             .state
             .durable_next
@@ -178,7 +178,7 @@ fn recover(
             "recovery must not drop durable records"
         );
     }
-    let keep_torn = torn.is_some() && planted!(scan.layout.options.mutant, KeepTornTail);
+    let keep_torn = torn.is_some() && planted!("keep-torn-tail");
     let end = if keep_torn {
         scan.keep_torn_tail(disk)?
     } else {
@@ -416,14 +416,14 @@ impl Scan {
         let durable_header = hole.offset == 0
             && [self.state.floor, self.state.required].contains(&firsts[hole.file]);
         let was_durable = evidence.durable_next > position || durable_header;
-        if was_durable && !planted!(self.layout.options.mutant, MiddleDamageIsTail) {
+        if was_durable && !planted!("middle-damage-is-tail") {
             // Truncating here would drop acknowledged records, and Raft's majorities rely on each copy.
             return Err(match hole.reason {
                 None => LogError::MissingSegment {
                     first: position,
                     last: last(&evidence),
                 },
-                Some(reason) => LogError::Damaged {
+                Some(reason) => LogError::Corrupt {
                     segment,
                     first: position,
                     last: last(&evidence),
@@ -436,8 +436,8 @@ impl Scan {
         if is_last && (hole.reason.is_none() || self.is_preallocated(disk, firsts, &hole)?) {
             return Ok(None);
         }
-        if planted!(self.layout.options.mutant, TornTailIsFatal) {
-            return Err(LogError::Damaged {
+        if planted!("torn-tail-is-fatal") {
+            return Err(LogError::Corrupt {
                 segment,
                 first: position,
                 last: position,
@@ -556,7 +556,7 @@ impl Scan {
         Ok(cursor.chain)
     }
 
-    /// [`Mutant::KeepTornTail`]: continues appending after the torn data.
+    /// `keep-torn-tail`: continues appending after the torn data.
     fn keep_torn_tail(&mut self, disk: &mut dyn Disk) -> Result<u64, LogError> {
         let last = self
             .layout

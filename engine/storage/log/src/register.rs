@@ -1,5 +1,4 @@
 use crate::{
-    Mutant,
     format::{SECTOR_BYTES, round_up, u32_at, u64_at},
     split_register,
 };
@@ -29,8 +28,6 @@ const VERSION: u32 = 1;
 pub struct RegisterOptions {
     /// An ID stored in every copy, so that a file from another cluster or node is rejected.
     pub identity: u64,
-    /// A planted bug to enable.
-    pub mutant: Option<Mutant>,
 }
 
 /// An error from a register operation.
@@ -57,7 +54,7 @@ pub enum RegisterError {
     },
     /// No copy of any value is readable. A power failure cannot cause this, so the file is corrupt.
     #[error("{path} is corrupt: none of its copies is intact")]
-    Damaged {
+    Corrupt {
         /// The file.
         path: String,
     },
@@ -86,7 +83,7 @@ impl RegisterError {
     pub fn is_corruption(&self) -> bool {
         match self {
             RegisterError::Io { source, .. } => holdfast_host::is_corruption(source),
-            RegisterError::Damaged { .. } | RegisterError::WrongIdentity { .. } => true,
+            RegisterError::Corrupt { .. } | RegisterError::WrongIdentity { .. } => true,
             _ => false,
         }
     }
@@ -129,7 +126,7 @@ impl Register {
     ///
     /// The file is created under a temporary name and then renamed, and each write leaves one slot untouched, so a
     /// power failure always leaves a readable slot. A file with no readable slot is therefore reported as
-    /// [`Damaged`](RegisterError::Damaged), never as empty. One case is ambiguous: if both copies of the latest synced
+    /// [`Corrupt`](RegisterError::Corrupt), never as empty. One case is ambiguous: if both copies of the latest synced
     /// write are later corrupted, this is indistinguishable from a torn write, and the previous value is returned.
     pub fn open(
         disk: &mut dyn Disk,
@@ -146,7 +143,7 @@ impl Register {
                 None
             }
             Some(value) => {
-                if value.is_some() && !planted!(register.options.mutant, SplitRegisterWrite) {
+                if value.is_some() && !register.is_split() {
                     register.create(disk, value.as_deref())?;
                 }
                 value
@@ -177,6 +174,11 @@ impl Register {
             durable_slot: 0,
             state: State::Clean,
         }
+    }
+
+    /// The planted bug targets Raft's hard state. In a log's manifest it would only obscure which bug was detected.
+    fn is_split(&self) -> bool {
+        planted!("split-hard-state") && !self.path.ends_with(crate::manifest::NAME)
     }
 
     /// Reads the file, if it exists.
@@ -212,7 +214,7 @@ impl Register {
         }
         // Poisoned until the write has succeeded, so that every early return leaves it that way.
         self.state = State::Poisoned;
-        if planted!(self.options.mutant, SplitRegisterWrite) {
+        if self.is_split() {
             split_register::stage(disk, self.file, self.options.identity, value)
                 .map_err(self.io("write"))?;
         } else {
@@ -259,7 +261,7 @@ impl Register {
         let temporary = PathBuf::from(name);
         self.generation += 1;
         self.durable_slot = 0;
-        let bytes = if planted!(self.options.mutant, SplitRegisterWrite) {
+        let bytes = if self.is_split() {
             split_register::empty(self.options.identity)
         } else {
             let mut bytes = encode_slot(self.options.identity, self.generation, value);
@@ -295,7 +297,7 @@ impl Register {
         disk: &mut dyn Disk,
         file: FileId,
     ) -> Result<Option<Vec<u8>>, RegisterError> {
-        if planted!(self.options.mutant, SplitRegisterWrite) {
+        if self.is_split() {
             return split_register::read(disk, file, self.options.identity)
                 .map_err(self.io("read"))?
                 .ok_or_else(|| self.corrupt());
@@ -369,7 +371,7 @@ impl Register {
     }
 
     fn corrupt(&self) -> RegisterError {
-        RegisterError::Damaged {
+        RegisterError::Corrupt {
             path: self.path.display().to_string(),
         }
     }

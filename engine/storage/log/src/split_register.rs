@@ -1,4 +1,4 @@
-//! The register format for [`Mutant::SplitRegisterWrite`](crate::Mutant::SplitRegisterWrite): two halves, each written
+//! The register format for `split-hard-state`: two halves, each written
 //! in place.
 
 use crate::format::{seed, u32_at};

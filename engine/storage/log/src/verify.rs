@@ -99,7 +99,7 @@ impl Verifier {
         if gap.offset > 0 && matches!(step, Step::Record { .. }) {
             return Ok(());
         }
-        Err(LogError::Damaged {
+        Err(LogError::Corrupt {
             segment: segment_name(first),
             first: position,
             last: position,
@@ -181,7 +181,6 @@ mod tests {
                 segment_bytes: 1 << 20,
                 max_record_bytes: 100,
                 identity: 7,
-                mutant: None,
             };
             let directory = Path::new("log");
             let (mut log, _) = Log::open(disk, directory, options, 1, 0, &mut |_| {}).unwrap();

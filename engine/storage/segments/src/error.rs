@@ -7,12 +7,12 @@ pub enum SegmentsError {
     #[error(transparent)]
     Disk(#[from] io::Error),
     /// A file is corrupt. A segment can be restored from another member's copy.
-    #[error("the file {file} is corrupt: {why}")]
-    Damaged {
+    #[error("the file {file} is corrupt: {reason}")]
+    Corrupt {
         /// The file.
         file: String,
         /// A description of the corruption.
-        why: &'static str,
+        reason: &'static str,
     },
     /// A commit references a segment that does not exist.
     #[error("segment {0} not found")]
@@ -27,7 +27,7 @@ impl SegmentsError {
     pub fn is_corruption(&self) -> bool {
         match self {
             SegmentsError::Disk(error) => holdfast_host::is_corruption(error),
-            SegmentsError::Damaged { .. } => true,
+            SegmentsError::Corrupt { .. } => true,
             SegmentsError::Unknown(_) | SegmentsError::Failed => false,
         }
     }

@@ -168,5 +168,5 @@ impl State {
 }
 
 pub(crate) fn corrupt(file: String, reason: &'static str) -> SegmentsError {
-    SegmentsError::Damaged { file, why: reason }
+    SegmentsError::Corrupt { file, reason }
 }

@@ -11,21 +11,17 @@
 //! The crate's `README.md` documents the file formats byte by byte.
 
 mod cache;
-mod compat;
 mod corruption;
 mod error;
 mod format;
-mod mutant;
 mod reader;
 mod store;
 mod verify;
 mod writer;
 
-pub use compat::*;
 pub use corruption::{mark_corrupt, marked_corrupt, restore, verify};
 pub use error::SegmentsError;
 pub use format::{BLOCK_BYTES, Manifest, Segment};
-pub use mutant::Mutant;
 pub use reader::SegmentReader;
 pub use store::{Options, Segments, Version};
 pub use verify::verify_store;

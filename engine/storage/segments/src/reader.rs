@@ -98,7 +98,6 @@ impl SegmentReader {
 
     /// Fills `bytes` with the content at `offset`, without verifying it. This reads less than a block, for a caller that has a
     /// checksum of its own.
-    #[doc(hidden)]
     pub fn read_unverified(
         &self,
         disk: &mut dyn Disk,

@@ -1,5 +1,5 @@
 use crate::{
-    Manifest, Mutant, Segment, SegmentReader, SegmentsError, Writer,
+    Manifest, Segment, SegmentReader, SegmentsError, Writer,
     cache::Cache,
     format::{PREFIX, State, corrupt},
     reader::gather,
@@ -33,8 +33,6 @@ pub struct Options {
     pub directory: PathBuf,
     /// A unique ID for the store, so that files from another store are rejected.
     pub identity: u64,
-    /// A planted bug to enable.
-    pub mutant: Option<Mutant>,
 }
 
 /// A committed set of segments. They stay on disk as long as any clone of the version exists.
@@ -86,17 +84,16 @@ impl Segments {
             has_failed: false,
             cache: RefCell::default(),
         };
-        let mutant = segments.options.mutant;
         // The names sort by number. A state file is complete before it is renamed, so a corrupt one had been committed,
         // and falling back to the previous one would undo an acknowledged commit.
         for name in names.iter().rev().filter(|name| is_state_file(name)) {
             match segments.load_state(disk, name) {
-                Err(_) if planted!(mutant, OlderInstead) => {}
+                Err(_) if planted!("older-instead") => {}
                 loaded => {
                     loaded?;
                     // The state may exist only in the page cache, and after a failed sync no later sync would write it.
                     // Rewrite it before removing anything.
-                    if !planted!(mutant, FoundUnsynced) {
+                    if !planted!("found-unsynced") {
                         segments.publish(disk)?;
                     }
                     break;
@@ -139,7 +136,7 @@ impl Segments {
             let is_leftover = name.ends_with(UNFINISHED)
                 || name.starts_with(PREFIX)
                 || name.starts_with(STATE) && *name != state;
-            if is_leftover && !planted!(self.options.mutant, LeftoversStay) {
+            if is_leftover && !planted!("leftovers-stay") {
                 disk.remove(&self.options.directory.join(name))?;
             }
         }
@@ -184,7 +181,6 @@ impl Segments {
     }
 
     /// Finishes a segment whose writer has been [sealed](Writer::seal) and closed, given the writer's path.
-    #[doc(hidden)]
     pub fn adopt(
         &mut self,
         disk: &mut dyn Disk,
@@ -198,7 +194,7 @@ impl Segments {
         if !self.on_disk.insert(segment) {
             // Without this sync, the corrupt file that this one replaces could reappear.
             let synced = disk.sync_dir(&self.options.directory);
-            self.has_failed |= synced.is_err() && !planted!(self.options.mutant, SyncedAgain);
+            self.has_failed |= synced.is_err() && !planted!("synced-again");
             synced?;
         }
         Ok(())
@@ -253,13 +249,12 @@ impl Segments {
         if self.has_failed {
             return Err(SegmentsError::Failed);
         }
-        let mutant = self.options.mutant;
         let directory = &self.options.directory;
         let name = State::file_name(self.state + 1);
         let published = (|| {
             // Sync the directory entries of new segments first, because a version with missing segments would be
             // corrupt.
-            if !self.uncommitted.is_empty() && !planted!(mutant, NamesUnsynced) {
+            if !self.uncommitted.is_empty() && !planted!("names-unsynced") {
                 disk.sync_dir(directory)?;
             }
             let unfinished = directory.join(format!("{name}{UNFINISHED}"));
@@ -270,7 +265,7 @@ impl Segments {
                 let state = State::encode(self.options.identity, self.state + 1, versions);
                 disk.set_len(file, 0)?;
                 write_all_at(disk, file, 0, &state)?;
-                if planted!(mutant, StateUnsynced) {
+                if planted!("state-unsynced") {
                     Ok(())
                 } else {
                     disk.sync(file)
@@ -282,7 +277,7 @@ impl Segments {
             disk.sync_dir(directory)
         })();
         // After a failed sync, the durable state is unknown, and a later sync may falsely report success.
-        self.has_failed = published.is_err() && !planted!(mutant, SyncedAgain);
+        self.has_failed = published.is_err() && !planted!("synced-again");
         published?;
         // If removal fails, the next start removes the file.
         let _ = disk.remove(&directory.join(State::file_name(self.state)));
@@ -297,7 +292,7 @@ impl Segments {
             return;
         }
         let is_read = |version: &Version| Arc::strong_count(&version.0) > 1;
-        let is_ignored = planted!(self.options.mutant, PinsIgnored);
+        let is_ignored = planted!("pins-ignored");
         self.earlier
             .retain(|version| is_read(version) && !is_ignored);
         let needed = self.needed();
@@ -346,7 +341,6 @@ impl Segments {
     }
 
     /// Returns the store's directory.
-    #[doc(hidden)]
     pub fn directory(&self) -> &Path {
         &self.options.directory
     }

@@ -76,20 +76,17 @@ impl Writer {
     }
 
     /// Returns the temporary path of the file.
-    #[doc(hidden)]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
     /// Closes the file without removing it.
-    #[doc(hidden)]
     pub fn close(self, disk: &mut dyn Disk) {
         disk.close(self.file);
     }
 
     /// Writes and syncs the remaining data, and returns the segment for the store to
     /// [adopt](crate::Segments::adopt). This needs no access to the store, so it can run on another thread.
-    #[doc(hidden)]
     pub fn seal(&mut self, disk: &mut dyn Disk) -> io::Result<Segment> {
         if !self.block.is_empty() {
             self.end_block(disk)?;

@@ -5,7 +5,6 @@
 
 mod block;
 mod cache;
-mod compat;
 mod filter;
 mod merge;
 mod reader;

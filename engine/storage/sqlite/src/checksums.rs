@@ -275,7 +275,8 @@ impl ChecksumFile {
         // After a failure either file may remain, so the next checkpoint must not append.
         self.bytes = usize::MAX;
         write_durably(disk, path.parent().unwrap_or(Path::new("")), &name, &record)?;
-        (self.bytes, self.chain) = (record.len(), crc);
+        self.bytes = record.len();
+        self.chain = crc;
         Ok(())
     }
 

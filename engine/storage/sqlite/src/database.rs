@@ -1,5 +1,5 @@
 use crate::{
-    Mutant, Schema,
+    Schema,
     checksums::{ChecksumFile, PAGE_BYTES, PageChecksums, if_exists, sidecar_path},
     hash::Fnv,
     health::Health,
@@ -32,8 +32,6 @@ pub struct Options {
     pub schemas: Vec<Schema>,
     /// The maximum size of the page cache in KiB.
     pub cache_kib: u32,
-    /// A planted bug to enable. Has an effect only with debug assertions.
-    pub mutant: Option<Mutant>,
 }
 
 /// An error from a database operation.
@@ -128,7 +126,6 @@ impl Database {
         options: &Options,
     ) -> Result<Database, Error> {
         let mut health = Health {
-            mutant: options.mutant,
             ..Health::default()
         };
         let name = path
@@ -240,10 +237,9 @@ impl Database {
     /// write-ahead log, so the file can be copied and opened elsewhere. Takes as long as a checkpoint, regardless of
     /// the database's size.
     pub fn hold(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), Error> {
-        let is_planted = planted!(self.health.mutant, HeldWithoutLog);
         self.call(disk, now, |connection| {
             connection.pragma_update(None, "wal_autocheckpoint", 0)?;
-            if is_planted {
+            if planted!("copy-before-commands") {
                 Ok(())
             } else {
                 Ok(checkpoint(connection)?)
@@ -309,7 +305,6 @@ impl Database {
     }
 
     /// Returns whether a sync has failed, after which every call fails with [`Error::Deceived`].
-    #[doc(hidden)]
     pub fn has_failed_sync(&self) -> bool {
         self.health.sync_failed
     }

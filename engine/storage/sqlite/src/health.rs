@@ -1,7 +1,7 @@
 //! The error state of a database, and the verification of the I/O that SQLite performs on its files.
 
 use crate::{
-    Error, Mutant,
+    Error,
     checksums::{ChecksumFile, PAGE_BYTES, corrupt, sidecar_path},
     wal::{Frames, WriteBuffer},
 };
@@ -33,8 +33,6 @@ pub(crate) struct Health {
     pub read_failed: bool,
     /// The first corruption that was found.
     pub corruption: Option<String>,
-    /// A planted bug to enable.
-    pub mutant: Option<Mutant>,
     pub file: ChecksumFile,
     pub frames: Frames,
     pub buffer: WriteBuffer,
@@ -112,7 +110,7 @@ impl Health {
     pub fn sync(&mut self, disk: &mut dyn Disk, file: FileId, role: Role) -> io::Result<()> {
         self.flush(disk, file, role)?;
         self.sync_failed = true;
-        if !planted!(self.mutant, NoSync) {
+        if !planted!("sqlite-without-sync") {
             disk.sync(file)?;
         }
         if role == Role::Database {

@@ -9,7 +9,6 @@
 //! application SQL: each service owns its tables and statements.
 
 mod checksums;
-mod compat;
 mod database;
 mod hash;
 mod health;
@@ -22,4 +21,4 @@ pub use database::{Database, Error, Options, verify};
 pub use migrate::{Migration, Schema, TEMPORARY_MIGRATION};
 /// The underlying library.
 pub use rusqlite;
-pub use vfs::{Mutant, forget_randomness};
+pub use vfs::forget_randomness;

@@ -40,17 +40,6 @@ const EPOCH_JULIAN_MS: i64 = 210_866_760_000_000;
 /// Maximum path length, including the terminating NUL.
 const MAX_PATH: usize = 1024;
 
-/// Planted bugs that verify the tests themselves. They have an effect only with debug assertions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mutant {
-    /// Skips directory syncs, so a created file may vanish and a removed file may reappear.
-    LaxNames,
-    /// Ignores SQLite's syncs.
-    NoSync,
-    /// Freezes the database file without first checkpointing the write-ahead log.
-    HeldWithoutLog,
-}
-
 /// The environment that SQLite uses during one call.
 pub(crate) struct World<'a> {
     /// The disk that holds the files.
@@ -220,7 +209,7 @@ unsafe extern "C" fn open(
                 other => return other,
             }
             let id = world.disk.open(&path, OpenMode::Create)?;
-            if planted!(world.health.mutant, LaxNames) {
+            if planted!("lax-names") {
                 return Ok(id);
             }
             match sync_parent(world.disk, &path) {
@@ -265,7 +254,7 @@ unsafe extern "C" fn delete(_: *mut sqlite3_vfs, name: *const c_char, _: c_int) 
         return ffi::SQLITE_IOERR_DELETE;
     };
     with(ffi::SQLITE_IOERR_DELETE, |world| {
-        let is_lax = planted!(world.health.mutant, LaxNames);
+        let is_lax = planted!("lax-names");
         let removed = world.disk.remove(&path).and_then(|()| {
             if is_lax {
                 Ok(())

@@ -74,9 +74,11 @@ proptest! {
             (false, true) => Some(Ordering::Greater),
             (false, false) => None,
         };
-        let (left, other) = (Clock::from(a), Clock::from(b));
+        let left = Clock::from(a);
+        let other = Clock::from(b);
         prop_assert_eq!(left.partial_cmp(&other), order);
-        let (mut all, mut common) = (left.clone(), left.clone());
+        let mut all = left.clone();
+        let mut common = left.clone();
         all.merge(&other);
         common.meet(&other);
         prop_assert!(all >= left && all >= other && common <= left && common <= other);
@@ -95,7 +97,7 @@ fn token_is_valid_only_for_its_key() {
     assert_eq!(token::decode(b"key", &good), Ok(clock));
     let read = |key: &[u8], text: &str| token::decode::<u64>(key, text);
     assert_eq!(read(b"other", &good), Err(TokenError::OtherKey));
-    assert_eq!(read(b"key", &good[1..]), Err(TokenError::Damaged));
+    assert_eq!(read(b"key", &good[1..]), Err(TokenError::Corrupt));
     let mut later = vec![2, 0];
     later.extend(crc32c::crc32c(&later).to_le_bytes());
     later.extend(crc32c::crc32c(b"key").to_le_bytes());

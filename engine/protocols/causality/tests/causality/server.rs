@@ -7,7 +7,7 @@ type Replica = Server<&'static str, u8>;
 
 fn replicas<const N: usize>() -> [Replica; N] {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
-    [(); N].map(|()| Server::new(&mut rng, None))
+    [(); N].map(|()| Server::new(&mut rng))
 }
 
 fn values(server: &Replica, key: &'static str) -> Vec<u8> {

@@ -37,7 +37,7 @@ fn changes_are_reported_by_character() {
     });
     let changed = reloaded(&document).changes_since(&earlier, &text);
     let is = |change: &Changed| match change {
-        Changed::Kept(text) => text.clone(),
+        Changed::Unchanged(text) => text.clone(),
         Changed::Inserted(text) => format!("+{text}+"),
         Changed::Deleted(text) => format!("-{text}-"),
     };
@@ -45,7 +45,7 @@ fn changes_are_reported_by_character() {
     assert_eq!(rendered, "+Good+-Hello- 🙂 +world!+-world-");
     assert_eq!(
         earlier.changes_since(&earlier, &text),
-        [Changed::Kept("Hello 🙂 world".to_owned())]
+        [Changed::Unchanged("Hello 🙂 world".to_owned())]
     );
     assert_eq!(document.changes_since(&earlier, &"other".into()), []);
 }

@@ -56,7 +56,7 @@ fn embeds_marks_and_legacy_values_are_readable() {
         };
         assert_eq!(spans.len(), 2);
         for span in spans {
-            assert_eq!(span.held, Content::Value(Any::from(&expected)));
+            assert_eq!(span.content, Content::Value(Any::from(&expected)));
             assert_eq!(span.marks["comment"], expected);
         }
     }

@@ -176,7 +176,7 @@ fn an_embedded_string_is_not_merged_with_the_text_around_it() {
     };
     let expected = ["a", "b", "c"].map(|text| Content::Value(text.into()));
     assert_eq!(
-        Vec::from_iter(spans.into_iter().map(|span| span.held)),
+        Vec::from_iter(spans.into_iter().map(|span| span.content)),
         expected
     );
 }

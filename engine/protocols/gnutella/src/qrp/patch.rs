@@ -1,7 +1,7 @@
 //! The RESET and PATCH messages.
 
 use super::{MAX_BITS, MIN_BITS, Table, table::set};
-use crate::{Mutant, wire::Deflater};
+use crate::wire::Deflater;
 use flate2::{Compression, Decompress, FlushCompress, FlushDecompress, Status};
 use holdfast_planted::planted;
 
@@ -123,11 +123,7 @@ impl Receiver {
     ///
     /// # Errors
     /// Fails if the peer violated the protocol. Its table is unknown from then on.
-    pub fn take(
-        &mut self,
-        payload: &[u8],
-        mutant: Option<Mutant>,
-    ) -> Result<Option<usize>, TableError> {
+    pub fn take(&mut self, payload: &[u8]) -> Result<Option<usize>, TableError> {
         match *payload {
             [RESET, a, b, c, d, infinity, ..] => {
                 let slots = u32::from_le_bytes([a, b, c, d]);
@@ -138,12 +134,13 @@ impl Receiver {
                 if infinity == 0 {
                     return Err(TableError::Infinity);
                 }
-                (self.announced, self.is_reset, self.partial) =
-                    (Some((bits, infinity)), true, None);
+                self.announced = Some((bits, infinity));
+                self.is_reset = true;
+                self.partial = None;
                 Ok(None)
             }
             [PATCH, number, count, compressor, width, ref data @ ..] => {
-                self.take_part(number, [count, compressor, width], data, mutant)
+                self.take_part(number, [count, compressor, width], data)
             }
             _ => Err(TableError::Malformed),
         }
@@ -154,7 +151,6 @@ impl Receiver {
         number: u8,
         format: [u8; 3],
         data: &[u8],
-        mutant: Option<Mutant>,
     ) -> Result<Option<usize>, TableError> {
         let (bits, infinity) = self.announced.ok_or(TableError::NoReset)?;
         let [count, compressor @ (0 | 1), width @ (1 | 4 | 8)] = format else {
@@ -196,9 +192,10 @@ impl Receiver {
                 .iter_mut()
                 .zip(&plain)
                 .for_each(|(byte, flips)| *byte ^= flips),
-            _ => add_differences(&mut bitmap, &plain, infinity, mutant),
+            _ => add_differences(&mut bitmap, &plain, infinity),
         }
-        (self.table, self.is_reset) = (Some(Table::of_bitmap(bitmap)), false);
+        self.table = Some(Table::of_bitmap(bitmap));
+        self.is_reset = false;
         Ok(Some(length))
     }
 }
@@ -217,7 +214,7 @@ fn inflate(data: &[u8], length: usize) -> Option<Vec<u8>> {
 /// Applies a patch with four or eight bits per slot. Only presence is stored: a slot is cleared by a difference that
 /// takes it from 1 to infinity. A smaller difference leaves it set, which can forward a query needlessly but never
 /// drops one.
-fn add_differences(bitmap: &mut [u8], plain: &[u8], infinity: u8, mutant: Option<Mutant>) {
+fn add_differences(bitmap: &mut [u8], plain: &[u8], infinity: u8) {
     let has_nibbles = plain.len() == bitmap.len() * 4;
     let mut add = |slot: u32, difference: i8| match difference {
         ..=-1 => set(bitmap, slot),
@@ -225,7 +222,7 @@ fn add_differences(bitmap: &mut [u8], plain: &[u8], infinity: u8, mutant: Option
         _ if difference as u8 >= infinity - 1 => bitmap[slot as usize / 8] &= !(0x80 >> (slot % 8)),
         _ => {}
     };
-    let swapped = u32::from(planted!(mutant, NibblesSwapped));
+    let swapped = u32::from(planted!("nibbles-swapped"));
     for (position, byte) in (0..).zip(plain).filter(|(_, byte)| **byte != 0) {
         let byte = *byte as i8;
         if has_nibbles {

@@ -8,7 +8,7 @@ use super::{
     vendor::Progress,
 };
 use crate::{
-    Ending, Guid, Keywords, LinkId, Mutant, Nanos, Role, SECOND, Turn,
+    Ending, Guid, Keywords, LinkId, Nanos, Role, SECOND, Turn,
     wire::{Header, MAX_LIFE},
 };
 use holdfast_planted::planted;
@@ -146,7 +146,7 @@ impl Servent {
             payload: context.payload.to_vec(),
             keywords: context.keywords.clone(),
             requester: context.from,
-            counter: ResultCounter::new(target.unwrap_or(USUAL_RESULTS).into(), self.config.mutant),
+            counter: ResultCounter::new(target.unwrap_or(USUAL_RESULTS).into()),
             queried: Vec::new(),
             has_probed: false,
             reach: 1,
@@ -158,7 +158,8 @@ impl Servent {
         if !self.config.strategy.is_dynamic() {
             let ttl = self.deepest_ttl().min(MAX_LIFE - header.hops);
             self.relay(turn, Header { ttl, ..header }, context);
-            (query.reach, query.step_at) = (WIDE_REACH, turn.now + MAX_STEP_INTERVAL);
+            query.reach = WIDE_REACH;
+            query.step_at = turn.now + MAX_STEP_INTERVAL;
         }
         self.report_progress(turn, &query, Progress::Running);
         self.timers.search_by(query.step_at);
@@ -215,7 +216,7 @@ impl Servent {
     fn is_satisfied(&self, query: &Dynamic) -> bool {
         query.counter.is_enough()
             && self.config.strategy.is_dynamic()
-            && !planted!(self.config.mutant, SearchNeverStops)
+            && !planted!("search-never-stops")
     }
 
     fn end_dynamic(&mut self, turn: &mut Turn<'_>, query: &Dynamic, ending: Ending) {

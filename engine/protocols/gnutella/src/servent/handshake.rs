@@ -112,7 +112,8 @@ impl Servent {
         else {
             return;
         };
-        (link.stage, link.round_trip) = (Stage::AwaitingResponse, turn.now);
+        link.stage = Stage::AwaitingResponse;
+        link.round_trip = turn.now;
         let greeting = format!("{CONNECT}0.6\r\n{}\r\n", self.headers(turn, id));
         self.send_handshake(turn, id, &greeting);
     }
@@ -228,7 +229,8 @@ impl Servent {
         );
         self.send_handshake(turn, id, &response);
         if let Some(link) = self.links.get_mut(id) {
-            (link.stage, link.round_trip) = (Stage::AwaitingConfirmation, turn.now);
+            link.stage = Stage::AwaitingConfirmation;
+            link.round_trip = turn.now;
         }
         Ok(())
     }
@@ -321,9 +323,12 @@ impl Servent {
             && link.peer.role == Role::Ultrapeer
             && last.lists("X-Ultrapeer", "false")
         {
-            (link.peer.role, link.peer.table_width) = (Role::Leaf, None);
+            link.peer.role = Role::Leaf;
+            link.peer.table_width = None;
         }
-        (link.stage, link.reader, link.last_received) = (Stage::Open, reader, turn.now);
+        link.stage = Stage::Open;
+        link.reader = reader;
+        link.last_received = turn.now;
         link.round_trip = turn.now - link.round_trip;
         let address = link.address();
         let role = link.peer.role;

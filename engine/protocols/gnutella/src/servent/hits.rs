@@ -2,7 +2,7 @@
 
 use super::{Dropped, Servent, queries::Route};
 use crate::{
-    Event, Guid, LinkId, Mutant, Rate, Role, SECOND, Turn,
+    Event, Guid, LinkId, Rate, Role, SECOND, Turn,
     hosts::Scope,
     may_call,
     wire::{self, Header, MAX_LIFE, Push, QueryHit, kind},
@@ -172,7 +172,7 @@ impl Servent {
             });
             return Ok(());
         }
-        let key = if planted!(self.config.mutant, PushRoutedByMessageId) {
+        let key = if planted!("push-routed-by-message-id") {
             header.id
         } else {
             push.servent

@@ -36,7 +36,8 @@ pub(super) struct Horizon {
 }
 
 fn packed(address: SocketAddrV4) -> Address {
-    let ([a, b, c, d], [low, high]) = (address.ip().octets(), address.port().to_le_bytes());
+    let [a, b, c, d] = address.ip().octets();
+    let [low, high] = address.port().to_le_bytes();
     [a, b, c, d, low, high]
 }
 
@@ -58,7 +59,8 @@ impl Servent {
     /// Records that a link to another ultrapeer has opened or closed.
     pub(super) fn on_neighbour_changed(&mut self, turn: &Turn<'_>, link: LinkId) {
         self.horizon.lists.retain(|list| list.of != link);
-        (self.horizon.has_changed, self.horizon.estimate) = (true, None);
+        self.horizon.has_changed = true;
+        self.horizon.estimate = None;
         self.timers.maintain_by(self.horizon.send_at.max(turn.now));
     }
 
@@ -89,8 +91,8 @@ impl Servent {
         if turn.now < self.horizon.send_at {
             return self.timers.maintain_by(self.horizon.send_at);
         }
-        (self.horizon.has_changed, self.horizon.send_at) =
-            (false, turn.now + self.config.table_period);
+        self.horizon.has_changed = false;
+        self.horizon.send_at = turn.now + self.config.table_period;
         let neighbours = || self.links.of(Role::Ultrapeer);
         let list: Vec<u8> = neighbours()
             .flat_map(|link| packed(link.address()))

@@ -1,7 +1,7 @@
 //! Per-connection state.
 
 use crate::{
-    Config, Counts, Guid, Keywords, LinkId, MAX_LINKS, Mutant, Nanos, Role, Turn,
+    Config, Counts, Guid, Keywords, LinkId, MAX_LINKS, Nanos, Role, Turn,
     budget::{Bucket, Rate},
     qrp::{Receiver, Width},
     wire::{Deflater, HEADER_BYTES, Header, Reader, kind},
@@ -248,7 +248,7 @@ impl Links {
                 bytes.extend_from_slice(payload);
             }
             Some(deflater) => {
-                let is_unflushed = planted!(config.mutant, DeflateUnflushed);
+                let is_unflushed = planted!("deflate-unflushed");
                 let flush = if is_unflushed {
                     FlushCompress::None
                 } else {

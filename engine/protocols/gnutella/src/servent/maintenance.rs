@@ -5,7 +5,7 @@ use super::{
     link::{Link, Stage},
     pings::Reach,
 };
-use crate::{Action, Config, Mutant, Nanos, Role, SECOND, Turn};
+use crate::{Action, Config, Nanos, Role, SECOND, Turn};
 use holdfast_planted::planted;
 use rand::{RngExt, seq::IndexedRandom};
 use std::net::SocketAddrV4;
@@ -76,7 +76,7 @@ impl Servent {
     fn watch_links(&mut self, turn: &mut Turn<'_>) {
         let now = turn.now;
         let keepalive = self.config.keepalive;
-        let keeps_dead = planted!(self.config.mutant, DeadLinksKept);
+        let keeps_dead = planted!("dead-links-kept");
         let mut silent = Vec::new();
         let mut dead = Vec::new();
         let mut next = Nanos::MAX;

@@ -16,8 +16,8 @@ mod vendor;
 pub use search::{MAX_SEARCHES, MAX_TEXT_BYTES, SearchCriteria, SearchError, USUAL_RESULTS};
 
 use crate::{
-    Action, Config, Counts, Event, Guid, Library, LinkId, Mutant, Nanos, PeerInfo, Rate, Role,
-    SECOND, Turn,
+    Action, Config, Counts, Event, Guid, Library, LinkId, Nanos, PeerInfo, Rate, Role, SECOND,
+    Turn,
     budget::Bucket,
     hosts::{Hosts, Scope},
     routes::Routes,
@@ -88,7 +88,7 @@ impl Servent {
     /// Creates a servent with no files or links that advertises `address`.
     pub fn new(config: Arc<Config>, address: SocketAddrV4, turn: &mut Turn<'_>) -> Servent {
         let secret = [turn.rng.next_u64(), turn.rng.next_u64()];
-        let route_time = if planted!(config.mutant, RoutesForgottenEarly) {
+        let route_time = if planted!("routes-forgotten-early") {
             SECOND / 10
         } else {
             QUERY_ROUTE_TIME
@@ -102,7 +102,7 @@ impl Servent {
             address,
             library: Arc::default(),
             links: Links::default(),
-            hosts: Hosts::new(host_capacity, config.mutant),
+            hosts: Hosts::new(host_capacity),
             bans: VecDeque::new(),
             routes: Routes::new(secret, route_time),
             push_routes: Routes::new(secret, PUSH_ROUTE_TIME),
@@ -211,7 +211,7 @@ impl Servent {
             is_compressed: link.deflater.is_some(),
             has_table: link.table.table().is_some(),
             since: link.since,
-            heard: link.last_received,
+            last_received: link.last_received,
             received: link.received,
             sent: link.sent,
         };
@@ -262,7 +262,7 @@ impl Servent {
 
     /// Sends Bye on all links and closes them. The servent makes no further outgoing connections.
     pub fn leave(&mut self, turn: &mut Turn<'_>) {
-        self.hosts = Hosts::new(0, None);
+        self.hosts = Hosts::new(0);
         let config = Arc::make_mut(&mut self.config);
         config.discovers = false;
         self.searches = search::Searches::default();

@@ -2,7 +2,7 @@
 
 use super::{Dropped, Servent};
 use crate::{
-    Guid, Keywords, LinkId, Mutant, Role, Turn,
+    Guid, Keywords, LinkId, Role, Turn,
     wire::{self, Header, HitFile, MAX_LIFE, Query, QueryHit, kind},
 };
 use holdfast_planted::planted;
@@ -93,7 +93,7 @@ impl Servent {
         };
         let mut own = 0;
         let mut has_queried_leaves = false;
-        if is_new || planted!(self.config.mutant, ProbeAnsweredAgain) {
+        if is_new || planted!("probe-answered-again") {
             own = self.respond(turn, from, &query, &context);
             has_queried_leaves = self.forward_to_leaves(turn, header.onward(1), &context);
         }
@@ -107,7 +107,7 @@ impl Servent {
                 has_queried_leaves.into(),
             ),
             (Role::Ultrapeer, Role::Ultrapeer) => {
-                let spent = u8::from(!planted!(self.config.mutant, TtlKept));
+                let spent = u8::from(!planted!("ttl-kept"));
                 self.relay(
                     turn,
                     header.onward(header.ttl.saturating_sub(spent)),
@@ -126,7 +126,7 @@ impl Servent {
         from: LinkId,
         header: &mut Header,
     ) -> Result<Role, Dropped> {
-        if !planted!(self.config.mutant, HighTtlAccepted) {
+        if !planted!("high-ttl-accepted") {
             if header.ttl >= ABSURD_TTL || header.hops > MAX_LIFE {
                 return Err(Dropped::Rejected);
             }
@@ -151,7 +151,7 @@ impl Servent {
         };
         let is_paid = link.budgets.queries[class].take(turn.now, rate, 1);
         let has_room = role != Role::Leaf || self.has_room_for_dynamic(from);
-        if (is_paid && has_room) || planted!(self.config.mutant, QueriesUnlimited) {
+        if (is_paid && has_room) || planted!("queries-unlimited") {
             return Ok(role);
         }
         if role == Role::Leaf {
@@ -171,11 +171,12 @@ impl Servent {
         self.links.counts.duplicates += 1;
         let takes_probes = self.config.role == Role::Ultrapeer
             && self.config.strategy.is_dynamic()
-            && !planted!(self.config.mutant, DeeperProbeDropped);
+            && !planted!("deeper-probe-dropped");
         let is_deeper = takes_probes && route.ttl > known.ttl;
         // The TTL increases with each hop back, so the reverse path is loop-free and no longer than the query's path.
         if is_deeper {
-            (known.back, known.ttl) = (route.back, route.ttl);
+            known.back = route.back;
+            known.ttl = route.ttl;
         }
         (false, is_deeper)
     }
@@ -201,7 +202,7 @@ impl Servent {
                 .unwrap_or(DEFAULT_RESPONSE_FILES)
                 .into(),
         );
-        self.links.counts.answered += u64::from(!found.is_empty());
+        self.links.counts.responded += u64::from(!found.is_empty());
         self.send_hits(turn, to, context.header.id, &found);
         found.len()
     }
@@ -288,9 +289,7 @@ impl Servent {
         if is_filtered {
             self.links.touch_tables(Role::Ultrapeer, context.keywords);
         }
-        let from = context
-            .from
-            .filter(|_| !planted!(self.config.mutant, ForwardedBack));
+        let from = context.from.filter(|_| !planted!("forwarded-back"));
         for index in 0..self.links.ultrapeers.len() {
             let to = self.links.ultrapeers[index];
             let has_none = || {

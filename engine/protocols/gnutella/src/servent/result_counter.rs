@@ -1,7 +1,7 @@
 //! Result counting, which determines when a search is satisfied.
 
 use super::queries::DEFAULT_RESPONSE_FILES;
-use crate::{Mutant, hosts::Scope};
+use crate::hosts::Scope;
 use holdfast_planted::planted;
 use std::net::Ipv4Addr;
 
@@ -22,8 +22,8 @@ pub(super) struct ResultCounter {
 }
 
 impl ResultCounter {
-    pub fn new(target: usize, mutant: Option<Mutant>) -> ResultCounter {
-        let share = if planted!(mutant, SpamCounted) {
+    pub fn new(target: usize) -> ResultCounter {
+        let share = if planted!("spam-counted") {
             usize::MAX
         } else {
             target.div_ceil(MIN_HOSTS)

@@ -181,7 +181,7 @@ impl Servent {
             queries: Vec::new(),
             payload: query.to_bytes(),
             keywords,
-            counter: ResultCounter::new(results.into(), self.config.mutant),
+            counter: ResultCounter::new(results.into()),
             seen: BTreeSet::new(),
             queried: Vec::new(),
             working: Vec::new(),

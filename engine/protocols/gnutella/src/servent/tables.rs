@@ -2,7 +2,7 @@
 
 use super::{CloseReason, Servent};
 use crate::{
-    Config, Guid, Keywords, LinkId, Mutant, Nanos, Role, Turn,
+    Config, Guid, Keywords, LinkId, Nanos, Role, Turn,
     qrp::{self, MAX_BITS, Table, Width},
     wire::{Header, kind},
 };
@@ -108,7 +108,7 @@ impl Servent {
                     .collect()
             }
         };
-        let skipped = usize::from(planted!(self.config.mutant, PatchBeforeReset));
+        let skipped = usize::from(planted!("patch-before-reset"));
         self.send_parts(turn, to, &parts[skipped..]);
         self.tables.full_transfer = Some((width, parts));
     }
@@ -146,7 +146,7 @@ impl Servent {
         };
         let patched = link
             .table
-            .take(payload, self.config.mutant)
+            .take(payload)
             .map_err(|error| CloseReason(413, error.to_string()))?;
         let (Some(bytes), Some(table)) = (patched, link.table.table()) else {
             return Ok(());
@@ -160,7 +160,7 @@ impl Servent {
             }
             merged.current = merged.current.clone().with([table]);
             merged.has_plain_leaves |= !link.peer.has_extensions;
-            if !planted!(self.config.mutant, LeafWordsUnpublished) {
+            if !planted!("leaf-words-unpublished") {
                 self.record_change(turn);
             }
         }

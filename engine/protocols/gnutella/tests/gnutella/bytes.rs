@@ -146,7 +146,8 @@ proptest! {
         let mut harness = Harness::new(Role::Ultrapeer);
         let link = if is_open { harness.ultrapeer("8.8.8.8:1") } else { harness.accept("8.8.8.8:1") };
         harness.give(link, &noise);
-        let (sent, reason) = (harness.take(link), harness.end_of(link).expect("it is closed"));
+        let sent = harness.take(link);
+        let reason = harness.end_of(link).expect("it is closed");
         prop_assert!(sent.len() < 100 && String::from_utf8_lossy(&sent).contains(reason));
     }
 

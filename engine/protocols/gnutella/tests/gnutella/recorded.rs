@@ -203,7 +203,7 @@ fn assert_recorded_table(recording: &Recording, sent: &[(Header, Vec<u8>)], sha1
     );
     let slots = |parts: [&[u8]; 2]| {
         let mut receiver = Receiver::default();
-        assert!(parts.iter().all(|part| receiver.take(part, None).is_ok()));
+        assert!(parts.iter().all(|part| receiver.take(part).is_ok()));
         receiver
             .table()
             .expect("a table")

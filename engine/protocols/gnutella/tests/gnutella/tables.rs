@@ -11,7 +11,7 @@ use proptest::{collection::vec, prelude::*};
 fn qrp_patches_match_the_specification_example() {
     let mut receiver = Receiver::default();
     let mut slots_after = |payload: &[u8]| {
-        receiver.take(payload, None).expect("it is right");
+        receiver.take(payload).expect("it is right");
         receiver.table().map(|table| Vec::from_iter(table.slots()))
     };
     assert_eq!(slots_after(&[0, 8, 0, 0, 0, 7]), None);
@@ -54,7 +54,7 @@ fn invalid_table_updates_return_specific_errors() {
         assert_eq!(
             payloads
                 .iter()
-                .find_map(|payload| receiver.take(payload, None).err()),
+                .find_map(|payload| receiver.take(payload).err()),
             Some(error)
         );
     }
@@ -65,12 +65,13 @@ proptest! {
 
     #[test]
     fn patches_reproduce_any_table_change(bits in 3..=18_u8, versions in vec((vec(any::<u32>(), 0..6_000), any::<bool>()), 1..4)) {
-        let (mut receiver, mut old) = (Receiver::default(), None);
-        receiver.take(&qrp::reset(bits), None)?;
+        let mut receiver = Receiver::default();
+        let mut old = None;
+        receiver.take(&qrp::reset(bits))?;
         for (hashes, flips) in versions {
             let new = Table::new(bits, hashes.iter().copied());
             for part in qrp::patch(old.as_ref(), &new, if flips { Width::Flips } else { Width::Nibbles }) {
-                receiver.take(&part, None)?;
+                receiver.take(&part)?;
             }
             prop_assert_eq!(receiver.table(), Some(&new));
             old = Some(new);

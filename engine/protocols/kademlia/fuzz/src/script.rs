@@ -39,7 +39,7 @@ pub enum Op<'a> {
         code: u8,
     },
     /// Responds to a query with a well-formed response.
-    Answer {
+    Respond {
         /// The query to respond to. From 128 on, the response comes from a different address.
         query: u8,
         /// The responder's claimed id. 0 selects the queried node.
@@ -50,7 +50,7 @@ pub enum Op<'a> {
         named: &'a [u8],
     },
     /// Responds honestly to all in-flight queries, then to the queries that follow, and so on.
-    Answers {
+    RespondToAll {
         /// The number of rounds.
         rounds: u8,
         /// A bit mask of the nodes that do not respond.
@@ -156,13 +156,13 @@ impl<'a> Cursor<'a> {
                 query: self.byte(),
                 code: self.byte(),
             },
-            3 => Op::Answer {
+            3 => Op::Respond {
                 query: self.byte(),
                 id: self.byte(),
                 extras: self.byte(),
                 named: self.pairs(40),
             },
-            4 => Op::Answers {
+            4 => Op::RespondToAll {
                 rounds: self.byte(),
                 silent: self.byte(),
             },

@@ -13,7 +13,6 @@
 //! The decoder does not track keys, so it does not reject duplicates. A dictionary with a duplicate key is not
 //! canonical, and code that looks up a key by name rejects the second occurrence.
 
-use crate::CodecMutant;
 use holdfast_planted::planted;
 use std::fmt;
 use thiserror::Error;
@@ -214,7 +213,6 @@ pub struct Decoder<'a> {
     at: usize,
     depth: usize,
     elements: usize,
-    planted: Option<CodecMutant>,
 }
 
 impl<'a> Decoder<'a> {
@@ -225,13 +223,7 @@ impl<'a> Decoder<'a> {
             at: 0,
             depth: 0,
             elements: 0,
-            planted: None,
         }
-    }
-
-    /// Enables a planted bug in the decoder.
-    pub(crate) fn with_planted(self, planted: Option<CodecMutant>) -> Decoder<'a> {
-        Decoder { planted, ..self }
     }
 
     /// Returns the number of bytes consumed.
@@ -428,7 +420,7 @@ impl<'a> Decoder<'a> {
     }
 
     fn open(&mut self, container: Container) -> Result<Token<'a>, Error> {
-        if self.depth >= DEPTH_LIMIT && !planted!(self.planted, CodecMutant::DepthUnchecked) {
+        if self.depth >= DEPTH_LIMIT && !planted!("depth-unchecked") {
             return Err(error(self.at, ErrorKind::TooDeep));
         }
         self.depth += 1;
@@ -450,7 +442,7 @@ impl<'a> Decoder<'a> {
                     // The result is at most ten times the input length, so it wraps only with the planted bug.
                     length = length.wrapping_mul(10).wrapping_add(digit);
                     // Check after every digit, not only at the colon, so that the length cannot overflow.
-                    if length > rest.len() && !planted!(self.planted, CodecMutant::LengthWraps) {
+                    if length > rest.len() && !planted!("length-wraps") {
                         return Err(error(start, ErrorKind::StringTooLong));
                     }
                 }
@@ -487,7 +479,7 @@ impl<'a> Decoder<'a> {
             }
             _ => false,
         };
-        let is_let_pass = planted!(self.planted, CodecMutant::LeadingZeros)
+        let is_let_pass = planted!("leading-zeros")
             && text.last().is_some_and(u8::is_ascii_digit)
             && text
                 .iter()

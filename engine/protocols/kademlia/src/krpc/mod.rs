@@ -26,7 +26,6 @@ pub use reply::{
     FILTER_LEN, INTERVAL_LIMIT_SECONDS, Item, KEY_LEN, Reply, SIGNATURE_LEN, Samples, Scrape,
 };
 
-use crate::CodecMutant;
 use crate::bencode::{self, Decoder, Dictionary, Raw, Value};
 use std::net::SocketAddr;
 
@@ -111,18 +110,10 @@ impl<'a> Message<'a> {
 
     /// Decodes a datagram.
     pub fn decode(datagram: &'a [u8]) -> Result<Message<'a>, Malformed<'a>> {
-        Message::decode_planted(datagram, None)
-    }
-
-    /// Decodes a datagram with a planted bug enabled.
-    pub(crate) fn decode_planted(
-        datagram: &'a [u8],
-        planted: Option<CodecMutant>,
-    ) -> Result<Message<'a>, Malformed<'a>> {
         if datagram.len() > DATAGRAM_LIMIT_BYTES {
             return Err(Malformed::silent(Problem::TooLarge));
         }
-        let envelope = Envelope::read(datagram, planted).map_err(Malformed::silent)?;
+        let envelope = Envelope::read(datagram).map_err(Malformed::silent)?;
         // From here on the transaction id is known, so a rejected query can get an error response.
         let Envelope {
             transaction, kind, ..
@@ -132,7 +123,7 @@ impl<'a> Message<'a> {
             _ => Malformed::silent(problem),
         };
         let body = match kind {
-            b"q" => Query::read(&envelope, planted).map(Body::Query),
+            b"q" => Query::read(&envelope).map(Body::Query),
             b"r" => Reply::read(&envelope).map(Body::Reply),
             b"e" => ErrorReply::read(&envelope).map(Body::Error),
             _ => Err(Problem::UnknownKind),
@@ -283,8 +274,8 @@ struct Envelope<'a> {
 impl<'a> Envelope<'a> {
     /// Decodes the envelope. A failure here gets no error response, because the message type and transaction id are not
     /// reliably known.
-    fn read(datagram: &'a [u8], planted: Option<CodecMutant>) -> Result<Envelope<'a>, Problem> {
-        let mut decoder = Decoder::new(datagram).with_planted(planted);
+    fn read(datagram: &'a [u8]) -> Result<Envelope<'a>, Problem> {
+        let mut decoder = Decoder::new(datagram);
         decoder.dictionary()?;
         let [
             mut a,

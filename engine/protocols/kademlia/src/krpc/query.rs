@@ -4,8 +4,8 @@ use super::{
     Envelope, KEY_LEN, Problem, SIGNATURE_LEN, array, bytes, flag, id, integer, lenient, raw,
     select, token,
 };
+use crate::Id;
 use crate::bencode::{Dictionary, Raw, Value};
-use crate::{CodecMutant, Id};
 use holdfast_planted::planted;
 use std::net::SocketAddr;
 use std::num::NonZeroU16;
@@ -203,12 +203,8 @@ impl AnnouncedPort {
         }
     }
 
-    fn read(
-        port: Option<Value<'_>>,
-        implied: Option<Value<'_>>,
-        planted: Option<CodecMutant>,
-    ) -> Result<AnnouncedPort, Problem> {
-        if planted!(planted, CodecMutant::PortZero) && integer(port, "port")? == Some(0) {
+    fn read(port: Option<Value<'_>>, implied: Option<Value<'_>>) -> Result<AnnouncedPort, Problem> {
+        if planted!("port-zero") && integer(port, "port")? == Some(0) {
             return Ok(AnnouncedPort::Implied { fallback: None });
         }
         let port = integer(port, "port").and_then(|port| {
@@ -238,10 +234,7 @@ impl<'a> Query<'a> {
         }
     }
 
-    pub(super) fn read(
-        envelope: &Envelope<'a>,
-        planted: Option<CodecMutant>,
-    ) -> Result<Query<'a>, Problem> {
+    pub(super) fn read(envelope: &Envelope<'a>) -> Result<Query<'a>, Problem> {
         let method = bytes(envelope.method, "q")?;
         let [
             cas,
@@ -297,7 +290,7 @@ impl<'a> Query<'a> {
             },
             b"announce_peer" => Call::AnnouncePeer {
                 info_hash: id(info_hash, "info_hash")?,
-                port: AnnouncedPort::read(port, implied_port, planted)?,
+                port: AnnouncedPort::read(port, implied_port)?,
                 token: token(token_field)?.ok_or(Problem::Missing("token"))?,
                 is_seed: flag(seed),
             },

@@ -3,7 +3,6 @@
 use super::{LookupReason, Node};
 use crate::{
     Id,
-    config::Mutant,
     krpc::{Call, Contact, Endpoint},
     output::Outbox,
     request::Request,
@@ -53,12 +52,7 @@ impl<A: Endpoint> Node<A> {
         }
     }
 
-    pub(super) fn start_self_lookup(
-        &mut self,
-        now: Nanos,
-        rng: &mut dyn Rng,
-        out: &mut Outbox<A>,
-    ) {
+    pub(super) fn start_self_lookup(&mut self, now: Nanos, rng: &mut dyn Rng, out: &mut Outbox<A>) {
         if self
             .lookups
             .iter()
@@ -79,7 +73,7 @@ impl<A: Endpoint> Node<A> {
         // Add jitter, so that nodes started together do not stay synchronized.
         let early = rng.next_u64() % (SELF_LOOKUP_INTERVAL / 10);
         self.own_at = now + SELF_LOOKUP_INTERVAL - early;
-        if planted!(self.config.mutant, NoSecondBootstrap) && self.table.is_deserted() {
+        if planted!("no-second-bootstrap") && self.table.is_deserted() {
             return;
         }
         let bad: Vec<Contact<A>> = self.table.bad().collect();
@@ -101,7 +95,7 @@ impl<A: Endpoint> Node<A> {
         let config = &self.config;
         let mut contacts = Vec::new();
         self.table
-            .closest(self.id, self.table.len(), false, config, &mut contacts);
+            .closest(self.id, self.table.len(), false, &mut contacts);
         let mut distant = contacts.split_off(config.k.min(contacts.len()));
         let count = config.alpha.min(distant.len());
         let picked = (0..count).map(|_| {
@@ -124,7 +118,7 @@ impl<A: Endpoint> Node<A> {
     pub(super) fn refresh(&mut self, now: Nanos, rng: &mut dyn Rng, out: &mut Outbox<A>) {
         let config = self.config.clone();
         while !self.is_at_refresh_limit()
-            && let Some(depth) = self.table.take_stale(now, &config)
+            && let Some(depth) = self.table.take_stale(now)
         {
             let target = self.target_in(depth, rng);
             self.start_maintenance_lookup(now, target, LookupReason::Refresh, rng, out);

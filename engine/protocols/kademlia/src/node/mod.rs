@@ -7,7 +7,7 @@ pub use maintenance::MAX_REFRESHES;
 
 use crate::{
     Id,
-    config::{Config, Mutant},
+    config::Config,
     external_address::AddressVotes,
     items::ItemStore,
     krpc::{
@@ -262,12 +262,10 @@ impl<A: Endpoint> Node<A> {
         contacts.clear();
         // Take more contacts than are queried at once: if many are dead, responses may return the same dead ones.
         let count = config.k * crate::lookup::SEED_CONTACTS * paths;
-        self.table
-            .closest(target, count, false, &config, &mut contacts);
+        self.table.closest(target, count, false, &mut contacts);
         if contacts.is_empty() {
             // No contact is known to be alive, so try the bad ones, which may have recovered.
-            self.table
-                .closest(target, count, true, &config, &mut contacts);
+            self.table.closest(target, count, true, &mut contacts);
         }
         lookup.seed_paths(&contacts, &config);
         let named = named.iter().filter(|contact| contact.id != self.id);
@@ -334,7 +332,7 @@ impl<A: Endpoint> Node<A> {
         self.rpcs.shrink();
         if now >= self.rejoin_at {
             self.rejoin_at = Nanos::MAX;
-            let gives_up = planted!(self.config.mutant, NoSecondBootstrap);
+            let gives_up = planted!("no-second-bootstrap");
             let was_new = std::mem::take(&mut self.is_new);
             if self.table.is_sparse(self.config.k) && !gives_up {
                 self.rejoin(now, rng, out);
@@ -365,8 +363,7 @@ impl<A: Endpoint> Node<A> {
         if !from.is_contactable() {
             return;
         }
-        let planted = Mutant::codec(self.config.mutant);
-        match Message::decode_planted(datagram, planted) {
+        match Message::decode(datagram) {
             Ok(message) => match &message.body {
                 Body::Query(query) => {
                     if self.admits(now, from) {
@@ -405,11 +402,11 @@ impl<A: Endpoint> Node<A> {
             id: query.id,
             address: from,
         };
-        if planted!(self.config.mutant, AliveByAsking) {
+        if planted!("alive-by-asking") {
             let config = self.config.clone();
             self.table.record_response(now, contact, None, &config);
         }
-        if planted!(self.config.mutant, UnverifiedCounted) {
+        if planted!("unverified-counted") {
             let config = self.config.clone();
             self.table.keep_unverified(contact, &config);
         }
@@ -501,8 +498,7 @@ impl<A: Endpoint> Node<A> {
         rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
-        let mutant = self.config.mutant;
-        let Some(rpc) = self.rpcs.take_matching(from, message.transaction, mutant) else {
+        let Some(rpc) = self.rpcs.take_matching(from, message.transaction) else {
             return;
         };
         let rtt = now.saturating_sub(rpc.sent + rpc.delay);
@@ -524,7 +520,7 @@ impl<A: Endpoint> Node<A> {
             address: from,
         };
         let is_expected_node = rpc.id.is_none_or(|id| id == reply.id);
-        if !is_expected_node && !planted!(mutant, IdNotCompared) {
+        if !is_expected_node && !planted!("id-not-compared") {
             // A different node responded, so the expected one is not at this address.
             if let (Purpose::Step(lookup), Some(id)) = (rpc.purpose, rpc.id)
                 && reply.id != self.id
@@ -557,14 +553,13 @@ impl<A: Endpoint> Node<A> {
         rng: &mut dyn Rng,
         out: &mut Outbox<A>,
     ) {
-        let mutant = self.config.mutant;
-        let Some(rpc) = self.rpcs.take_matching(from, message.transaction, mutant) else {
+        let Some(rpc) = self.rpcs.take_matching(from, message.transaction) else {
             return;
         };
         self.proven.add(now, from, self.config.proven);
         match rpc.purpose {
             Purpose::Store(lookup) => {
-                let is_counted = planted!(mutant, RefusalCounted);
+                let is_counted = planted!("refusal-counted");
                 // Some nodes reject an item that they already hold.
                 let has_it = error.code == ErrorCode::SequenceTooLow
                     && self.lookup(lookup).is_some_and(|l| l.has_it(from));

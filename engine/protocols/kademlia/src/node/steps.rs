@@ -2,7 +2,6 @@
 
 use super::{LookupReason, Node};
 use crate::{
-    config::Mutant,
     krpc::{Contact, Endpoint, Reply},
     lookup::{Stage, State, Token},
     output::{Event, LookupId, Outbox},
@@ -54,11 +53,11 @@ impl<A: Endpoint> Node<A> {
             if contact.id != own {
                 lookup.offer(path, contact, step, &config);
             }
-            if planted!(config.mutant, UnverifiedContacts) {
+            if planted!("unverified-contacts") {
                 unverified.push(contact);
             }
         }
-        lookup.take_values(contact, reply, config.mutant, out);
+        lookup.take_values(contact, reply, out);
         for contact in unverified {
             self.table.record_response(now, contact, None, &config);
         }

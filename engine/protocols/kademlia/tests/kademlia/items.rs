@@ -188,7 +188,8 @@ fn small_order_and_off_curve_keys_are_rejected() {
     // The neutral element, and the point of order two.
     let neutral: [u8; 32] = std::array::from_fn(|i| u8::from(i == 0));
     let mut order_two = [0xff; 32];
-    (order_two[0], order_two[31]) = (0xec, 0x7f);
+    order_two[0] = 0xec;
+    order_two[31] = 0x7f;
     // No point of the curve has this y.
     let mut none = [0; 32];
     none[0] = 2;

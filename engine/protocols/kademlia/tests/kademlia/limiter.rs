@@ -209,7 +209,8 @@ proptest! {
             prop_assert!(limiter.source_count() <= slots);
         }
         // A source that loses its place while its bucket is full, and none else, may add the shared rate to its own.
-        let (rate, burst) = (4 + 2, 5 + 2);
+        let rate = 4 + 2;
+        let burst = 5 + 2;
         for times in admitted {
             for (first, start) in times.iter().enumerate() {
                 for (last, end) in times.iter().enumerate().skip(first) {

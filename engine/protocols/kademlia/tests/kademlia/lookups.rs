@@ -137,8 +137,8 @@ fn a_lookup_reports_its_referral_chain_and_an_exhausted_budget() {
             (
                 step.contact,
                 step.named_by,
-                step.asked_after,
-                step.answered_after
+                step.queried_after,
+                step.responded_after
             ),
             (neighbour(2), Some(0), 3 * MS, Some(5 * MS))
         );
@@ -156,7 +156,7 @@ fn disjoint_paths_run_in_parallel_and_share_no_node() {
     let Outcome { mut finished, .. } = run(&mut World::new(config, 4), FIND, |n, _| {
         reply(n, |reply| reply.nodes = Some(Contacts::from(&contacts[..])))
     });
-    let first = finished.steps.iter().filter(|step| step.asked_after == 0);
+    let first = finished.steps.iter().filter(|step| step.queried_after == 0);
     assert!(first.map(|step| step.path).eq([0, 1]));
     finished.steps.sort_by_key(|step| step.contact.id);
     assert!(
@@ -198,9 +198,9 @@ fn a_put_returns_each_token_and_counts_rejections_by_code() {
                 _ => None,
             }
         });
-    finished.refusals.sort_unstable();
+    finished.rejections.sort_unstable();
     assert_eq!(
-        (finished.stored, finished.refusals),
+        (finished.stored, finished.rejections),
         (2, vec![(0, 1), (302, 2)])
     );
     assert!(finished.took > finished.found_after + SECOND);

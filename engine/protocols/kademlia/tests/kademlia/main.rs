@@ -12,6 +12,7 @@ mod lookups;
 mod neighbours;
 mod network;
 mod peers;
+mod planted_bugs;
 mod random;
 mod server;
 mod stored_items;

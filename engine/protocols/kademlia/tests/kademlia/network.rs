@@ -360,7 +360,7 @@ fn stored_items_and_peers_are_found_from_other_nodes() {
         mutable: None,
     });
     let (_, put) = network.run_lookup(address(5), put);
-    assert_eq!(put.stored, 8, "{:?}", put.refusals);
+    assert_eq!(put.stored, 8, "{:?}", put.rejections);
     let get = |target, salt: &[u8], is_mutable| Request::Get {
         target,
         salt: salt.to_vec(),
@@ -404,12 +404,12 @@ fn stored_items_and_peers_are_found_from_other_nodes() {
         (first.stored, second.stored),
         (8, 8),
         "{:?}",
-        second.refusals
+        second.rejections
     );
     let (_, late) = network.run_lookup(address(9), signed("three", 3, Some(1)));
-    assert_eq!((late.stored, late.refusals), (0, vec![(301, 8)]));
+    assert_eq!((late.stored, late.rejections), (0, vec![(301, 8)]));
     let (_, low) = network.run_lookup(address(9), signed("zero", 0, None));
-    assert_eq!((low.stored, low.refusals), (0, vec![(302, 8)]));
+    assert_eq!((low.stored, low.rejections), (0, vec![(302, 8)]));
     let (events, _) = network.run_lookup(address(50), get(first.target, b"salt", true));
     let Some(Event::Item {
         value,
@@ -429,7 +429,7 @@ fn stored_items_and_peers_are_found_from_other_nodes() {
             is_seed: n == 20,
         };
         let (_, announced) = network.run_lookup(address(n.into()), announce);
-        assert_eq!(announced.stored, 8, "{:?}", announced.refusals);
+        assert_eq!(announced.stored, 8, "{:?}", announced.rejections);
     }
     for (no_seeds, expected) in [(false, 3), (true, 2)] {
         let request = Request::GetPeers {

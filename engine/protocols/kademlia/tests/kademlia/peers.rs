@@ -2,7 +2,7 @@
 
 use holdfast_kademlia::krpc::{AnnouncedPort, Endpoint, ErrorCode};
 use holdfast_kademlia::peers::{Announcement, PeerLimits, PeerStore, SAMPLE_LIMIT};
-use holdfast_kademlia::{Id, Nanos, SWEEP_INTERVAL, StoreMutant};
+use holdfast_kademlia::{Id, Nanos, SWEEP_INTERVAL};
 use proptest::prelude::*;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -15,7 +15,8 @@ const OWN: Id = Id::ZERO;
 
 fn id(first: u8, last: u8) -> Id {
     let mut bytes = [0; 20];
-    (bytes[0], bytes[19]) = (first, last);
+    bytes[0] = first;
+    bytes[19] = last;
     Id::new(bytes)
 }
 
@@ -33,7 +34,6 @@ struct Node<A> {
     store: PeerStore<A>,
     rng: ChaCha8Rng,
     limits: PeerLimits,
-    planted: Option<StoreMutant>,
 }
 
 impl<A: Endpoint> Node<A> {
@@ -42,7 +42,6 @@ impl<A: Endpoint> Node<A> {
             store: PeerStore::default(),
             rng: ChaCha8Rng::seed_from_u64(5),
             limits: PeerLimits::default(),
-            planted: None,
         }
     }
 
@@ -62,8 +61,7 @@ impl<A: Endpoint> Node<A> {
         };
         let rng = &mut self.rng;
         let limits = &self.limits;
-        self.store
-            .announce(now, OWN, announcement, rng, limits, self.planted)
+        self.store.announce(now, OWN, announcement, rng, limits)
     }
 
     fn announce(&mut self, now: Nanos, info_hash: Id, source: A) -> Result<(), ErrorCode> {
@@ -86,9 +84,9 @@ fn explicit_port(port: u16) -> AnnouncedPort {
     AnnouncedPort::Given(NonZeroU16::new(port).expect("it is not 0"))
 }
 
-fn port_of(announced: AnnouncedPort, planted: Option<StoreMutant>) -> u16 {
+fn port_of(announced: AnnouncedPort, mutant: Option<&'static str>) -> u16 {
+    let _bug = holdfast_planted::select(mutant);
     let mut node = Node::new();
-    node.planted = planted;
     node.announce_as(0, OWN, v4(1), announced, false)
         .expect("it is stored");
     let peers = node.peers(0, OWN);
@@ -103,7 +101,7 @@ fn peer_is_stored_with_its_explicit_or_implied_port() {
     for fallback in [None, fallback] {
         assert_eq!(port_of(AnnouncedPort::Implied { fallback }, None), 6_881);
     }
-    let mutant = Some(StoreMutant::ImpliedPortIgnored);
+    let mutant = Some("implied-port-ignored");
     if cfg!(debug_assertions) {
         assert_eq!(
             port_of(AnnouncedPort::Implied { fallback: None }, mutant),
@@ -482,7 +480,8 @@ proptest! {
         let mut announced = std::collections::BTreeMap::new();
         for (gap, torrent, network, host) in steps {
             now += gap;
-            let (info_hash, source) = (id(torrent, 1), v6(network, host));
+            let info_hash = id(torrent, 1);
+            let source = v6(network, host);
             match node.announce(now, info_hash, source) {
                 Ok(()) => {
                     announced.insert((info_hash, source), now);

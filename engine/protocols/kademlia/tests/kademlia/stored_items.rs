@@ -6,7 +6,7 @@ use holdfast_kademlia::item::{
 };
 use holdfast_kademlia::items::{ItemLimits, ItemStore};
 use holdfast_kademlia::krpc::{ErrorCode, Item, MutablePut, Put};
-use holdfast_kademlia::{Id, Nanos, SWEEP_INTERVAL, StoreMutant};
+use holdfast_kademlia::{Id, Nanos, SWEEP_INTERVAL};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -84,21 +84,12 @@ fn immutable(value: &[u8]) -> Put<'_> {
 struct Node {
     store: ItemStore,
     limits: ItemLimits,
-    planted: Option<StoreMutant>,
 }
 
 impl Node {
-    fn with(planted: Option<StoreMutant>) -> Node {
-        Node {
-            planted,
-            ..Node::default()
-        }
-    }
-
     fn put_from(&mut self, now: Nanos, put: &Put<'_>, from: IpAddr) -> Result<Id, ErrorCode> {
         let limits = &self.limits;
-        let planted = self.planted;
-        self.store.put(now, OWN, put, from, limits, planted)
+        self.store.put(now, OWN, put, from, limits)
     }
 
     fn put(&mut self, now: Nanos, put: &Signed) -> Result<Id, ErrorCode> {
@@ -114,17 +105,19 @@ impl Node {
 }
 
 /// With the mutant the rule must not hold, or the check is none.
-fn holds_unless(mutant: StoreMutant, rule: impl Fn(Option<StoreMutant>) -> bool) {
-    assert!(rule(None));
-    assert_eq!(rule(Some(mutant)), !cfg!(debug_assertions), "{mutant:?}");
+fn holds_unless(mutant: &'static str, rule: impl Fn() -> bool) {
+    assert!(rule());
+
+    let _bug = holdfast_planted::select(Some(mutant));
+    assert_eq!(rule(), !holdfast_planted::ENABLED, "{mutant}");
 }
 
 #[test]
 fn immutable_item_is_stored_under_the_hash_of_its_raw_bytes() {
     // More than any integer of a program: who decodes and encodes it has another one.
-    holds_unless(StoreMutant::ValueReencoded, |planted| {
+    holds_unless("value-reencoded", || {
         let value = b"i340282366920938463463374607431768211456e";
-        let mut node = Node::with(planted);
+        let mut node = Node::default();
         let target = node.put_from(0, &immutable(value), ip(1));
         assert_eq!(target, Ok(immutable_target(raw(value))));
         let item = node.store.get(0, immutable_target(raw(value)), None);
@@ -140,8 +133,8 @@ fn immutable_item_is_stored_under_the_hash_of_its_raw_bytes() {
 
 #[test]
 fn a_mutable_item_is_stored_under_the_hash_of_key_and_salt() {
-    holds_unless(StoreMutant::SaltLeftOut, |planted| {
-        let mut node = Node::with(planted);
+    holds_unless("salt-left-out", || {
+        let mut node = Node::default();
         let items = [&b""[..], b"a", b"ab"].map(|salt| Signed::new(1, salt, 3, b"5:value"));
         items.iter().all(|item| {
             let is_stored = node.put(0, item) == Ok(item.target());
@@ -155,8 +148,8 @@ fn a_mutable_item_is_stored_under_the_hash_of_key_and_salt() {
 
 #[test]
 fn a_higher_sequence_number_replaces_and_a_lower_one_is_rejected() {
-    holds_unless(StoreMutant::LastPutWins, |planted| {
-        let mut node = Node::with(planted);
+    holds_unless("last-put-wins", || {
+        let mut node = Node::default();
         let [old, new] = [4, 5].map(|sequence| Signed::new(1, b"", sequence, b"1:a"));
         assert!(node.put(0, &old).is_ok());
         assert!(node.put(0, &new).is_ok());
@@ -181,8 +174,8 @@ fn different_value_with_the_same_sequence_number_is_rejected() {
 
 #[test]
 fn cas_must_equal_the_stored_sequence_number() {
-    holds_unless(StoreMutant::CasAtLeast, |planted| {
-        let mut node = Node::with(planted);
+    holds_unless("cas-at-least", || {
+        let mut node = Node::default();
         let put = |sequence| Signed::new(1, b"", sequence, b"1:a");
         assert!(node.put(0, &put(7)).is_ok());
         let mismatch = Err(ErrorCode::CasMismatch);
@@ -216,7 +209,7 @@ fn cas_is_ignored_where_nothing_is_stored() {
 
 #[test]
 fn invalid_signatures_are_rejected() {
-    holds_unless(StoreMutant::SignatureUnchecked, |planted| {
+    holds_unless("signature-unchecked", || {
         let good = Signed::new(1, b"salt", 4, b"1:a");
         let other = Signed::new(2, b"salt", 4, b"1:a");
         let changed = [
@@ -251,10 +244,10 @@ fn invalid_signatures_are_rejected() {
         ];
         let rejected = Err(ErrorCode::InvalidSignature);
         let on_nothing = changed.iter().all(|put| {
-            let mut node = Node::with(planted);
+            let mut node = Node::default();
             node.put(0, put) == rejected && node.store.is_empty()
         });
-        let mut node = Node::with(planted);
+        let mut node = Node::default();
         assert!(node.put(0, &good).is_ok());
         let on_something = changed.iter().all(|put| {
             let mut node = node.clone();

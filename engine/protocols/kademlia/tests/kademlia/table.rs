@@ -48,7 +48,7 @@ fn a_full_bucket_pings_its_least_recently_seen_contact_once_it_is_questionable()
 fn a_contact_that_fails_twice_in_a_row_yields_to_the_newest_replacement() {
     let config = config(2);
     let mut table = table_of(16..23, &config);
-    assert_eq!(table.health(0).spares, config.k);
+    assert_eq!(table.health(0).replacements, config.k);
     let failing = neighbour(16);
     assert_eq!(table.failed(&failing), None);
     table.record_response(9 * SECOND, failing, None, &config);
@@ -74,7 +74,7 @@ fn the_replacement_cache_is_bounded_across_buckets() {
         }
     }
     table.check(&config);
-    assert_eq!(table.health(0).spares, MAX_REPLACEMENTS);
+    assert_eq!(table.health(0).replacements, MAX_REPLACEMENTS);
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn an_id_moves_only_from_a_bad_address_and_an_address_has_one_id() {
     };
     assert_eq!(
         table.record_response(0, moved, None, &config),
-        ContactOutcome::KeptOut
+        ContactOutcome::Excluded
     );
     for _ in 0..2 {
         table.failed(&moved);
@@ -134,7 +134,7 @@ fn the_closest_contacts_are_sorted_by_distance_and_include_bad_ones_only_on_requ
             expected.sort_by_key(|contact| contact.id.distance(target));
             expected.truncate(count);
             let mut closest = Vec::new();
-            table.closest(target, count, with_bad, &config, &mut closest);
+            table.closest(target, count, with_bad, &mut closest);
             assert_eq!(closest, expected, "{target}");
         }
     }
@@ -148,7 +148,7 @@ fn a_bucket_is_stale_once_after_fifteen_minutes_without_a_response() {
     for (depth, touched) in [(1, 2 * SECOND), (0, 100 * SECOND)] {
         let due = table.stale_at();
         assert!(due.abs_diff(touched + REFRESH_AFTER) < SECOND, "{depth}");
-        let stale = [due - 1, due, due].map(|now| table.take_stale(now, &config));
+        let stale = [due - 1, due, due].map(|now| table.take_stale(now));
         assert_eq!(stale, [None, Some(depth), None]);
     }
 }

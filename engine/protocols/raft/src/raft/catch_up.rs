@@ -37,13 +37,11 @@ struct Source {
 impl Raft {
     /// Makes the replica fetch committed entries from other members while it has no leader, and serve such requests. It
     /// then sends messages with term 0, and a [`Body::Snapshot`] may come from a follower.
-    #[doc(hidden)]
     pub fn enable_catch_up(&mut self) {
         self.catch_up.get_or_insert_default();
     }
 
     /// Returns whether the replica may install a snapshot at `index` that `peer` sends with term 0.
-    #[doc(hidden)]
     pub fn accepts_from_peer(&self, peer: NodeId, index: Index) -> bool {
         self.source_limit(peer).is_some_and(|limit| index <= limit)
     }
@@ -157,7 +155,7 @@ impl Raft {
             let meta = meta.clone();
             self.send_without_term(peer, Body::Snapshot { meta });
         } else {
-            self.push(Output::Event(Event::SnapshotWanted));
+            self.push(Output::Event(Event::SnapshotRequested));
         }
     }
 
@@ -195,5 +193,5 @@ impl Raft {
 
 /// Returns whether a message belongs to this protocol.
 pub(super) fn is_catch_up(message: &Message) -> bool {
-    message.term == 0 && !matches!(message.body, Body::Ask { .. } | Body::Answer { .. })
+    message.term == 0 && !matches!(message.body, Body::Ask { .. } | Body::AskResponse { .. })
 }

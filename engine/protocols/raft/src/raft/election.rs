@@ -2,7 +2,7 @@
 
 use super::{Raft, Role};
 use crate::{
-    Body, Index, Message, Mutant, Nanos, NodeId, Output, Term,
+    Body, Index, Message, Nanos, NodeId, Output, Term,
     quorum::{self, VoteResult},
 };
 use holdfast_planted::planted;
@@ -136,7 +136,7 @@ impl Raft {
                 body: Body::VoteReply { pre, granted: true },
             };
             // The reply waits until the vote is durable. Otherwise the node could restart and vote again in this term.
-            if !pre && planted!(self.config.mutant, VoteBeforeSync) {
+            if !pre && planted!("vote-before-sync") {
                 self.outputs.push_back(Output::Send(reply));
             } else {
                 self.after.push(reply);

@@ -2,8 +2,7 @@
 
 use super::{Raft, Role, election::Campaign};
 use crate::{
-    Body, Configuration, Entry, Event, Index, Message, Mutant, Nanos, NodeId, Output, SnapshotMeta,
-    Term,
+    Body, Configuration, Entry, Event, Index, Message, Nanos, NodeId, Output, SnapshotMeta, Term,
 };
 use holdfast_planted::planted;
 
@@ -50,22 +49,20 @@ impl Raft {
                 incarnation,
                 context,
                 index,
-            } if incarnation == self.incarnation
-                || planted!(self.config.mutant, ReadNamesReused) =>
-            {
+            } if incarnation == self.incarnation || planted!("read-names-reused") => {
                 self.outputs.push_back(Output::ReadReady { context, index });
             }
-            Body::ProposalRefused {
+            Body::ProposalRejected {
                 incarnation,
                 number,
             } if incarnation == self.incarnation => {
-                self.outputs.push_back(Output::ProposalRefused { number });
+                self.outputs.push_back(Output::ProposalRejected { number });
             }
-            Body::ReadRefused {
+            Body::ReadRejected {
                 incarnation,
                 context,
             } if incarnation == self.incarnation => {
-                self.outputs.push_back(Output::ReadRefused { context });
+                self.outputs.push_back(Output::ReadRejected { context });
             }
             // This node is no longer the leader of this term, so the proposal is dropped.
             Body::Propose { .. } => {}
@@ -135,13 +132,13 @@ impl Raft {
         // The message proves that the logs match only up to `last_new`. Any later entries may be from a deposed leader,
         // so they are neither committed nor acknowledged (figure 2).
         self.commit_to(commit.min(last_new));
-        let matched = if planted!(self.config.mutant, AcknowledgeLastIndex) {
+        let matched = if planted!("acknowledge-last-index") {
             self.log.last_index()
         } else {
             last_new
         };
         // The leader commits on this acknowledgement, so it must wait until the entries would survive a crash.
-        if planted!(self.config.mutant, AcknowledgeBeforeSync) {
+        if planted!("acknowledge-before-sync") {
             self.send(from, Body::Appended { matched });
         } else {
             self.send_when_durable(from, Body::Appended { matched });
@@ -152,7 +149,7 @@ impl Raft {
     pub(super) fn append_unknown(&mut self, mut entries: Vec<Entry>) {
         // Truncate only at a conflict (figure 2). A delayed append may cover a prefix of the log, and truncating after
         // it would drop entries that have been acknowledged.
-        let known = if planted!(self.config.mutant, TruncateWithoutConflict) {
+        let known = if planted!("truncate-without-conflict") {
             0
         } else {
             entries

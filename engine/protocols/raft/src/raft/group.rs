@@ -3,8 +3,8 @@
 
 use super::{Raft, Role, joining::DISMISSED};
 use crate::{
-    Body, Change, ChangeError, Configuration, Entry, Event, GroupChange, Index, Message, Mutant,
-    Nanos, NodeId, Output, Progress, Transition,
+    Body, Change, ChangeError, Configuration, Entry, Event, GroupChange, Index, Message, Nanos,
+    NodeId, Output, Progress, Transition,
 };
 use bytes::Bytes;
 use holdfast_planted::planted;
@@ -51,7 +51,7 @@ impl Raft {
         }
         // Majorities overlap only between consecutive configurations (dissertation, 4.1). With two changes in flight,
         // replicas could be two apart and elect two leaders.
-        if self.pending_change > self.log.applied && !planted!(self.config.mutant, ChangesOverlap) {
+        if self.pending_change > self.log.applied && !planted!("changes-overlap") {
             return Err(ChangeError::Pending);
         }
         let change = GroupChange {
@@ -96,7 +96,7 @@ impl Raft {
         }
         self.send(
             message.from,
-            Body::Answer {
+            Body::AskResponse {
                 incarnation: DISMISSED,
                 has_log: true,
                 is_member,

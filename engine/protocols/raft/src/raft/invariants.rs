@@ -6,7 +6,7 @@ impl Raft {
     /// Checks the state after a step, before any of it is persisted or applied.
     pub(super) fn assert_invariants(&self) {
         // Planted bugs are left for the simulator's checkers to find.
-        if holdfast_planted::ENABLED && self.config.mutant.is_some() {
+        if holdfast_planted::ENABLED && holdfast_planted::selected().is_some() {
             return;
         }
 
@@ -112,7 +112,6 @@ mod tests {
             check_quorum: false,
             lease_reads: false,
             max_clock_drift_ppm: 0,
-            mutant: None,
         };
         let recovered = Recovered {
             hard_state: HardState {

@@ -11,7 +11,7 @@
 //!   entries are on a majority that excludes it. The admitted replica records a vote for the leader in that term.
 
 use super::{Raft, Role};
-use crate::{Body, Event, Index, Mutant, Nanos, NodeId, Output, Term};
+use crate::{Body, Event, Index, Nanos, NodeId, Output, Term};
 use bytes::Bytes;
 use holdfast_planted::planted;
 
@@ -23,7 +23,7 @@ pub struct Waiting {
     /// Whether another replica has a log. If so, the leader must admit this replica.
     pub has_log: bool,
     /// Whether a replica with a log reported that this replica is not a member.
-    pub is_stranger: bool,
+    pub is_unknown: bool,
     /// The leader, as reported by the other replicas.
     pub leader: Option<NodeId>,
 }
@@ -77,10 +77,7 @@ impl Raft {
     /// member.
     pub fn ask_others_first(&mut self, now: Nanos, others: Vec<NodeId>, has_begun: bool) {
         let is_sole_voter = self.configuration.is_alone(self.config.id) && !has_begun;
-        if self.log.last_index() == 0
-            && !is_sole_voter
-            && !planted!(self.config.mutant, EmptyDiskVotes)
-        {
+        if self.log.last_index() == 0 && !is_sole_voter && !planted!("empty-disk-votes") {
             self.joining = Some(Joining {
                 next_query: now,
                 others,
@@ -115,7 +112,7 @@ impl Raft {
         Some(Waiting {
             silent,
             has_log: with_log.clone().count() > 0,
-            is_stranger: with_log.clone().any(|response| !response.is_member),
+            is_unknown: with_log.clone().any(|response| !response.is_member),
             leader: with_log.clone().find_map(|response| response.leader),
         })
     }
@@ -175,7 +172,7 @@ impl Raft {
                 until: self.log.commit,
             }
         } else {
-            Body::Answer {
+            Body::AskResponse {
                 incarnation,
                 has_log: self.log.last_index() > 0,
                 is_member,
@@ -194,14 +191,14 @@ impl Raft {
         if let Some(known) = known.filter(|a| a.incarnation == incarnation) {
             return self.log.commit >= known.barrier;
         }
-        if planted!(self.config.mutant, AdmittedAtOnce) {
+        if planted!("admitted-at-once") {
             return true;
         }
         // The barrier is a new entry, and the log must not grow during a transfer. The replica queries again.
         if self.transferee().is_some() {
             return false;
         }
-        self.push(Output::Event(Event::Newcomer { node: from }));
+        self.push(Output::Event(Event::Joining { node: from }));
         let next = self.log.last_index() + 1;
         // Its earlier acknowledgements are void, and must not count towards any further commit.
         if let Some(progress) = self.progress.iter_mut().find(|p| p.id == from) {

@@ -15,7 +15,7 @@ pub use joining::Waiting;
 
 use crate::{
     Body, Config, ConfigError, Configuration, Entry, Event, HardState, Index, LogRead, Membership,
-    Message, Mutant, Nanos, NodeId, Output, Progress, SnapshotMeta, Term,
+    Message, Nanos, NodeId, Output, Progress, SnapshotMeta, Term,
     dedup::SeenProposals,
     log::RaftLog,
     progress::Mode,
@@ -72,7 +72,7 @@ pub enum Proposal {
     Forwarded {
         /// The leader that it was forwarded to.
         leader: NodeId,
-        /// The sequence number that identifies the proposal in [`Output::ProposalRefused`].
+        /// The sequence number that identifies the proposal in [`Output::ProposalRejected`].
         number: u64,
     },
 }
@@ -210,7 +210,7 @@ impl Raft {
             snapshot => Configuration::join(&snapshot.membership, snapshot.joint.as_deref()),
         };
         let HardState { term, vote, commit } = recovered.hard_state;
-        let forgets = planted!(config.mutant, ChangeForgotten);
+        let forgets = planted!("change-forgotten");
         let commit = if forgets {
             0
         } else {
@@ -302,14 +302,14 @@ impl Raft {
             self.wake_for(now, &message);
             match message.body {
                 Body::Ask { incarnation } => self.handle_join_query(now, from, term, incarnation),
-                Body::Answer {
+                Body::AskResponse {
                     incarnation: DISMISSED,
                     ..
                 } => self.handle_removal(),
                 // A response to an earlier process is no evidence: the disk may have been lost again since then.
-                Body::Answer { incarnation, .. } | Body::Admit { incarnation, .. }
+                Body::AskResponse { incarnation, .. } | Body::Admit { incarnation, .. }
                     if incarnation != self.incarnation => {}
-                Body::Answer {
+                Body::AskResponse {
                     has_log,
                     is_member,
                     leader,
@@ -417,7 +417,7 @@ impl Raft {
     }
 
     /// Sets the snapshot to send to followers instead of the latest durable one. Index 0 means that none is available;
-    /// [`Event::SnapshotWanted`] is then emitted when a follower needs one.
+    /// [`Event::SnapshotRequested`] is then emitted when a follower needs one.
     pub fn send_other_snapshot(&mut self, meta: Option<SnapshotMeta>) {
         self.log.to_send = meta;
     }
@@ -617,7 +617,7 @@ impl Raft {
             self.vote = None;
         }
         self.leader = None;
-        if !(self.role == Role::Candidate && planted!(self.config.mutant, VotesKept)) {
+        if !(self.role == Role::Candidate && planted!("votes-kept")) {
             self.votes.clear();
         }
         self.progress.clear();

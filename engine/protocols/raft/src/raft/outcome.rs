@@ -1,7 +1,7 @@
 //! The outputs produced after every step: events, writes and the messages that wait for them, and entries to apply.
 
 use super::{PersistMark, Raft, ReportedState, election::campaign_role};
-use crate::{Body, Entry, Event, HardState, Index, Message, Mutant, Output, Persist};
+use crate::{Body, Entry, Event, HardState, Index, Message, Output, Persist};
 use holdfast_planted::planted;
 
 /// Maximum number of entries passed to the host but not yet reported as applied.
@@ -58,7 +58,7 @@ impl Raft {
         }
         // The stored commit index implies that a restart will find those entries. Cap it at the durable index, because
         // the hard state may reach the disk before the entries written with it.
-        let durable = if planted!(self.config.mutant, CommitHintAheadOfDisk) {
+        let durable = if planted!("commit-hint-ahead-of-disk") {
             Index::MAX
         } else {
             self.log.stable

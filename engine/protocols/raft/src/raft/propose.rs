@@ -1,7 +1,7 @@
 //! Proposals: a leader appends them to its log, and other replicas forward them to the leader.
 
 use super::{Proposal, ProposeError, Raft, Role};
-use crate::{Body, Entry, GroupChange, Index, Mutant, Nanos};
+use crate::{Body, Entry, GroupChange, Index, Nanos};
 use bytes::Bytes;
 use holdfast_planted::planted;
 
@@ -70,7 +70,7 @@ impl Raft {
         let full = self.uncommitted_bytes > 0
             && self.uncommitted_bytes + bytes > self.config.max_uncommitted_bytes;
         if full {
-            if planted!(self.config.mutant, RefusedBytesCounted) {
+            if planted!("refused-bytes-counted") {
                 self.uncommitted_bytes += bytes;
             }
             return Err(ProposeError::TooMuchUncommitted);

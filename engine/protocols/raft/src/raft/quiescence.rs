@@ -45,7 +45,8 @@ impl Raft {
         let Some(quiescence) = &mut self.quiescence else {
             return;
         };
-        (quiescence.last_request, quiescence.since) = (now, None);
+        quiescence.last_request = now;
+        quiescence.since = None;
         if !std::mem::take(&mut quiescence.is_quiesced) {
             return;
         }

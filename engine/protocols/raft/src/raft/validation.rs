@@ -5,7 +5,7 @@ use crate::{Body, Entry, Index, Message, Term};
 pub(super) fn is_well_formed(message: &Message) -> bool {
     // A node's term is zero before its first election.
     let has_term =
-        message.term > 0 || matches!(message.body, Body::Ask { .. } | Body::Answer { .. });
+        message.term > 0 || matches!(message.body, Body::Ask { .. } | Body::AskResponse { .. });
     if message.from == 0 || !has_term {
         return false;
     }

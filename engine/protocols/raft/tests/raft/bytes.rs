@@ -88,16 +88,16 @@ fn body() -> impl Strategy<Value = Body> {
                 index: c,
             },
             11 => Body::TransferLeader { to: a },
-            12 => Body::ProposalRefused {
+            12 => Body::ProposalRejected {
                 incarnation: a,
                 number: b,
             },
-            13 => Body::ReadRefused {
+            13 => Body::ReadRejected {
                 incarnation: a,
                 context: b,
             },
             14 => Body::Ask { incarnation: a },
-            15 => Body::Answer {
+            15 => Body::AskResponse {
                 incarnation: a,
                 has_log: x,
                 is_member: y,

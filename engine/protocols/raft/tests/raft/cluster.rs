@@ -3,7 +3,7 @@
 use crate::world::{DurableState, ELECTION_TICKS, TICK, World, config, text, voters};
 use bytes::Bytes;
 use holdfast_raft::{
-    Body, Entry, Event, HardState, Message, Mode, Mutant, NodeId, Proposal, ProposeError, Role,
+    Body, Entry, Event, HardState, Message, Mode, NodeId, Proposal, ProposeError, Role,
     SnapshotStatus,
 };
 use std::assert_matches;
@@ -222,8 +222,8 @@ fn entries_that_conflict_are_replaced() {
 }
 
 /// Raft, figure 8: an entry of an older term is on a majority and must not be committed by that.
-fn figure_8(mutant: Option<Mutant>) -> World {
-    let mut world = World::new(5, |config| config.mutant = mutant);
+fn figure_8() -> World {
+    let mut world = World::new(5, |_| {});
     // (a) Node 1 leads in term 1, and its entry reaches node 2 only.
     world.elect(1);
     world.isolate(&[1, 2]);
@@ -252,8 +252,9 @@ fn figure_8(mutant: Option<Mutant>) -> World {
 
 #[test]
 fn entries_of_older_terms_are_not_committed_by_counting() {
-    for (mutant, expected) in [(None, 0), (Some(Mutant::CommitOldTermByCounting), 2)] {
-        let mut world = figure_8(mutant);
+    for (mutant, expected) in [(None, 0), (Some("commit-old-term-by-counting"), 2)] {
+        let _bug = holdfast_planted::select(mutant);
+        let mut world = figure_8();
         let term = world.raft(1).term();
         assert_eq!(world.raft(1).term_at(2), Some(1), "\"old\" is there");
         assert_eq!(world.raft(1).last_index(), 3, "and what opens the term");
@@ -331,8 +332,9 @@ fn a_snapshot_that_could_not_be_sent_is_sent_again() {
 /// What stands behind the entries that an append covers may be another leader's.
 #[test]
 fn append_response_acknowledges_only_the_entries_it_covers() {
-    for (mutant, expected) in [(None, 1), (Some(Mutant::AcknowledgeLastIndex), 4)] {
-        let mut world = World::new(3, |config| config.mutant = mutant);
+    for (mutant, expected) in [(None, 1), (Some("acknowledge-last-index"), 4)] {
+        let _bug = holdfast_planted::select(mutant);
+        let mut world = World::new(3, |_| {});
         world.elect(1);
         world.isolate(&[1]);
         for payload in ["x", "y", "z"] {
@@ -465,8 +467,9 @@ fn vote_response_is_sent_once_the_vote_is_durable() {
 
 #[test]
 fn a_vote_that_is_not_durable_is_not_given() {
-    for (mutant, votes) in [(None, 0), (Some(Mutant::VoteBeforeSync), 1)] {
-        let mut world = World::new(3, |config| config.mutant = mutant);
+    for (mutant, votes) in [(None, 0), (Some("vote-before-sync"), 1)] {
+        let _bug = holdfast_planted::select(mutant);
+        let mut world = World::new(3, |_| {});
         world.is_async = true;
         world.campaign(1);
         world.act(1);
@@ -589,8 +592,9 @@ fn a_leader_has_a_successor_just_after_a_quorum_check() {
 
 #[test]
 fn duplicated_forwarded_proposal_is_applied_once() {
-    for (mutant, expected) in [(None, 1), (Some(Mutant::ProposalTakenTwice), 2)] {
-        let mut world = World::new(3, |config| config.mutant = mutant);
+    for (mutant, expected) in [(None, 1), (Some("proposal-taken-twice"), 2)] {
+        let _bug = holdfast_planted::select(mutant);
+        let mut world = World::new(3, |_| {});
         world.elect(1);
         world.propose(2, "a");
         world.act(2);

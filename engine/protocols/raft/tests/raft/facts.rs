@@ -254,11 +254,11 @@ impl Spelling {
             Body::Propose { .. }
             | Body::ReadIndex { .. }
             | Body::ReadIndexReply { .. }
-            | Body::ProposalRefused { .. }
-            | Body::ReadRefused { .. }
+            | Body::ProposalRejected { .. }
+            | Body::ReadRejected { .. }
             | Body::TransferLeader { .. }
             | Body::Ask { .. }
-            | Body::Answer { .. }
+            | Body::AskResponse { .. }
             | Body::Admit { .. }
             | Body::Rest { .. } => panic!("no script asks for {message:?}"),
         }

@@ -9,8 +9,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_raft::{
-    Body, Change, ChangeError, Configuration, Event, Membership, Message, Mutant, NodeId, Role,
-    Transition,
+    Body, Change, ChangeError, Configuration, Event, Membership, Message, NodeId, Role, Transition,
 };
 use std::collections::BTreeMap;
 
@@ -215,8 +214,9 @@ fn overlapping_and_invalid_membership_changes_are_rejected() {
 }
 
 /// In between, the majority of before must agree too.
-fn commits_with_only_new_voters(mutant: Option<Mutant>) -> bool {
-    let mut world = World::new(3, |config| config.mutant = mutant);
+fn commits_with_only_new_voters(mutant: Option<&'static str>) -> bool {
+    let _bug = holdfast_planted::select(mutant);
+    let mut world = World::new(3, |_| {});
     world.has_snapshots = true;
     world.elect(1);
     for id in [4, 5] {
@@ -244,9 +244,7 @@ fn commits_with_only_new_voters(mutant: Option<Mutant>) -> bool {
 #[test]
 fn joint_consensus_requires_the_old_majority_to_commit() {
     assert!(!commits_with_only_new_voters(None));
-    assert!(commits_with_only_new_voters(Some(
-        Mutant::OldMajorityIgnored
-    )));
+    assert!(commits_with_only_new_voters(Some("old-majority-ignored")));
 }
 
 #[test]
@@ -255,7 +253,7 @@ fn a_new_member_is_sent_a_snapshot_even_when_the_whole_log_is_there() {
     world.elect(1);
     world.add(config(2, voters(&[2, 7])), DurableState::default());
     change_group(&mut world, 1, &[Change::Learner(2)]);
-    assert!(world.node(1).has(&Event::SnapshotWanted));
+    assert!(world.node(1).has(&Event::SnapshotRequested));
     assert_eq!(world.raft(2).last_index(), 0);
     // As its host does when it hears that.
     let meta = world.snapshot(1);

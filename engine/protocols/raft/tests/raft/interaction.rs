@@ -10,12 +10,11 @@ use crate::{
     world::{Done, DurableState, ELECTION_TICKS, World, config},
 };
 use bytes::Bytes;
-use holdfast_raft::{Change, Membership, Message, Mutant, NodeId, SnapshotMeta, Transition};
+use holdfast_raft::{Change, Membership, Message, NodeId, SnapshotMeta, Transition};
 use std::sync::Arc;
 
 struct Runner {
     world: World,
-    mutant: Option<Mutant>,
     spelling: Spelling,
     is_silent: bool,
     /// How this core differs from the script.
@@ -25,13 +24,12 @@ struct Runner {
 }
 
 impl Runner {
-    fn run(commands: &[Command], mutant: Option<Mutant>) -> Runner {
+    fn run(commands: &[Command]) -> Runner {
         let mut runner = Runner {
             world: World {
                 has_snapshots: true,
                 ..World::default()
             },
-            mutant,
             spelling: Spelling { base: 0 },
             is_silent: false,
             differences: Vec::new(),
@@ -140,7 +138,6 @@ impl Runner {
         let first = self.world.nodes.len() as u64 + 1;
         for id in first..first + count {
             let mut config = config(id, membership.clone());
-            config.mutant = self.mutant;
             for (key, values) in &command.options {
                 match &key[..] {
                     "voters" | "learners" | "index" | "async-storage-writes" => {}
@@ -360,7 +357,7 @@ fn group_behaviour_matches_the_interaction_scripts() {
         return;
     }
     for (name, commands) in scripts {
-        let runner = Runner::run(&commands, None);
+        let runner = Runner::run(&commands);
         println!("run: {name}: {} comparisons", runner.compared);
         assert!(runner.compared > 0, "{name} compares nothing");
         compared += runner.compared;
@@ -376,12 +373,13 @@ fn group_behaviour_matches_the_interaction_scripts() {
 #[test]
 fn interaction_scripts_detect_planted_bugs() {
     let name = "async_storage_writes_append_aba_race";
-    for mutant in [Mutant::VoteBeforeSync, Mutant::AcknowledgeBeforeSync] {
+    for mutant in ["vote-before-sync", "acknowledge-before-sync"] {
         let mut scripts = directory("interaction").into_iter();
         let Some((_, commands)) = scripts.find(|(n, _)| n == name) else {
             return;
         };
-        let runner = Runner::run(&commands, Some(mutant));
+        let _bug = holdfast_planted::select(Some(mutant));
+        let runner = Runner::run(&commands);
         assert!(!runner.differences.is_empty(), "{mutant:?}");
     }
 }

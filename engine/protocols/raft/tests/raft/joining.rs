@@ -4,14 +4,13 @@ use crate::{
     cluster::live,
     world::{DurableState, ELECTION_TICKS, TICK, World},
 };
-use holdfast_raft::{Event, Membership, Mutant, NodeId, Role, Waiting};
+use holdfast_raft::{Event, Membership, NodeId, Role, Waiting};
 
 /// A group as hosts begin it whose disks may be lost.
-fn careful(count: u64, mutant: Option<Mutant>) -> World {
+fn careful(count: u64) -> World {
     let mut world = World::new(count, |config| {
         config.pre_vote = true;
         config.check_quorum = true;
-        config.mutant = mutant;
     });
     for id in 1..=count {
         world.call(id, |raft, now| raft.ask_first(now));
@@ -35,7 +34,7 @@ fn leader(world: &World) -> Option<NodeId> {
 
 #[test]
 fn new_group_bootstraps_only_when_all_voters_are_reachable() {
-    let mut world = careful(3, None);
+    let mut world = careful(3);
     world.isolate(&[3]);
     live(&mut world, 10 * ELECTION_TICKS);
     assert_eq!(leader(&world), None, "one of them might have a log");
@@ -53,7 +52,7 @@ fn new_group_bootstraps_only_when_all_voters_are_reachable() {
 #[test]
 fn a_new_group_does_not_wait_for_a_minority_that_has_left_the_cluster() {
     let bootstraps = |silent: &[NodeId], members: &[NodeId]| {
-        let mut world = careful(3, None);
+        let mut world = careful(3);
         world.isolate(silent);
         for id in 1..=3 {
             world.call(id, |raft, _| {
@@ -70,7 +69,7 @@ fn a_new_group_does_not_wait_for_a_minority_that_has_left_the_cluster() {
 
 #[test]
 fn group_bootstraps_after_power_loss_during_its_first_election() {
-    let mut world = careful(3, None);
+    let mut world = careful(3);
     live(&mut world, 2);
     world.campaign(1);
     world.act(1);
@@ -89,8 +88,9 @@ fn group_bootstraps_after_power_loss_during_its_first_election() {
 
 /// Node 3 has acknowledged an entry that node 2 lacks, and loses its disk; then the leader dies. Whether nodes 2 and 3
 /// elect one of themselves all the same.
-fn forgets(mutant: Option<Mutant>) -> bool {
-    let mut world = careful(3, mutant);
+fn forgets(mutant: Option<&'static str>) -> bool {
+    let _bug = holdfast_planted::select(mutant);
+    let mut world = careful(3);
     live(&mut world, 2);
     world.elect(1);
     world.isolate(&[2]);
@@ -108,13 +108,13 @@ fn forgets(mutant: Option<Mutant>) -> bool {
 #[test]
 fn votes_of_a_wiped_node_do_not_lose_committed_entries() {
     assert!(!forgets(None));
-    assert!(forgets(Some(Mutant::EmptyDiskVotes)));
-    assert!(forgets(Some(Mutant::AdmittedAtOnce)));
+    assert!(forgets(Some("empty-disk-votes")));
+    assert!(forgets(Some("admitted-at-once")));
 }
 
 #[test]
 fn wiped_node_catches_up_and_counts_toward_quorum() {
-    let mut world = careful(3, None);
+    let mut world = careful(3);
     live(&mut world, 2);
     world.elect(1);
     for n in 0..20 {
@@ -124,7 +124,7 @@ fn wiped_node_catches_up_and_counts_toward_quorum() {
     lose_disk(&mut world, 3);
     assert_eq!(world.raft(3).term(), 0);
     live(&mut world, 6);
-    assert!(world.node(1).has(&Event::Newcomer { node: 3 }));
+    assert!(world.node(1).has(&Event::Joining { node: 3 }));
     assert_eq!(world.node(3).payloads().len(), 20);
     // It has taken its vote for given away.
     assert_eq!(world.raft(3).vote(), Some(1));
@@ -136,7 +136,7 @@ fn wiped_node_catches_up_and_counts_toward_quorum() {
 
 #[test]
 fn two_wiped_nodes_of_three_do_not_bootstrap_a_new_group() {
-    let mut world = careful(3, None);
+    let mut world = careful(3);
     live(&mut world, 2);
     world.elect(1);
     world.propose(1, "kept");
@@ -155,7 +155,7 @@ fn two_wiped_nodes_of_three_do_not_bootstrap_a_new_group() {
 
 #[test]
 fn node_restored_from_an_old_disk_image_catches_up() {
-    let mut world = careful(3, None);
+    let mut world = careful(3);
     live(&mut world, 2);
     world.elect(1);
     world.propose(1, "a");

@@ -3,7 +3,7 @@
 
 use crate::world::{DurableState, TICK, World, config, voters};
 use bytes::Bytes;
-use holdfast_raft::{Config, Entry, Index, Mode, Mutant, NodeId, Role, SnapshotStatus, Term};
+use holdfast_raft::{Config, Entry, Index, Mode, NodeId, Role, SnapshotStatus, Term};
 use rand::{RngExt, seq::SliceRandom};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::{
@@ -276,10 +276,11 @@ fn random_simulations_preserve_raft_invariants() {
 }
 
 /// Whether some life goes wrong when a bug is planted.
-fn finds(mutant: Mutant) -> bool {
+fn finds(mutant: &'static str) -> bool {
+    let _bug = holdfast_planted::select(Some(mutant));
     (0..400).any(|seed| {
         let simulation = catch_unwind(|| {
-            let mut simulation = Simulation::new(seed, |config| config.mutant = Some(mutant));
+            let mut simulation = Simulation::new(seed, |_| {});
             simulation.run(3000);
         });
         simulation.is_err()
@@ -290,10 +291,10 @@ fn finds(mutant: Mutant) -> bool {
 #[test]
 fn planted_bugs_are_found() {
     for mutant in [
-        Mutant::TruncateWithoutConflict,
-        Mutant::AcknowledgeBeforeSync,
-        Mutant::ReadBeforeCommitInTerm,
-        Mutant::ProposalTakenTwice,
+        "truncate-without-conflict",
+        "acknowledge-before-sync",
+        "read-before-commit-in-term",
+        "proposal-taken-twice",
     ] {
         assert!(finds(mutant), "{mutant:?}");
     }

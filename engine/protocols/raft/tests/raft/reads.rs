@@ -4,7 +4,7 @@ use crate::{
     cluster::{live, strong},
     world::{ELECTION_TICKS, TICK, World},
 };
-use holdfast_raft::{Body, Event, Mutant, NodeId, ReadError, Role};
+use holdfast_raft::{Body, Event, NodeId, ReadError, Role};
 
 fn read(world: &mut World, id: NodeId, context: u64) {
     world
@@ -195,8 +195,9 @@ fn forwarded_read_over_the_pending_limit_is_rejected() {
 /// Between an election and the first commit of the term nobody knows what is committed.
 #[test]
 fn a_new_leader_reads_when_an_entry_of_its_term_is_committed() {
-    for mutant in [None, Some(Mutant::ReadBeforeCommitInTerm)] {
-        let mut world = World::new(3, |config| config.mutant = mutant);
+    for mutant in [None, Some("read-before-commit-in-term")] {
+        let _bug = holdfast_planted::select(mutant);
+        let mut world = World::new(3, |_| {});
         world.elect(1);
         world.propose(1, "a");
         world.stabilize();
@@ -250,8 +251,9 @@ fn a_node_that_may_have_promised_a_lease_gives_no_vote_after_a_restart() {
 /// Names of reads begin anew with a start of the node.
 #[test]
 fn read_response_from_before_a_restart_is_ignored() {
-    for (mutant, expected) in [(None, 3), (Some(Mutant::ReadNamesReused), 2)] {
-        let mut world = World::new(3, |config| config.mutant = mutant);
+    for (mutant, expected) in [(None, 3), (Some("read-names-reused"), 2)] {
+        let _bug = holdfast_planted::select(mutant);
+        let mut world = World::new(3, |_| {});
         world.elect(1);
         world.propose(1, "a");
         world.stabilize();

@@ -28,7 +28,6 @@ pub fn config(id: NodeId, membership: Membership) -> Config {
         check_quorum: false,
         lease_reads: false,
         max_clock_drift_ppm: 0,
-        mutant: None,
     }
 }
 
@@ -150,8 +149,8 @@ impl Node {
             match output {
                 Output::Event(event) => self.events.push(event),
                 Output::ReadReady { context, index } => self.reads.push((context, index)),
-                Output::ProposalRefused { number } => self.rejections.proposals.push(number),
-                Output::ReadRefused { context } => self.rejections.reads.push(context),
+                Output::ProposalRejected { number } => self.rejections.proposals.push(number),
+                Output::ReadRejected { context } => self.rejections.reads.push(context),
                 output => self.outputs.push_back(output),
             }
         }
@@ -301,8 +300,8 @@ impl World {
                 Output::Apply(entries) => done.applied.extend(entries),
                 Output::Event(_)
                 | Output::ReadReady { .. }
-                | Output::ProposalRefused { .. }
-                | Output::ReadRefused { .. } => unreachable!("taken before"),
+                | Output::ProposalRejected { .. }
+                | Output::ReadRejected { .. } => unreachable!("taken before"),
             }
         }
         done.sent.extend(promises);

@@ -2,17 +2,18 @@
 
 use super::{Failure, Node, counted, word};
 use clap::Args;
-use holdfast_api::units::{format_bytes, format_duration, parse_duration};
 use holdfast_cli::os::files::{Draft, is_directory, is_taken, real_path};
 use holdfast_client::{Call, Effect};
+use holdfast_gnutella::Sha1;
 use holdfast_gnutella_service::{
-    DownloadState, DownloadStatus, Magnet, Sha1, SourceState,
+    DownloadState, DownloadStatus, Magnet, SourceState,
     api::{
         self, DownloadName, DownloadQuery, DownloadRequest, GetDownload, RemoveDownload,
         StartDownload,
     },
     file_name,
 };
+use holdfast_units::{format_bytes, format_duration, parse_duration};
 use http::Method;
 use http_body_util::BodyExt;
 use serde::Serialize;

@@ -2,11 +2,11 @@
 
 use super::{Failure, Node, counted, word};
 use clap::Args;
-use holdfast_api::units::format_bytes;
 use holdfast_gnutella_service::{
     PeersStatus,
     api::{self, AddPeer, Nothing, PeerRequest, RemovePeer},
 };
+use holdfast_units::format_bytes;
 
 /// Show the node's connections, recent disconnects and failed connection attempts
 #[derive(Debug, Args)]

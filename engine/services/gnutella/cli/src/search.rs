@@ -2,11 +2,11 @@
 
 use super::{Failure, Node, counted};
 use clap::Args;
-use holdfast_api::units::{format_bytes, parse_duration};
 use holdfast_gnutella_service::{
     Found,
     api::{GetSearch, SearchName, SearchRequest, StartSearch},
 };
+use holdfast_units::{format_bytes, parse_duration};
 use std::{
     io::{self, IsTerminal},
     time::Duration,

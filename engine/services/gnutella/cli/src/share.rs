@@ -2,7 +2,6 @@
 
 use super::{Failure, Node, counted};
 use clap::Args;
-use holdfast_api::units::format_bytes;
 use holdfast_blobs::BlobId;
 use holdfast_cli::{os::files::absolute, progress::Progress};
 use holdfast_gnutella_service::{
@@ -12,6 +11,7 @@ use holdfast_gnutella_service::{
         UnshareRequest,
     },
 };
+use holdfast_units::format_bytes;
 use std::{
     path::{Path, PathBuf},
     time::Duration,

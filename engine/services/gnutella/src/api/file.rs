@@ -1,13 +1,14 @@
 //! The endpoint that serves the file of a finished download.
 
 use super::{READS, hash_of, service};
-use crate::{Sha1, download::read_part};
+use crate::download::read_part;
 use holdfast_api::{
     BrokenOff, Problem, ProblemKind as P, Query, ReplyBody,
     table::{
         Access, Call, Effect, Head, Kind, Operation, Parameter, ParameterLocation, Path, Reply,
     },
 };
+use holdfast_gnutella::Sha1;
 use holdfast_host::Entry;
 use http::{HeaderValue, Method, Response, header};
 use std::{path::PathBuf, time::Duration};
@@ -22,7 +23,7 @@ pub(super) const PATHS: &[Path] = &[Path {
     label: "gnutella",
     parameters: &[Parameter {
         name: "hash",
-        place: ParameterLocation::Path,
+        location: ParameterLocation::Path,
         kind: Kind::Text,
         about: "The SHA-1 of the file.",
     }],
@@ -37,7 +38,7 @@ pub(super) const PATHS: &[Path] = &[Path {
         types: None,
         request: None,
         reply: Reply::text("application/octet-stream", "The file's contents."),
-        refusals: &[&[P::NotFound, P::WrongStatus, P::Overloaded]],
+        errors: &[&[P::NotFound, P::WrongStatus, P::Overloaded]],
         run: |call| Box::pin(send(call)),
     }],
 }];

@@ -7,29 +7,30 @@ pub use file::file_path;
 pub use requests::*;
 
 use crate::{
-    DownloadStatus, Error, Gnutella, LinkStatus, Magnet, PeersStatus, Role, SearchStatus, Sha1,
-    Share, ShareStatus, SharedEntry,
+    DownloadStatus, Error, Gnutella, LinkStatus, Magnet, PeersStatus, Role, SearchStatus, Share,
+    ShareStatus, SharedEntry,
 };
 use holdfast_api::{
     HandlerFuture, Parts, Problem, ProblemKind as P, RequestContext, Scope, Typed, TypedResponse,
     call::cut,
     operations,
     page::{ListRequest, Page, PageRequest, Position},
-    table::{Operation, Path, Reply, Service, joined},
+    table::{Operation, Path, Reply, Routes, joined},
     typed_paths,
 };
+use holdfast_gnutella::Sha1;
 use http::Method;
 use serde::{Deserialize, Serialize};
 use std::{path::PathBuf, time::Duration};
 
 holdfast_api::export_service!(DEFINITION);
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: "gnutella",
     about: "This node's Gnutella service, enabled by `gnutella.listen`: file sharing, keyword search, and downloads by SHA-1.",
     paths: &joined::<{ TYPED.len() + file::PATHS.len() }>(TYPED, file::PATHS),
     page: Some(include_str!("../console.js")),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 const TYPED: &[Path] = typed_paths!("gnutella":

@@ -2,7 +2,6 @@
 
 use super::plan::SourceError;
 use crate::{
-    Mutant,
     names::printable,
     push,
     search::Source,
@@ -176,9 +175,7 @@ impl Fetcher {
             .map(content_range)
             .unwrap_or_default();
         let (span, total) = match head.status {
-            StatusCode::OK if planted!(self.shared.mutant, WholeTakenForRange) => {
-                (Some((start, size)), None)
-            }
+            StatusCode::OK if planted!("whole-taken-for-range") => (Some((start, size)), None),
             StatusCode::OK if range.0.is_none() => (Some((0, size)), number("content-length")),
             StatusCode::OK | StatusCode::PARTIAL_CONTENT | StatusCode::RANGE_NOT_SATISFIABLE => {
                 range

@@ -6,8 +6,8 @@ use super::{
     store::{Record, read_part},
 };
 use crate::{
-    DownloadState, Mutant, file_name, metrics::add, overlay::Attempt, search::Source,
-    service::Shared, tasks::Signal,
+    DownloadState, file_name, metrics::add, overlay::Attempt, search::Source, service::Shared,
+    tasks::Signal,
 };
 use bytes::Bytes;
 use holdfast_gnutella::Sha1;
@@ -75,11 +75,11 @@ impl Job {
         cancel: Signal,
         offers: mpsc::Receiver<Source>,
     ) -> Job {
-        let chunk_bytes = shared.section.piece_bytes;
+        let chunk_bytes = shared.section.chunk_bytes;
         let size = record
             .size
-            .filter(|_| record.piece_bytes == chunk_bytes && !record.pieces.is_empty());
-        let chunks = record.pieces.iter().filter_map(|&(number, checksum)| {
+            .filter(|_| record.chunk_bytes == chunk_bytes && !record.chunks.is_empty());
+        let chunks = record.chunks.iter().filter_map(|&(number, checksum)| {
             Some((
                 number,
                 Chunk {
@@ -145,7 +145,8 @@ impl Job {
                 }
                 Err(StopReason::Failed(error)) => {
                     tracing::warn!(%hash, error, "Gnutella download failed");
-                    (entry.state, entry.error) = (DownloadState::Failed, Some(error));
+                    entry.state = DownloadState::Failed;
+                    entry.error = Some(error);
                 }
                 Err(StopReason::Cancelled) => {
                     (entry.state, entry.error) = (
@@ -198,7 +199,7 @@ impl Job {
             self.report();
             let deadline = self
                 .progressed_at
-                .saturating_add(self.shared.section.download_patience);
+                .saturating_add(self.shared.section.download_timeout);
             if self.fetching.is_empty() && now >= deadline {
                 return Err(StopReason::Failed(self.stall_reason()));
             }
@@ -333,7 +334,8 @@ impl Job {
         };
         add(&shared.counters.downloaded_bytes, bytes.len() as u64);
         self.idle.insert(chunk_request.source, fetcher);
-        (self.progressed_at, self.search_pause) = (now, SEARCH_PAUSE.0);
+        self.progressed_at = now;
+        self.search_pause = SEARCH_PAUSE.0;
         if !self
             .plan
             .arrived(chunk_request, crc32c::crc32c(&bytes), elapsed)
@@ -363,7 +365,7 @@ impl Job {
         let size = self.size.expect("a complete file has a size");
         let mut hasher = sha1::Sha1::new();
         let mut lost = Vec::new();
-        for number in 0..size.div_ceil(shared.section.piece_bytes) {
+        for number in 0..size.div_ceil(shared.section.chunk_bytes) {
             if self.cancel.is_raised() {
                 return Err(StopReason::Cancelled);
             }
@@ -386,7 +388,7 @@ impl Job {
             self.plan.lost(&lost);
             return Ok(None);
         }
-        if Sha1(hasher.finalize().into()) != hash && !planted!(shared.mutant, HashUnchecked) {
+        if Sha1(hasher.finalize().into()) != hash && !planted!("download-unchecked") {
             tracing::warn!(%hash, "Gnutella download failed hash verification; repairing from other sources");
             add(&shared.counters.wrong_hashes, 1);
             self.plan.refuted();
@@ -429,8 +431,8 @@ impl Job {
         Record {
             name: self.name.clone(),
             size: self.size,
-            piece_bytes: self.shared.section.piece_bytes,
-            pieces: chunks
+            chunk_bytes: self.shared.section.chunk_bytes,
+            chunks: chunks
                 .map(|(number, chunk)| (*number, chunk.checksum))
                 .collect(),
             sources: self.plan.usable().cloned().collect(),
@@ -460,8 +462,11 @@ impl Job {
         let name = self.file_name();
         let sources = self.plan.statuses();
         self.shared.downloads.update(self.hash, |entry| {
-            (entry.state, entry.name, entry.sources) = (state, name, sources);
-            (entry.record.size, entry.bytes) = (self.size, self.plan.bytes);
+            entry.state = state;
+            entry.name = name;
+            entry.sources = sources;
+            entry.record.size = self.size;
+            entry.bytes = self.plan.bytes;
         });
     }
 }

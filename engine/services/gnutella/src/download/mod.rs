@@ -8,8 +8,7 @@ mod store;
 pub(crate) use store::{FINISHED, read_part};
 
 use crate::{
-    DownloadState, DownloadStatus, Error, Gnutella, RestartMutant, Settings, SourceStatus,
-    StartError, file_name,
+    DownloadState, DownloadStatus, Error, Gnutella, Settings, SourceStatus, StartError, file_name,
     search::Source,
     service::Shared,
     tasks::{Signal, lock, until},
@@ -55,7 +54,7 @@ impl Entry {
             Some(_) => (DownloadState::Done, size),
             None => (
                 DownloadState::Queued,
-                (record.pieces.len() as u64 * record.piece_bytes).min(size),
+                (record.chunks.len() as u64 * record.chunk_bytes).min(size),
             ),
         };
         let name = record.name.clone().unwrap_or_else(|| hash.to_string());
@@ -86,11 +85,10 @@ pub(crate) struct Downloads {
 impl Downloads {
     pub fn open(disk: &mut dyn Disk, settings: &Settings) -> Result<Downloads, StartError> {
         let store = Store {
-            folder: settings.folder.clone(),
-            mutant: settings.mutant,
+            directory: settings.directory.clone(),
         };
         let records = store.open(disk).map_err(|error| StartError::Disk {
-            path: store.folder.clone(),
+            path: store.directory.clone(),
             error,
         })?;
         let all = records
@@ -233,7 +231,7 @@ async fn add(shared: Arc<Shared>, hash: Sha1, name: Option<String>) -> Result<()
         None => Record::default(),
     };
     record.name = name.or(record.name);
-    if !planted!(shared.restart_mutant, RestartMutant::Downloads) {
+    if !planted!("queued-download-unsaved") {
         let store = downloads.store.clone();
         let copy = record.clone();
         let saved = shared

@@ -178,7 +178,9 @@ impl Plan {
     }
 
     fn set_target(&mut self, target: Option<Target>) {
-        (self.target, self.cursor, self.bytes) = (target, 0, 0);
+        self.target = target;
+        self.cursor = 0;
+        self.bytes = 0;
         self.sources
             .values_mut()
             .for_each(|known| known.fetching = None);
@@ -304,8 +306,11 @@ impl Plan {
             .sources
             .get_mut(&chunk_request.source)
             .expect("a fetching source is kept");
-        (known.fetching, known.failures, known.pace) = (None, 0, elapsed);
-        (known.state, known.note) = (SourceState::Ready, None);
+        known.fetching = None;
+        known.failures = 0;
+        known.pace = elapsed;
+        known.state = SourceState::Ready;
+        known.note = None;
         known.bytes += end - start;
         if known.evidence.len() < MAX_EVIDENCE {
             known.evidence.insert(chunk_request.chunk, checksum);
@@ -359,8 +364,9 @@ impl Plan {
             }
             SourceError::Failed(note) => (SourceState::Failing, backoff, note),
         };
-        (known.state, known.rests_until, known.note) =
-            (state, now.saturating_add(rest), Some(note));
+        known.state = state;
+        known.rests_until = now.saturating_add(rest);
+        known.note = Some(note);
     }
 
     /// Marks chunks that were lost on disk as missing.

@@ -7,7 +7,7 @@
 //! ```
 //! Chunks are not synced as they arrive. Their checksums reveal which ones were lost in a power failure.
 
-use crate::{Mutant, search::Source, stored};
+use crate::{search::Source, stored};
 use holdfast_gnutella::Sha1;
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
 use holdfast_planted::planted;
@@ -29,9 +29,9 @@ pub(super) struct Record {
     /// The name that the user gave.
     pub name: Option<String>,
     pub size: Option<u64>,
-    pub piece_bytes: u64,
+    pub chunk_bytes: u64,
     /// The indexes and checksums of the chunks.
-    pub pieces: Vec<(u64, u32)>,
+    pub chunks: Vec<(u64, u32)>,
     pub sources: Vec<Source>,
     /// The final name. It is set once the bytes are verified and synced.
     pub file: Option<String>,
@@ -39,8 +39,7 @@ pub(super) struct Record {
 
 #[derive(Clone)]
 pub(super) struct Store {
-    pub folder: PathBuf,
-    pub mutant: Option<Mutant>,
+    pub directory: PathBuf,
 }
 
 fn with_file<T>(
@@ -76,18 +75,18 @@ pub(crate) fn read_part(
 
 impl Store {
     pub fn partial(&self, hash: Sha1) -> PathBuf {
-        self.folder.join(PARTIAL).join(hash.to_string())
+        self.directory.join(PARTIAL).join(hash.to_string())
     }
 
     pub fn finished(&self, name: &str) -> PathBuf {
-        self.folder.join(FINISHED).join(name)
+        self.directory.join(FINISHED).join(name)
     }
 
     /// Creates the directories, including any that were deleted externally to free space.
     fn make_directories(&self, disk: &mut dyn Disk) -> io::Result<()> {
         [RECORDS, PARTIAL, FINISHED]
             .iter()
-            .try_for_each(|name| disk.create_dir(&self.folder.join(name)))
+            .try_for_each(|name| disk.create_dir(&self.directory.join(name)))
     }
 
     /// Removes the records of those finished downloads whose files are gone, and returns their hashes.
@@ -114,8 +113,8 @@ impl Store {
     pub fn open(&self, disk: &mut dyn Disk) -> io::Result<Vec<(Sha1, Record)>> {
         self.make_directories(disk)?;
         let mut all = Vec::new();
-        for name in disk.list(&self.folder.join(RECORDS))? {
-            let path = self.folder.join(RECORDS).join(&name);
+        for name in disk.list(&self.directory.join(RECORDS))? {
+            let path = self.directory.join(RECORDS).join(&name);
             let Ok(hash) = name.parse::<Sha1>() else {
                 remove(disk, &path)?;
                 continue;
@@ -139,13 +138,13 @@ impl Store {
                     remove(disk, &path)?;
                     continue;
                 }
-                record.pieces.clear();
+                record.chunks.clear();
             }
             all.push((hash, record));
         }
-        for name in disk.list(&self.folder.join(PARTIAL))? {
+        for name in disk.list(&self.directory.join(PARTIAL))? {
             if !all.iter().any(|(hash, _)| name.parse().ok() == Some(*hash)) {
-                remove(disk, &self.folder.join(PARTIAL).join(name))?;
+                remove(disk, &self.directory.join(PARTIAL).join(name))?;
             }
         }
         Ok(all)
@@ -166,7 +165,12 @@ impl Store {
     }
 
     pub fn save(&self, disk: &mut dyn Disk, hash: Sha1, record: &Record) -> io::Result<()> {
-        stored::save(disk, &self.folder.join(RECORDS), &hash.to_string(), record)
+        stored::save(
+            disk,
+            &self.directory.join(RECORDS),
+            &hash.to_string(),
+            record,
+        )
     }
 
     pub fn write(&self, disk: &mut dyn Disk, hash: Sha1, at: u64, bytes: &[u8]) -> io::Result<()> {
@@ -192,14 +196,14 @@ impl Store {
     ) -> io::Result<String> {
         with_file(disk, &self.partial(hash), OpenMode::Create, |disk, file| {
             disk.set_len(file, size)?;
-            if planted!(self.mutant, NamedUnsynced) {
+            if planted!("download-named-unsynced") {
                 Ok(())
             } else {
                 disk.sync(file)
             }
         })?;
         self.make_directories(disk)?;
-        disk.sync_dir(&self.folder.join(PARTIAL))?;
+        disk.sync_dir(&self.directory.join(PARTIAL))?;
         let (stem, extension) = name.split_at(name.rfind('.').unwrap_or(name.len()));
         let others = (1..100).map(|number| format!("{stem}-{hash}-{number}{extension}"));
         let mut names = [name.to_owned()].into_iter().chain(others);
@@ -220,17 +224,17 @@ impl Store {
 
     fn rename(&self, disk: &mut dyn Disk, hash: Sha1, name: &str) -> io::Result<()> {
         disk.rename(&self.partial(hash), &self.finished(name))?;
-        disk.sync_dir(&self.folder.join(FINISHED))?;
-        disk.sync_dir(&self.folder.join(PARTIAL))
+        disk.sync_dir(&self.directory.join(FINISHED))?;
+        disk.sync_dir(&self.directory.join(PARTIAL))
     }
 
     pub fn remove(&self, disk: &mut dyn Disk, hash: Sha1, file: Option<&str>) -> io::Result<()> {
         if let Some(name) = file {
             remove(disk, &self.finished(name))?;
-            disk.sync_dir(&self.folder.join(FINISHED))?;
+            disk.sync_dir(&self.directory.join(FINISHED))?;
         }
         remove(disk, &self.partial(hash))?;
-        remove(disk, &self.folder.join(RECORDS).join(hash.to_string()))?;
-        disk.sync_dir(&self.folder.join(RECORDS))
+        remove(disk, &self.directory.join(RECORDS).join(hash.to_string()))?;
+        disk.sync_dir(&self.directory.join(RECORDS))
     }
 }

@@ -456,7 +456,7 @@ impl Overlay {
         page.counter(
             "holdfast_gnutella_queries_answered_total",
             "Queries that matched the node's own files.",
-            counts.answered as f64,
+            counts.responded as f64,
         );
     }
 }

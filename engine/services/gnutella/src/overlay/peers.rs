@@ -1,7 +1,7 @@
 //! The hosts that the node connects to: configured, added and cached ones.
 
 use crate::{
-    EndedLink, Error, Gnutella, LinkStatus, PeersStatus, RestartMutant, Role, StartError,
+    EndedLink, Error, Gnutella, LinkStatus, PeersStatus, Role, StartError,
     config::{InvalidPeer, MAX_PEERS, split_peer},
     service::Shared,
     stored,
@@ -146,7 +146,7 @@ async fn save_added(
     added: &mut BTreeSet<String>,
     edited: BTreeSet<String>,
 ) -> Result<(), Error> {
-    if planted!(shared.restart_mutant, RestartMutant::Peers) {
+    if planted!("added-peers-unsaved") {
         *added = edited;
         return Ok(());
     }
@@ -234,7 +234,7 @@ impl Gnutella {
             is_incoming: peer.is_incoming,
             has_table: peer.has_table,
             seconds: age(peer.since),
-            silent_seconds: age(peer.heard),
+            silent_seconds: age(peer.last_received),
             received_bytes: peer.received,
             sent_bytes: peer.sent,
         };

@@ -11,7 +11,7 @@ pub use origin::BlobStore;
 pub(crate) use origin::Origin;
 
 use crate::{
-    Error, Gnutella, RestartMutant, Settings, ShareStatus, SharedEntry, StartError,
+    Error, Gnutella, Settings, ShareStatus, SharedEntry, StartError,
     service::Shared,
     stored,
     tasks::{lock, until},
@@ -96,8 +96,8 @@ pub(crate) struct Shares {
 
 impl Shares {
     pub fn open(disk: &mut dyn Disk, settings: &Settings) -> Result<Shares, StartError> {
-        let directory = &settings.folder;
-        let path = settings.folder.join(SHARES);
+        let directory = &settings.directory;
+        let path = settings.directory.join(SHARES);
         if disk.describe(&directory.join(MARK)).is_err() {
             let marked = disk
                 .create_dir(directory)
@@ -119,7 +119,7 @@ impl Shares {
             )
         });
         let added = added.unwrap_or_default();
-        let directories = settings.section.folders.iter();
+        let directories = settings.section.directories.iter();
         let configured =
             BTreeSet::from_iter(directories.map(|path| Share::Path(path.components().collect())));
         let all = configured
@@ -172,7 +172,7 @@ pub fn check_directories(
 ) -> Vec<String> {
     let failure = |root: &PathBuf| {
         Some(format!(
-            "gnutella.folders: {} cannot be shared: {}",
+            "gnutella.directories: {} cannot be shared: {}",
             root.display(),
             check_root(disk, root, private_signs).err()?
         ))
@@ -221,7 +221,7 @@ async fn edit(
     let mut edited = added.clone();
     change(&mut edited)?;
     let must_save = edited != *added || lock(&shares.state).lost.is_some();
-    if must_save && !planted!(shared.restart_mutant, RestartMutant::Shares) {
+    if must_save && !planted!("shares-unsaved") {
         let directory = shared.directory.clone();
         let copy = edited.clone();
         let saved = shared
@@ -242,7 +242,8 @@ async fn edit(
     for share in &edited {
         state.all.entry(share.clone()).or_default();
     }
-    (state.requested, state.lost) = (state.requested + 1, None);
+    state.requested = state.requested + 1;
+    state.lost = None;
     *added = edited;
     shares.changed.notify_waiters();
     Ok(())

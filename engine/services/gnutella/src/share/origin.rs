@@ -1,6 +1,6 @@
 //! The file or blob that backs a shared file.
 
-use crate::{Mutant, service::Shared};
+use crate::service::Shared;
 use bytes::Bytes;
 use holdfast_gnutella::Sha1;
 use holdfast_host::{BoxFuture, Disk, Entry, OpenMode, UnixTime, read_exact_at};
@@ -61,7 +61,7 @@ impl Origin {
                 modified,
             } => {
                 let expected = Some(Entry::File { bytes, modified });
-                let expected = expected.filter(|_| !planted!(shared.mutant, ChangedFileServed));
+                let expected = expected.filter(|_| !planted!("changed-file-served"));
                 shared
                     .host
                     .blocking(move |disk| read_version(disk, &path, expected, at, length))

@@ -285,7 +285,8 @@ impl Scanner {
                 tracing::warn!(%share, count = skipped.count, first = skipped.reasons.first(), "skipped files in a Gnutella share");
             }
             let is_same = known.items.iter().map(identity).eq(items.iter().map(identity));
-            (known.items, known.skipped) = (items.into(), skipped.clone());
+            known.items = items.into();
+            known.skipped = skipped.clone();
             is_same
         });
         lock(&self.shared.shares.state).is_published &= is_same != Some(false);

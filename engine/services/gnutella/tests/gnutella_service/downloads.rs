@@ -94,7 +94,7 @@ fn download_from_only_a_dishonest_source_fails_and_leaves_no_file() {
     let world = World::new();
     let file = content(LENGTH);
     let hub = world.start("hub", |section| {
-        section.download_patience = Duration::from_millis(300)
+        section.download_timeout = Duration::from_millis(300)
     });
     let _dishonest = world.front("liar", &hub, &file, |start, end| {
         part(&vec![1; LENGTH], start, end)
@@ -241,7 +241,7 @@ fn download_over_quota_fails_and_names_the_config_key() {
     let world = World::new();
     let file = content(LENGTH);
     let hub = world.start("hub", |section| {
-        (section.download_bytes, section.download_patience) = (1000, Duration::from_millis(100))
+        (section.download_bytes, section.download_timeout) = (1000, Duration::from_millis(100))
     });
     let _sharer = world.sharer("one", &hub, &file, |_| {});
     world.find(&hub, 1);

@@ -131,7 +131,7 @@ fn a_corrupt_list_and_a_missing_directory_are_reported_until_they_are_fixed() {
     let world = World::new();
     world.write("node/shares", b"damaged");
     let node = world.start("node", |section| {
-        section.folders = vec![world.path("files")]
+        section.directories = vec![world.path("files")]
     });
     assert_eq!(node.warnings().len(), 2, "{:?}", node.warnings());
     world.write("files/a.txt", b"one");

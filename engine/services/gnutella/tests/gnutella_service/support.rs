@@ -1,7 +1,8 @@
 //! Nodes for tests, and sources that misbehave.
 
+use holdfast_gnutella::Sha1;
 use holdfast_gnutella_service::{
-    DownloadState, DownloadStatus, Found, Gnutella, GnutellaSection, Role, Settings, Sha1, Share,
+    DownloadState, DownloadStatus, Found, Gnutella, GnutellaSection, Role, Settings, Share,
 };
 use holdfast_host::{Host, tokio_host};
 use sha1::Digest;
@@ -59,7 +60,7 @@ impl World {
     pub fn settings(&self, name: &str) -> Settings {
         let section = GnutellaSection {
             listen: "127.0.0.1:0".parse().ok(),
-            piece_bytes: CHUNK as u64,
+            chunk_bytes: CHUNK as u64,
             ..GnutellaSection::default()
         };
         Settings::new(section, self.path(name))
@@ -83,7 +84,8 @@ impl World {
         configure: impl FnOnce(&mut GnutellaSection),
     ) -> Gnutella {
         let node = self.start(name, |section| {
-            (section.role, section.peers) = (Role::Leaf, vec![hub.address().to_string()]);
+            section.role = Role::Leaf;
+            section.peers = vec![hub.address().to_string()];
             configure(section);
         });
         wait_for("a link", || !node.peers().links.is_empty());
@@ -100,7 +102,7 @@ impl World {
     ) -> Gnutella {
         self.write(&format!("{name}-files/quiet river.ogg"), bytes);
         self.leaf(name, hub, |section| {
-            section.folders = vec![self.path(&format!("{name}-files"))];
+            section.directories = vec![self.path(&format!("{name}-files"))];
             configure(section);
         })
     }

@@ -9,7 +9,7 @@ const FILE: &[u8] = b"0123456789";
 fn start(world: &World, slots: usize) -> (Gnutella, String) {
     world.write("files/a b+c.txt", FILE);
     let node = world.start("node", |section| {
-        (section.folders, section.upload_slots) = (vec![world.path("files")], slots)
+        (section.directories, section.upload_slots) = (vec![world.path("files")], slots)
     });
     (node, format!("/uri-res/N2R?{}", hash(FILE).urn()))
 }

@@ -1,22 +1,21 @@
+use crate::client::{BlobsClient, DhtClient};
 use clap::{Args, Subcommand};
-use holdfast_api::ProblemKind;
+use holdfast_api::{ProblemKind, client::FileContent};
 use holdfast_blobs::{BlobId, FetchSettings, fetch, measure};
+use holdfast_blobs_server::wire::BlobReply;
 use holdfast_cli::{
     Connection, Failure,
     os::{self, Destination, without_parents},
     print_json,
     table::Table,
 };
-use holdfast_client::{
-    Client, ClientError, FileContent,
-    wire::{
-        blobs::BlobReply,
-        dht::{DhtKept, kind},
-    },
-};
+use holdfast_client::{Client, ClientError};
 use holdfast_host::Host;
 use holdfast_http::{Client as HttpClient, ClientConfig, tls::Roots};
-use holdfast_peers::RepublishKind;
+use holdfast_peers::{
+    RepublishKind,
+    api::types::{DhtRepublished, kind},
+};
 use serde::Serialize;
 use std::{
     io::{self, Write},
@@ -67,7 +66,7 @@ pub struct Get {
     providers: Vec<SocketAddr>,
     /// Maximum blob size to accept
     #[arg(long, value_name = "SIZE", default_value = "64MiB",
-          value_parser = holdfast_api::units::parse_bytes)]
+          value_parser = holdfast_units::parse_bytes)]
     max_bytes: u64,
 }
 
@@ -129,7 +128,7 @@ impl Put {
         let id = info.id.to_string();
         let stored = match client.put_blob_file(FileContent { path, bytes }).await {
             // A full store may already have this blob.
-            Err(ClientError::Refused(problem))
+            Err(ClientError::Rejected(problem))
                 if problem.kind == ProblemKind::QuotaReached && client.has_blob(info.id).await =>
             {
                 BlobReply::from(info)
@@ -151,14 +150,14 @@ async fn announced(host: &Host, client: &Client, id: BlobId) -> Result<(), Failu
     let mut pause = POLL_INTERVALS.0;
     while host.now() < until {
         let republished = match client.dht_republished().await {
-            Ok(reply) => reply.kept,
+            Ok(reply) => reply.republished,
             // The DHT is disabled on the node, so clients fetch its blobs by address.
-            Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::NotFound => {
+            Err(ClientError::Rejected(problem)) if problem.kind == ProblemKind::NotFound => {
                 return Ok(());
             }
             Err(error) => return Err(error.into()),
         };
-        let is_it = |republished: &&DhtKept| {
+        let is_it = |republished: &&DhtRepublished| {
             republished.target == id.key() && republished.kind == kind(RepublishKind::Peer)
         };
         match republished

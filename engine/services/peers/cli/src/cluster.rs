@@ -1,9 +1,13 @@
+use crate::client::DhtClient;
 use clap::{Args, Subcommand};
 use holdfast_cli::{Connection, Failure, os::write_secret, print_json};
-use holdfast_client::wire::dht::{DhtClusterReply, DhtMember};
 use holdfast_cluster::config::ClusterSection;
-use holdfast_discovery::{ClusterKey, ClusterSecret, ItemName, Roster, seed_digits};
+use holdfast_discovery::api::DhtClusterReply;
 use holdfast_host::Host;
+use holdfast_peers::{
+    api::types::DhtMember,
+    cluster::{ClusterKey, ClusterSecret, ItemName, Roster, seed_digits},
+};
 use rand_chacha::rand_core::Rng;
 use serde::Serialize;
 use std::{

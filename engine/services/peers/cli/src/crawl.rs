@@ -1,8 +1,9 @@
+use crate::client::DhtClient;
 use clap::Args;
 use holdfast_cli::{Failure, print_json};
-use holdfast_client::{Client, wire::dht::DhtNode};
+use holdfast_client::Client;
 use holdfast_host::Host;
-use holdfast_peers::{CrawlLimits, NodeContact};
+use holdfast_peers::{CrawlLimits, NodeContact, api::types::DhtNode};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::{
     io::{self, Write},
@@ -59,7 +60,7 @@ impl Crawl {
                 )));
             };
             let closest: Vec<NodeContact> = report.closest.into_iter().map(Into::into).collect();
-            let responsive = report.hops.iter().filter(|hop| hop.answered_us.is_some());
+            let responsive = report.hops.iter().filter(|hop| hop.responded_us.is_some());
             let contacts = responsive.map(|hop| NodeContact {
                 id: hop.id,
                 address: hop.address,

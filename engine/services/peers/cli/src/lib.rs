@@ -2,21 +2,17 @@
 #![allow(missing_docs, reason = "clap turns doc comments into help")]
 
 mod blob;
+pub mod client;
 mod cluster;
 mod crawl;
 mod show;
 mod target;
 
+use crate::client::DhtClient;
 use clap::{Args, Subcommand, ValueEnum};
-use holdfast_api::ProblemKind;
+use holdfast_api::{ProblemKind, Value};
 use holdfast_cli::{Connection, Failure, finish, print_json, read_credential};
-use holdfast_client::{
-    Client, ClientError,
-    wire::{
-        Value,
-        dht::{DhtAnnounceRequest, DhtPutRequest, DhtSigned, DhtStoredReply},
-    },
-};
+use holdfast_client::{Client, ClientError};
 use holdfast_host::Host;
 use holdfast_kademlia::{
     Id,
@@ -24,7 +20,10 @@ use holdfast_kademlia::{
     item::{SecretKey, mutable_target},
     magnet::Magnet,
 };
-use holdfast_peers::{NewItem, RepublishKind};
+use holdfast_peers::{
+    NewItem, RepublishKind,
+    api::types::{DhtAnnounceRequest, DhtPutRequest, DhtSigned, DhtStoredReply},
+};
 use std::{
     io::{self, Read, Write},
     num::NonZeroU16,
@@ -52,7 +51,8 @@ pub enum Dht {
     /// Sample the info-hashes known to nodes near an ID
     Sample(Target),
     /// List the items and announcements that the node republishes
-    Kept,
+    #[command(name = "kept")]
+    Republished,
     /// Stop republishing an item or announcement
     Forget(Forget),
     Crawl(crawl::Crawl),
@@ -186,7 +186,7 @@ async fn execute(host: &Host, dht: Dht, connection: &Connection) -> Result<(), F
         }
         Dht::Peers(peers) => show::peers(&client.dht_peers(peers.target).await?, is_json)?,
         Dht::Sample(sample) => show::samples(&client.dht_samples(sample.target).await?, is_json)?,
-        Dht::Kept => show::republished(&client.dht_republished().await?, is_json)?,
+        Dht::Republished => show::republished(&client.dht_republished().await?, is_json)?,
         Dht::Forget(forget) => {
             let kind = match forget.kind {
                 Kind::Peer => RepublishKind::Peer,
@@ -213,7 +213,7 @@ fn stored(reply: &DhtStoredReply, is_json: bool) -> Result<(), Failure> {
     } else {
         let mut out = io::stdout().lock();
         writeln!(out, "{}\tstored by {}", reply.target, reply.stored)?;
-        for rejection in &reply.refusals {
+        for rejection in &reply.rejections {
             let description = match rejection.code {
                 0 => "no response".to_owned(),
                 301 => "rejected with 301: compare-and-swap mismatch".to_owned(),
@@ -223,7 +223,7 @@ fn stored(reply: &DhtStoredReply, is_json: bool) -> Result<(), Failure> {
             writeln!(out, "{description}\t{}", rejection.nodes)?;
         }
     }
-    let rejections = reply.refusals.iter();
+    let rejections = reply.rejections.iter();
     let outdated = rejections.filter(|rejection| matches!(rejection.code, 301 | 302));
     let outdated: u64 = outdated.map(|rejection| rejection.nodes).sum();
     match reply.stored {
@@ -286,7 +286,7 @@ async fn next(client: &Client, target: Id, salt: &[u8]) -> Result<(i64, Option<i
             })?;
             Ok((next, Some(sequence)))
         }
-        Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::NotFound => {
+        Err(ClientError::Rejected(problem)) if problem.kind == ProblemKind::NotFound => {
             Ok((1, None))
         }
         Err(error) => Err(error.into()),

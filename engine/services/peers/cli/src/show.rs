@@ -1,11 +1,11 @@
 //! Prints DHT responses as text or JSON.
 
 use holdfast_cli::{print_json, readable, table::Table};
-use holdfast_client::wire::dht::{
-    DhtFamily, DhtItemReply, DhtKeptReply, DhtLookupReply, DhtNodesReply, DhtPeersReply, DhtReport,
-    DhtSamplesReply, DhtStatusReply,
-};
 use holdfast_kademlia::bencode::{Decoder, Value as Bencode};
+use holdfast_peers::api::types::{
+    DhtFamily, DhtItemReply, DhtLookupReply, DhtNodesReply, DhtPeersReply, DhtReport,
+    DhtRepublishedReply, DhtSamplesReply, DhtStatusReply,
+};
 use std::io::{self, Write};
 
 pub fn status(reply: &DhtStatusReply, is_json: bool) -> io::Result<()> {
@@ -52,7 +52,7 @@ pub fn status(reply: &DhtStatusReply, is_json: bool) -> io::Result<()> {
         "lookups   {}, {} timed out, {} in flight",
         traffic.lookups, traffic.timed_out, reply.lookups
     )?;
-    writeln!(out, "keeps     {}", reply.kept)?;
+    writeln!(out, "keeps     {}", reply.republished)?;
     let is_isolated = |family: &DhtFamily| family.good + family.questionable == 0;
     if reply.families.iter().all(is_isolated) {
         writeln!(
@@ -95,15 +95,15 @@ fn write_report(out: &mut impl Write, report: &DhtReport) -> io::Result<()> {
     )?;
     for (index, hop) in report.hops.iter().enumerate() {
         let from = hop.named_by.map_or("-".to_owned(), |by| by.to_string());
-        let elapsed = match hop.answered_us {
+        let elapsed = match hop.responded_us {
             Some(responded_at) => {
-                format!("{:.1}", millis(responded_at.saturating_sub(hop.asked_us)))
+                format!("{:.1}", millis(responded_at.saturating_sub(hop.queried_us)))
             }
             None => "dead".to_owned(),
         };
         let id = hop.id;
         let address = hop.address.to_string();
-        let at = millis(hop.asked_us);
+        let at = millis(hop.queried_us);
         writeln!(
             out,
             "  {index:>3}  {from:>4}  {id}  {address:<21}  {at:>6.1}  {elapsed:>9}"
@@ -176,12 +176,12 @@ pub fn samples(reply: &DhtSamplesReply, is_json: bool) -> io::Result<()> {
     Table::new("INFO-HASH\tFROM\tSAMPLE").print(&rows)
 }
 
-pub fn republished(reply: &DhtKeptReply, is_json: bool) -> io::Result<()> {
+pub fn republished(reply: &DhtRepublishedReply, is_json: bool) -> io::Result<()> {
     if is_json {
         return print_json(reply);
     }
     let mut rows = String::new();
-    for entry in &reply.kept {
+    for entry in &reply.republished {
         let stored = entry
             .stored
             .map_or("-".to_owned(), |count| count.to_string());

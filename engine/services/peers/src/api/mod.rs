@@ -15,8 +15,8 @@ use holdfast_kademlia::{
 use http::{Response, StatusCode};
 use std::collections::BTreeSet;
 use types::{
-    DhtAnnounceRequest, DhtFamily, DhtItemReply, DhtKeptReply, DhtLookupReply, DhtNodesReply,
-    DhtPeersReply, DhtPutRequest, DhtRejection, DhtSample, DhtSamplesReply, DhtSigned,
+    DhtAnnounceRequest, DhtFamily, DhtItemReply, DhtLookupReply, DhtNodesReply, DhtPeersReply,
+    DhtPutRequest, DhtRejection, DhtRepublishedReply, DhtSample, DhtSamplesReply, DhtSigned,
     DhtStatusReply, DhtStoredReply,
 };
 
@@ -54,7 +54,7 @@ impl DhtApi {
             families: families.collect(),
             traffic: (&status.traffic).into(),
             lookups: status.lookups as u64,
-            kept: status.kept as u64,
+            republished: status.republished as u64,
         }))
     }
 
@@ -168,7 +168,9 @@ impl DhtApi {
         Query::parse(call.head.uri.query())?.finish()?;
         let entries = self.dht()?.republished().await.map_err(unfound)?;
         let entries = entries.iter().map(Into::into).collect();
-        Ok(json_reply(&DhtKeptReply { kept: entries }))
+        Ok(json_reply(&DhtRepublishedReply {
+            republished: entries,
+        }))
     }
 
     pub(super) async fn dht_forget_peer(
@@ -270,7 +272,7 @@ fn signed(signed: DhtSigned) -> Result<SignedPut, Problem> {
 
 fn stored_reply(outcome: &Outcome) -> DhtStoredReply {
     let mut rejections: Vec<DhtRejection> = Vec::new();
-    for (code, nodes) in outcome.reports.iter().flat_map(|report| &report.refusals) {
+    for (code, nodes) in outcome.reports.iter().flat_map(|report| &report.rejections) {
         match rejections.iter_mut().find(|known| known.code == *code) {
             Some(known) => known.nodes += u64::from(*nodes),
             None => rejections.push(DhtRejection {
@@ -282,7 +284,7 @@ fn stored_reply(outcome: &Outcome) -> DhtStoredReply {
     DhtStoredReply {
         target: outcome.target,
         stored: outcome.stored().into(),
-        refusals: rejections,
+        rejections,
     }
 }
 
@@ -313,7 +315,7 @@ fn problem(error: DhtError, request_kind: RequestKind) -> Problem {
         DhtError::TimedOut => ProblemKind::ReadTimeout,
         DhtError::Stopped => ProblemKind::Unavailable,
         DhtError::KeepsEnough => ProblemKind::QuotaReached,
-        DhtError::NoSuchNode(_) | DhtError::TooManyNodes | DhtError::NotKept => {
+        DhtError::NoSuchNode(_) | DhtError::TooManyNodes | DhtError::NotRepublishable => {
             ProblemKind::Internal
         }
     };

@@ -2,21 +2,21 @@
 
 use super::dht;
 use super::types::{
-    DhtAnnounceRequest, DhtItemReply, DhtKeptReply, DhtLookupReply, DhtNodesReply, DhtPeersReply,
-    DhtPutRequest, DhtSamplesReply, DhtStatusReply, DhtStoredReply,
+    DhtAnnounceRequest, DhtItemReply, DhtLookupReply, DhtNodesReply, DhtPeersReply, DhtPutRequest,
+    DhtRepublishedReply, DhtSamplesReply, DhtStatusReply, DhtStoredReply,
 };
 use holdfast_api::{
     ProblemKind as P, Scope,
     table::{
         Access, BodyLimit, Content, Effect, Head, Kind, Operation, Parameter, ParameterLocation,
-        Path, Reply, RequestBody, Run, Service, schema_of,
+        Path, Reply, RequestBody, Routes, Run, schema_of,
     },
 };
 use http::Method;
 
 holdfast_api::export_service!(DEFINITION);
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: "dht",
     about: "This node's part in the BitTorrent DHT (BEP 5, BEP 44, BEP 51), if enabled under `[dht]` in its configuration. \
      DHT state is local to the node; the cluster does not replicate it.",
@@ -83,12 +83,12 @@ const DEFINITION: Service = Service {
         },
     ],
     page: Some(include_str!("../console.js")),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 const TARGET: Parameter = Parameter {
     name: "target",
-    place: ParameterLocation::Path,
+    location: ParameterLocation::Path,
     kind: Kind::Digits(40),
     about: "A torrent's info-hash or an item ID: 40 hexadecimal digits.",
 };
@@ -121,7 +121,7 @@ const fn read(
         parameters,
         request: None,
         reply,
-        refusals: &[NONE, SEARCHED],
+        errors: &[NONE, SEARCHED],
         run,
     }
 }
@@ -177,7 +177,7 @@ const REPUBLISHED: Operation = read(
         "List the items and announcements that the node republishes",
     ),
     &[],
-    Reply::json::<DhtKeptReply>("The republished items and announcements."),
+    Reply::json::<DhtRepublishedReply>("The republished items and announcements."),
     |call| Box::pin(dht(&call).dht_republished(call)),
 );
 
@@ -198,7 +198,7 @@ const PUT: Operation = Operation {
     reply: Reply::json::<DhtStoredReply>(
         "The number of nodes that stored the item, which may be zero.",
     ),
-    refusals: &[NONE, STORED],
+    errors: &[NONE, STORED],
     run: |call| Box::pin(dht(&call).dht_put(call)),
 };
 
@@ -219,7 +219,7 @@ const ANNOUNCE: Operation = Operation {
     reply: Reply::json::<DhtStoredReply>(
         "The number of nodes that stored the announcement, which may be zero.",
     ),
-    refusals: &[NONE, STORED],
+    errors: &[NONE, STORED],
     run: |call| Box::pin(dht(&call).dht_announce(call)),
 };
 
@@ -237,7 +237,7 @@ const fn forget((id, summary): (&'static str, &'static str), run: Run) -> Operat
         reply: Reply::nothing(
             "The entry is no longer republished. Other nodes keep it until it expires.",
         ),
-        refusals: &[NONE, &[P::ReadTimeout, P::Internal]],
+        errors: &[NONE, &[P::ReadTimeout, P::Internal]],
         run,
     }
 }

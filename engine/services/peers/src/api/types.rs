@@ -11,8 +11,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{net::SocketAddr, num::NonZeroU16, time::Duration};
 
-pub use crate::compat::types_aliases::*;
-
 /// The node's DHT status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtStatusReply {
@@ -26,7 +24,8 @@ pub struct DhtStatusReply {
     /// The number of client lookups in flight.
     pub lookups: u64,
     /// The number of announcements and items that the node republishes.
-    pub kept: u64,
+    #[serde(rename = "kept")]
+    pub republished: u64,
 }
 
 /// The node's status in one address family.
@@ -46,7 +45,8 @@ pub struct DhtFamily {
     /// Contacts that fail to respond.
     pub bad: u64,
     /// Contacts in the replacement cache.
-    pub spares: u64,
+    #[serde(rename = "spares")]
+    pub replacements: u64,
     /// Buckets in the routing table.
     pub buckets: u64,
     /// Lookups in flight, including routing table maintenance.
@@ -140,10 +140,12 @@ pub struct DhtHop {
     /// The zero-based index of the lookup path.
     pub path: u64,
     /// The time of the query, in microseconds since the lookup started.
-    pub asked_us: u64,
+    #[serde(rename = "asked_us")]
+    pub queried_us: u64,
     /// The time of the response, in microseconds since the lookup started. Absent if the node did not respond.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub answered_us: Option<u64>,
+    #[serde(rename = "answered_us")]
+    pub responded_us: Option<u64>,
 }
 
 /// An item that was found. Its hash or signature has been verified.
@@ -209,7 +211,8 @@ pub struct DhtStoredReply {
     /// The number of nodes that acknowledged the write.
     pub stored: u64,
     /// The nodes that did not store the entry, grouped by error.
-    pub refusals: Vec<DhtRejection>,
+    #[serde(rename = "refusals")]
+    pub rejections: Vec<DhtRejection>,
 }
 
 /// The nodes that did not store an entry for the same reason.
@@ -269,14 +272,17 @@ pub struct DhtSample {
 
 /// The items and announcements that the node republishes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct DhtKeptReply {
+#[schemars(rename = "DhtKeptReply")]
+pub struct DhtRepublishedReply {
     /// The entries.
-    pub kept: Vec<DhtKept>,
+    #[serde(rename = "kept")]
+    pub republished: Vec<DhtRepublished>,
 }
 
 /// An item or announcement that the node republishes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct DhtKept {
+#[schemars(rename = "DhtKept")]
+pub struct DhtRepublished {
     /// `peer` or `item`.
     pub kind: String,
     /// The torrent's info-hash or the item ID.
@@ -329,8 +335,8 @@ impl From<&Hop> for DhtHop {
             address: hop.node.address,
             named_by: hop.named_by.map(|by| by as u64),
             path: hop.path.into(),
-            asked_us: micros(hop.asked_after),
-            answered_us: hop.answered_after.map(micros),
+            queried_us: micros(hop.queried_after),
+            responded_us: hop.responded_after.map(micros),
         }
     }
 }
@@ -361,7 +367,7 @@ impl DhtFamily {
             good: table.good as u64,
             questionable: table.questionable as u64,
             bad: table.bad as u64,
-            spares: table.spares as u64,
+            replacements: table.replacements as u64,
             buckets: table.buckets as u64,
             lookups: status.lookups as u64,
             queries: status.queries as u64,
@@ -385,9 +391,9 @@ impl From<&Traffic> for DhtTraffic {
     }
 }
 
-impl From<&RepublishStatus> for DhtKept {
+impl From<&RepublishStatus> for DhtRepublished {
     fn from(status: &RepublishStatus) -> Self {
-        DhtKept {
+        DhtRepublished {
             kind: kind(status.kind).to_owned(),
             target: status.target,
             port: status.port,

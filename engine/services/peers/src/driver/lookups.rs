@@ -2,7 +2,7 @@
 
 use super::{Driver, SWEEP_INTERVAL, multihoming::MAX_TURNS};
 use crate::{
-    Family, FoundItem, Mutant, Outcome, Via,
+    Family, FoundItem, Outcome, Via,
     error::DhtError,
     handle::Start,
     local::{AddressFamily, FamilyState, Local},
@@ -86,7 +86,7 @@ impl Driver {
         if !keep {
             return Ok(None);
         }
-        Republisher::kind(request).ok_or(DhtError::NotKept)?;
+        Republisher::kind(request).ok_or(DhtError::NotRepublishable)?;
         request.target().map_err(DhtError::Invalid)?;
         match self.keep_by(now, publisher, request) {
             Some(keep) => Ok(Some(keep)),
@@ -107,7 +107,7 @@ impl Driver {
 
     /// Republishes an entry.
     pub(super) fn renew(&mut self, now: Nanos, key: EntryId, request: Request) {
-        if planted!(self.mutant, NeverRenewed) {
+        if planted!("never-renewed") {
             return;
         }
         let pending = Pending {

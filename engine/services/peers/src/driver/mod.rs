@@ -4,7 +4,7 @@ mod lookups;
 mod multihoming;
 
 use crate::{
-    Mutant, NodeContact, Settings, Status, Traffic, Via,
+    NodeContact, Settings, Status, Traffic, Via,
     direct::{Datagram, Direct},
     error::DhtError,
     handle::{Command, LocalInfo},
@@ -51,7 +51,6 @@ const SHORTEST_SLEEP: Nanos = 1_000_000;
 pub(crate) struct Driver {
     host: Host,
     time: Time,
-    mutant: Option<Mutant>,
     locals: Vec<Local>,
     /// Ids and addresses of the local nodes, shared with handles.
     known: Arc<[LocalInfo]>,
@@ -97,7 +96,7 @@ impl Driver {
     ) -> Driver {
         let nanos = |duration: Duration| u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
         let save_interval = nanos(settings.save_interval);
-        let time = Time::new(&host, settings.mutant);
+        let time = Time::new(&host);
         Driver {
             direct: settings.is_direct.then(|| Direct::of(&locals)),
             locals,
@@ -114,7 +113,7 @@ impl Driver {
             pending: BTreeMap::new(),
             spaced: BTreeMap::new(),
             next_number: 0,
-            lookup_timeout: nanos(settings.patience),
+            lookup_timeout: nanos(settings.lookup_timeout),
             sweep_at: Nanos::MAX,
             isolation_warning_at: if settings.bootstrap.is_empty() {
                 Nanos::MAX
@@ -134,7 +133,6 @@ impl Driver {
             sleep: None,
             helper: None,
             time,
-            mutant: settings.mutant,
             host,
         }
     }
@@ -460,7 +458,7 @@ impl Driver {
                     nodes: self.locals.iter().map(|local| local.status(now)).collect(),
                     traffic: self.traffic,
                     lookups: self.pending.len() + self.spaced.len(),
-                    kept: self.republisher.len(),
+                    republished: self.republisher.len(),
                 });
             }
             Command::Contacts(node, reply) => {
@@ -521,9 +519,8 @@ impl Driver {
             .map(|(number, local)| (number, local.saved().encode()))
             .collect();
         let host = self.host.clone();
-        let mutant = self.mutant;
         Some(Box::pin(async move {
-            host.blocking(move |disk| saves::save(disk, &directory, &tables, mutant))
+            host.blocking(move |disk| saves::save(disk, &directory, &tables))
                 .await
         }))
     }

@@ -1,8 +1,9 @@
 //! The DHT through the interface: what a node finds and stores among others.
 
+use holdfast_cluster::Catalog;
 use holdfast_kademlia::Id;
 use holdfast_peers::{DhtSection, MANIFEST, NewItem};
-use holdfast_runtime::{Catalog, ServiceList, catalog};
+use holdfast_runtime::{ServiceList, catalog};
 use holdfast_test_node::{
     TestNode,
     dht::{network, section},

@@ -130,8 +130,8 @@ fn finds_the_closest(world: &World, handle: &DhtHandle) {
         // Every hop was named by one that had answered by then.
         for hop in &report.hops {
             if let Some(by) = hop.named_by {
-                let responded_after = report.hops[by].answered_after.expect("it named somebody");
-                assert!(responded_after <= hop.asked_after);
+                let responded_after = report.hops[by].responded_after.expect("it named somebody");
+                assert!(responded_after <= hop.queried_after);
             }
         }
     }
@@ -172,7 +172,7 @@ fn a_crawl_finds_every_node() {
             let outcome = handle.lookup(0, region.0).await.expect("it ends");
             for report in &outcome.reports {
                 let hops = report.hops.iter();
-                let responsive = hops.filter(|hop| hop.answered_after.is_some());
+                let responsive = hops.filter(|hop| hop.responded_after.is_some());
                 crawl.found(region, &report.closest, responsive.map(|hop| hop.node));
             }
         }
@@ -230,7 +230,7 @@ fn invalid_requests_bind_conflicts_and_use_after_shutdown_return_errors() {
     assert_eq!(contacts, Err(DhtError::NoSuchNode(9)));
     let find = holdfast_kademlia::Request::FindNode { target };
     let result = world.within(handle.keep(0, find));
-    assert_eq!(result, Err(DhtError::NotKept));
+    assert_eq!(result, Err(DhtError::NotRepublishable));
 
     // An address that is taken is said, and what was bound before is free again.
     let in_use = handle.addresses(0)[0].expect("in IPv4");
@@ -270,7 +270,7 @@ fn lookup_ends_if_peers_are_unresponsive_and_is_cancelled_on_drop() {
         bootstrap: vec![silent.local_addr().to_string()],
         ..settings()
     };
-    settings.patience = Duration::from_secs(1);
+    settings.lookup_timeout = Duration::from_secs(1);
     let handle = world.start(settings);
     let outcome = world.within(handle.lookup(0, Id::MAX)).expect("it ends");
     assert_eq!(outcome.reports[0].closest, []);

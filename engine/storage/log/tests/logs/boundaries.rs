@@ -1,17 +1,17 @@
 //! Records whose lengths lie around the sizes in which the log reads and writes.
 
 use crate::{append, directory, disk::CrashDisk, options};
-use holdfast_log::{Log, Mutant, Options};
+use holdfast_log::{Log, Options};
 
 /// The sizes of sectors, of distances between marks, of what is read and copied at once, and of what buffers keep; and
 /// what a record and the padding before it add to a payload, at most.
 const BOUNDARIES: [usize; 4] = [512, 64 << 10, 256 << 10, 1 << 20];
 const AROUND: usize = 512 + 32;
 
-fn large(mutant: Option<Mutant>) -> Options {
+fn large() -> Options {
     Options {
         max_record_bytes: 2 << 20,
-        ..options(64 << 20, mutant)
+        ..options(64 << 20)
     }
 }
 
@@ -57,7 +57,7 @@ fn records_round_trip_at_lengths_near_every_boundary() {
         let near = (boundary - 9..boundary + 10)
             .chain((boundary.saturating_sub(AROUND)..boundary + 64).step_by(149));
         for length in near.filter(|length| *length >= 8) {
-            assert_round_trip(length, large(None));
+            assert_round_trip(length, large());
         }
     }
 }
@@ -69,7 +69,7 @@ fn small_segments_are_read_in_small_chunks() {
             length,
             Options {
                 max_record_bytes: 4096,
-                ..options(8 << 10, None)
+                ..options(8 << 10)
             },
         );
     }
@@ -78,5 +78,6 @@ fn small_segments_are_read_in_small_chunks() {
 #[test]
 #[should_panic(expected = "range end index")]
 fn padding_read_last_mutant_is_detected() {
-    assert_round_trip(300 << 10, large(Some(Mutant::PaddingReadLast)));
+    let _bug = holdfast_planted::select(Some("padding-read-last"));
+    assert_round_trip(300 << 10, large());
 }

@@ -19,7 +19,6 @@ fn readme_hex_dump_matches_the_segment_bytes() {
         segment_bytes: 4096,
         max_record_bytes: 100,
         identity: 0x1122_3344_5566_7788,
-        mutant: None,
     };
     let (mut log, _) = Log::open(&mut disk, directory(), options, 42, 0, &mut |_| {}).unwrap();
     log.append(1, &[b"holdfast"]).unwrap();

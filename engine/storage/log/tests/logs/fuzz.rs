@@ -7,7 +7,7 @@ use proptest::{collection::vec, prelude::*};
 /// A log of two segments with a clean end.
 fn template() -> CrashDisk {
     let mut disk = CrashDisk::default();
-    let (mut log, ..) = open(&mut disk, options(1200, None)).unwrap();
+    let (mut log, ..) = open(&mut disk, options(1200)).unwrap();
     for length in [10, 200, 300, 400, 50, 60] {
         append(&mut log, &mut Vec::new(), length);
         append(&mut log, &mut Vec::new(), length);
@@ -80,19 +80,19 @@ proptest! {
             new.splice(0..0, old[..64].iter().copied());
         }
         disk.put_file(&path, new);
-        let _ = open(&mut disk, options(1200, None));
+        let _ = open(&mut disk, options(1200));
     }
 
     #[test]
     fn a_log_with_arbitrary_edits_returns_appended_records_or_an_error(edits in edits()) {
         let mut disk = template();
-        let (_, _, original) = open(&mut disk.clone(), options(1200, None)).unwrap();
+        let (_, _, original) = open(&mut disk.clone(), options(1200)).unwrap();
         let files = disk.files();
         for (file, edit) in &edits {
             let path = &files[file % files.len()].0;
             disk.edit(path, |bytes| apply(bytes, edit));
         }
-        if let Ok((_, _, records)) = open(&mut disk, options(1200, None)) {
+        if let Ok((_, _, records)) = open(&mut disk, options(1200)) {
             prop_assert_eq!(&records[..], &original[..records.len()]);
         }
     }
@@ -106,7 +106,7 @@ proptest! {
             bytes[..8].copy_from_slice(b"HFREGSTR");
         }
         disk.put_file(&path, bytes);
-        let options = RegisterOptions { identity: 1, mutant: None };
+        let options = RegisterOptions { identity: 1 };
         prop_assert!(Register::open(&mut disk, &path, options).is_err());
         prop_assert_eq!(disk.open_files(), 0);
     }

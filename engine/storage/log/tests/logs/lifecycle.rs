@@ -8,7 +8,7 @@ use std::assert_matches;
 #[test]
 fn records_are_recovered_across_many_segments() {
     let mut disk = CrashDisk::default();
-    let (mut log, recovery, records) = open(&mut disk, options(1500, None)).unwrap();
+    let (mut log, recovery, records) = open(&mut disk, options(1500)).unwrap();
     assert_eq!((recovery.torn, records.len()), (None, 0));
     assert_eq!((log.first(), log.next(), log.durable()), (1, 1, 0));
     let mut appended = Vec::new();
@@ -20,13 +20,13 @@ fn records_are_recovered_across_many_segments() {
     }
     assert!(disk.files().len() > 4, "several segments");
     disk.kill();
-    let (mut log, recovery, records) = open(&mut disk, options(1500, None)).unwrap();
+    let (mut log, recovery, records) = open(&mut disk, options(1500)).unwrap();
     assert_eq!((recovery.torn, &records), (None, &appended));
     // And again after records were added to what recovery wrote anew.
     append(&mut log, &mut appended, 4096);
     log.close(&mut disk).unwrap();
     assert_eq!(disk.open_files(), 0);
-    let (log, _, records) = open(&mut disk, options(1500, None)).unwrap();
+    let (log, _, records) = open(&mut disk, options(1500)).unwrap();
     assert_eq!(records, appended);
     assert_eq!(log.durable(), appended.len() as u64);
 }
@@ -34,7 +34,7 @@ fn records_are_recovered_across_many_segments() {
 #[test]
 fn a_batch_costs_one_write_and_one_sync() {
     let mut disk = CrashDisk::default();
-    let (mut log, ..) = open(&mut disk, options(1 << 20, None)).unwrap();
+    let (mut log, ..) = open(&mut disk, options(1 << 20)).unwrap();
     let mut appended = Vec::new();
     append(&mut log, &mut appended, 8);
     log.sync(&mut disk).unwrap();
@@ -55,12 +55,12 @@ fn a_batch_costs_one_write_and_one_sync() {
 #[test]
 fn a_clean_close_leaves_nothing_to_write_at_the_next_open() {
     let mut disk = CrashDisk::default();
-    let (mut log, ..) = open(&mut disk, options(1 << 20, None)).unwrap();
+    let (mut log, ..) = open(&mut disk, options(1 << 20)).unwrap();
     append(&mut log, &mut Vec::new(), 100);
     log.close(&mut disk).unwrap();
     assert_matches!(log.append(1, &[]), Err(LogError::Closed));
     let files = disk.files();
-    let (log, ..) = open(&mut disk, options(1 << 20, None)).unwrap();
+    let (log, ..) = open(&mut disk, options(1 << 20)).unwrap();
     assert_eq!(disk.files(), files);
     assert_eq!(log.next(), 2);
 }
@@ -68,7 +68,7 @@ fn a_clean_close_leaves_nothing_to_write_at_the_next_open() {
 #[test]
 fn log_supports_prefix_and_suffix_truncation_and_reset() {
     let mut disk = CrashDisk::default();
-    let (mut log, ..) = open(&mut disk, options(1024, None)).unwrap();
+    let (mut log, ..) = open(&mut disk, options(1024)).unwrap();
     let mut appended = Vec::new();
     for _ in 0..40 {
         append(&mut log, &mut appended, 100);
@@ -87,7 +87,7 @@ fn log_supports_prefix_and_suffix_truncation_and_reset() {
     assert_matches!(outside, Err(LogError::OutOfRange { .. }));
     log.sync(&mut disk).unwrap();
     disk.kill();
-    let (mut log, _, records) = open(&mut disk, options(1024, None)).unwrap();
+    let (mut log, _, records) = open(&mut disk, options(1024)).unwrap();
     assert_eq!(records, appended);
     assert_eq!(log.first(), first);
     // All of it, and not flushed either.
@@ -97,7 +97,7 @@ fn log_supports_prefix_and_suffix_truncation_and_reset() {
     let mut appended = Vec::new();
     append(&mut log, &mut appended, 50);
     log.close(&mut disk).unwrap();
-    let (mut log, _, records) = open(&mut disk, options(1024, None)).unwrap();
+    let (mut log, _, records) = open(&mut disk, options(1024)).unwrap();
     assert_eq!(records, appended);
     log.reset(&mut disk, 1000).unwrap();
     assert_eq!((log.first(), log.next(), log.durable()), (1000, 1000, 999));
@@ -108,7 +108,7 @@ fn log_supports_prefix_and_suffix_truncation_and_reset() {
     log.sync(&mut disk).unwrap();
     log.truncate_prefix(&mut disk, u64::MAX).unwrap();
     disk.kill();
-    let (_, _, records) = open(&mut disk, options(1024, None)).unwrap();
+    let (_, _, records) = open(&mut disk, options(1024)).unwrap();
     assert_eq!(records, appended);
 }
 
@@ -117,7 +117,7 @@ fn read_from_starts_at_any_position_and_respects_the_byte_limit() {
     let mut disk = CrashDisk::default();
     let options = holdfast_log::Options {
         max_record_bytes: 1 << 20,
-        ..options(400_000, None)
+        ..options(400_000)
     };
     let (mut log, ..) = open(&mut disk, options).unwrap();
     let mut appended = Vec::new();
@@ -169,7 +169,7 @@ fn exceeding_a_limit_fails_and_leaves_the_log_unchanged() {
     let mut disk = CrashDisk::default();
     let options = holdfast_log::Options {
         max_record_bytes: 1 << 24,
-        ..options(1 << 30, None)
+        ..options(1 << 30)
     };
     let (mut log, ..) = open(&mut disk, options).unwrap();
     let big = vec![7; 1 << 24];
@@ -202,7 +202,7 @@ fn exceeding_a_limit_fails_and_leaves_the_log_unchanged() {
 #[test]
 fn failed_sync_poisons_the_log() {
     let mut disk = CrashDisk::default();
-    let (mut log, ..) = open(&mut disk, options(1 << 20, None)).unwrap();
+    let (mut log, ..) = open(&mut disk, options(1 << 20)).unwrap();
     append(&mut log, &mut Vec::new(), 100);
     disk.failing_sync = Some(0);
     assert_matches!(log.sync(&mut disk), Err(LogError::Io { .. }));
@@ -217,7 +217,7 @@ fn failed_sync_poisons_the_log() {
     // Left-overs of other programs are not touched.
     let unrelated_file = directory().join("README");
     disk.put_file(&unrelated_file, vec![1]);
-    let (_, _, records) = open(&mut disk, options(1 << 20, None)).unwrap();
+    let (_, _, records) = open(&mut disk, options(1 << 20)).unwrap();
     assert_eq!(records.len(), 1);
     assert!(
         disk.list(directory())

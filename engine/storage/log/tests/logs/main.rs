@@ -12,7 +12,7 @@ mod register;
 mod torn;
 
 use disk::CrashDisk;
-use holdfast_log::{Log, LogError, Mutant, Options, Recovery};
+use holdfast_log::{Log, LogError, Options, Recovery};
 use std::path::Path;
 
 const IDENTITY: u64 = 0x5eed_cafe;
@@ -24,12 +24,11 @@ fn directory() -> &'static Path {
     Path::new("data/log")
 }
 
-fn options(segment_bytes: u64, mutant: Option<Mutant>) -> Options {
+fn options(segment_bytes: u64) -> Options {
     Options {
         segment_bytes,
         max_record_bytes: 4096,
         identity: IDENTITY,
-        mutant,
     }
 }
 

@@ -5,7 +5,7 @@ use crate::{
     disk::{CrashDisk, Cut, Rng},
     open_knowing, options, payload,
 };
-use holdfast_log::{Log, LogError, Mutant};
+use holdfast_log::{Log, LogError};
 
 /// What the log should be.
 #[derive(Clone, Debug)]
@@ -58,18 +58,17 @@ struct Harness {
     /// A prefix may be gone.
     may_drop_first: bool,
     serial: u64,
-    mutant: Option<Mutant>,
     segment_bytes: u64,
     crashes: u32,
     torn: u32,
 }
 
 impl Harness {
-    fn new(seed: u64, mutant: Option<Mutant>) -> Self {
+    fn new(seed: u64) -> Self {
         let mut rng = Rng(seed);
         let mut disk = CrashDisk::default();
         let segment_bytes = [600, 1500, 5000][rng.below(3) as usize];
-        let (log, ..) = open_knowing(&mut disk, options(segment_bytes, mutant), 0).unwrap();
+        let (log, ..) = open_knowing(&mut disk, options(segment_bytes), 0).unwrap();
         Harness {
             rng,
             disk,
@@ -82,7 +81,6 @@ impl Harness {
             alternative: None,
             may_drop_first: false,
             serial: 0,
-            mutant,
             segment_bytes,
             crashes: 0,
             torn: 0,
@@ -210,7 +208,7 @@ impl Harness {
             let sure = self.model.durable > 0 && self.alternative.is_none() && self.rng.one_in(2);
             let known = self.model.first + self.model.durable as u64 - 1;
             let known = if sure { known } else { 0 };
-            let options = options(self.segment_bytes, self.mutant);
+            let options = options(self.segment_bytes);
             let opened = open_knowing(&mut self.disk, options, known);
             match opened {
                 Ok((log, recovery, records)) => {
@@ -266,7 +264,7 @@ fn random_operations_and_crashes_match_the_model() {
     let mut crashes = 0;
     let mut torn = 0;
     for seed in 0..1500 {
-        let mut harness = Harness::new(seed, None);
+        let mut harness = Harness::new(seed);
         harness
             .run(300)
             .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
@@ -278,12 +276,9 @@ fn random_operations_and_crashes_match_the_model() {
 
 #[test]
 fn the_model_finds_planted_bugs() {
-    for mutant in [
-        Mutant::TornTailIsFatal,
-        Mutant::KeepTornTail,
-        Mutant::ZeroRecordValid,
-    ] {
-        let found = (0..50).any(|seed| Harness::new(seed, Some(mutant)).run(300).is_err());
+    for mutant in ["torn-tail-is-fatal", "keep-torn-tail", "zero-record-valid"] {
+        let _bug = holdfast_planted::select(Some(mutant));
+        let found = (0..50).any(|seed| Harness::new(seed).run(300).is_err());
         assert!(found, "{mutant:?}");
     }
 }

@@ -19,7 +19,7 @@ fn segment_lengths(disk: &CrashDisk) -> Vec<usize> {
 /// Syncs this many records of one sector each. Also returns the number of syncs that changed a file's length.
 fn synced_log(records: usize) -> (CrashDisk, Log, Vec<OwnedRecord>, usize) {
     let mut disk = CrashDisk::default();
-    let (mut log, ..) = open(&mut disk, options(SEGMENT_BYTES, None)).unwrap();
+    let (mut log, ..) = open(&mut disk, options(SEGMENT_BYTES)).unwrap();
     let mut appended = Vec::new();
     let mut extensions = 0;
     for _ in 0..records {
@@ -48,7 +48,7 @@ fn close_truncates_preallocated_space() {
 
 #[test]
 fn preallocated_space_is_neither_a_torn_tail_nor_corruption() {
-    let options = options(SEGMENT_BYTES, None);
+    let options = options(SEGMENT_BYTES);
     let (mut disk, _, appended, _) = synced_log(110);
     disk.kill();
     assert!(segment_lengths(&disk)[0] > 111 * 512);
@@ -61,7 +61,7 @@ fn preallocated_space_is_neither_a_torn_tail_nor_corruption() {
 
 #[test]
 fn power_loss_with_preallocation_loses_only_unsynced_records() {
-    let options = options(SEGMENT_BYTES, None);
+    let options = options(SEGMENT_BYTES);
     for seed in 0..100 {
         let (mut disk, mut log, mut appended, _) = synced_log(40 + seed);
         let synced = appended.len();

@@ -1,7 +1,7 @@
 //! The register: the old value or the new one, never anything else.
 
 use crate::disk::{CrashDisk, Cut, Rng};
-use holdfast_log::{Mutant, REGISTER_MAX_BYTES, Register, RegisterError, RegisterOptions};
+use holdfast_log::{REGISTER_MAX_BYTES, Register, RegisterError, RegisterOptions};
 use std::assert_matches;
 use std::path::Path;
 
@@ -9,14 +9,8 @@ fn path() -> &'static Path {
     Path::new("data/vote")
 }
 
-fn open(
-    disk: &mut CrashDisk,
-    mutant: Option<Mutant>,
-) -> Result<(Register, Option<Vec<u8>>), RegisterError> {
-    let options = RegisterOptions {
-        identity: 77,
-        mutant,
-    };
+fn open(disk: &mut CrashDisk) -> Result<(Register, Option<Vec<u8>>), RegisterError> {
+    let options = RegisterOptions { identity: 77 };
     Register::open(disk, path(), options)
 }
 
@@ -28,21 +22,17 @@ fn value(number: u64) -> Vec<u8> {
 #[test]
 fn written_values_survive_power_loss() {
     let mut disk = CrashDisk::default();
-    assert_eq!(open(&mut disk, None).unwrap().1, None);
+    assert_eq!(open(&mut disk).unwrap().1, None);
     disk.power_cut(Cut::LoseAll, &mut Rng(0));
-    assert_eq!(
-        open(&mut disk, None).unwrap().1,
-        None,
-        "created, never written"
-    );
+    assert_eq!(open(&mut disk).unwrap().1, None, "created, never written");
     disk.kill();
-    let (mut register, _) = open(&mut disk, None).unwrap();
+    let (mut register, _) = open(&mut disk).unwrap();
     let longest = vec![5; REGISTER_MAX_BYTES];
     for new in [&b""[..], b"a", &longest, b"bb"] {
         register.write(&mut disk, new).unwrap();
         disk.power_cut(Cut::LoseAll, &mut Rng(0));
         let found;
-        (register, found) = open(&mut disk, None).unwrap();
+        (register, found) = open(&mut disk).unwrap();
         assert_eq!(found.as_deref(), Some(new));
     }
     let too_large = register.write(&mut disk, &[0; REGISTER_MAX_BYTES + 1]);
@@ -55,27 +45,27 @@ fn written_values_survive_power_loss() {
 #[test]
 fn last_staged_value_becomes_durable_only_after_sync() {
     let mut disk = CrashDisk::default();
-    let (mut register, _) = open(&mut disk, None).unwrap();
+    let (mut register, _) = open(&mut disk).unwrap();
     register.write(&mut disk, b"one").unwrap();
     register.stage(&mut disk, b"two").unwrap();
     register.stage(&mut disk, b"three").unwrap();
     let mut unsynced = disk.clone();
     unsynced.power_cut(Cut::LoseAll, &mut Rng(0));
-    assert_eq!(open(&mut unsynced, None).unwrap().1.unwrap(), b"one");
+    assert_eq!(open(&mut unsynced).unwrap().1.unwrap(), b"one");
     register.sync(&mut disk).unwrap();
     register.sync(&mut disk).unwrap();
     disk.power_cut(Cut::LoseAll, &mut Rng(0));
-    assert_eq!(open(&mut disk, None).unwrap().1.unwrap(), b"three");
+    assert_eq!(open(&mut disk).unwrap().1.unwrap(), b"three");
 }
 
 /// A crash in any change, with a write torn at any byte; then the same in the open that follows.
-fn check_every_tear(mutant: Option<Mutant>) -> Result<(), String> {
+fn check_every_tear() -> Result<(), String> {
     let mut disk = CrashDisk::default();
-    let (mut register, _) = open(&mut disk, mutant).unwrap();
+    let (mut register, _) = open(&mut disk).unwrap();
     register.write(&mut disk, &value(1)).unwrap();
     register.write(&mut disk, &value(2)).unwrap();
     let found = |disk: &mut CrashDisk, when: &str| {
-        let (_, found) = open(disk, mutant).map_err(|error| format!("{when}: {error}"))?;
+        let (_, found) = open(disk).map_err(|error| format!("{when}: {error}"))?;
         match found {
             Some(found) if found == value(2) => Ok(2),
             Some(found) if found == value(3) => Ok(3),
@@ -97,7 +87,7 @@ fn check_every_tear(mutant: Option<Mutant>) -> Result<(), String> {
                 disk.power_cut(cut, &mut rng);
                 disk.dies_at = Some(disk.changes + 1 + rng.below(4));
                 disk.tear = rng.below(slot as u64) as usize;
-                let seen = open(&mut disk, mutant).ok();
+                let seen = open(&mut disk).ok();
                 disk.power_cut(cut, &mut rng);
                 let now = found(&mut disk, &when)?;
                 if acknowledged && now != 3 {
@@ -119,12 +109,13 @@ fn check_every_tear(mutant: Option<Mutant>) -> Result<(), String> {
 
 #[test]
 fn write_torn_at_any_byte_recovers_the_old_or_new_value() {
-    check_every_tear(None).unwrap();
+    check_every_tear().unwrap();
 }
 
 #[test]
 fn bug_r4_writing_in_halves_is_found() {
-    let found = check_every_tear(Some(Mutant::SplitRegisterWrite)).unwrap_err();
+    let _bug = holdfast_planted::select(Some("split-hard-state"));
+    let found = check_every_tear().unwrap_err();
     assert!(
         found.contains("neither old nor new") || found.contains("corrupt"),
         "{found}"
@@ -134,12 +125,12 @@ fn bug_r4_writing_in_halves_is_found() {
 #[test]
 fn bug_r4_mixes_term_and_vote() {
     let mut disk = CrashDisk::default();
-    let mutant = Some(Mutant::SplitRegisterWrite);
-    let (mut register, _) = open(&mut disk, mutant).unwrap();
+    let _bug = holdfast_planted::select(Some("split-hard-state"));
+    let (mut register, _) = open(&mut disk).unwrap();
     register.write(&mut disk, &value(1)).unwrap();
     register.stage(&mut disk, &value(2)).unwrap();
     disk.power_cut(Cut::LoseAll, &mut Rng(0));
-    let (_, found) = open(&mut disk, mutant).unwrap();
+    let (_, found) = open(&mut disk).unwrap();
     let mixed = [2u64.to_le_bytes(), 1000u64.to_le_bytes()].concat();
     assert_eq!(found, Some(mixed));
 }
@@ -152,9 +143,9 @@ fn register_creation_survives_a_crash_at_any_step() {
             let mut disk = CrashDisk::default();
             disk.dies_at = Some(step);
             disk.tear = rng.below(20_000) as usize;
-            let opened = open(&mut disk, None).is_ok();
+            let opened = open(&mut disk).is_ok();
             disk.power_cut(Cut::Random, &mut rng);
-            assert_eq!(open(&mut disk, None).unwrap().1, None);
+            assert_eq!(open(&mut disk).unwrap().1, None);
             if opened {
                 break;
             }
@@ -165,7 +156,7 @@ fn register_creation_survives_a_crash_at_any_step() {
 #[test]
 fn bit_flip_never_restores_an_older_value() {
     let mut disk = CrashDisk::default();
-    let (mut register, _) = open(&mut disk, None).unwrap();
+    let (mut register, _) = open(&mut disk).unwrap();
     for number in 1..=3 {
         register.write(&mut disk, &value(number)).unwrap();
     }
@@ -174,24 +165,16 @@ fn bit_flip_never_restores_an_older_value() {
     for at in 0..len {
         let mut disk = disk.clone();
         disk.edit(path(), |bytes| bytes[at] ^= 1 << (at % 8));
-        assert_eq!(
-            open(&mut disk, None).unwrap().1,
-            Some(value(3)),
-            "byte {at}"
-        );
+        assert_eq!(open(&mut disk).unwrap().1, Some(value(3)), "byte {at}");
         // The open has made it whole again.
         disk.power_cut(Cut::LoseAll, &mut Rng(0));
-        assert_eq!(
-            open(&mut disk, None).unwrap().1,
-            Some(value(3)),
-            "byte {at}"
-        );
+        assert_eq!(open(&mut disk).unwrap().1, Some(value(3)), "byte {at}");
     }
     // Whole sectors, too.
     for sector in 0..len / 512 {
         let mut disk = disk.clone();
         disk.edit(path(), |bytes| bytes[sector * 512..][..512].fill(0xee));
-        assert_eq!(open(&mut disk, None).unwrap().1, Some(value(3)));
+        assert_eq!(open(&mut disk).unwrap().1, Some(value(3)));
     }
     // Everything: corrupt, never empty. An empty file is no fresh one either: fresh ones are renamed into place whole.
     for edit in [
@@ -202,13 +185,10 @@ fn bit_flip_never_restores_an_older_value() {
     ] {
         let mut disk = disk.clone();
         disk.edit(path(), edit);
-        let corrupted = open(&mut disk, None);
-        assert_matches!(corrupted, Err(RegisterError::Damaged { .. }));
+        let corrupted = open(&mut disk);
+        assert_matches!(corrupted, Err(RegisterError::Corrupt { .. }));
     }
-    let options = RegisterOptions {
-        identity: 78,
-        mutant: None,
-    };
+    let options = RegisterOptions { identity: 78 };
     let other = Register::open(&mut disk, path(), options);
     assert_matches!(other, Err(RegisterError::WrongIdentity { .. }));
 }
@@ -216,7 +196,7 @@ fn bit_flip_never_restores_an_older_value() {
 #[test]
 fn failed_sync_poisons_the_register_and_the_reopened_value_is_durable() {
     let mut disk = CrashDisk::default();
-    let (mut register, _) = open(&mut disk, None).unwrap();
+    let (mut register, _) = open(&mut disk).unwrap();
     register.write(&mut disk, &value(1)).unwrap();
     disk.failing_sync = Some(0);
     assert_matches!(
@@ -229,8 +209,8 @@ fn failed_sync_poisons_the_register_and_the_reopened_value_is_durable() {
     );
     disk.kill();
     // The page cache has it, but it is not durable.
-    let (_, shown) = open(&mut disk, None).unwrap();
+    let (_, shown) = open(&mut disk).unwrap();
     assert_eq!(shown, Some(value(2)));
     disk.power_cut(Cut::LoseAll, &mut Rng(0));
-    assert_eq!(open(&mut disk, None).unwrap().1, shown);
+    assert_eq!(open(&mut disk).unwrap().1, shown);
 }

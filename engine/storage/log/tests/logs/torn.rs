@@ -5,7 +5,7 @@ use crate::{
     disk::{CrashDisk, Cut, Rng, SECTOR},
     open, options,
 };
-use holdfast_log::{LogError, Mutant};
+use holdfast_log::LogError;
 use std::assert_matches;
 use std::path::PathBuf;
 
@@ -20,9 +20,9 @@ enum Rest {
 }
 
 /// Two synced batches and one that is written and not synced.
-fn torn_log(segment_bytes: u64, mutant: Option<Mutant>) -> (CrashDisk, Vec<OwnedRecord>, usize) {
+fn torn_log(segment_bytes: u64) -> (CrashDisk, Vec<OwnedRecord>, usize) {
     let mut disk = CrashDisk::default();
-    let (mut log, ..) = open(&mut disk, options(segment_bytes, mutant)).unwrap();
+    let (mut log, ..) = open(&mut disk, options(segment_bytes)).unwrap();
     let mut appended = Vec::new();
     for batch in [3, 2] {
         for record in 0..batch {
@@ -53,9 +53,8 @@ fn check_recovery(
     mut disk: CrashDisk,
     appended: &[OwnedRecord],
     acknowledged: usize,
-    mutant: Option<Mutant>,
 ) -> Result<(), String> {
-    let options = options(1 << 20, mutant);
+    let options = options(1 << 20);
     let (mut log, _, mut records) = open(&mut disk, options).map_err(|e| e.to_string())?;
     if records.len() < acknowledged {
         return Err(format!("{} of {acknowledged} records", records.len()));
@@ -73,8 +72,8 @@ fn check_recovery(
     Ok(())
 }
 
-fn check_every_tear(mutant: Option<Mutant>) -> Result<u32, String> {
-    let (disk, appended, acknowledged) = torn_log(1 << 20, mutant);
+fn check_every_tear() -> Result<u32, String> {
+    let (disk, appended, acknowledged) = torn_log(1 << 20);
     let (path, len) = newest_segment(&disk);
     let start = {
         let mut synced = disk.clone();
@@ -98,7 +97,7 @@ fn check_every_tear(mutant: Option<Mutant>) -> Result<u32, String> {
                     bytes[tear..end.min(len)].fill(0);
                 }
             });
-            check_recovery(disk, &appended, acknowledged, mutant)
+            check_recovery(disk, &appended, acknowledged)
                 .map_err(|error| format!("torn at {tear}, {rest:?}: {error}"))?;
             cases += 1;
         }
@@ -108,46 +107,49 @@ fn check_every_tear(mutant: Option<Mutant>) -> Result<u32, String> {
 
 #[test]
 fn write_torn_at_any_byte_recovers_a_prefix_with_all_acknowledged_records() {
-    let cases = check_every_tear(None).unwrap();
+    let cases = check_every_tear().unwrap();
     assert!(cases > 8000, "{cases}");
 }
 
 #[test]
 fn bug_d3_keeping_the_torn_tail_is_found() {
-    let found = check_every_tear(Some(Mutant::KeepTornTail)).unwrap_err();
+    let _bug = holdfast_planted::select(Some("keep-torn-tail"));
+    let found = check_every_tear().unwrap_err();
     assert!(found.contains("lost after recovery"), "{found}");
 }
 
 #[test]
 fn bug_d1_rejecting_a_torn_tail_is_found() {
-    let found = check_every_tear(Some(Mutant::TornTailIsFatal)).unwrap_err();
+    let _bug = holdfast_planted::select(Some("torn-tail-is-fatal"));
+    let found = check_every_tear().unwrap_err();
     assert!(found.contains("torn tail"), "{found}");
 }
 
 #[test]
 fn bug_d4_taking_zeros_for_a_record_is_found() {
-    let found = check_every_tear(Some(Mutant::ZeroRecordValid)).unwrap_err();
+    let _bug = holdfast_planted::select(Some("zero-record-valid"));
+    let found = check_every_tear().unwrap_err();
     assert!(found.contains("not a prefix"), "{found}");
 }
 
 #[test]
 fn torn_tail_spanning_several_segments_is_truncated() {
-    let (disk, appended, acknowledged) = torn_log(700, None);
+    let (disk, appended, acknowledged) = torn_log(700);
     assert!(disk.files().len() > 4);
     for seed in 0..3000 {
         let mut disk = disk.clone();
         disk.power_cut(Cut::Random, &mut Rng(seed));
-        check_recovery(disk, &appended, acknowledged, None)
+        check_recovery(disk, &appended, acknowledged)
             .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
     }
 }
 
 #[test]
 fn recovery_reports_the_truncated_tail() {
-    let (mut disk, appended, _) = torn_log(1 << 20, None);
+    let (mut disk, appended, _) = torn_log(1 << 20);
     let (path, len) = newest_segment(&disk);
     disk.edit(&path, |bytes| bytes.truncate(len - 600));
-    let (_, recovery, records) = open(&mut disk, options(1 << 20, None)).unwrap();
+    let (_, recovery, records) = open(&mut disk, options(1 << 20)).unwrap();
     let torn = recovery.torn.unwrap();
     assert_eq!(torn.position, records.len() as u64 + 1);
     assert!(records.len() < appended.len());
@@ -155,34 +157,34 @@ fn recovery_reports_the_truncated_tail() {
     assert_eq!(torn.offset + torn.bytes_cut, len as u64 - 600);
     // Once cut, it is gone.
     disk.kill();
-    let (_, recovery, _) = open(&mut disk, options(1 << 20, None)).unwrap();
+    let (_, recovery, _) = open(&mut disk, options(1 << 20)).unwrap();
     assert_eq!(recovery.torn, None);
 }
 
 #[test]
 fn torn_tail_below_the_durability_hint_is_corruption() {
-    let (mut disk, _, acknowledged) = torn_log(1 << 20, None);
+    let (mut disk, _, acknowledged) = torn_log(1 << 20);
     let (path, _) = newest_segment(&disk);
     disk.edit(&path, |bytes| {
         let len = bytes.len();
         bytes[len - 900..].fill(0);
     });
     let promised = acknowledged as u64 + 6;
-    let error = crate::open_knowing(&mut disk, options(1 << 20, None), promised).unwrap_err();
-    let LogError::Damaged { first, last, .. } = error else {
+    let error = crate::open_knowing(&mut disk, options(1 << 20), promised).unwrap_err();
+    let LogError::Corrupt { first, last, .. } = error else {
         panic!("{error}");
     };
     assert!(first > acknowledged as u64 && first <= promised);
     assert_eq!(last, promised);
     // Nothing was changed: without the hint it opens.
-    let (_, recovery, _) = open(&mut disk, options(1 << 20, None)).unwrap();
+    let (_, recovery, _) = open(&mut disk, options(1 << 20)).unwrap();
     assert_eq!(recovery.torn.unwrap().position, first);
 }
 
 /// A crash at every single change that an open after a torn write makes, and another one in the open after that.
 #[test]
 fn recovery_survives_a_crash_at_any_step() {
-    let (disk, appended, acknowledged) = torn_log(900, None);
+    let (disk, appended, acknowledged) = torn_log(900);
     for seed in 0..60 {
         let mut rng = Rng(seed);
         let mut disk = disk.clone();
@@ -192,18 +194,18 @@ fn recovery_survives_a_crash_at_any_step() {
             let mut disk = disk.clone();
             disk.dies_at = Some(disk.changes + step);
             disk.tear = rng.below(2000) as usize;
-            if open(&mut disk, options(900, None)).is_ok() {
+            if open(&mut disk, options(900)).is_ok() {
                 break;
             }
             disk.power_cut(Cut::Random, &mut rng);
             disk.dies_at = Some(disk.changes + 1 + rng.below(step));
-            let second = open(&mut disk, options(900, None)).is_ok();
+            let second = open(&mut disk, options(900)).is_ok();
             if second && rng.one_in(2) {
                 disk.kill();
             } else {
                 disk.power_cut(Cut::Random, &mut rng);
             }
-            check_recovery(disk, &appended, acknowledged, None)
+            check_recovery(disk, &appended, acknowledged)
                 .unwrap_or_else(|error| panic!("seed {seed}, step {step}: {error}"));
             step += 1;
         }
@@ -218,7 +220,7 @@ fn records_recovered_after_a_failed_sync_survive_power_loss() {
     for segment_bytes in [600, 1 << 20] {
         for failing in 0..3 {
             let mut disk = CrashDisk::default();
-            let (mut log, ..) = open(&mut disk, options(segment_bytes, None)).unwrap();
+            let (mut log, ..) = open(&mut disk, options(segment_bytes)).unwrap();
             let mut appended = Vec::new();
             append(&mut log, &mut appended, 100);
             log.sync(&mut disk).unwrap();
@@ -233,10 +235,10 @@ fn records_recovered_after_a_failed_sync_survive_power_loss() {
             };
             assert_matches!(failed, LogError::Io { .. });
             disk.kill();
-            let (_, _, shown) = open(&mut disk, options(segment_bytes, None)).unwrap();
+            let (_, _, shown) = open(&mut disk, options(segment_bytes)).unwrap();
             assert_eq!(shown, appended);
             disk.power_cut(Cut::LoseAll, &mut Rng(1));
-            let (_, _, records) = open(&mut disk, options(segment_bytes, None)).unwrap();
+            let (_, _, records) = open(&mut disk, options(segment_bytes)).unwrap();
             assert_eq!(records, shown);
         }
     }
@@ -250,9 +252,9 @@ fn log_creation_survives_a_crash_at_any_step() {
             let mut disk = CrashDisk::default();
             disk.dies_at = Some(step);
             disk.tear = rng.below(20_000) as usize;
-            let opened = open(&mut disk, options(900, None)).is_ok();
+            let opened = open(&mut disk, options(900)).is_ok();
             disk.power_cut(Cut::Random, &mut rng);
-            let (log, _, records) = open(&mut disk, options(900, None))
+            let (log, _, records) = open(&mut disk, options(900))
                 .unwrap_or_else(|error| panic!("seed {seed}, step {step}: {error}"));
             assert_eq!((log.first(), records.len()), (1, 0));
             let names = disk.files();

@@ -33,7 +33,6 @@ fn open(disk: &mut dyn Disk) -> Result<Database, Error> {
             migrations: &[TABLE],
         }],
         cache_kib: 1_024,
-        mutant: None,
     };
     let rng = ChaCha8Rng::seed_from_u64(7);
     Database::open(disk, NOW, Path::new(FILE), rng, &options)

@@ -45,7 +45,6 @@ fn open_at(
             migrations,
         }],
         cache_kib: 1_024,
-        mutant: None,
     };
     let rng = ChaCha8Rng::seed_from_u64(7);
     Database::open(disk, NOW, Path::new(path), rng, &options)

@@ -26,19 +26,14 @@ fn written(content: &Content) -> Value {
         Content::Xml(text) => json!({"$xml": text}),
         Content::Document { guid, options } => json!({"$subdoc": guid, "opts": options.to_json()}),
         Content::Text(spans) => {
-            let delta = spans.iter().map(
-                |Span {
-                     held: content,
-                     marks,
-                 }| {
-                    if marks.is_empty() {
-                        json!({"insert": written(content)})
-                    } else {
-                        json!({"insert": written(content), "attributes": marks})
-                    }
-                },
-            );
-            let texts = spans.iter().filter_map(|span| match &span.held {
+            let delta = spans.iter().map(|Span { content, marks }| {
+                if marks.is_empty() {
+                    json!({"insert": written(content)})
+                } else {
+                    json!({"insert": written(content), "attributes": marks})
+                }
+            });
+            let texts = spans.iter().filter_map(|span| match &span.content {
                 Content::Value(Any::Text(text)) => Some(&text[..]),
                 _ => None,
             });

@@ -8,12 +8,14 @@ mod side;
 
 use crate::script::{self, Op};
 use crate::world::{self, Family, INHABITANTS, ITEMS, OWN, SECOND};
-use holdfast_kademlia::bencode::Raw;
-use holdfast_kademlia::krpc::{
-    AnnouncedPort, Body, Call, Contact, Contacts, ErrorCode, ErrorReply, FILTER_LEN, Ids, Item,
-    Message, MutablePut, Put, Query, Reply, Samples, Scrape, Want,
+use holdfast_kademlia::{
+    Id, Nanos, Node, PutRequest, Request, Saved, Sibling,
+    bencode::Raw,
+    krpc::{
+        AnnouncedPort, Body, Call, Contact, Contacts, ErrorCode, ErrorReply, FILTER_LEN, Ids, Item,
+        Message, MutablePut, Put, Query, Reply, Samples, Scrape, Want,
+    },
 };
-use holdfast_kademlia::{Config, Id, Mutant, Nanos, Node, PutRequest, Request, Saved, Sibling};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use side::{PendingQuery, Side};
@@ -60,13 +62,13 @@ pub struct Played {
     /// A checksum of everything that the nodes sent.
     pub digest: u32,
     /// The number of queries that the nodes responded to.
-    pub answered: u32,
+    pub responded: u32,
     /// The number of store requests that the nodes accepted.
     pub stored: u32,
     /// The number of lookups that found at least one node.
     pub found: u32,
     /// The number of peer, item and sample events that lookups reported.
-    pub told: u32,
+    pub reported: u32,
 }
 
 /// Runs one history.
@@ -74,19 +76,8 @@ pub struct Played {
 /// # Panics
 /// Panics if an invariant is violated.
 pub fn run(input: &[u8]) -> Played {
-    run_planted(input, None)
-}
-
-/// Runs one history with a planted bug in the nodes. The bug takes effect only with debug assertions enabled.
-///
-/// # Panics
-/// Panics if an invariant is violated.
-pub fn run_planted(input: &[u8], mutant: Option<Mutant>) -> Played {
     let ([setup, beginning], steps) = script::read(input);
-    let config = Arc::new(Config {
-        mutant,
-        ..world::config(setup)
-    });
+    let config = Arc::new(world::config(setup));
     let now = world::beginning(beginning);
     let mut rng = ChaCha8Rng::seed_from_u64(u64::from(beginning >> 2));
     let mut history = History {
@@ -111,10 +102,10 @@ pub fn run_planted(input: &[u8], mutant: Option<Mutant>) -> Played {
     let v6 = history.v6.played;
     Played {
         digest: v4.digest ^ v6.digest.rotate_left(16),
-        answered: v4.answered + v6.answered,
+        responded: v4.responded + v6.responded,
         stored: v4.stored + v6.stored,
         found: v4.found + v6.found,
-        told: v4.told + v6.told,
+        reported: v4.reported + v6.reported,
     }
 }
 
@@ -171,13 +162,13 @@ impl History {
                     self.deliver(to, &datagram);
                 }
             }
-            Op::Answer {
+            Op::Respond {
                 query,
                 id,
                 extras,
                 named,
             } => self.respond::<A>(query, id, extras, named),
-            Op::Answers { rounds, silent } => {
+            Op::RespondToAll { rounds, silent } => {
                 for _ in 0..=rounds % 12 {
                     self.respond_to_all::<A>(silent);
                 }

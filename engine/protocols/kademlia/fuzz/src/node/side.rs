@@ -237,7 +237,7 @@ impl<A: Family> Side<A> {
                 }
                 Body::Reply(_) | Body::Error(_) => {
                     responses += 1;
-                    self.played.answered += 1;
+                    self.played.responded += 1;
                     self.check_response(now, to, &message, bytes.len(), &cause);
                 }
             }
@@ -433,7 +433,7 @@ impl<A: Family> Side<A> {
     fn check_event(&mut self, event: Event<A>) {
         match &event {
             Event::Peers { .. } | Event::Item { .. } | Event::Samples { .. } => {
-                self.played.told += 1
+                self.played.reported += 1
             }
             Event::Finished(finished) if !finished.closest.is_empty() => self.played.found += 1,
             Event::Finished(_) | Event::SeenAt(_) => {}
@@ -506,13 +506,13 @@ impl<A: Family> Side<A> {
         for (index, step) in steps.iter().enumerate() {
             assert!(step.named_by.is_none_or(|by| usize::from(by) < index));
             assert!(
-                step.answered_after
-                    .is_none_or(|after| after >= step.asked_after)
+                step.responded_after
+                    .is_none_or(|after| after >= step.queried_after)
             );
             assert!(usize::from(step.path) < MAX_PATHS.min(config.paths.max(1)));
             assert!(step.contact.id != OWN && step.contact.address.is_contactable());
         }
-        let responded = steps.iter().filter(|step| step.answered_after.is_some());
+        let responded = steps.iter().filter(|step| step.responded_after.is_some());
         let responded: Vec<Contact<A>> = responded.map(|step| step.contact).collect();
         assert!(finished.closest.len() <= config.k);
         let target = finished.target;
@@ -533,7 +533,7 @@ impl<A: Family> Side<A> {
         assert!(finished.hops as usize <= steps.len());
         assert!(finished.path <= finished.took && finished.found_after <= finished.took);
         let rejected = finished
-            .refusals
+            .rejections
             .iter()
             .map(|(_, count)| count)
             .sum::<u32>();
@@ -571,7 +571,7 @@ impl<A: Family> Side<A> {
     pub fn check_forgotten(&self, now: Nanos) {
         assert_eq!(self.node.items().len(), 0, "items did not expire");
         assert_eq!(self.node.peers().torrent_count(), 0, "peers did not expire");
-        assert!(self.node.health(now).spares <= MAX_REPLACEMENTS);
+        assert!(self.node.health(now).replacements <= MAX_REPLACEMENTS);
         assert_eq!(
             self.node.health(now).good,
             0,

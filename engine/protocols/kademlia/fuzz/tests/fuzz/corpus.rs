@@ -1,7 +1,6 @@
 //! Runs every input that fuzzing has kept, and those that once broke something.
 #![allow(clippy::disallowed_methods, reason = "a test reads its fixtures")]
 
-use holdfast_kademlia::{Mutant, StoreMutant};
 use holdfast_kademlia_fuzz::node::{self, Played};
 use holdfast_kademlia_fuzz::{Target, mutation};
 use rand::{RngExt, SeedableRng};
@@ -71,12 +70,12 @@ fn node_corpus_replays_and_exercises_the_node() {
     let mut all = Played::default();
     for input in stored_inputs(Target::Node).values() {
         let played = node::run(input);
-        all.answered += played.answered;
+        all.responded += played.responded;
         all.stored += played.stored;
         all.found += played.found;
-        all.told += played.told;
+        all.reported += played.reported;
     }
-    let enough = all.answered > 500 && all.stored > 50 && all.found > 200 && all.told > 100;
+    let enough = all.responded > 500 && all.stored > 50 && all.found > 200 && all.reported > 100;
     assert!(enough, "{all:?}");
 }
 
@@ -94,25 +93,26 @@ fn stored_histories_find_planted_bugs() {
     let from_elsewhere = [&[0x60, 1, 22, 20][..], &known, &lookup, &response].concat();
     inputs.insert("from elsewhere".to_string(), from_elsewhere);
     let planted = [
-        Mutant::UnverifiedContacts,
-        Mutant::BucketOverfull,
-        Mutant::AliveByAsking,
-        Mutant::ReplyFromAnywhere,
-        Mutant::ItemUnverified,
-        Mutant::LastItemTold,
-        Mutant::Store(StoreMutant::SignatureUnchecked),
-        Mutant::Store(StoreMutant::TokenOfAnyAddress),
-        Mutant::Store(StoreMutant::ImpliedPortIgnored),
+        "unverified-contacts",
+        "bucket-overfull",
+        "alive-by-asking",
+        "reply-from-anywhere",
+        "item-unverified",
+        "last-item-told",
+        "signature-unchecked",
+        "token-of-any-address",
+        "implied-port-ignored",
     ];
-    let is_found = |mutant: &Mutant| {
+    let is_found = |mutant: &'static str| {
+        let _bug = holdfast_planted::select(Some(mutant));
         let mut inputs = inputs.values();
-        inputs.any(|input| catch_unwind(|| node::run_planted(input, Some(*mutant))).is_err())
+        inputs.any(|input| catch_unwind(|| node::run(input)).is_err())
     };
-    let missed: Vec<Mutant> = planted
+    let missed: Vec<&str> = planted
         .into_iter()
         .filter(|mutant| !is_found(mutant))
         .collect();
-    assert_eq!(missed, [], "no history meets them");
+    assert!(missed.is_empty(), "no history meets {missed:?}");
 }
 
 /// What libFuzzer does without its coverage, for a moment.
