@@ -7,8 +7,6 @@
 
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 
-pub use crate::compat::draw_aliases::*;
-
 /// The purpose of a random choice. Choices in different domains are independent. The numbers determine what a seed
 /// produces: add new ones, but never renumber.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

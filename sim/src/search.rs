@@ -4,31 +4,31 @@
 
 use crate::{
     draw::{Domain, SeededRng},
-    plan::{FaultPlan, Menu},
+    plan::{Menu, Plan},
 };
-use std::{borrow::Borrow, collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 /// The number of states sampled when choosing the rarest.
 const CANDIDATES: usize = 8;
 
 /// The plan that reached each state soonest, and how often the state has been visited.
 #[derive(Clone, Debug)]
-pub struct RareStates<P> {
+pub struct RareStates {
     rng: SeededRng,
     /// The index of each state in `entries`.
     indexes: BTreeMap<u32, usize>,
-    entries: Vec<Entry<P>>,
+    entries: Vec<Entry>,
 }
 
 #[derive(Clone, Debug)]
-struct Entry<P> {
-    plan: Arc<P>,
+struct Entry {
+    plan: Arc<Plan>,
     at_ns: u64,
     /// The number of runs that reached the state or were derived from it.
     uses: u64,
 }
 
-impl<P: Borrow<FaultPlan>> RareStates<P> {
+impl RareStates {
     /// Creates an empty set, whose choices follow from `seed`.
     pub fn new(seed: u64) -> Self {
         RareStates {
@@ -39,7 +39,7 @@ impl<P: Borrow<FaultPlan>> RareStates<P> {
     }
 
     /// Adds a run with the states it reached and their first times. Returns the number of new states.
-    pub fn add(&mut self, plan: P, states: &BTreeMap<u32, u64>) -> usize {
+    pub fn add(&mut self, plan: Plan, states: &BTreeMap<u32, u64>) -> usize {
         let plan = Arc::new(plan);
         let before = self.entries.len();
         for (&state, &at_ns) in states {
@@ -61,13 +61,12 @@ impl<P: Borrow<FaultPlan>> RareStates<P> {
     }
 
     /// Picks a rare state. Returns the plan that reaches it, the time at which it does, and a seed for what follows.
-    pub fn pick(&mut self) -> Option<(&P, u64, u64)> {
+    pub fn pick(&mut self) -> Option<(&Plan, u64, u64)> {
         let count = self.entries.len();
         let drawn =
             (0..CANDIDATES * count.min(1)).map(|_| self.rng.range(0, count as u64) as usize);
         // No fault can follow a state that came after the horizon.
-        let rank =
-            |entry: &Entry<P>| (entry.at_ns >= (*entry.plan).borrow().horizon_ns, entry.uses);
+        let rank = |entry: &Entry| (entry.at_ns >= entry.plan.horizon_ns, entry.uses);
         let rarest = drawn.min_by_key(|index| rank(&self.entries[*index]))?;
         let entry = &mut self.entries[rarest];
         entry.uses += 1;
@@ -79,7 +78,7 @@ impl<P: Borrow<FaultPlan>> RareStates<P> {
 #[derive(Clone, Debug)]
 pub struct Corpus {
     menu: Menu,
-    states: RareStates<FaultPlan>,
+    states: RareStates,
 }
 
 impl Corpus {
@@ -90,12 +89,12 @@ impl Corpus {
     }
 
     /// Adds a run with the states it reached and their first times. Returns the number of new states.
-    pub fn add(&mut self, plan: FaultPlan, states: &BTreeMap<u32, u64>) -> usize {
+    pub fn add(&mut self, plan: Plan, states: &BTreeMap<u32, u64>) -> usize {
         self.states.add(plan, states)
     }
 
     /// Returns a plan that reaches a rare state and then continues differently, or `None` if the corpus is empty.
-    pub fn variant(&mut self) -> Option<FaultPlan> {
+    pub fn variant(&mut self) -> Option<Plan> {
         let (plan, at_ns, seed) = self.states.pick()?;
         Some(plan.vary(&self.menu, at_ns, seed))
     }
@@ -112,10 +111,10 @@ mod tests {
         let mut corpus = Corpus::new(menu.clone(), 1);
         assert_eq!(corpus.variant(), None);
         for seed in 0..100 {
-            let new = corpus.add(FaultPlan::draw(seed, &menu), &[(1, 5)].into());
+            let new = corpus.add(Plan::draw(seed, &menu), &[(1, 5)].into());
             assert_eq!(new, usize::from(seed == 0));
         }
-        let rare = FaultPlan::draw(100, &menu);
+        let rare = Plan::draw(100, &menu);
         assert_eq!(corpus.add(rare.clone(), &[(1, 5), (2, AT)].into()), 1);
         let shared = rare.faults.partition_point(|fault| fault.at_ns <= AT);
         assert!(shared > 0);

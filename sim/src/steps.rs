@@ -6,7 +6,7 @@
 
 use crate::{
     draw::{Domain, SeededRng, draw},
-    plan::FaultPlan,
+    plan::Plan,
     trace::Trace,
 };
 use holdfast_record::PlannedCall;
@@ -14,9 +14,9 @@ use holdfast_record::PlannedCall;
 /// The steps of a workload that runs without simulated clients.
 ///
 /// ```
-/// use holdfast_sim::{plan::FaultPlan, steps::Steps, trace::Trace};
+/// use holdfast_sim::{plan::Plan, steps::Steps, trace::Trace};
 ///
-/// let (plan, mut trace) = (FaultPlan::quiet("sum", 7, 1, 1), Trace::new(7));
+/// let (plan, mut trace) = (Plan::quiet("sum", 7, 1, 1), Trace::new(7));
 /// let mut steps = Steps::new(&plan, 100);
 /// let mut sum = 0;
 /// while let Some(mut draws) = steps.next(&mut trace) {
@@ -35,7 +35,7 @@ pub struct Steps {
 
 impl Steps {
     /// Returns the steps that the plan lists, or `count` steps if it lists none.
-    pub fn new(plan: &FaultPlan, count: u32) -> Self {
+    pub fn new(plan: &Plan, count: u32) -> Self {
         let numbers: Vec<u32> = match &plan.calls {
             Some(calls) => calls.iter().map(|call| call.number).collect(),
             None => (0..count).collect(),
@@ -77,14 +77,14 @@ mod tests {
 
     #[test]
     fn removing_steps_does_not_change_the_others() {
-        let run = |plan: &FaultPlan| {
+        let run = |plan: &Plan| {
             let mut trace = Trace::with_timeline(plan.seed, Vec::new());
             let mut steps = Steps::new(plan, 10);
             let words = std::iter::from_fn(|| Some(steps.next(&mut trace)?.bits()));
             let words: Vec<u64> = words.collect();
             (words, trace.finish(String::new()).unwrap().calls)
         };
-        let mut plan = FaultPlan::quiet("steps", 3, 1, 1);
+        let mut plan = Plan::quiet("steps", 3, 1, 1);
         let (all, calls) = run(&plan);
         assert_eq!(all.len(), 10);
 

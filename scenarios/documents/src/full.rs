@@ -17,13 +17,11 @@ use futures_util::{
 use holdfast_api::ProblemKind;
 use holdfast_client::{Call, Client, ClientConfig, Effect};
 use holdfast_crdt::{Document, Malformed, Reader, StateVector, TypeRef};
-use holdfast_documents::DocumentsSection;
-use holdfast_documents::{LifecycleMutant, Mutant, content};
+use holdfast_documents::{DocumentsSection, content};
 use holdfast_harness::{
-    FullLane, Run,
+    FullLane,
     cluster::{self, CLIENT_PORT, endpoints, local, name},
     events::EventMenu,
-    record::own_bug,
 };
 use holdfast_host::{
     Host, Stream,
@@ -33,9 +31,9 @@ use holdfast_runtime::ServiceList;
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
-    plan::FaultPlan,
+    plan::Plan,
 };
-use holdfast_worker::machine::mismatch;
+use holdfast_worker::{Run, machine::mismatch};
 use http::{HeaderName, Method};
 use serde_json::{Map, Value, json};
 use std::{
@@ -72,9 +70,6 @@ const MAX_BURST: u64 = 6;
 const SETTLING: Duration = Duration::from_secs(45);
 /// The idle timeout after which an editor disconnects from a node, as Yjs clients do.
 const SILENCE: Duration = Duration::from_secs(30);
-/// The numbers of the planted bugs in the service. Bugs in the CRDT itself have lower numbers.
-pub(super) const MERGED_NOT_BROADCAST: u8 = 100;
-pub(super) const SAVED_BEFORE_COMMIT: u8 = 101;
 /// The first [`Domain::Workload`] entity of the RNG streams for the editors' connections.
 const CONNECTIONS: u64 = 1 << 36;
 /// The entity of the RNG stream that enables pastes.
@@ -104,16 +99,8 @@ pub(super) static FULL: FullLane = FullLane {
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
 
-async fn simulate(world: World, run: Run) -> u64 {
-    let mutant = own_bug(&run, &[Mutant::MergedNotTold], |_| MERGED_NOT_BROADCAST);
-    let early = own_bug(&run, &[LifecycleMutant::SavedBeforeCommit], |_| {
-        SAVED_BEFORE_COMMIT
-    });
-    let planted =
-        cluster::plant(mutant)
-            .with(early)
-            .with(own_bug(&run, &local::BUGS, local::bug_number));
-    cluster::start(&world, planted, |_, config| {
+async fn simulate(world: World, _: Run) -> u64 {
+    cluster::start(&world, |_, config| {
         config.set_services(ServiceList::new(&crate::CATALOG).with(DocumentsSection::default()));
     });
     work_with(world.clone(), visitors::run(&world)).await
@@ -383,7 +370,7 @@ fn draw_edit(rng: &mut SeededRng, length: u32) -> (u32, u32, String) {
 }
 
 /// Returns whether editors paste long texts. Only some seeds with high-bandwidth links have pastes.
-fn has_pastes(plan: &FaultPlan) -> bool {
+fn has_pastes(plan: &Plan) -> bool {
     let bandwidth = plan.network.bytes_per_second;
     let is_wide = bandwidth.is_none_or(|rate| rate >= WIDE_LINK);
     is_wide && SeededRng::new(plan.seed, Domain::Workload, PASTES).chance(PASTING.0)

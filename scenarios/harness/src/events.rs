@@ -5,8 +5,8 @@ use holdfast_sim::{
     disk::DiskFault,
     draw::{Domain, SeededRng},
     plan::{
-        Action, Corruption, DiskProfile, Event, FaultPlan, GroupMember, MemberFault,
-        NetworkProfile, NodeFilter, Partition, Plan, Reaction, Target, Trigger,
+        Action, Corruption, DiskProfile, Event, GroupMember, MemberFault, NetworkProfile,
+        NodeFilter, Partition, Plan, Reaction, Target, Trigger,
     },
 };
 
@@ -163,7 +163,6 @@ impl EventMenu {
     }
 
     /// Adds partitions into three groups, and lets partitions include clients.
-    #[doc(hidden)]
     pub const fn with_more_partitions(mut self) -> EventMenu {
         self.partitions = 0.2;
         self
@@ -283,7 +282,7 @@ impl EventMenu {
             return false;
         }
 
-        remove_faults(&mut plan.base);
+        remove_faults(plan);
         let at_ns = rng.magnitude(100 * MS, plan.horizon_ns / 2);
         if rng.chance(0.5) {
             plan.add_event(at_ns / 2, Action::TransferLeadership { node });
@@ -377,7 +376,7 @@ impl EventMenu {
 }
 
 /// Removes a plan's timed faults, and makes its network, disks and clocks healthy.
-pub fn remove_faults(plan: &mut FaultPlan) {
+pub fn remove_faults(plan: &mut Plan) {
     plan.faults.clear();
     plan.network = NetworkProfile::default();
     plan.disk = DiskProfile::default();
@@ -476,7 +475,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     fn drawn(menu: EventMenu, seed: u64) -> Plan {
-        let mut plan = Plan::from(FaultPlan::quiet("events", seed, 3, 20 * SECOND));
+        let mut plan = Plan::quiet("events", seed, 3, 20 * SECOND);
         menu.draw(&mut plan);
         plan
     }
@@ -501,7 +500,7 @@ mod tests {
     #[test]
     fn an_event_that_would_have_no_effect_is_rejected() {
         let error = |menu: EventMenu, action| {
-            let mut plan = Plan::from(FaultPlan::quiet("events", 0, 3, SECOND));
+            let mut plan = Plan::quiet("events", 0, 3, SECOND);
             plan.add_event(0, action);
             menu.check(&plan.events).unwrap_err()
         };

@@ -1,6 +1,6 @@
 //! The harness of the full lane: turns a scenario's declaration into plans, runs and records.
 
-use crate::{Outcome, Run, Source, cluster, events::EventMenu, record::cpu_ns};
+use crate::{cluster, events::EventMenu};
 use futures_util::future::{LocalBoxFuture, join};
 use holdfast_record::{
     Lane,
@@ -8,10 +8,10 @@ use holdfast_record::{
     worker::LaneInfo,
 };
 use holdfast_sim::{
-    full::{self, Settings, World},
-    plan::{Event, FaultKind, FaultPlan, Plan},
+    full::{self, Ended, Settings, World},
+    plan::{Event, FaultKind, Plan},
 };
-use holdfast_worker::info::lane;
+use holdfast_worker::{Outcome, Run, Source, info::lane, record::cpu_ns};
 use std::{
     sync::atomic::{AtomicU64, Ordering},
     time::Duration,
@@ -24,44 +24,52 @@ const FINAL_TIME: Duration = Duration::from_secs(30 * 60);
 #[derive(Default)]
 pub struct UnknownOutcomes(pub AtomicU64);
 
+/// Like [`full::run`], for a world with the engine's nodes or with SQLite.
+///
+/// SQLite's random generator is process-wide, and affects even a file's salt. So a run repeats exactly only if no other
+/// runs in its process at the same time.
+pub fn run_world<T, F>(
+    mut settings: Settings,
+    scenario: impl FnOnce(World) -> F + Send + 'static,
+) -> Ended<T>
+where
+    T: Send + 'static,
+    F: Future<Output = T>,
+{
+    holdfast_sqlite::forget_randomness();
+    settings.peer_protocol = Some(holdfast_observer::detect_peer_protocol);
+    full::run(settings, scenario)
+}
+
 /// A scenario's full lane.
 pub struct FullLane {
     /// The scenario's name.
-    #[doc(hidden)]
     pub name: &'static str,
     /// The number of seeds in a run that names none.
-    #[doc(hidden)]
     pub default_seeds: u64,
     /// The coverage marks.
-    #[doc(hidden)]
     pub marks: &'static [&'static str],
     /// The maximum number of clients, excluding the harness's operator.
-    #[doc(hidden)]
     pub clients: u32,
     /// Generates the network, disks, clocks and timed faults of a seed.
-    #[doc(hidden)]
-    pub faults: fn(u64) -> FaultPlan,
+    pub faults: fn(u64) -> Plan,
     /// The events that are added to them.
-    #[doc(hidden)]
     pub events: EventMenu,
     /// The largest clock offset or step under which the model can predict results, if there is one.
-    #[doc(hidden)]
     pub max_clock_error_ns: Option<u64>,
     /// Starts the nodes before its first await, runs the workload and checks it. Returns the number of operations.
-    #[doc(hidden)]
     pub simulate: fn(World, Run) -> LocalBoxFuture<'static, u64>,
 }
 
 impl FullLane {
     /// Describes the lane.
-    #[doc(hidden)]
     pub fn info(&self) -> LaneInfo {
         lane(self.name, Lane::Full, self.default_seeds, self.marks)
     }
 
     /// Returns the plan of a seed.
     pub fn plan(&self, seed: u64) -> Plan {
-        let mut plan = Plan::from((self.faults)(seed));
+        let mut plan = (self.faults)(seed);
         plan.lane = Lane::Full;
         self.events.draw(&mut plan);
         plan
@@ -80,45 +88,41 @@ impl FullLane {
         self.events.check(events)
     }
 
-    /// Runs a seed, or a fault plan with these events.
-    pub fn run(&'static self, run: &Run, events: &[Event]) -> Outcome {
-        self.run_and_inspect(run, events, |_| ()).0
+    /// Runs a seed or a plan.
+    pub fn run(&'static self, run: &Run) -> Outcome {
+        self.run_and_inspect(run, |_| ()).0
     }
 
     /// Like [`run`](Self::run). Unless a violation stops the run, also returns what `inspect` finds at its end.
-    #[doc(hidden)]
     pub fn run_and_inspect<T: Send + 'static>(
         &'static self,
         run: &Run,
-        events: &[Event],
         inspect: fn(&World) -> T,
     ) -> (Outcome, Option<T>) {
         let began = cpu_ns();
         let mut plan = match &run.source {
             Source::Seed(seed) => self.plan(*seed),
-            Source::Plan(base) => Plan::from(base.clone()).with(|plan| {
+            Source::Plan(plan) => plan.with(|plan| {
                 plan.lane = Lane::Full;
-                plan.events = events.to_vec();
                 // Full nodes are checked through requests, so they always get time to recover.
                 if plan.liveness_ns == 0 {
                     plan.liveness_ns = (self.faults)(plan.seed).liveness_ns;
                 }
             }),
         };
-        let limited = self
-            .max_clock_error_ns
-            .map_or(0, |max| limit_clock_errors(&mut plan.base, max));
+        let limited = match self.max_clock_error_ns {
+            Some(max) => limit_clock_errors(&mut plan, max),
+            None => 0,
+        };
 
-        let mut settings = Settings::new(plan.base.clone(), self.clients());
+        let mut settings = Settings::new(plan.clone(), self.clients());
         settings.timeline = run.timeline;
         settings.marks = self.marks;
         settings.limit += FINAL_TIME;
 
         let run = run.clone();
-        let events = plan.events.clone();
-        let mut ended = full::run(settings, move |world| async move {
+        let mut ended = run_world(settings, move |world| async move {
             world.stop_at_first_failure();
-            world.schedule(&events);
             let workload = async {
                 let operations = (self.simulate)(world.clone(), run).await;
                 cluster::settle(&world).await;
@@ -157,8 +161,8 @@ impl FullLane {
     }
 }
 
-/// Reduces the clock offsets and steps that exceed `max_ns`, and returns their number. Plans of earlier releases have them.
-fn limit_clock_errors(plan: &mut FaultPlan, max_ns: u64) -> u64 {
+/// Reduces the clock offsets and steps that exceed `max_ns`, and returns their number. Saved plans may have them.
+fn limit_clock_errors(plan: &mut Plan, max_ns: u64) -> u64 {
     let offsets = plan.clocks.iter_mut().map(|clock| &mut clock.offset_ns);
     let steps = plan
         .faults

@@ -1,7 +1,7 @@
 //! Everything that the scenarios could exercise, against which a run's coverage is measured.
 
 use crate::events::point_names;
-use holdfast_api::table::Service;
+use holdfast_api::table::Routes;
 use holdfast_record::coverage::Inventory;
 
 /// The kinds of fault and operator action, under the names by which records count them.
@@ -56,7 +56,7 @@ const FAULTS: [&str; 47] = [
 ];
 
 /// Returns the HTTP operations of `services`, the kinds of fault, and the engine's fault points.
-pub fn inventory(services: &[&Service]) -> Inventory {
+pub fn inventory(services: &[&Routes]) -> Inventory {
     let paths = services.iter().flat_map(|service| service.all_paths());
     let operations = paths.flat_map(|path| path.operations);
 

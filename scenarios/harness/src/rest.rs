@@ -4,9 +4,10 @@ use crate::{
     cluster::{endpoints, time_since_faults},
     expect::Checked,
 };
-use holdfast_api::{ApiKey, ProblemKind};
+use holdfast_api::ProblemKind;
 use holdfast_client::{Call, Client, ClientConfig, ClientError, Effect};
 use holdfast_host::Host;
+use holdfast_secrets::api_key::ApiKey;
 use holdfast_sim::{check::Violation, full::World};
 use http::{HeaderName, Method};
 use serde_json::Value;
@@ -67,7 +68,7 @@ impl RestClient {
                     let body = serde_json::from_slice(&response.body).unwrap_or_else(|_| text());
                     (Ok(body), String::new())
                 }
-                Err(ClientError::Refused(problem)) if is_final(problem.kind) => {
+                Err(ClientError::Rejected(problem)) if is_final(problem.kind) => {
                     (Err(problem.kind), problem.detail)
                 }
                 Err(error) => {

@@ -1,35 +1,9 @@
-//! The [`Scenario`] trait, and the parameters of a run.
+//! The [`Scenario`] trait.
 
-use crate::{FullLane, Outcome, Planted, Source};
+use crate::{FullLane, Planted};
 use holdfast_record::{Lane, worker::ScenarioInfo};
-use holdfast_sim::plan::{FaultPlan, Menu};
-use holdfast_worker::RunOptions;
-
-/// The parameters of one run.
-#[derive(Clone, Debug)]
-pub struct Run {
-    /// The lane to run in.
-    pub lane: Lane,
-    /// The seed or plan to run.
-    pub source: Source,
-    /// A bug to plant.
-    pub mutant: Option<&'static Planted>,
-    /// Whether only the properties in the worker's `BLACK_BOX` are checked.
-    pub black_box: bool,
-    /// Whether to record the timeline for the report page.
-    pub timeline: bool,
-}
-
-impl Run {
-    /// Returns the run's options, excluding the planted bug.
-    #[doc(hidden)]
-    pub fn options(&self) -> RunOptions {
-        let mut options = RunOptions::new(self.lane, self.source.clone());
-        options.black_box = self.black_box;
-        options.timeline = self.timeline;
-        options
-    }
-}
+use holdfast_sim::plan::{Menu, Plan};
+use holdfast_worker::{Outcome, Run, Source};
 
 /// A scenario to simulate in one or both lanes.
 pub trait Scenario: Sync {
@@ -47,7 +21,7 @@ pub trait Scenario: Sync {
     }
 
     /// Returns the number of clients that a plan's calls can refer to.
-    fn planned_clients(&self, lane: Lane, _plan: &FaultPlan) -> u32 {
+    fn planned_clients(&self, lane: Lane, _plan: &Plan) -> u32 {
         match (lane, self.full_lane()) {
             (Lane::Full, Some(full)) => full.clients(),
             _ => 1,
@@ -72,6 +46,6 @@ pub trait Scenario: Sync {
         let lane = self
             .full_lane()
             .expect("a scenario without a full lane implements `run`");
-        lane.run(run, &[])
+        lane.run(run)
     }
 }

@@ -2,16 +2,15 @@
 
 pub use mimalloc::MiMalloc;
 
-use crate::{FullLane, Planted, Run, Scenario, Switch, inventory};
-use holdfast_api::table::Service;
+use crate::{FullLane, Planted, Scenario, inventory};
+use holdfast_api::table::Routes;
 use holdfast_record::worker::{MutantInfo, ScenarioInfo};
 use holdfast_record::{Lane, coverage::Inventory};
-use holdfast_sim::plan::{Event, FaultPlan, Plan};
-use holdfast_worker::{Catalog, Outcome, RunOptions, reject_events};
+use holdfast_sim::plan::{Event, Plan};
+use holdfast_worker::{Catalog, Outcome, Run, reject_events};
 use std::process::ExitCode;
 
 /// Defines the `main` of a worker, given its scenarios and the services of their nodes.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! worker {
     ($scenarios:expr, $services:expr) => {
@@ -28,7 +27,7 @@ macro_rules! worker {
 /// Runs the command line.
 pub fn main(
     scenarios: &'static [&'static dyn Scenario],
-    services: &'static [&'static Service],
+    services: &'static [&'static Routes],
 ) -> ExitCode {
     holdfast_worker::main(&Worker {
         scenarios,
@@ -38,7 +37,7 @@ pub fn main(
 
 struct Worker {
     scenarios: &'static [&'static dyn Scenario],
-    services: &'static [&'static Service],
+    services: &'static [&'static Routes],
 }
 
 impl Worker {
@@ -79,11 +78,11 @@ impl Catalog for Worker {
     fn plan(&self, scenario: &str, lane: Lane, seed: u64) -> Option<Plan> {
         match self.full_lane(scenario, lane) {
             Some(full) => Some(full.plan(seed)),
-            None => Some(FaultPlan::draw(seed, &self.scenario(scenario).menu(lane)?).into()),
+            None => Some(Plan::draw(seed, &self.scenario(scenario).menu(lane)?)),
         }
     }
 
-    fn planned_clients(&self, scenario: &str, lane: Lane, plan: &FaultPlan) -> u32 {
+    fn planned_clients(&self, scenario: &str, lane: Lane, plan: &Plan) -> u32 {
         self.scenario(scenario).planned_clients(lane, plan)
     }
 
@@ -94,24 +93,10 @@ impl Catalog for Worker {
         }
     }
 
-    fn run(&self, scenario: &str, options: RunOptions, mutant: Option<&str>) -> Outcome {
-        // Scenario-specific bug numbers are not unique across scenarios.
-        let mutant = mutant
-            .and_then(|name| {
-                self.planted()
-                    .find(|bug| bug.name == name || bug.id == name)
-            })
-            .filter(|bug| bug.scenario == scenario || !matches!(bug.switch, Switch::OfScenario(_)));
-        let run = Run {
-            lane: options.lane,
-            source: options.source,
-            mutant,
-            black_box: options.black_box,
-            timeline: options.timeline,
-        };
+    fn run(&self, scenario: &str, run: &Run) -> Outcome {
         match self.full_lane(scenario, run.lane) {
-            Some(full) => full.run(&run, &options.events),
-            None => self.scenario(scenario).run(&run),
+            Some(full) => full.run(run),
+            None => self.scenario(scenario).run(run),
         }
     }
 }

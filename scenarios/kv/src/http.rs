@@ -1,6 +1,5 @@
 //! The scenario's calls over HTTP, using the engine's own client. Used by the full lane and against real processes.
 
-use super::workload::{is_command, key_bytes, key_number, value_bytes, value_number};
 use holdfast_api::ProblemKind;
 use holdfast_client::{
     Client, ClientError, Condition, RangeQuery,
@@ -9,9 +8,10 @@ use holdfast_client::{
         TxnRequest, TxnResult, Value, WatchEvent,
     },
 };
-use holdfast_sim::check::kv::{Body, Call, Change, Found, Response};
-
-pub use crate::compat::http_aliases::*;
+use holdfast_kv_fast_lane::{
+    check::kv::{Body, Call, Change, Found, Response},
+    workload::{is_command, key_bytes, key_number, value_bytes, value_number},
+};
 
 /// The number of keys per page, for clients that paginate.
 const PAGE: u64 = 2;
@@ -134,7 +134,7 @@ fn response(revision: u64, body: Body) -> Response {
 fn conditional(result: Result<u64, ClientError>) -> Result<Response, ClientError> {
     match result {
         Ok(revision) => Ok(response(revision, Body::CompareAndSet(true))),
-        Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::PreconditionFailed => {
+        Err(ClientError::Rejected(problem)) if problem.kind == ProblemKind::PreconditionFailed => {
             let revision = problem.extra.get("revision").and_then(|r| r.as_u64());
             let revision = revision.expect("a failed precondition reports the revision");
             Ok(response(revision, Body::CompareAndSet(false)))

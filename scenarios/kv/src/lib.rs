@@ -1,23 +1,21 @@
 //! `raft-kv`: three or five replicas of a key-value store, under every fault on the fault menu. Clients put, get,
 //! compare-and-set, delete, read ranges, watch and compact on a few keys.
 
-mod compat;
 mod full;
 pub mod http;
 mod planted_bugs;
 pub mod real;
 
-pub use holdfast_kv_fast_lane::{NAME, fast, info, menu, run, settings, workload};
-
-#[doc(hidden)]
 pub use planted_bugs::BUGS;
 
-use holdfast_harness::{FullLane, Outcome, Planted, Run, Scenario};
+use holdfast_harness::{FullLane, Planted, Scenario};
+use holdfast_kv_fast_lane::{NAME, menu};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
-    plan::{FaultPlan, Menu},
+    plan::{Menu, Plan},
 };
+use holdfast_worker::{Outcome, Run, settings};
 
 /// The scenario.
 pub struct RaftKv;
@@ -34,7 +32,7 @@ const SECOND: u64 = 1_000_000_000;
 
 impl RaftKv {
     /// Returns the fault plan for a seed.
-    pub fn plan(lane: Lane, seed: u64) -> FaultPlan {
+    pub fn plan(lane: Lane, seed: u64) -> Plan {
         if lane == Lane::Full && seed % FAULT_FREE_ONE_IN == FAULT_FREE_ONE_IN - 1 {
             return fault_free_plan(seed);
         }
@@ -44,7 +42,7 @@ impl RaftKv {
             menu.horizon_ns = SHORT_HORIZON_NS;
             menu.episodes = (1, 4);
         }
-        FaultPlan::draw(seed, &menu)
+        Plan::draw(seed, &menu)
     }
 }
 
@@ -63,9 +61,9 @@ impl Scenario for RaftKv {
         (lane == Lane::Fast).then(|| menu(lane))
     }
 
-    fn planned_clients(&self, lane: Lane, plan: &FaultPlan) -> u32 {
+    fn planned_clients(&self, lane: Lane, plan: &Plan) -> u32 {
         match lane {
-            Lane::Fast => settings::choose(plan, None).clients,
+            Lane::Fast => settings::choose(plan).clients,
             Lane::Full => full::CLIENTS,
         }
     }
@@ -76,19 +74,17 @@ impl Scenario for RaftKv {
 
     fn run(&self, run: &Run) -> Outcome {
         if run.lane == Lane::Fast {
-            let replica_bug = run.mutant.and_then(Planted::replica);
-            let kv_bug = run.mutant.and_then(Planted::kv);
-            return holdfast_kv_fast_lane::run(&run.options(), replica_bug, kv_bug);
+            return holdfast_kv_fast_lane::run(run);
         }
 
-        full::FULL.run(run, &[])
+        full::FULL.run(run)
     }
 }
 
 /// Returns a fault-free plan for the first seconds of a new cluster. Only such a run can require a response to every
 /// request.
-fn fault_free_plan(seed: u64) -> FaultPlan {
-    let mut plan = FaultPlan::quiet(NAME, seed, 3, 2 * SECOND);
+fn fault_free_plan(seed: u64) -> Plan {
+    let mut plan = Plan::quiet(NAME, seed, 3, 2 * SECOND);
     (plan.liveness_ns, plan.network.delay_min_ns) = (14 * SECOND, 3_000_000);
     plan
 }

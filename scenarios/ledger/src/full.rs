@@ -10,12 +10,13 @@ use super::{
     session::{CLUSTER, PORT},
     tigerbeetle_client::LedgerClient,
 };
-use holdfast_harness::{FullLane, Run, cluster, events::EventMenu, record::own_bug};
+use holdfast_api::launch::Overrides;
+use holdfast_harness::{FullLane, cluster, events::EventMenu};
 use holdfast_ledger_fast_lane::model::SECOND;
-use holdfast_ledger_service::LedgerConfig;
-use holdfast_ledger_service::{LedgerTestHooks, Mutant};
-use holdfast_runtime::ServiceList;
-use holdfast_sim::{full::World, plan::FaultPlan};
+use holdfast_ledger_service::{LedgerConfig, LedgerTestHooks};
+use holdfast_runtime::{Hooks, NodeConfig, ServiceList};
+use holdfast_sim::{full::World, plan::Plan};
+use holdfast_worker::Run;
 use std::net::SocketAddr;
 
 const MAX_CLIENTS: u8 = 2;
@@ -46,7 +47,7 @@ pub(super) static FULL: FullLane = FullLane {
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
 
-fn faults(seed: u64) -> FaultPlan {
+fn faults(seed: u64) -> Plan {
     let mut plan = cluster::faults(seed, &cluster::menu(NAME, 15 * SECOND, 120 * SECOND));
     // Runs begin at midnight, when the nodes disagree on the date. At noon, the model knows which periods have ended.
     if !seed.is_multiple_of(5) {
@@ -57,17 +58,20 @@ fn faults(seed: u64) -> FaultPlan {
     plan
 }
 
-async fn simulate(world: World, run: Run) -> u64 {
+async fn simulate(world: World, _: Run) -> u64 {
     let ledger = LedgerTestHooks {
-        mutant: own_bug(&run, &Mutant::ALL, |bug| bug as u8),
         // Small parts of the history cause many files and merges.
         part: Some(*settings(world.plan().seed, 0).pick(&[8, 32, 64, 1_000])),
     };
-    cluster::start(&world, cluster::plant(Some(ledger)), |node, config| {
-        let mut section = LedgerConfig::default();
-        adapt(node, &mut section);
-        config.set_services(ServiceList::new(&crate::CATALOG).with(section));
-    });
+    cluster::start_processes(
+        &world,
+        move |node, config: &mut NodeConfig, hooks: &mut Hooks| {
+            hooks.overrides = Overrides::default().with(ledger);
+            let mut section = LedgerConfig::default();
+            adapt(node, &mut section);
+            config.set_services(ServiceList::new(&crate::CATALOG).with(section));
+        },
+    );
     work(world).await
 }
 

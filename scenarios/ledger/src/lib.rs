@@ -4,102 +4,83 @@
 //! lane uses full nodes, over the TigerBeetle protocol and HTTP.
 
 mod client;
-#[doc(hidden)]
 pub mod full;
 mod rest;
 mod session;
 mod tigerbeetle_client;
 
-pub use holdfast_ledger_fast_lane::*;
-
-use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, planted_bugs, record::own_bug,
-};
-use holdfast_ledger::InvariantMutant;
+use holdfast_cluster::Catalog;
+use holdfast_harness::{FullLane, Planted, Scenario, planted_bugs};
 use holdfast_ledger_fast_lane as fast;
-use holdfast_ledger_service::Mutant;
 use holdfast_record::{Lane, worker::ScenarioInfo};
-use holdfast_runtime::{Catalog, catalog};
+use holdfast_runtime::catalog;
+use holdfast_worker::{Outcome, Run};
 
 /// The services of the full lane's nodes.
-#[doc(hidden)]
 pub static CATALOG: Catalog = catalog![holdfast_ledger_service::MANIFEST];
 
 /// The scenario.
 pub struct Ledger;
 
-const INVARIANT_MUTANTS: [InvariantMutant; 5] = [
-    InvariantMutant::RollbackIncomplete,
-    InvariantMutant::ReservedDebitsIgnored,
-    InvariantMutant::ClockStepFollowed,
-    InvariantMutant::RequestGapAccepted,
-    InvariantMutant::CreditLedgerUnchecked,
-];
-
-/// Returns a bug's number in the scenario, which is above those of [`Mutant`].
-const fn bug_number(bug: InvariantMutant) -> u8 {
-    100 + bug as u8
-}
-
 const BUGS: &[Planted] = planted_bugs! {
     "ledger" Full {
-        "A1" "request-run-again" "holdfast-ledger-books" OfScenario(Mutant::RunAgain as u8),
+        "A1" "request-run-again" "holdfast-ledger-books",
             "common payment bug: a retry after a lost response",
             "a retried request is executed again, and the client gets `exists` for its own transfers";
-        "A2" "clients-not-in-snapshot" "holdfast-ledger-books" OfScenario(Mutant::SessionsNotKept as u8),
+        "A2" "clients-not-in-snapshot" "holdfast-ledger-books",
             "common deduplication bug: the client table is not part of the state",
             "the persisted state omits client sessions, so clients are evicted after a restart";
-        "A12" "parts-apart" "holdfast-ledger-service" OfScenario(Mutant::PartsApart as u8),
+        "A12" "parts-apart" "holdfast-ledger-service",
             "a fee that is booked without its payment",
             "the transfers of a transaction are not atomic: if one is rejected, the others stay applied";
-        "A13" "reversed-again" "holdfast-ledger-service" OfScenario(Mutant::ReversedAgain as u8),
+        "A13" "reversed-again" "holdfast-ledger-service",
             "refunds that are paid twice after a timeout",
             "a retried reversal is booked twice";
-        "A14" "expiry-not-taken-up" "holdfast-ledger-service" OfScenario(Mutant::ExpiryNotTakenUp as u8),
+        "A14" "expiry-not-taken-up" "holdfast-ledger-service",
             "etcd-io/etcd#4167 and similar: only the leader expires leases, and the leader changes",
             "a node that regains leadership no longer expires reservations";
     }
     "ledger" Fast {
-        "A3" "own-clock" "holdfast-ledger-books" OfScenario(Mutant::OwnClock as u8),
+        "A3" "own-clock" "holdfast-ledger-books",
             "common replicated state machine bug: reading the wall clock in `apply`",
             "each replica timestamps events with its own clock";
-        "A4" "applied-ahead" "holdfast-ledger-books" OfScenario(Mutant::AppliedAhead as u8),
+        "A4" "applied-ahead" "holdfast-ledger-books",
             "common recovery bug: a log position is persisted before its effects",
             "the persisted applied index is one command ahead of the persisted state";
-        "A5" "old-ids-forgotten" "holdfast-ledger-books" OfScenario(Mutant::OldIdsForgotten as u8),
+        "A5" "old-ids-forgotten" "holdfast-ledger-books",
             "duplicate payments in systems that retain idempotency keys for only a day",
             "an id that is stored only on disk can be reused";
-        "A6" "old-ends-forgotten" "holdfast-ledger-books" OfScenario(Mutant::OldEndsForgotten as u8),
+        "A6" "old-ends-forgotten" "holdfast-ledger-books",
             "common card payment bug: an authorisation is captured twice",
             "the resolution of a reservation is ignored once it is stored only on disk";
-        "A7" "last-not-indexed" "holdfast-ledger-books" OfScenario(Mutant::LastOfPartNotFound as u8),
+        "A7" "last-not-indexed" "holdfast-ledger-books",
             "off-by-one error at the end of a file",
             "the last record of each history segment is not indexed";
-        "A8" "places-not-moved" "holdfast-ledger-books" OfScenario(Mutant::PlacesNotMoved as u8),
+        "A8" "places-not-moved" "holdfast-ledger-books",
             "compactions that lose data, as found by TigerBeetle's fuzzers",
             "a merged index keeps the offsets that records had in their original segments";
-        "A9" "damage-not-noted" "holdfast-ledger-books" OfScenario(Mutant::DamageNotNoted as u8),
+        "A9" "damage-not-noted" "holdfast-ledger-books",
             "storage that repeatedly detects a corrupt block but never repairs it",
             "a corrupt file is not recorded as such, so it is used again after a restart";
-        "A10" "burnt-ids-forgotten" "holdfast-ledger-books" OfScenario(Mutant::BurntIdsForgotten as u8),
+        "A10" "burnt-ids-forgotten" "holdfast-ledger-books",
             "a retry that succeeds after the first attempt was permanently rejected",
             "the id of a permanently failed transfer can be reused once it is stored only on disk";
-        "A11" "limits-forgotten" "holdfast-ledger-books" OfScenario(Mutant::LimitsForgotten as u8),
+        "A11" "limits-forgotten" "holdfast-ledger-books",
             "a credit line that is lost on restart",
             "a replica loses per-account limits on restart";
-        "A15" "rollback-incomplete" "holdfast-ledger" OfScenario(bug_number(InvariantMutant::RollbackIncomplete)),
+        "A15" "rollback-incomplete" "holdfast-ledger",
             "off-by-one error in an undo log",
             "a failed chain keeps its first debit, so debits and credits differ";
-        "A16" "reserved-debits-ignored" "holdfast-ledger" OfScenario(bug_number(InvariantMutant::ReservedDebitsIgnored)),
+        "A16" "reserved-debits-ignored" "holdfast-ledger",
             "common card payment bug: the available balance ignores authorisations",
             "reserved money can be spent again, which overdraws the account";
-        "A17" "clock-step-followed" "holdfast-ledger" OfScenario(bug_number(InvariantMutant::ClockStepFollowed)),
+        "A17" "clock-step-followed" "holdfast-ledger",
             "timestamps from a wall clock that is assumed to be monotonic",
             "timestamps go back with the leader's clock";
-        "A18" "request-gap-accepted" "holdfast-ledger-books" OfScenario(bug_number(InvariantMutant::RequestGapAccepted)),
+        "A18" "request-gap-accepted" "holdfast-ledger-books",
             "deduplication that accepts every higher request number",
             "a client's request is executed although its number skips one";
-        "A19" "credit-ledger-unchecked" "holdfast-ledger" OfScenario(bug_number(InvariantMutant::CreditLedgerUnchecked)),
+        "A19" "credit-ledger-unchecked" "holdfast-ledger",
             "common multi-currency bug: only the payer's currency is validated",
             "a transfer moves money from one ledger to another";
     }
@@ -122,12 +103,8 @@ impl Scenario for Ledger {
 
     fn run(&self, run: &Run) -> Outcome {
         match run.lane {
-            Lane::Fast => fast::run_planted(
-                &run.options(),
-                own_bug(run, &Mutant::ALL, |bug| bug as u8),
-                own_bug(run, &INVARIANT_MUTANTS, bug_number),
-            ),
-            Lane::Full => full::FULL.run(run, &[]),
+            Lane::Fast => fast::run(run),
+            Lane::Full => full::FULL.run(run),
         }
     }
 }

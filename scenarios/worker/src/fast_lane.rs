@@ -1,24 +1,23 @@
 //! The catalog of a worker with a single fast lane.
 
-use crate::{Catalog, Outcome, RunOptions};
+use crate::{Catalog, Outcome, Run};
 use holdfast_record::Lane;
 use holdfast_record::worker::{MutantInfo, ScenarioInfo};
-use holdfast_sim::plan::{FaultPlan, Menu, Plan};
+use holdfast_sim::plan::{Menu, Plan};
 
 /// One scenario's fast lane, without planted bugs. It finishes compiling long before the node crate does.
-#[non_exhaustive]
 pub struct FastLane {
     info: ScenarioInfo,
-    run: fn(&RunOptions) -> Outcome,
+    run: fn(&Run) -> Outcome,
     /// The menu of its plans, if it has one.
     pub menu: Option<Menu>,
     /// See [`Catalog::planned_clients`].
-    pub planned_clients: fn(&FaultPlan) -> u32,
+    pub planned_clients: fn(&Plan) -> u32,
 }
 
 impl FastLane {
     /// Creates a lane whose plans can list the steps of one client, and no faults.
-    pub fn new(info: ScenarioInfo, run: fn(&RunOptions) -> Outcome) -> Self {
+    pub fn new(info: ScenarioInfo, run: fn(&Run) -> Outcome) -> Self {
         FastLane {
             info,
             run,
@@ -38,19 +37,19 @@ impl Catalog for FastLane {
     }
 
     fn plan(&self, _scenario: &str, _lane: Lane, seed: u64) -> Option<Plan> {
-        Some(FaultPlan::draw(seed, self.menu.as_ref()?).into())
+        Some(Plan::draw(seed, self.menu.as_ref()?))
     }
 
-    fn planned_clients(&self, _scenario: &str, _lane: Lane, plan: &FaultPlan) -> u32 {
+    fn planned_clients(&self, _scenario: &str, _lane: Lane, plan: &Plan) -> u32 {
         (self.planned_clients)(plan)
     }
 
-    fn run(&self, _scenario: &str, options: RunOptions, _mutant: Option<&str>) -> Outcome {
+    fn run(&self, _scenario: &str, run: &Run) -> Outcome {
         assert_eq!(
-            options.lane,
+            run.lane,
             Lane::Fast,
             "the full lane requires the scenario's own worker"
         );
-        (self.run)(&options)
+        (self.run)(run)
     }
 }

@@ -17,7 +17,6 @@ static RATES: LazyLock<Rates> = LazyLock::new(|| {
 });
 
 /// Describes a scenario. `finds` lists the kinds of bug that it finds, most severe first.
-#[doc(hidden)]
 pub fn describe(
     name: &str,
     description: &str,

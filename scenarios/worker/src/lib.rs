@@ -5,7 +5,6 @@
 
 mod black_box;
 mod cli;
-mod compat;
 mod fast_lane;
 pub mod info;
 pub mod machine;
@@ -19,7 +18,7 @@ pub use fast_lane::FastLane;
 use holdfast_record::coverage::Inventory;
 use holdfast_record::worker::{MutantInfo, ScenarioInfo};
 use holdfast_record::{Lane, SeedRecord, Timeline};
-use holdfast_sim::plan::{Event, FaultPlan, Plan};
+use holdfast_sim::plan::{Event, Plan};
 
 /// The scenarios linked into a worker. Methods are called only with names that the catalog lists.
 pub trait Catalog {
@@ -43,7 +42,7 @@ pub trait Catalog {
     }
 
     /// Returns the number of clients that a plan's calls can refer to.
-    fn planned_clients(&self, scenario: &str, lane: Lane, plan: &FaultPlan) -> u32;
+    fn planned_clients(&self, scenario: &str, lane: Lane, plan: &Plan) -> u32;
 
     /// Checks that a lane can perform all of a plan's events.
     ///
@@ -53,8 +52,8 @@ pub trait Catalog {
         reject_events(events)
     }
 
-    /// Runs one seed or plan. The full lane allows only one run per process.
-    fn run(&self, scenario: &str, options: RunOptions, mutant: Option<&str>) -> Outcome;
+    /// Runs one seed or plan, with the planted bug that this thread has selected. The full lane allows only one run per process.
+    fn run(&self, scenario: &str, run: &Run) -> Outcome;
 }
 
 /// The [check](Catalog::check_events) of a lane that performs no events.
@@ -70,27 +69,23 @@ pub fn reject_events(events: &[Event]) -> Result<(), String> {
 
 /// The parameters of one run.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct RunOptions {
+pub struct Run {
     /// The lane.
     pub lane: Lane,
     /// The seed or plan.
     pub source: Source,
-    /// The events of the plan in `source`.
-    pub events: Vec<Event>,
     /// Whether only the properties in [`BLACK_BOX`] are checked.
     pub black_box: bool,
     /// Whether to record a timeline for the report.
     pub timeline: bool,
 }
 
-impl RunOptions {
+impl Run {
     /// Returns options that check all properties and record no timeline.
     pub fn new(lane: Lane, source: Source) -> Self {
-        RunOptions {
+        Run {
             lane,
             source,
-            events: Vec::new(),
             black_box: false,
             timeline: false,
         }
@@ -103,15 +98,15 @@ pub enum Source {
     /// A seed from which the whole run is derived.
     Seed(u64),
     /// An explicit fault plan. Everything else is derived from its seed.
-    Plan(FaultPlan),
+    Plan(Plan),
 }
 
 impl Source {
     /// Returns the given plan, or else one without faults. It suits a fast lane whose only input is its
     /// [steps](holdfast_sim::steps).
-    pub fn steps_plan(&self, scenario: &str) -> FaultPlan {
+    pub fn steps_plan(&self, scenario: &str) -> Plan {
         match self {
-            Source::Seed(seed) => FaultPlan::quiet(scenario, *seed, 1, 1),
+            Source::Seed(seed) => Plan::quiet(scenario, *seed, 1, 1),
             Source::Plan(plan) => plan.clone(),
         }
     }

@@ -2,12 +2,12 @@
 
 use crate::Outcome;
 use holdfast_record::{Failure, Lane, SeedRecord};
-use holdfast_sim::{check::Violation, plan::FaultPlan, trace::Trace};
+use holdfast_sim::{check::Violation, plan::Plan, trace::Trace};
 use rustix::time::{ClockId, clock_gettime};
 use std::collections::BTreeMap;
 
 /// Returns a run's record with all counters at zero.
-pub fn record(scenario: &str, lane: Lane, plan: &FaultPlan) -> SeedRecord {
+pub fn record(scenario: &str, lane: Lane, plan: &Plan) -> SeedRecord {
     SeedRecord {
         scenario: scenario.into(),
         lane,
@@ -41,7 +41,7 @@ pub struct Stepped {
 }
 
 /// Records the result of such a run. `began` is the [CPU time](cpu_ns) at its start.
-pub fn in_fast_lane(scenario: &str, plan: &FaultPlan, began: u64, mut ended: Stepped) -> Outcome {
+pub fn in_fast_lane(scenario: &str, plan: &Plan, began: u64, mut ended: Stepped) -> Outcome {
     let mut record = record(scenario, Lane::Fast, plan);
     record.simulated_ns = ended.now;
     record.operations = ended.operations;

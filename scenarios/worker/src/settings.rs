@@ -2,10 +2,10 @@
 //! appears only without pre-vote, or only with leases, is found by the seeds that use that setting.
 
 use holdfast_raft::{Config, Membership};
-use holdfast_replica::{Mutant, Settings};
+use holdfast_replica::Settings;
 use holdfast_sim::{
     draw::{Domain, SeededRng},
-    plan::{FaultPlan, SwarmOption},
+    plan::{Plan, SwarmOption},
 };
 
 const MS: u64 = 1_000_000;
@@ -37,7 +37,7 @@ pub struct Lengths {
     /// The fraction of values that are longer than their digits.
     pub share: f64,
     /// The maximum length of most long values.
-    pub most: u64,
+    pub typical_max: u64,
     /// The maximum length of the remaining few.
     pub longest: u64,
 }
@@ -46,13 +46,13 @@ impl Lengths {
     /// Short values, with an occasional one of a few kilobytes.
     pub const SHORT: Lengths = Lengths {
         share: 1.0 / 100.0,
-        most: 4 << 10,
+        typical_max: 4 << 10,
         longest: 4 << 10,
     };
     /// Includes values the size of documents and images.
     pub const LONG: Lengths = Lengths {
         share: 1.0 / 16.0,
-        most: 60 << 10,
+        typical_max: 60 << 10,
         longest: 1 << 20,
     };
 }
@@ -86,11 +86,11 @@ pub struct Chosen {
 }
 
 /// Returns the settings for a plan's seed.
-pub fn choose(plan: &FaultPlan, mutant: Option<Mutant>) -> Chosen {
+pub fn choose(plan: &Plan) -> Chosen {
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, ENTITY);
     let check_quorum = rng.chance(0.8);
     let election_timeout = rng.magnitude(150 * MS, 1_000 * MS);
-    let voters = (1..=u64::from(plan.nodes - plan.spares)).collect();
+    let voters = (1..=u64::from(plan.nodes - plan.joining_nodes)).collect();
     // Some seeds replicate one entry per message, which exposes the interleavings between entries. They need many
     // in-flight messages, or followers would never catch up.
     let is_narrow = rng.chance(0.3);
@@ -116,7 +116,6 @@ pub fn choose(plan: &FaultPlan, mutant: Option<Mutant>) -> Chosen {
         check_quorum,
         lease_reads: check_quorum && rng.chance(0.6),
         max_clock_drift_ppm: plan.drift_bound_ppm.max(500),
-        mutant: mutant.and_then(Mutant::raft),
     };
     let snapshots = rng.chance(0.7);
     let snapshot_entries = if snapshots {
@@ -139,7 +138,6 @@ pub fn choose(plan: &FaultPlan, mutant: Option<Mutant>) -> Chosen {
             hold_bytes: rng.magnitude(1 << 10, 1 << 17),
             snapshot_retry: 500 * MS,
             snapshot_window,
-            mutant,
         },
         snapshot_chunk_bytes: snapshot_chunk_bytes as usize,
         segment_bytes: rng.magnitude(1 << 10, 1 << 18),
@@ -173,7 +171,7 @@ pub fn choose(plan: &FaultPlan, mutant: Option<Mutant>) -> Chosen {
     }
 }
 
-fn with_swarm_options(mut chosen: Chosen, plan: &FaultPlan) -> Chosen {
+fn with_swarm_options(mut chosen: Chosen, plan: &Plan) -> Chosen {
     if plan.has(SwarmOption::TinyLimits) {
         draw_tiny_limits(&mut chosen, plan.seed);
     } else if plan.has(SwarmOption::LongWaits) {
@@ -239,9 +237,9 @@ fn with_transactions(chosen: Chosen, seed: u64) -> Chosen {
 
 /// Returns a very short idle time, if any. Clients never pause for more than a few heartbeats, so the group must
 /// quiesce between two requests.
-fn rest_after(plan: &FaultPlan) -> Option<u64> {
+fn rest_after(plan: &Plan) -> Option<u64> {
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, REST);
-    let is_so = rng.chance(RESTING) && !plan.upgrade;
+    let is_so = rng.chance(RESTING);
     is_so.then(|| rng.magnitude(MS / 10, 20 * MS))
 }
 

@@ -37,7 +37,6 @@ mod trap;
 mod turn;
 mod watchdog;
 
-#[doc(hidden)]
 pub use {
     machine::{Machine, Outbox},
     scheduler::{Process, STACK_BYTES, current_process},

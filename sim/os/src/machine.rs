@@ -6,7 +6,6 @@ use holdfast_sim::full::World;
 use std::sync::{Arc, Mutex, MutexGuard, mpsc};
 
 /// A machine that runs a user's program.
-#[doc(hidden)]
 #[derive(Clone)]
 pub struct Machine {
     pub world: World,
@@ -17,7 +16,6 @@ pub struct Machine {
 }
 
 /// The failure, jobs and exit that a process's threads report to the simulator's thread.
-#[doc(hidden)]
 #[derive(Default)]
 pub struct Outbox {
     /// The property and message of the first failure.

@@ -71,7 +71,6 @@ pub(crate) fn running_process() -> Option<&'static Process> {
 }
 
 /// One incarnation of a machine's program. It is leaked, like the threads that it leaves behind when it is killed.
-#[doc(hidden)]
 pub struct Process {
     pub machine: Machine,
     pub context: ProcessContext,

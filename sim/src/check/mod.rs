@@ -1,17 +1,7 @@
 //! Checkers: plain structs, named after what they check, that keep minimal state.
 
-#[cfg(feature = "engine")]
-mod display;
-#[cfg(feature = "engine")]
-pub mod explained;
-#[cfg(feature = "engine")]
-pub mod kv;
 pub mod linearizability;
 pub mod panics;
-#[cfg(feature = "engine")]
-pub mod raft;
-#[cfg(feature = "engine")]
-pub mod register;
 
 use std::fmt;
 

@@ -40,7 +40,7 @@ pub(super) enum SectorFate {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CutCounts {
     /// Unsynced sectors that were persisted.
-    pub kept: u64,
+    pub retained: u64,
     /// Unsynced sectors that were lost.
     pub lost: u64,
     /// Sectors that were partially written.
@@ -79,7 +79,7 @@ impl CutCounts {
     pub(super) fn add(&mut self, outcome: &SectorFate) {
         match outcome {
             SectorFate::Lost => self.lost += 1,
-            SectorFate::Persisted => self.kept += 1,
+            SectorFate::Persisted => self.retained += 1,
             SectorFate::TornAfter(_) | SectorFate::TornBefore(_) => self.torn += 1,
             SectorFate::Garbage(_) => self.garbled += 1,
         }

@@ -19,7 +19,6 @@ mod tests;
 
 pub use cut::CutCounts;
 pub use file::{MAX_FILE, SECTOR};
-#[doc(hidden)]
 pub use posix::Metadata;
 
 use crate::{
@@ -232,7 +231,7 @@ impl SimDisk {
             }
         }
         for (sum, count) in [
-            (&mut self.cut_counts.kept, counts.kept),
+            (&mut self.cut_counts.retained, counts.retained),
             (&mut self.cut_counts.lost, counts.lost),
             (&mut self.cut_counts.torn, counts.torn),
             (&mut self.cut_counts.garbled, counts.garbled),
@@ -257,8 +256,7 @@ impl SimDisk {
     }
 
     /// Returns whether the error that [`fail_after`](SimDisk::fail_after) scheduled is still to come.
-    #[cfg(feature = "engine")]
-    pub(crate) fn awaits_error(&self) -> bool {
+    pub fn awaits_error(&self) -> bool {
         self.error_after.is_some()
     }
 

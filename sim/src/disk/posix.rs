@@ -11,7 +11,6 @@ use std::{
 };
 
 /// The identity and size of a file or directory.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Metadata {
     /// A number that no other file or directory of the disk ever has. It is not 0.
@@ -21,7 +20,6 @@ pub struct Metadata {
 }
 
 /// These take no time, and suffer no faults.
-#[doc(hidden)]
 impl SimDisk {
     pub fn metadata(&self, path: &Path) -> io::Result<Metadata> {
         self.entry(path).map(|entry| self.metadata_of(entry))
@@ -76,7 +74,6 @@ impl SimDisk {
 }
 
 /// Each change is durable only once the directories that it affects have been synced.
-#[doc(hidden)]
 impl SimDisk {
     /// Creates a directory whose parent exists.
     pub fn make_directory(&mut self, path: &Path) -> io::Result<()> {

@@ -57,7 +57,7 @@ fn power_loss_drops_unsynced_sectors_independently() {
         persisted += u64::from(sector[0] == 2);
     }
     assert!((16..48).contains(&persisted), "{persisted}");
-    assert_eq!((counts.kept, counts.lost), (persisted, 64 - persisted));
+    assert_eq!((counts.retained, counts.lost), (persisted, 64 - persisted));
     assert_eq!(disk.cut_counts(), counts);
 }
 
@@ -237,7 +237,7 @@ fn power_can_fail_in_the_middle_of_a_sync() {
     disk.cut_after(0);
     assert!(disk.sync(file).is_err());
     let counts = disk.power_cut();
-    assert!(counts.kept > 0 && counts.lost > 0, "{counts:?}");
+    assert!(counts.retained > 0 && counts.lost > 0, "{counts:?}");
 }
 
 #[test]

@@ -3,7 +3,10 @@
 //! Application operations are in [`endpoint`](super::endpoint), and packet handling is in
 //! [`transport`](super::transport).
 
-use super::{decode::Decoder, keepalive::KeepaliveTimer};
+use super::{
+    decode::{Decoder, End},
+    keepalive::KeepaliveTimer,
+};
 use bytes::Bytes;
 use std::{collections::VecDeque, io::ErrorKind, net::SocketAddr, task::Waker};
 
@@ -36,24 +39,6 @@ pub(super) const SHORT_WRITE_ONE_IN: u64 = 16;
 pub(super) struct ConnectionKey {
     pub(super) slot: u32,
     pub(super) generation: u32,
-}
-
-/// The two ends of a connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum End {
-    Client = 0,
-    Server = 1,
-}
-
-impl End {
-    pub(super) const BOTH: [End; 2] = [End::Client, End::Server];
-
-    pub(super) fn other(self) -> End {
-        match self {
-            End::Client => End::Server,
-            End::Server => End::Client,
-        }
-    }
 }
 
 /// Packets without payload.

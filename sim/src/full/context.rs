@@ -12,7 +12,6 @@ use std::{
 use tracing::{Dispatch, dispatcher};
 
 /// The identity of a process, which its tasks have implicitly.
-#[doc(hidden)]
 #[derive(Clone)]
 pub struct ProcessContext {
     world: World,

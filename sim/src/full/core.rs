@@ -1,7 +1,8 @@
 //! The state behind a world's lock: time, the event queue, nodes, and the tasks to wake after unlocking.
 
 use super::{
-    connection::{Ack, ConnectionKey, Connections, Control, End},
+    connection::{Ack, ConnectionKey, Connections, Control},
+    decode::{DetectPeerProtocol, End},
     event_queue::{EventQueue, Key},
     events::Events,
     faults::Command,
@@ -18,7 +19,7 @@ use crate::{
     draw::node_rng,
     link::{LinkCounts, Links},
     marks::Marks,
-    plan::{Fault, FaultPlan, Strike},
+    plan::{Fault, Plan, Strike},
     trace::Trace,
 };
 use holdfast_host::{Moment, UnixTime};
@@ -251,7 +252,7 @@ pub(super) struct Core {
     pub(super) names: BTreeMap<String, Vec<IpAddr>>,
     pub(super) connections: Connections,
     pub(super) links: Links,
-    pub(super) plan: Arc<FaultPlan>,
+    pub(super) plan: Arc<Plan>,
     /// The plan's faults, followed by those that triggers have started.
     pub(super) faults: Vec<Fault>,
     /// The resolved targets of each fault while it is active.
@@ -273,6 +274,7 @@ pub(super) struct Core {
     pub(super) promises: BTreeMap<String, Promise>,
     /// Decodes datagrams for the timeline.
     pub(super) describe: Option<Describe>,
+    pub(super) peer_protocol: Option<DetectPeerProtocol>,
     pub(super) trace: Trace,
     pub(super) counts: Counts,
     pub(super) failures: Vec<Failure>,
@@ -467,6 +469,7 @@ impl Core {
             injector: None,
             restart_after: settings.restart_after,
             clients: settings.clients,
+            peer_protocol: settings.peer_protocol,
             events_left: settings.max_events,
             marks: if settings.any_marks {
                 Marks::new(settings.marks).and_any()

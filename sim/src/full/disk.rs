@@ -12,7 +12,6 @@ use std::{
 
 /// One job's view of the disk. Every operation is traced and counted, and all operations fail after a power failure
 /// during the job.
-#[doc(hidden)]
 pub struct NodeDisk<'a> {
     world: &'a World,
     gate: &'a Gate,

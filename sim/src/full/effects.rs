@@ -68,7 +68,7 @@ impl Core {
             }
             // Its kills are recorded as they happen.
             Strike::Ambush { .. } => {}
-            Strike::LateNews | Strike::CutCandidates { .. } => {
+            Strike::WithholdNewTerms | Strike::CutCandidates { .. } => {
                 self.note_limitation(id, "only the fast lane has this fault".to_owned());
                 return None;
             }
@@ -142,7 +142,7 @@ impl Core {
 
     /// Records that the faults which fill a node's disk end early, because another one ends.
     pub(super) fn space_is_freed(&mut self, node: u32) {
-        for (index, event) in self.events.planned.clone().iter().enumerate() {
+        for (index, event) in self.plan.events.clone().iter().enumerate() {
             if let Action::FullDisk { for_ns, .. } | Action::NearlyFullDisk { for_ns, .. } =
                 event.action
                 && event.action.node() == Some(node)

@@ -2,10 +2,11 @@
 
 use super::{
     connection::{
-        ACK_AT_ONCE, ConnectionKey, Control, End, SEGMENT, SHORT_READ_ONE_IN, SHORT_WRITE_ONE_IN,
-        Side, SocketState,
+        ACK_AT_ONCE, ConnectionKey, Control, SEGMENT, SHORT_READ_ONE_IN, SHORT_WRITE_ONE_IN, Side,
+        SocketState,
     },
     core::Core,
+    decode::End,
 };
 use crate::draw::{self, Domain};
 use crate::trace::content_hash;

@@ -77,7 +77,6 @@ type SyscallHandler = unsafe fn(c_long, [c_long; 6]) -> Option<c_long>;
 static HANDLER: OnceLock<SyscallHandler> = OnceLock::new();
 
 /// Installs the process's handler of the calls that go through libc's `syscall`, such as those of Rust's locks.
-#[doc(hidden)]
 pub fn intercept_syscalls(handler: SyscallHandler) {
     HANDLER.get_or_init(|| handler);
 }

@@ -23,7 +23,6 @@ const PROBE_WINDOW_NS: u64 = 2_000_000_000;
 
 /// The parts of the program that a run has reached.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Coverage {
     /// The operations that nodes served between the first fault and the horizon, each with its number of successes.
     pub operations: BTreeMap<&'static str, u64>,
@@ -37,7 +36,6 @@ pub struct Coverage {
 /// The events of a run, and the triggers that are armed.
 #[derive(Default)]
 pub(super) struct Events {
-    pub(super) planned: Vec<Event>,
     pub(super) armed: Vec<Armed>,
     pub(super) task_delays: Option<TaskDelays>,
     /// The ids of the Raft groups whose messages have been seen.
@@ -54,12 +52,12 @@ pub(super) struct Events {
 }
 
 impl World {
-    /// Schedules the events of a [`Plan`](crate::plan::Plan), except for operator actions. Call it once, at the start.
-    pub fn schedule(&self, events: &[Event]) {
+    /// Schedules the plan's events, except for operator actions.
+    pub(super) fn schedule_events(&self) {
         self.with(|core| {
-            core.events.planned = events.to_vec();
-            let end = core.plan.fork.map_or(u64::MAX, |fork| fork.at_ns);
-            for (index, event) in events.iter().enumerate() {
+            let plan = core.plan.clone();
+            let end = plan.fork.map_or(u64::MAX, |fork| fork.at_ns);
+            for (index, event) in plan.events.iter().enumerate() {
                 let is_option = event.action == Action::PartitionClients;
                 if !event.action.needs_operator() && !is_option && event.at_ns <= end {
                     core.schedule_command(event.at_ns, Command::Event(index));
@@ -68,9 +66,9 @@ impl World {
         });
     }
 
-    /// Returns the scheduled events, including operator actions.
+    /// Returns the plan's events, including operator actions.
     pub fn events(&self) -> Vec<Event> {
-        self.with(|core| core.events.planned.clone())
+        self.with(|core| core.plan.events.clone())
     }
 
     /// Returns what the run has covered so far.
@@ -100,7 +98,7 @@ impl World {
     }
 
     pub(super) fn event_begins(&self, index: usize) {
-        let action = self.with(|core| core.events.planned[index].action.clone());
+        let action = self.with(|core| core.plan.events[index].action.clone());
         let effect = match action {
             Action::On(trigger) => return self.with(|core| core.arm(index, trigger)),
             Action::SlowTasks { one_in, max_ns } => {

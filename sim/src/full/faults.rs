@@ -102,7 +102,7 @@ impl Core {
             self.schedule_command(step.at_ns, Command::Step(step));
         }
         if let Some(fork) = self.plan.fork {
-            self.schedule_command(fork.at_ns, Command::Fork(fork.luck));
+            self.schedule_command(fork.at_ns, Command::Fork(fork.seed_offset));
         }
         self.schedule_command(self.plan.horizon_ns, Command::Heal);
     }
@@ -251,7 +251,7 @@ impl Core {
             Strike::LoseDisk { nodes, .. } => !nodes.is_empty(),
             // Its kills are counted as they happen.
             Strike::Ambush { .. } => false,
-            Strike::LateNews | Strike::CutCandidates { .. } => false,
+            Strike::WithholdNewTerms | Strike::CutCandidates { .. } => false,
             _ => true,
         }
     }
@@ -312,7 +312,7 @@ impl World {
             // Ambushes are triggered when a leader is reported.
             Strike::Ambush { .. } => {}
             // This lane sees only bytes, not terms or votes.
-            Strike::LateNews | Strike::CutCandidates { .. } => {}
+            Strike::WithholdNewTerms | Strike::CutCandidates { .. } => {}
             Strike::PowerCut(nodes) => self.cut_power(&fault, nodes),
             Strike::Pause(nodes) => self.pause_until(nodes, &fault),
             Strike::SlowDisk { nodes, factor } => {
@@ -377,7 +377,6 @@ impl World {
     }
 
     /// Lets faults erase any number of disks. Use it if the nodes are independent of each other.
-    #[doc(hidden)]
     pub fn allow_any_disk_loss(&self) {
         self.with(|core| core.is_disk_loss_unlimited = true);
     }
@@ -495,7 +494,7 @@ impl World {
             // A slow disk tracks the end of its fault itself.
             Strike::ClockStep { .. }
             | Strike::Ambush { .. }
-            | Strike::LateNews
+            | Strike::WithholdNewTerms
             | Strike::CutCandidates { .. }
             | Strike::SlowDisk { .. } => {}
             Strike::ClockDrift { nodes, .. } => {
@@ -511,7 +510,6 @@ impl World {
     }
 
     /// Keeps a process that has ended down until it is [restarted](World::restart), or the safety phase ends.
-    #[doc(hidden)]
     pub fn keep_down(&self, node: u32) {
         self.with(|core| core.nodes[node as usize].stays_down = true);
     }

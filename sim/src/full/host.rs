@@ -1,8 +1,8 @@
 //! The simulated [`Host`]: one process's view of the world.
 
 use super::{
-    connection::End,
     core::Timer,
+    decode::End,
     disk::NodeDisk,
     entropy,
     gate::Gate,

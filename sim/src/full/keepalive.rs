@@ -1,14 +1,14 @@
 //! TCP keepalive, with which an idle stream notices that its peer has lost power or is unreachable.
 
 use super::{
-    connection::{ConnectionKey, Control, End, SocketState},
+    connection::{ConnectionKey, Control, SocketState},
     core::{Core, Event},
+    decode::End,
     event_queue::Key,
 };
 use std::{io::ErrorKind, time::Duration};
 
 /// The keepalive options of a socket.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Keepalive {
     /// The time without a packet from the peer after which the first probe is sent.

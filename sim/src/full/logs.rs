@@ -33,7 +33,6 @@ const VERBOSE_CRATES: [&str; 7] = [
 impl World {
     /// Returns a dispatcher that puts `tracing` events on the lane of `machine`, or `None` if no timeline is recorded.
     /// It passes all events and spans on to the calling thread's current subscriber.
-    #[doc(hidden)]
     pub fn log_dispatch(&self, machine: u32) -> Option<Dispatch> {
         self.is_drawn().then(|| dispatch(self, Some(machine)))
     }

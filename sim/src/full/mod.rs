@@ -12,7 +12,7 @@
 //!
 //! # Examples
 //!
-//! [`Settings`] hold a [`FaultPlan`](crate::plan::FaultPlan), which is executed automatically. The scenario first
+//! [`Settings`] hold a [`Plan`](crate::plan::Plan), which is executed automatically. The scenario first
 //! creates one machine per node of the plan; their processes are rerun after each restart. It may then create clients,
 //! which faults do not target, as in the [crate's example](crate#examples). Here, a machine loses power and restarts:
 //!
@@ -54,7 +54,7 @@
 mod connection;
 mod context;
 mod core;
-mod decode;
+pub mod decode;
 mod delays;
 mod disk;
 mod effects;
@@ -81,12 +81,10 @@ mod triggers;
 mod world;
 
 pub use self::core::Counts;
-#[doc(hidden)]
 pub use self::{
     context::ProcessContext, disk::NodeDisk, entropy::intercept_syscalls, keepalive::Keepalive,
 };
 pub use events::Coverage;
-#[doc(hidden)]
 pub use outcomes::{FaultEffect, FaultId, FaultOutcome};
 pub use run::{Ended, Settings, run};
 pub use steps::ClientSteps;

@@ -95,14 +95,13 @@ pub(super) struct Outcomes {
 
 impl World {
     /// Returns what each of the plan's faults, and then each event, has done so far. It also works after the run.
-    #[doc(hidden)]
     pub fn fault_outcomes(&self) -> Vec<FaultOutcome> {
         self.quietly(|core| {
             let faults = core.plan.faults.iter().map(|fault| {
                 let id = FaultId::Fault(fault.id);
                 core.outcome(id, fault.kind.name(), fault.at_ns)
             });
-            let events = core.events.planned.iter().enumerate();
+            let events = core.plan.events.iter().enumerate();
             let events = events.map(|(index, event)| {
                 core.outcome(FaultId::Event(index), event.action.name(), event.at_ns)
             });
@@ -112,10 +111,9 @@ impl World {
 
     /// Records the effect of the operator action with this index, replacing an earlier record. The first call gives
     /// its start time.
-    #[doc(hidden)]
     pub fn note_event_effect(&self, index: usize, effect: FaultEffect) {
         self.quietly(|core| {
-            let node = core.events.planned[index].action.node();
+            let node = core.plan.events[index].action.node();
             let name = node.map(|node| core.name(node));
             let entry = core.entry(FaultId::Event(index));
             entry.detail = name.unwrap_or_default();
@@ -209,7 +207,7 @@ impl Core {
     /// Returns whether a fault has had any effect, and the reasons why it has not had all of it.
     fn assess(&self, id: FaultId) -> (bool, Vec<String>) {
         let action = match id {
-            FaultId::Event(index) => Some(&self.events.planned[index].action),
+            FaultId::Event(index) => Some(&self.plan.events[index].action),
             FaultId::Fault(_) => None,
         };
         let Some(entry) = self.outcomes.entries.get(&id) else {

@@ -13,7 +13,6 @@ const FIRST_EVENT_ID: u32 = 3 << 30;
 
 impl World {
     /// Adds a machine or client to a region, which an [`Action::Partition`] can name.
-    #[doc(hidden)]
     pub fn add_to_region(&self, region: &str, machine: u32) {
         self.with(|core| {
             let machines = core.events.regions.entry(region.to_owned()).or_default();
@@ -26,7 +25,7 @@ impl Core {
     /// Starts the partition of the event with this index.
     pub(super) fn partition_begins(&mut self, index: usize, partition: &Partition) {
         let id = FaultId::Event(index);
-        let at_ns = self.events.planned[index].at_ns;
+        let at_ns = self.plan.events[index].at_ns;
         let groups = partition.resolve(&self.plan, at_ns, self.leader(), &self.events.regions);
         self.note_missing_leader(id, partition.targets());
         let nodes = self.plan.nodes;
@@ -77,7 +76,7 @@ impl Core {
 
     /// Returns the index of the [`Action::PartitionClients`] that applies to a fault, if any.
     fn client_option(&self, fault: &Fault) -> Option<usize> {
-        let mut events = self.events.planned.iter();
+        let mut events = self.plan.events.iter();
         events.position(|event| {
             event.action == Action::PartitionClients && event.at_ns <= fault.at_ns
         })

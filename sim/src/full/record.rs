@@ -1,8 +1,9 @@
 //! Records a run: the trace, the timeline, counters and failures.
 
 use super::{
-    connection::{Control, End},
+    connection::Control,
     core::{Core, Counts, Machine, Promise},
+    decode::End,
     disk::DiskOperation,
     net::NOWHERE,
 };

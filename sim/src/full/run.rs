@@ -2,12 +2,13 @@
 
 use super::{
     core::{Core, Counts, Event, Machine},
+    decode::DetectPeerProtocol,
     entropy, faults,
     logs::Capture,
     tasks::{remember_panics, reset_access_count},
     world::{MARKS, World},
 };
-use crate::plan::FaultPlan;
+use crate::plan::Plan;
 use holdfast_record::{Failure, Lane, SeedRecord, Timeline};
 use std::{
     cell::Cell,
@@ -35,7 +36,7 @@ const DEFAULT_HORIZON_NS: u64 = 1_000_000_000;
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The fault plan. Its seed determines all random choices.
-    pub plan: FaultPlan,
+    pub plan: Plan,
     /// Maximum number of clients, in addition to the plan's nodes.
     pub clients: u32,
     /// The delay before a process that exited on its own is restarted; `None` disables restarts.
@@ -50,12 +51,14 @@ pub struct Settings {
     pub any_marks: bool,
     /// Whether to record a timeline.
     pub timeline: bool,
+    /// Recognises the protocol between the nodes, so that the timeline can name its messages.
+    pub peer_protocol: Option<DetectPeerProtocol>,
 }
 
 impl Settings {
     /// Creates settings for this plan and number of clients. Processes that exit restart after half a second, and a
     /// scenario that outlasts its plan by a minute is stopped.
-    pub fn new(plan: FaultPlan, clients: u32) -> Self {
+    pub fn new(plan: Plan, clients: u32) -> Self {
         let end = plan.horizon_ns.saturating_add(plan.liveness_ns);
         Settings {
             plan,
@@ -66,6 +69,7 @@ impl Settings {
             marks: MARKS,
             any_marks: false,
             timeline: false,
+            peer_protocol: None,
         }
     }
 }
@@ -74,7 +78,7 @@ impl Default for Settings {
     /// Returns settings for one machine and one client, with seed 0 and no faults. Faults can be added to the first
     /// second of the plan, which ends after two.
     fn default() -> Self {
-        let plan = FaultPlan::quiet("default", 0, 1, DEFAULT_HORIZON_NS);
+        let plan = Plan::quiet("default", 0, 1, DEFAULT_HORIZON_NS);
         Settings::new(plan, 1)
     }
 }
@@ -85,7 +89,7 @@ pub struct Ended<T> {
     /// The scenario's return value, or `None` if the run was stopped; `failures` then gives the reason.
     pub output: Option<T>,
     /// The fault plan of the run.
-    pub plan: Arc<FaultPlan>,
+    pub plan: Arc<Plan>,
     /// The violations, in order.
     pub failures: Vec<Failure>,
     /// Elapsed simulated time.
@@ -112,7 +116,7 @@ impl<T> Ended<T> {
             .chain([
                 ("packet_lost".into(), links.lost),
                 ("packet_duplicated".into(), links.duplicated),
-                ("packet_held".into(), links.held),
+                ("packet_held".into(), links.delayed),
             ])
             .filter(|(_, count)| *count > 0);
         SeedRecord {
@@ -134,7 +138,8 @@ impl<T> Ended<T> {
     }
 }
 
-/// Creates a world and runs `scenario` in it, on a dedicated thread.
+/// Creates a world and runs `scenario` in it, on a dedicated thread, which takes over the caller's
+/// [planted bug](holdfast_planted::select).
 ///
 /// # Panics
 /// Propagates a panic of the scenario itself, but not those of a node's tasks.
@@ -149,10 +154,14 @@ where
 {
     remember_panics();
     entropy::ensure_interposed();
+    let bug = holdfast_planted::selected();
     let thread = std::thread::Builder::new()
         .name(format!("seed {}", settings.plan.seed))
         .stack_size(STACK)
-        .spawn(move || run_here(settings, scenario))
+        .spawn(move || {
+            let _bug = holdfast_planted::select(bug);
+            run_here(settings, scenario)
+        })
         .expect("the simulation thread can be spawned");
     match thread.join() {
         Ok(ended) => ended,
@@ -188,14 +197,12 @@ where
 
 fn run_boxed(settings: Settings, scenario: Boxed<'_>) -> Ended<()> {
     let seed = settings.plan.seed;
-    // This generator is process-wide. Concurrent runs in one process share it, which affects even a file's salt.
-    #[cfg(feature = "engine")]
-    holdfast_sqlite::forget_randomness();
     let runtime = madsim::runtime::Runtime::with_seed_and_config(seed, madsim::Config::default());
     runtime.block_on(async move {
         let world = World::new(Core::new(settings));
         let pump = madsim::task::spawn(pump(world.clone()));
         let injector = madsim::task::spawn(faults::injector(world.clone()));
+        world.schedule_events();
         let output = until_stopped(&world, scenario(world.clone())).await;
         // The results are taken before the shutdown, whose teardown is not part of the run.
         let ended = Ended {

@@ -3,11 +3,7 @@
 //! Each handle holds its process's gate. A dead process's handle performs no I/O: its calls never return, and dropping
 //! it sends nothing. The kernel has already closed or reset the connections when the process died.
 
-use super::{
-    connection::{ConnectionKey, End},
-    gate::Gate,
-    world::World,
-};
+use super::{connection::ConnectionKey, decode::End, gate::Gate, world::World};
 use holdfast_host::{BoxFuture, DatagramSocket, ListenerSocket, RawStream, Stream};
 use std::{
     future::poll_fn,

@@ -7,10 +7,11 @@
 
 use super::{
     connection::{
-        ACK_AT_ONCE, Ack, CONNECTION_TIMEOUT, ConnectionKey, Control, DELAYED_ACK, End,
+        ACK_AT_ONCE, Ack, CONNECTION_TIMEOUT, ConnectionKey, Control, DELAYED_ACK,
         INITIAL_RETRANSMIT_TIMEOUT, LINGER, Segment, SegmentState, SocketState, WINDOW,
     },
     core::{Core, Event, Packet},
+    decode::{Decoder, End},
     net::{ListenerState, NOWHERE},
 };
 use crate::draw::bytes_hash;
@@ -26,7 +27,9 @@ impl Core {
                 .connections
                 .get(key)
                 .expect("only live connections send");
-            let decoder = connection.decoder.get_or_insert_default();
+            let decoder = connection
+                .decoder
+                .get_or_insert_with(|| Box::new(Decoder::new(self.peer_protocol)));
             decoder.label(end, &payload).into()
         });
         let side = self.open_side(key, end);

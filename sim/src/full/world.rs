@@ -7,8 +7,7 @@ use super::{
     tasks::{self, OnPanic},
 };
 use crate::{
-    check::Violation, clock::NodeClock, disk::SimDisk, link::Links, plan::FaultPlan,
-    trace::Recording,
+    check::Violation, clock::NodeClock, disk::SimDisk, link::Links, plan::Plan, trace::Recording,
 };
 use holdfast_host::{BoxFuture, Host};
 use holdfast_record::{Failure, Timeline, TimelineEvent};
@@ -497,7 +496,7 @@ impl World {
     }
 
     /// Returns this world's fault plan.
-    pub fn plan(&self) -> Arc<FaultPlan> {
+    pub fn plan(&self) -> Arc<Plan> {
         self.with(|core| core.plan.clone())
     }
 

@@ -95,7 +95,7 @@ pub struct LinkCounts {
     /// Blocked by a partition or a similar fault.
     pub blocked: u64,
     /// Delayed by a hold fault.
-    pub held: u64,
+    pub delayed: u64,
     /// Dropped by a full queue.
     pub overflowed: u64,
 }
@@ -253,7 +253,7 @@ impl Links {
             return Deliveries::none(Fate::Overflowed);
         };
         if link.delayed_until > now {
-            self.counts.held += 1;
+            self.counts.delayed += 1;
             self.affected[index].delayed += 1;
         }
         let mut at = left + link.delay(link.packets.nth(n + 1));
@@ -301,7 +301,7 @@ impl Links {
             .depart(now, duration, u64::MAX)
             .expect("an unbounded queue is never full");
         if link.delayed_until > now {
-            self.counts.held += 1;
+            self.counts.delayed += 1;
             self.affected[index].delayed += 1;
         }
         for attempt in 0..RETRANSMISSIONS {
@@ -347,7 +347,6 @@ impl Links {
     ///
     /// # Panics
     /// Panics if a group names an endpoint that does not exist.
-    #[doc(hidden)]
     pub fn split(&mut self, fault: u32, groups: &[Vec<u32>]) {
         let mut memberships = vec![Vec::new(); self.endpoints as usize];
         for (index, group) in groups.iter().enumerate() {
@@ -362,7 +361,6 @@ impl Links {
     }
 
     /// Returns the number of packets that the faults with this id have blocked, held or dropped, even if they have ended.
-    #[doc(hidden)]
     pub fn affected_packets(&self, fault: u32) -> u64 {
         let before = self.affected_before.get(&fault).copied().unwrap_or(0);
         let Some(active) = self.faults.get(&fault) else {

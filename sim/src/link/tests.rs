@@ -181,7 +181,7 @@ fn delayed_packets_arrive_after_the_hold_ends() {
         panic!("a hold does not block");
     };
     assert!((until..until + 10 * MS).contains(&at));
-    assert_eq!(links.counts().held, 2);
+    assert_eq!(links.counts().delayed, 2);
     links.heal(1);
     assert!(links.transmit(6, 0, 1, 1).first().unwrap() < 10 * MS);
 }

@@ -1,6 +1,6 @@
 //! The client calls listed in a plan.
 
-use super::FaultPlan;
+use super::Plan;
 use holdfast_record::PlannedCall;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -15,7 +15,7 @@ pub struct Calls {
 
 impl Calls {
     /// Collects the calls of a plan.
-    pub fn new(plan: &FaultPlan) -> Self {
+    pub fn new(plan: &Plan) -> Self {
         let by_client = |calls: &Vec<PlannedCall>| {
             let mut clients: BTreeMap<u32, VecDeque<PlannedCall>> = BTreeMap::new();
             for call in calls {

@@ -1,6 +1,6 @@
 //! Validation of fault plans, and its errors.
 
-use super::{Affliction, DiskProfile, FaultKind, FaultPlan, NetworkProfile, PLAN_VERSION, Target};
+use super::{Affliction, DiskProfile, FaultKind, NetworkProfile, PLAN_VERSION, Plan, Target};
 use crate::clock::MAX_DRIFT_PPM;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -104,7 +104,7 @@ pub(super) fn within<T: PartialOrd + std::fmt::Display>(
     require(holds, field, format!("{value} is not in {low}..={high}"))
 }
 
-impl FaultPlan {
+impl Plan {
     /// Validates the plan. On failure, returns the field and a description of the problem.
     pub fn check(&self) -> Result<(), (String, String)> {
         require(
@@ -116,7 +116,7 @@ impl FaultPlan {
             ),
         )?;
         within(self.nodes, 1, MAX_NODES, "nodes")?;
-        within(self.spares, 0, self.nodes - 1, "spares")?;
+        within(self.joining_nodes, 0, self.nodes - 1, "spares")?;
         within(self.horizon_ns, 1, MAX_RUN_NS, "horizon_ns")?;
         within(
             self.liveness_ns,
@@ -158,7 +158,8 @@ impl FaultPlan {
         )?;
         self.check_faults()?;
         self.check_outcasts()?;
-        self.check_calls()
+        self.check_calls()?;
+        self.check_events()
     }
 
     fn check_calls(&self) -> Result<(), FieldError> {
@@ -302,7 +303,7 @@ impl FaultPlan {
                 within(*down_ns, 0, MAX_RUN_NS, field("down_ns"))
             }
             FaultKind::CutCandidates { cut_ns } => within(*cut_ns, 0, MAX_RUN_NS, field("cut_ns")),
-            FaultKind::LateNews
+            FaultKind::WithholdNewTerms
             | FaultKind::Partition { .. }
             | FaultKind::Isolate { .. }
             | FaultKind::OneWay { .. }

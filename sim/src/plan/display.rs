@@ -3,7 +3,6 @@
 use super::{Loss, Strike, fault::Disturbance};
 
 /// Names nodes and clients by their numbers.
-#[cfg(feature = "engine")]
 pub fn numbered(nodes: u32) -> impl Fn(u32) -> String {
     move |lane| match lane.checked_sub(nodes) {
         None => format!("node {}", lane + 1),
@@ -52,7 +51,7 @@ pub fn strike(strike: &Strike, name: impl Fn(u32) -> String) -> String {
             *lives_ns as f64 / 1e9,
             *down_ns as f64 / 1e9
         ),
-        Strike::LateNews => "messages from later terms are withheld from leaders".into(),
+        Strike::WithholdNewTerms => "messages from later terms are withheld from leaders".into(),
         Strike::CutCandidates { cut_ns } => format!(
             "candidates are partitioned at their first vote ({:.3} s each)",
             *cut_ns as f64 / 1e9

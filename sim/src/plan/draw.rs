@@ -2,7 +2,7 @@
 //! often.
 
 use super::{
-    Affliction, DiskProfile, FaultPlan, Menu, NetworkProfile, Outcast, PLAN_VERSION, PacketOrder,
+    Affliction, DiskProfile, Menu, NetworkProfile, Outcast, PLAN_VERSION, PacketOrder, Plan,
     PowerCutProfile, Recipe, SwarmOption, recipe::Episodes,
 };
 use crate::{
@@ -23,24 +23,22 @@ enum Part {
     Clocks,
     Outcasts,
     ExtraNodes,
-    Upgrade,
-    SwarmOptions,
+    SwarmOptions = 8,
     /// The first episode. Each later episode uses the next entity.
     Episode = 1_000,
 }
 
-impl FaultPlan {
+impl Plan {
     /// Generates the plan of `seed` for a scenario with this menu.
     ///
     /// # Panics
     /// Panics if the menu is invalid, for example if it has no node counts or a zero duration.
-    pub fn draw(seed: u64, menu: &Menu) -> FaultPlan {
-        FaultPlan::draw_with_recipes(seed, menu).0
+    pub fn draw(seed: u64, menu: &Menu) -> Plan {
+        Plan::draw_with_recipes(seed, menu).0
     }
 
     /// Like [`draw`](Self::draw). Also returns the recipe of each fault, by id.
-    #[doc(hidden)]
-    pub fn draw_with_recipes(seed: u64, menu: &Menu) -> (FaultPlan, BTreeMap<u32, Recipe>) {
+    pub fn draw_with_recipes(seed: u64, menu: &Menu) -> (Plan, BTreeMap<u32, Recipe>) {
         let part = |part: Part| SeededRng::new(seed, Domain::Plan, part as u64);
         let mut shape = part(Part::Shape);
         let members = *shape.pick(&menu.node_counts);
@@ -48,17 +46,17 @@ impl FaultPlan {
         let nodes = members + extra_nodes;
         let mut clock_rng = part(Part::Clocks);
         let drift = drift_bound(&mut clock_rng, menu);
-        let mut plan = FaultPlan {
+        let mut plan = Plan {
             version: PLAN_VERSION,
             scenario: menu.scenario.clone(),
             lane: super::fast(),
             seed,
-            luck: 0,
+            seed_offset: 0,
             tight: false,
-            twists: swarm_options(&mut part(Part::SwarmOptions), menu),
+            swarm_options: swarm_options(&mut part(Part::SwarmOptions), menu),
             nodes,
-            spares: extra_nodes,
-            upgrade: extra_nodes > 0 && part(Part::Upgrade).chance(menu.upgrades),
+            joining_nodes: extra_nodes,
+            upgrade: false,
             horizon_ns: menu.horizon_ns,
             liveness_ns: menu.liveness_ns,
             network: network(&mut part(Part::Network), menu),
@@ -73,6 +71,7 @@ impl FaultPlan {
             },
             fork: None,
             calls: None,
+            events: Vec::new(),
         };
         let faults = faults(seed, &mut shape, menu, &plan, None);
         let recipes = faults.iter().map(|(fault, recipe)| (fault.id, *recipe));
@@ -86,7 +85,7 @@ impl FaultPlan {
 
     /// Returns a variant of this plan: identical until `at_ns`, with new faults from just after that time. `variant`
     /// seeds the new faults. [`Menu::max_down`] limits only the new faults.
-    pub fn vary(&self, menu: &Menu, at_ns: u64, variant: u64) -> FaultPlan {
+    pub fn vary(&self, menu: &Menu, at_ns: u64, variant: u64) -> Plan {
         let mut shape = SeededRng::new(variant, Domain::Plan, Part::Shape as u64);
         let from = at_ns + shape.magnitude(10 * US, menu.tempo_ns.max(MS));
         let mut plan = self.clone();
@@ -102,7 +101,10 @@ impl FaultPlan {
 }
 
 fn swarm_options(rng: &mut SeededRng, menu: &Menu) -> Vec<SwarmOption> {
-    let on = menu.twists.iter().filter(|(_, share)| rng.chance(*share));
+    let on = menu
+        .swarm_options
+        .iter()
+        .filter(|(_, share)| rng.chance(*share));
     on.map(|(option, _)| *option).collect()
 }
 
@@ -237,7 +239,11 @@ fn clocks(rng: &mut SeededRng, menu: &Menu, bound: u32, nodes: u32) -> Vec<Clock
 /// Draws the number of nodes that are not initial members.
 fn draw_extra_nodes(rng: &mut SeededRng, menu: &Menu) -> u32 {
     let some = rng.range(1, 3) as u32;
-    if rng.chance(menu.spares) { some } else { 0 }
+    if rng.chance(menu.joining_nodes) {
+        some
+    } else {
+        0
+    }
 }
 
 /// Draws a minority of nodes that stay faulty.
@@ -290,7 +296,7 @@ fn faults(
     seed: u64,
     shape: &mut SeededRng,
     menu: &Menu,
-    plan: &FaultPlan,
+    plan: &Plan,
     from: Option<u64>,
 ) -> Vec<(super::Fault, Recipe)> {
     let recipes = swarm(shape, menu);

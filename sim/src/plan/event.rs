@@ -1,50 +1,18 @@
 //! Events of the full lane: faults that wait for a fault point, disk errors, and operator actions.
 
 use super::{
-    FaultPlan, Partition, Trigger,
+    Partition, Plan, Trigger,
     check::{FieldError, MAX_DELAY_NS, MAX_FACTOR, MAX_FAULTS, MAX_RUN_NS, require, within},
 };
 use crate::disk::DiskFault;
-use serde::{
-    Deserialize, Deserializer, Serialize,
-    de::{DeserializeSeed, IntoDeserializer, MapAccess, Visitor, value::MapAccessDeserializer},
-};
-use std::{
-    borrow::Borrow,
-    fmt,
-    ops::{Deref, DerefMut},
-};
+use serde::{Deserialize, Serialize};
 
 /// The longest delay of one wake-up. A longer one is a pause.
 const MAX_TASK_DELAY_NS: u64 = 1_000_000_000;
 
-/// A [`FaultPlan`] with [`Event`]s. In a file, `events` is one more field of the fault plan.
-///
-/// ```
-/// use holdfast_sim::plan::{Action, FaultPlan, Plan, Reaction, Trigger};
-///
-/// // Kill the first node that acknowledges a change after one second, and restart it a second later.
-/// let mut plan = Plan::from(FaultPlan::quiet("flags", 7, 3, 5_000_000_000));
-/// let kill = Reaction::Kill { after_ns: 10_000, for_ns: 1_000_000_000 };
-/// plan.add_event(1_000_000_000, Action::On(Trigger::new("acknowledge", kill)));
-///
-/// assert_eq!(Plan::from_json("plan", &plan.to_json()).ok(), Some(plan));
-/// ```
-#[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
-pub struct Plan {
-    /// The network, disks, clocks, timed faults and calls.
-    #[serde(flatten)]
-    pub base: FaultPlan,
-    /// The events, in time order.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub events: Vec<Event>,
-}
-
 /// An action and its start time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Event {
     /// The start time, which must be in the safety phase.
     pub at_ns: u64,
@@ -56,7 +24,6 @@ pub struct Event {
 /// [operator actions](Action::needs_operator), one at a time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the variants describe their fields")]
 pub enum Action {
     /// Arms a trigger, until the end of the safety phase.
@@ -118,7 +85,6 @@ pub enum Action {
 /// A fault of one member that outlasts the safety phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-#[non_exhaustive]
 pub enum MemberFault {
     /// Its process is down.
     Absent,
@@ -133,7 +99,6 @@ pub enum MemberFault {
 /// The way in which a disk corrupts data. The file and the block are drawn from the seed and the event's time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Corruption {
     /// One bit changes.
     BitFlip,
@@ -338,9 +303,7 @@ impl Plan {
         plan
     }
 
-    /// Validates the plan. On failure, returns the field and a description of the problem.
-    pub fn check(&self) -> Result<(), (String, String)> {
-        self.base.check()?;
+    pub(super) fn check_events(&self) -> Result<(), FieldError> {
         within(self.events.len(), 0, MAX_FAULTS, "events")?;
 
         let mut latest = 0;
@@ -359,88 +322,6 @@ impl Plan {
     }
 }
 
-impl From<FaultPlan> for Plan {
-    fn from(base: FaultPlan) -> Self {
-        Plan {
-            base,
-            events: Vec::new(),
-        }
-    }
-}
-
-impl Deref for Plan {
-    type Target = FaultPlan;
-
-    fn deref(&self) -> &FaultPlan {
-        &self.base
-    }
-}
-
-impl Borrow<FaultPlan> for Plan {
-    fn borrow(&self) -> &FaultPlan {
-        &self.base
-    }
-}
-
-impl DerefMut for Plan {
-    fn deref_mut(&mut self) -> &mut FaultPlan {
-        &mut self.base
-    }
-}
-
-// `#[serde(flatten)]` would accept unknown fields and lose the positions of errors.
-impl<'de> Deserialize<'de> for Plan {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Plan, D::Error> {
-        deserializer.deserialize_map(PlanVisitor)
-    }
-}
-
-struct PlanVisitor;
-
-impl<'de> Visitor<'de> for PlanVisitor {
-    type Value = Plan;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a fault plan")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Plan, A::Error> {
-        let mut fields = BaseFields { map, events: None };
-        let base = FaultPlan::deserialize(MapAccessDeserializer::new(&mut fields))?;
-        let events = fields.events.unwrap_or_default();
-        Ok(Plan { base, events })
-    }
-}
-
-/// Passes on all fields of a plan except `events`, which it keeps.
-struct BaseFields<A> {
-    map: A,
-    events: Option<Vec<Event>>,
-}
-
-impl<'de, A: MapAccess<'de>> MapAccess<'de> for BaseFields<A> {
-    type Error = A::Error;
-
-    fn next_key_seed<K: DeserializeSeed<'de>>(
-        &mut self,
-        seed: K,
-    ) -> Result<Option<K::Value>, A::Error> {
-        while let Some(key) = self.map.next_key::<String>()? {
-            if key != "events" {
-                return seed.deserialize(key.into_deserializer()).map(Some);
-            }
-            if self.events.replace(self.map.next_value()?).is_some() {
-                return Err(serde::de::Error::duplicate_field("events"));
-            }
-        }
-        Ok(None)
-    }
-
-    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, A::Error> {
-        self.map.next_value_seed(seed)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -451,7 +332,7 @@ mod tests {
     fn with_events(seed: u64) -> Plan {
         let mut menu = Menu::new("events");
         menu.node_counts = vec![3];
-        let mut plan = Plan::from(FaultPlan::draw(seed, &menu));
+        let mut plan = Plan::draw(seed, &menu);
         plan.add_event(seed * SECOND, Action::Backup { node: 2 });
         plan.add_event(
             50 * SECOND,
@@ -483,10 +364,10 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_without_events_is_a_fault_plan() {
-        let base = with_events(1).base;
-        assert_eq!(Plan::from(base.clone()).to_json(), base.to_json());
-        assert!(FaultPlan::from_json("p", &with_events(1).to_json()).is_err());
+    fn a_plan_without_events_has_no_such_field() {
+        let plan = with_events(1).with(|plan| plan.events.clear());
+        assert!(!plan.to_json().contains(r#""events":"#));
+        assert_eq!(Plan::from_json("p", &plan.to_json()).ok(), Some(plan));
     }
 
     #[test]

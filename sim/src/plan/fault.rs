@@ -74,7 +74,8 @@ pub enum FaultKind {
         down_ns: u64,
     },
     /// Messages from a later term are withheld from a leader until the fault ends. Fast lane only.
-    LateNews,
+    #[serde(rename = "late_news")]
+    WithholdNewTerms,
     /// During the fault, a candidate is partitioned from the other nodes when it receives its first vote. Fast lane
     /// only.
     CutCandidates {
@@ -199,7 +200,7 @@ pub enum Strike {
         down_ns: u64,
     },
     /// Until the end, withhold messages from a later term from leaders.
-    LateNews,
+    WithholdNewTerms,
     /// Until the end, partition each candidate at its first vote.
     CutCandidates {
         /// The duration of each partition, in nanoseconds.
@@ -302,7 +303,9 @@ impl Strike {
             | Strike::LoseDisk { nodes, .. }
             | Strike::ClockStep { nodes, .. }
             | Strike::ClockDrift { nodes, .. } => nodes.clone(),
-            Strike::Ambush { .. } | Strike::LateNews | Strike::CutCandidates { .. } => Vec::new(),
+            Strike::Ambush { .. } | Strike::WithholdNewTerms | Strike::CutCandidates { .. } => {
+                Vec::new()
+            }
         }
     }
 }
@@ -319,7 +322,7 @@ impl FaultKind {
             FaultKind::Loss { .. } => "loss",
             FaultKind::Kill { .. } => "kill",
             FaultKind::Ambush { .. } => "ambush",
-            FaultKind::LateNews => "late_news",
+            FaultKind::WithholdNewTerms => "late_news",
             FaultKind::CutCandidates { .. } => "cut_candidates",
             FaultKind::PowerCut { .. } => "power_cut",
             FaultKind::Pause { .. } => "pause",
@@ -355,9 +358,9 @@ impl FaultKind {
             | FaultKind::LoseDisk { targets, .. }
             | FaultKind::ClockStep { targets, .. }
             | FaultKind::ClockDrift { targets, .. } => vec![("targets", targets)],
-            FaultKind::Ambush { .. } | FaultKind::LateNews | FaultKind::CutCandidates { .. } => {
-                Vec::new()
-            }
+            FaultKind::Ambush { .. }
+            | FaultKind::WithholdNewTerms
+            | FaultKind::CutCandidates { .. } => Vec::new(),
         }
     }
 }
@@ -418,7 +421,7 @@ impl Fault {
                 lives_ns: *lives_ns,
                 down_ns: *down_ns,
             },
-            FaultKind::LateNews => Strike::LateNews,
+            FaultKind::WithholdNewTerms => Strike::WithholdNewTerms,
             FaultKind::CutCandidates { cut_ns } => Strike::CutCandidates { cut_ns: *cut_ns },
             FaultKind::PowerCut { targets } => Strike::PowerCut(resolver.nodes(targets)),
             FaultKind::Pause { targets } => Strike::Pause(resolver.nodes(targets)),

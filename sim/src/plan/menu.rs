@@ -49,7 +49,7 @@ pub enum Recipe {
     /// A disk, or some of its files, is lost.
     LoseDisk,
     /// The leader is replaced, but keeps receiving messages from its own term. Fast lane only.
-    LateNews,
+    WithholdNewTerms,
     /// The leader fails, and candidates are partitioned at their first vote. Fast lane only.
     CutCandidates,
     /// A minority falls behind, another node loses its disk, and the leader is killed. Has the same requirements as
@@ -93,9 +93,7 @@ pub struct Menu {
     /// The possible node counts. Each seed picks one.
     pub node_counts: Vec<u32>,
     /// The probability of one or two extra nodes that are not initial members.
-    pub spares: f64,
-    /// The probability that a group with spare nodes is also upgraded from version 1 during the run.
-    pub upgrades: f64,
+    pub joining_nodes: f64,
     /// The duration of the safety phase, in which faults are injected.
     pub horizon_ns: u64,
     /// The time allowed for recovery.
@@ -103,7 +101,7 @@ pub struct Menu {
     /// The recipes that may be enabled.
     pub recipes: Vec<Recipe>,
     /// The swarm options that may be enabled, each with its probability.
-    pub twists: Vec<(SwarmOption, f64)>,
+    pub swarm_options: Vec<(SwarmOption, f64)>,
     /// The range from which each seed draws its mean number of episodes.
     pub episodes: (u32, u32),
     /// The approximate failover time, which sets the pace of faults aimed at leaders.
@@ -135,12 +133,11 @@ impl Menu {
         Menu {
             scenario: scenario.to_owned(),
             node_counts: vec![3, 5],
-            spares: 0.0,
-            upgrades: 0.0,
+            joining_nodes: 0.0,
             horizon_ns: 60_000 * MS,
             liveness_ns: 30_000 * MS,
             recipes: Recipe::USUAL.to_vec(),
-            twists: Vec::new(),
+            swarm_options: Vec::new(),
             episodes: (2, 9),
             tempo_ns: 300 * MS,
             max_down: None,

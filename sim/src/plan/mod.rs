@@ -1,12 +1,12 @@
 //! The fault plan: all external events of one run, as data.
 //!
-//! A plan can be generated from a seed ([`FaultPlan::draw`]), saved to a file, edited, shrunk, replayed and kept as a
+//! A plan can be generated from a seed ([`Plan::draw`]), saved to a file, edited, shrunk, replayed and kept as a
 //! regression test. It describes the network, disks and clocks, and lists every fault with its time. The plan and the
 //! binary fully determine a run: the simulation has no other input.
 
 mod calls;
 mod check;
-pub(crate) mod display;
+pub mod display;
 mod draw;
 mod event;
 pub(crate) mod fault;
@@ -20,15 +20,14 @@ mod swarm_option;
 mod trigger;
 mod turning_point;
 
-pub use crate::compat::plan_aliases::*;
 pub use calls::Calls;
 pub use check::{MAX_FAULTS, MAX_NODES, MAX_RUN_NS, PlanError};
-pub use event::{Action, Corruption, Event, MemberFault, Plan};
+pub use event::{Action, Corruption, Event, MemberFault};
 pub use fault::{Affliction, Fault, FaultKind, Loss, Outcast, Strike, Target};
 pub use menu::{Menu, Recipe};
 pub use partition::{GroupMember, Partition};
 pub use profile::{DiskProfile, NetworkProfile, PacketOrder, PowerCutProfile};
-pub use shrink::{PlanTrial, Trial, shrink, shrink_plan};
+pub use shrink::{Trial, shrink};
 pub use swarm_option::SwarmOption;
 pub use trigger::{NodeFilter, Reaction, Trigger};
 pub use turning_point::turn;
@@ -42,13 +41,24 @@ pub const PLAN_VERSION: u32 = 1;
 
 /// All external events of one run. Times are simulated nanoseconds since the run began.
 ///
-/// A run has two phases. Until [`horizon_ns`](FaultPlan::horizon_ns), faults are injected and only safety is checked.
+/// A run has two phases. Until [`horizon_ns`](Plan::horizon_ns), faults are injected and only safety is checked.
 /// Then all faults end, stopped nodes restart, packet loss and duplication stop, and clocks are left alone. The system
-/// must recover within [`liveness_ns`](FaultPlan::liveness_ns), except for the [`outcasts`](FaultPlan::outcasts). A
+/// must recover within [`liveness_ns`](Plan::liveness_ns), except for the [`outcasts`](Plan::outcasts). A
 /// plan without a liveness phase ends at its horizon, and is checked only for safety.
+///
+/// ```
+/// use holdfast_sim::plan::{Action, Plan, Reaction, Trigger};
+///
+/// // Kill the first node that acknowledges a change after one second, and restart it a second later.
+/// let mut plan = Plan::quiet("flags", 7, 3, 5_000_000_000);
+/// let kill = Reaction::Kill { after_ns: 10_000, for_ns: 1_000_000_000 };
+/// plan.add_event(1_000_000_000, Action::On(Trigger::new("acknowledge", kill)));
+///
+/// assert_eq!(Plan::from_json("plan", &plan.to_json()).ok(), Some(plan));
+/// ```
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct FaultPlan {
+pub struct Plan {
     /// The format's version: [`PLAN_VERSION`].
     pub version: u32,
     /// The scenario that the plan was generated for.
@@ -59,22 +69,22 @@ pub struct FaultPlan {
     /// The seed for all random choices that the plan leaves open, such as which packets and sectors are lost.
     pub seed: u64,
     /// A seed offset that varies which packets and sectors are lost. It does not affect clients or settings.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub luck: u32,
+    #[serde(rename = "luck", default, skip_serializing_if = "is_zero")]
+    pub seed_offset: u32,
     /// Whether programs use their lowest allowed limits, so that a few calls reach them: snapshots after a few entries,
     /// and small files. Otherwise the limits are drawn from the seed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tight: bool,
     /// The swarm options enabled in this run.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub twists: Vec<SwarmOption>,
+    #[serde(rename = "twists", default, skip_serializing_if = "Vec::is_empty")]
+    pub swarm_options: Vec<SwarmOption>,
     /// The number of nodes.
     pub nodes: u32,
     /// The number of nodes, counted from the last, that are not initial members. If nonzero, members are added, removed
     /// and replaced during the safety phase.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub spares: u32,
-    /// Whether the members start on version 1, and are upgraded one at a time during the safety phase.
+    #[serde(rename = "spares", default, skip_serializing_if = "is_zero")]
+    pub joining_nodes: u32,
+    /// Has no effect. Saved plans may have this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub upgrade: bool,
     /// The end of the safety phase.
@@ -101,6 +111,9 @@ pub struct FaultPlan {
     /// The client calls, in time order. If absent, clients make all the calls that the seed generates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub calls: Option<Vec<PlannedCall>>,
+    /// The triggers, disk errors and operator actions, in time order. Only the full lane performs them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub events: Vec<Event>,
 }
 
 /// A fork of a run: from `at_ns` on, random draws differ and no new fault begins.
@@ -110,7 +123,8 @@ pub struct Fork {
     /// The time of the fork.
     pub at_ns: u64,
     /// The seed offset for the later draws.
-    pub luck: u32,
+    #[serde(rename = "luck")]
+    pub seed_offset: u32,
 }
 
 fn usual_drift_bound() -> u32 {
@@ -145,11 +159,11 @@ pub struct Step {
     pub at_ns: u64,
     /// Whether the fault starts or ends.
     pub phase: Phase,
-    /// The fault's index in [`FaultPlan::faults`].
+    /// The fault's index in [`Plan::faults`].
     pub fault: usize,
 }
 
-impl FaultPlan {
+impl Plan {
     /// Adds a fault with a new id, keeping the list in time order.
     pub fn add(&mut self, at_ns: u64, until_ns: Option<u64>, kind: FaultKind) {
         let id = self.faults.iter().map(|fault| fault.id + 1).max();
@@ -164,16 +178,16 @@ impl FaultPlan {
 
     /// Creates a plan without faults, with healthy links and disks and accurate clocks.
     pub fn quiet(scenario: &str, seed: u64, nodes: u32, horizon_ns: u64) -> Self {
-        FaultPlan {
+        Plan {
             version: PLAN_VERSION,
             scenario: scenario.to_owned(),
             lane: fast(),
             seed,
-            luck: 0,
+            seed_offset: 0,
             tight: false,
-            twists: Vec::new(),
+            swarm_options: Vec::new(),
             nodes,
-            spares: 0,
+            joining_nodes: 0,
             upgrade: false,
             horizon_ns,
             liveness_ns: horizon_ns,
@@ -185,24 +199,25 @@ impl FaultPlan {
             outcasts: Vec::new(),
             fork: None,
             calls: None,
+            events: Vec::new(),
         }
     }
 
     /// Returns whether a swarm option is enabled.
     pub fn has(&self, option: SwarmOption) -> bool {
-        self.twists.contains(&option)
+        self.swarm_options.contains(&option)
     }
 
     /// Returns whether some nodes must query the group's state before they join: new members, and nodes that lose their
     /// disks.
     pub fn has_joining_members(&self) -> bool {
         let loses = |fault: &Fault| matches!(fault.kind, FaultKind::LoseDisk { .. });
-        self.spares > 0 || self.faults.iter().any(loses)
+        self.joining_nodes > 0 || self.faults.iter().any(loses)
     }
 
     /// Returns the seed for the environment: packets, disks and the order of simultaneous events.
     pub fn chance(&self) -> u64 {
-        self.seed ^ u64::from(self.luck).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+        self.seed ^ u64::from(self.seed_offset).wrapping_mul(0x9e37_79b9_7f4a_7c15)
     }
 
     /// Returns the start and end of every fault, in execution order. A fault with no end time, or one after the
@@ -236,29 +251,13 @@ impl FaultPlan {
 
     /// Serializes the plan as indented JSON.
     pub fn to_json(&self) -> String {
-        to_json(self)
-    }
-
-    /// Serializes the plan as JSON with one line per field, fault and call.
-    pub fn to_short_json(&self) -> String {
-        shorten(&self.to_json())
-    }
-}
-
-impl Plan {
-    /// Serializes the plan as indented JSON.
-    pub fn to_json(&self) -> String {
-        to_json(self)
+        serde_json::to_string_pretty(self).expect("a plan is plain data") + "\n"
     }
 
     /// Serializes the plan as JSON with one line per field, fault, event and call.
     pub fn to_short_json(&self) -> String {
         shorten(&self.to_json())
     }
-}
-
-fn to_json(plan: &impl Serialize) -> String {
-    serde_json::to_string_pretty(plan).expect("a plan is plain data") + "\n"
 }
 
 fn shorten(json: &str) -> String {

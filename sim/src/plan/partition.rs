@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 /// groups with that region or one of its nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Partition {
     /// The members of each group.
     pub groups: Vec<Vec<GroupMember>>,
@@ -27,7 +26,6 @@ pub struct Partition {
 /// A member of a group of a [`Partition`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum GroupMember {
     /// The nodes and clients of a region that the scenario defines.
     Region(String),
@@ -70,7 +68,7 @@ impl Partition {
     #[cfg(madsim)]
     pub(crate) fn resolve(
         &self,
-        plan: &super::FaultPlan,
+        plan: &super::Plan,
         at_ns: u64,
         leader: Option<u32>,
         regions: &std::collections::BTreeMap<String, Vec<u32>>,

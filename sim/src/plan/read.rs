@@ -1,63 +1,51 @@
 //! Parses plans, and reports the line and field of each error.
 
-use super::{FaultPlan, Plan, PlanError, check::FieldError};
-use holdfast_record::text::decode;
-use serde::de::DeserializeOwned;
+use super::{Plan, PlanError};
+use holdfast_text::{Charset, decode};
 use serde_json::value::RawValue;
 use std::{collections::BTreeMap, io, path::Path};
-
-impl FaultPlan {
-    /// Parses and validates a plan from JSON. `file` is the name used in errors.
-    pub fn from_json(file: &str, json: &str) -> Result<Self, PlanError> {
-        parse(file, json, FaultPlan::check)
-    }
-
-    /// Loads and validates a plan from a file.
-    pub fn load(path: &Path) -> Result<Self, PlanError> {
-        load(path, FaultPlan::check)
-    }
-}
 
 impl Plan {
     /// Parses and validates a plan from JSON. `file` is the name used in errors.
     pub fn from_json(file: &str, json: &str) -> Result<Self, PlanError> {
-        parse(file, json, Plan::check)
+        let mut reader = serde_json::Deserializer::from_str(json);
+        let plan: Plan = serde_path_to_error::deserialize(&mut reader).map_err(|error| {
+            PlanError::malformed(file, &error.path().to_string(), error.inner())
+        })?;
+        reader
+            .end()
+            .map_err(|error| PlanError::malformed(file, "", &error))?;
+
+        match plan.check() {
+            Ok(()) => Ok(plan),
+            Err((field, problem)) => Err(PlanError::Invalid {
+                file: file.to_owned(),
+                problem: format!("{problem} (line {})", line_of(json, &field)),
+                field,
+            }),
+        }
+    }
+
+    /// Like [`from_json`](Self::from_json), for the bytes of a file.
+    pub fn from_bytes(file: &str, bytes: &[u8]) -> Result<Self, PlanError> {
+        let json = decode(bytes, Charset::Utf8).map_err(|error| PlanError::Unreadable {
+            file: file.to_owned(),
+            source: io::Error::other(error),
+        })?;
+        Plan::from_json(file, &json)
     }
 
     /// Loads and validates a plan from a file.
+    #[allow(
+        clippy::disallowed_methods,
+        reason = "plans are read before anything is simulated"
+    )]
     pub fn load(path: &Path) -> Result<Self, PlanError> {
-        load(path, Plan::check)
-    }
-}
-
-type Check<P> = fn(&P) -> Result<(), FieldError>;
-
-fn parse<P: DeserializeOwned>(file: &str, json: &str, check: Check<P>) -> Result<P, PlanError> {
-    let mut reader = serde_json::Deserializer::from_str(json);
-    let plan: P = serde_path_to_error::deserialize(&mut reader)
-        .map_err(|error| PlanError::malformed(file, &error.path().to_string(), error.inner()))?;
-    reader
-        .end()
-        .map_err(|error| PlanError::malformed(file, "", &error))?;
-    match check(&plan) {
-        Ok(()) => Ok(plan),
-        Err((field, problem)) => Err(PlanError::Invalid {
-            file: file.to_owned(),
-            problem: format!("{problem} (line {})", line_of(json, &field)),
-            field,
-        }),
-    }
-}
-
-#[allow(
-    clippy::disallowed_methods,
-    reason = "plans are read before anything is simulated"
-)]
-fn load<P: DeserializeOwned>(path: &Path, check: Check<P>) -> Result<P, PlanError> {
-    let file = path.display().to_string();
-    match std::fs::read(path).and_then(|bytes| decode(bytes).map_err(io::Error::other)) {
-        Ok(json) => parse(&file, &json, check),
-        Err(source) => Err(PlanError::Unreadable { file, source }),
+        let file = path.display().to_string();
+        match std::fs::read(path) {
+            Ok(bytes) => Plan::from_bytes(&file, &bytes),
+            Err(source) => Err(PlanError::Unreadable { file, source }),
+        }
     }
 }
 

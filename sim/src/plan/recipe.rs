@@ -70,7 +70,7 @@ impl<'a> Episodes<'a> {
             Recipe::ClockDrift => self.clock_drift(at, rng),
             Recipe::LoseDisk => self.lose_disk(at, rng),
             Recipe::Amnesia => self.amnesia(at, rng),
-            Recipe::LateNews => self.late_responses(at, rng),
+            Recipe::WithholdNewTerms => self.late_responses(at, rng),
             Recipe::CutCandidates => self.cut_candidates(at, rng),
         }
     }
@@ -265,7 +265,7 @@ impl<'a> Episodes<'a> {
         let to = all;
         self.add(mute, back, FaultKind::OneWay { from, to });
         let delivered_at = back + rng.magnitude(1 + tempo / 10, 10 * tempo);
-        self.add(at, delivered_at, FaultKind::LateNews)
+        self.add(at, delivered_at, FaultKind::WithholdNewTerms)
     }
 
     fn cut_candidates(&mut self, at: u64, rng: &mut SeededRng) -> u64 {

@@ -11,7 +11,6 @@ const MAX_CHAIN_LENGTH: usize = 8;
 /// A fault that starts when a node reaches a fault point; see [`holdfast_host::Probe`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Trigger {
     /// The name of the fault point.
     pub point: String,
@@ -37,7 +36,6 @@ pub struct Trigger {
 /// The nodes on which a [`Trigger`] of a chain can fire.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum NodeFilter {
     /// Every node.
     #[default]
@@ -59,7 +57,6 @@ impl NodeFilter {
 /// until it next waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the enum describes the fields")]
 pub enum Reaction {
     /// The task sleeps.

@@ -1,6 +1,6 @@
 //! Finds the turning point of a failed run: the time from which most forks reproduce the failure.
 
-use super::{FaultPlan, Fork};
+use super::{Fork, Plan};
 use holdfast_record::worker::TurnInfo;
 
 /// The number of forks tried at each point in time.
@@ -11,16 +11,13 @@ const EXACTLY_NS: u64 = 100_000;
 /// Finds the turning point of a run that fails after `failed_at` nanoseconds. `broken` runs plans and returns how many fail in the
 /// same way. Returns `None` if forks from the beginning fail too, or if forks do not reproduce the failure.
 pub fn turn(
-    plan: &FaultPlan,
+    plan: &Plan,
     failed_at: u64,
-    broken: &mut dyn FnMut(&[FaultPlan]) -> u32,
+    broken: &mut dyn FnMut(&[Plan]) -> u32,
 ) -> Option<TurnInfo> {
     let mut forks = |at_ns: u64| {
-        let fork = |seed_offset| FaultPlan {
-            fork: Some(Fork {
-                at_ns,
-                luck: seed_offset,
-            }),
+        let fork = |seed_offset| Plan {
+            fork: Some(Fork { at_ns, seed_offset }),
             ..plan.clone()
         };
         let plans: Vec<_> = (0..FORKS).map(fork).collect();
@@ -55,7 +52,7 @@ mod tests {
 
     #[test]
     fn turning_point_is_the_fault_that_triggers_the_failure() {
-        let mut plan = FaultPlan::quiet("story", 7, 3, 10_000_000_000);
+        let mut plan = Plan::quiet("story", 7, 3, 10_000_000_000);
         let kill = |at_ns| Fault {
             id: at_ns as u32,
             at_ns,
@@ -68,10 +65,10 @@ mod tests {
             .map(kill)
             .into();
         // Two kills break it, mostly.
-        let breaks = |plan: &FaultPlan| {
+        let breaks = |plan: &Plan| {
             let steps = plan.steps();
             let kills = steps.iter().filter(|step| step.phase == Phase::Begin);
-            kills.count() >= 2 && plan.fork.is_none_or(|fork| fork.luck % 4 > 0)
+            kills.count() >= 2 && plan.fork.is_none_or(|fork| fork.seed_offset % 4 > 0)
         };
         let mut runs = 0;
         let turn = turn(&plan, 5_000_000_000, &mut |plans| {

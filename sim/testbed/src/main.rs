@@ -1,7 +1,7 @@
 //! Compares the CPU time of the same programs here and in turmoil. They differ only in the socket types.
 
 use axum::{Router, body::Body, routing::post};
-use holdfast_sim::plan::FaultPlan;
+use holdfast_sim::plan::Plan;
 use holdfast_testing::Simulation;
 use http_body_util::BodyExt;
 use hyper_util::rt::TokioIo;
@@ -108,7 +108,7 @@ impl Program {
 
     fn run_here(self) {
         use tokio::net::{TcpListener, TcpStream};
-        let mut plan = FaultPlan::quiet(self.name, 1, 1, LIMIT.as_nanos() as u64);
+        let mut plan = Plan::quiet(self.name, 1, 1, LIMIT.as_nanos() as u64);
         plan.lane = holdfast_record::Lane::Full;
         plan.network.delay_min_ns = DELAY.as_nanos() as u64;
         plan.network.delay_tail_ns = 0;

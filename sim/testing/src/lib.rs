@@ -37,8 +37,8 @@ compile_error!(
 );
 
 pub mod faults;
+mod found;
 mod machine;
-pub mod net;
 #[cfg(feature = "node")]
 mod node;
 mod register;
@@ -47,11 +47,11 @@ mod sim;
 mod simulation;
 mod tally;
 
-pub use holdfast_host::{Disk, Host, OpenMode};
+pub use found::Found;
 #[cfg(feature = "node")]
-pub use holdfast_node::client;
-pub use holdfast_runner::{Found, search::RunError};
-pub use holdfast_sim::plan::Recipe;
+pub use holdfast_client as client;
+pub use holdfast_host::{Disk, Host, OpenMode};
+pub use holdfast_sim::{plan::Recipe, runner::RunError};
 pub use holdfast_testing_macros::test;
 pub use machine::{Steps, faults_ended, host, note, steps};
 #[cfg(feature = "node")]

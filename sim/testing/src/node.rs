@@ -1,19 +1,16 @@
 //! The Holdfast nodes of a simulation.
 
 use crate::{host, runtime::current};
+use holdfast_api::ConfigError;
+use holdfast_client::{Client, ClientConfig};
 use holdfast_host::{
     Host,
     race::{First, both, first},
 };
-use holdfast_node::{
-    Node, TestHooks,
-    client::{Client, ClientConfig},
-    config::{ConfigError, EngineConfig},
-};
-use holdfast_sim::{
-    full::World,
-    harness::{Onlooker, observer},
-};
+use holdfast_node::{Node, config::EngineConfig};
+use holdfast_observer::{Onlooker, observer};
+use holdfast_runtime::Hooks;
+use holdfast_sim::full::{Settings, World};
 use std::{
     net::SocketAddr,
     path::Path,
@@ -84,6 +81,13 @@ pub(crate) fn configs(text: &str, nodes: u32) -> Result<Vec<EngineConfig>, Confi
     (0..nodes).map(config).collect()
 }
 
+/// Prepares this process and the settings for a run with nodes.
+pub(crate) fn prepare(settings: &mut Settings) {
+    // SQLite's generator is process-wide, and affects even a file's salt.
+    holdfast_sqlite::forget_randomness();
+    settings.peer_protocol = Some(holdfast_observer::detect_peer_protocol);
+}
+
 /// Creates a machine for each node.
 pub(crate) fn start(world: &World, configs: Vec<EngineConfig>) {
     world
@@ -105,9 +109,9 @@ impl Onlooker for LeaderTracker {}
 
 /// Runs a node as `engine serve` does.
 async fn serve(world: World, host: Host, node: u32, config: EngineConfig) {
-    let hooks = TestHooks {
+    let hooks = Hooks {
         observer: Some(observer(&world, node, LeaderTracker)),
-        ..TestHooks::default()
+        ..Hooks::default()
     };
     let failure = loop {
         let running = match Node::launch_with(host.clone(), config.clone(), hooks.clone()).await {

@@ -5,20 +5,21 @@
 )]
 
 use crate::{
-    faults, runtime,
+    faults,
+    found::Found,
+    runtime,
     sim::{MAX_CLIENTS, Sim},
     tally::{Outcomes, Source, Tally},
 };
 use holdfast_record::{Failure, Lane};
-use holdfast_runner::{
-    Found,
-    child::{self, Request},
-    search::{Detail, Run, RunError, Runner},
-};
 use holdfast_sim::{
     first::first,
     full::{self, Settings, World},
-    plan::{Action, FaultKind, FaultPlan, MAX_NODES, MAX_RUN_NS, Menu, Plan, Recipe},
+    plan::{Action, FaultKind, MAX_NODES, MAX_RUN_NS, Menu, Plan, Recipe},
+    runner::{
+        Detail, Run, RunError, Runner,
+        child::{self, Request},
+    },
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -107,8 +108,8 @@ impl Simulation {
     /// # Panics
     /// Panics if the plan is invalid.
     pub fn plan(mut self, json: &str) -> Simulation {
-        let json = json.trim_start_matches('\u{feff}');
-        let plan = Plan::from_json("plan", json).unwrap_or_else(|error| panic!("{error}"));
+        let plan =
+            Plan::from_bytes("plan", json.as_bytes()).unwrap_or_else(|error| panic!("{error}"));
         // The test may have another name than the one that found the plan.
         self.plan = Some(plan.with(|plan| plan.scenario.clone_from(&self.test)));
         self
@@ -229,7 +230,7 @@ impl Simulation {
                 "{PLAN}: the plan belongs to another test"
             );
             validate_plan(&plan, machines);
-            return self.replay(&plan);
+            return Ok(self.replay(&plan)?.map(Found::new));
         }
         match &self.plan {
             Some(plan) => self.run_plan(plan),
@@ -298,8 +299,7 @@ impl Simulation {
 
     /// Returns the plan of a seed, and the recipe of each of its faults.
     fn generate(&self, seed: u64) -> (Plan, BTreeMap<u32, Recipe>) {
-        let (plan, recipes) = FaultPlan::draw_with_recipes(seed, &self.menu);
-        let mut plan = Plan::from(plan);
+        let (mut plan, recipes) = Plan::draw_with_recipes(seed, &self.menu);
         plan.lane = Lane::Full;
         if !self.has_garbled_writes {
             plan.disk.power_cut.garbage = 0.0;
@@ -337,7 +337,8 @@ impl Simulation {
             failure.transpose()
         });
         if let Some((_, plan)) = failed {
-            return self.shrink(&plan?, self.shrink_timeout).map(Some);
+            let found = self.shrink(&plan?, self.shrink_timeout)?;
+            return Ok(Some(Found::new(found)));
         }
 
         let tally = tally.into_inner().expect("no panic under this lock");
@@ -356,7 +357,7 @@ impl Simulation {
     fn run_plan(&self, plan: &Plan) -> Result<Option<Found>, RunError> {
         let (run, outcomes) = self.run_child(plan, Detail::Record)?;
         if run.record.failure.is_some() {
-            return self.replay(plan);
+            return Ok(self.replay(plan)?.map(Found::new));
         }
 
         let mut tally = Tally::default();
@@ -409,7 +410,7 @@ fn validate_plan(plan: &Plan, machines: u32) {
             "a test cannot perform the plan's `{name}`"
         );
     }
-    let is_for_fast_lane = plan.spares > 0 || plan.upgrade || !plan.outcasts.is_empty();
+    let is_for_fast_lane = plan.joining_nodes > 0 || plan.upgrade || !plan.outcasts.is_empty();
     assert!(
         !is_for_fast_lane,
         "a test's plan cannot have `spares`, `upgrade` or `outcasts`"
@@ -441,16 +442,16 @@ fn simulate(
 ) -> (Run, Outcomes) {
     holdfast_os::install();
     runtime::record_panics();
-    let mut settings = Settings::new(request.plan.base.clone(), MAX_CLIENTS);
+    let mut settings = Settings::new(request.plan.clone(), MAX_CLIENTS);
     settings.timeline = request.detail == Detail::Timeline;
     settings.limit = Duration::from_nanos(request.plan.horizon_ns) + RECOVERY_TIMEOUT;
+    #[cfg(feature = "node")]
+    crate::node::prepare(&mut settings);
 
-    let events = request.plan.events.clone();
     let (sender, receiver) = mpsc::channel();
     let ended = full::run(settings, move |world| async move {
         _ = sender.send(world.clone());
         world.stop_at_first_failure();
-        world.schedule(&events);
         start_nodes(&world);
         sim.run(&world).await;
     });

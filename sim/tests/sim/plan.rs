@@ -2,9 +2,7 @@
 
 use holdfast_sim::{
     link::Disturbance,
-    plan::{
-        Affliction, Fault, FaultKind, FaultPlan, Menu, Outcast, PlanError, Recipe, Strike, Target,
-    },
+    plan::{Affliction, Fault, FaultKind, Menu, Outcast, Plan, PlanError, Recipe, Strike, Target},
 };
 use std::assert_matches;
 use std::path::Path;
@@ -26,22 +24,22 @@ fn kill(node: u32) -> FaultKind {
     }
 }
 
-fn quiet() -> FaultPlan {
-    FaultPlan::quiet("test", 1, 3, 10 * SECOND)
+fn quiet() -> Plan {
+    Plan::quiet("test", 1, 3, 10 * SECOND)
 }
 
-fn complaint(change: impl FnOnce(&mut FaultPlan)) -> String {
+fn complaint(change: impl FnOnce(&mut Plan)) -> String {
     let mut plan = quiet();
     plan.faults = vec![fault(0, SECOND, kill(0)), fault(1, 2 * SECOND, kill(1))];
     change(&mut plan);
-    match FaultPlan::from_json("p.json", &plan.to_json()) {
+    match Plan::from_json("p.json", &plan.to_json()) {
         Ok(_) => String::new(),
         Err(error) => error.to_string(),
     }
 }
 
 /// How a plan is made bad.
-type Change = Box<dyn Fn(&mut FaultPlan)>;
+type Change = Box<dyn Fn(&mut Plan)>;
 
 #[test]
 fn a_bad_plan_is_rejected_with_the_field_and_the_reason() {
@@ -117,20 +115,20 @@ fn a_bad_plan_is_rejected_with_the_field_and_the_reason() {
 fn malformed_plan_is_rejected_with_the_error_location() {
     let json = quiet().to_json();
     let misspelt = json.replace("\"horizon_ns\"", "\"horizon\"");
-    let error = FaultPlan::from_json("p.json", &misspelt).unwrap_err();
+    let error = Plan::from_json("p.json", &misspelt).unwrap_err();
     assert_matches!(error, PlanError::Malformed { line: 6, .. });
     let message = error.to_string();
     assert!(message.starts_with("p.json:6:"), "{message}");
     assert!(message.contains("unknown field `horizon`"), "{message}");
-    let error = FaultPlan::from_json("p.json", &json[..json.len() / 2]).unwrap_err();
+    let error = Plan::from_json("p.json", &json[..json.len() / 2]).unwrap_err();
     assert!(error.to_string().contains("EOF"), "{error}");
-    let error = FaultPlan::from_json("p.json", "nonsense").unwrap_err();
+    let error = Plan::from_json("p.json", "nonsense").unwrap_err();
     assert!(error.to_string().starts_with("p.json:1:"), "{error}");
 }
 
 #[test]
 fn error_for_an_unreadable_plan_includes_the_path() {
-    let error = FaultPlan::load(Path::new("/no/such/plan.json")).unwrap_err();
+    let error = Plan::load(Path::new("/no/such/plan.json")).unwrap_err();
     assert_matches!(error, PlanError::Unreadable { .. });
     let message = error.to_string();
     assert!(message.starts_with("/no/such/plan.json: "), "{message}");
@@ -146,8 +144,8 @@ fn random_plans_round_trip_through_json() {
     let mut outcasts = 0;
     let mut drifting = 0;
     for seed in 0..300 {
-        let plan = FaultPlan::draw(seed, &menu);
-        let again = FaultPlan::from_json("p.json", &plan.to_json()).expect("a good plan");
+        let plan = Plan::draw(seed, &menu);
+        let again = Plan::from_json("p.json", &plan.to_json()).expect("a good plan");
         assert_eq!(plan, again);
         outcasts += u32::from(!plan.outcasts.is_empty());
         drifting += u32::from(plan.drift_bound_ppm > 10_000);
@@ -172,7 +170,7 @@ fn removing_a_fault_does_not_change_the_targets_of_other_faults() {
     let menu = Menu::new("test");
     let mut symbolic = 0;
     for seed in 0..50 {
-        let original = FaultPlan::draw(seed, &menu);
+        let original = Plan::draw(seed, &menu);
         let strikes: Vec<Strike> = original
             .faults
             .iter()
@@ -201,7 +199,7 @@ fn bridge_node_is_outside_its_side_and_the_other_side_is_not_empty() {
     menu.recipes = vec![Recipe::Bridge];
     let mut seen = 0;
     for seed in 0..100 {
-        let plan = FaultPlan::draw(seed, &menu);
+        let plan = Plan::draw(seed, &menu);
         for fault in &plan.faults {
             for leader in [None, Some(0), Some(2)] {
                 let Strike::Network(Disturbance::Bridge { side, bridge }) =
@@ -231,9 +229,7 @@ fn invalid_value_is_reported_with_line_and_field() {
         ("[]", format!("p.json:{line}:")),
     ] {
         let json = json.replace("\"loss\": 0.0", &format!("\"loss\": {invalid}"));
-        let message = FaultPlan::from_json("p.json", &json)
-            .unwrap_err()
-            .to_string();
+        let message = Plan::from_json("p.json", &json).unwrap_err().to_string();
         assert!(
             message.contains("network.loss: ") && message.contains(&location),
             "{message}"
@@ -248,6 +244,6 @@ fn plan_loads_with_bom_crlf_and_utf16() {
     for bytes in [text.as_bytes(), &wide] {
         let mut file = tempfile::NamedTempFile::new().expect("a file");
         std::io::Write::write_all(&mut file, bytes).expect("it is written");
-        assert_eq!(FaultPlan::load(file.path()).expect("a plan"), quiet());
+        assert_eq!(Plan::load(file.path()).expect("a plan"), quiet());
     }
 }

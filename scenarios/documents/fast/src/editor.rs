@@ -60,7 +60,7 @@ pub(crate) fn to_json(content: &Content) -> Value {
         Content::Text(spans) => {
             let spans = spans
                 .iter()
-                .map(|span| json!([to_json(&span.held), span.marks]));
+                .map(|span| json!([to_json(&span.content), span.marks]));
             json!({"$text": Value::from_iter(spans)})
         }
         Content::Array(all) => json!({"$array": Value::from_iter(all.iter().map(to_json))}),

@@ -16,14 +16,13 @@ mod tree;
 mod views;
 mod world;
 
-use holdfast_crdt::Mutant;
 use holdfast_record::{
     Lane,
     worker::{LaneInfo, ScenarioInfo},
 };
 use holdfast_sim::{check::panics::without_panic, steps::Steps};
 use holdfast_worker::{
-    Outcome, RunOptions,
+    Outcome, Run,
     info::describe,
     record::{cpu_ns, in_fast_lane},
 };
@@ -58,10 +57,10 @@ pub fn info() -> ScenarioInfo {
 }
 
 /// Runs one seed or plan in the fast lane.
-pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
+pub fn run(run: &Run) -> Outcome {
     let began = cpu_ns();
     let plan = run.source.steps_plan(NAME);
-    let mut world = World::new(run, mutant);
+    let mut world = World::new(run);
     let steps = Steps::new(&plan, world.step_count());
     let broken = without_panic(|| world.run(steps)).err();
     in_fast_lane(NAME, &plan, began, world.finish(broken))

@@ -178,6 +178,8 @@ impl Editor {
 }
 
 pub(crate) fn check(order: Order, rng: &mut SeededRng) -> Checked {
+    // The planted bugs measure the main workload.
+    let _correct = holdfast_planted::select(None);
     let type_ref = TypeRef::from("text");
     let mut editors = Vec::from_iter((0..rng.range(2, 5)).map(|number| Editor {
         author: rng.range(0, 20) * 4 + number,

@@ -41,7 +41,7 @@ fn read(document: &Document, type_ref: &TypeRef) -> Vec<Cell> {
     };
     let mut cells = Vec::new();
     for span in spans {
-        match &span.held {
+        match &span.content {
             Content::Value(Any::Text(text)) => cells.extend(cells_of(text, &span.marks)),
             object => cells.push(Cell {
                 content: Err(to_json(object)),
@@ -75,18 +75,18 @@ fn changes(before: &[Cell], removed: Range<usize>, inserted: &[Cell]) -> Vec<Cha
     let end = plain(&before[removed.end..]);
     let mut changes = match (plain(&before[removed]), plain(inserted)) {
         (deleted, _) if !deleted.is_empty() => vec![
-            Changed::Kept(start),
+            Changed::Unchanged(start),
             Changed::Deleted(deleted),
-            Changed::Kept(end),
+            Changed::Unchanged(end),
         ],
         (_, new) if !new.is_empty() => vec![
-            Changed::Kept(start),
+            Changed::Unchanged(start),
             Changed::Inserted(new),
-            Changed::Kept(end),
+            Changed::Unchanged(end),
         ],
-        _ => vec![Changed::Kept(start + &end)],
+        _ => vec![Changed::Unchanged(start + &end)],
     };
-    changes.retain(|change| *change != Changed::Kept(String::new()));
+    changes.retain(|change| *change != Changed::Unchanged(String::new()));
     changes
 }
 

@@ -11,7 +11,7 @@ use crate::{
     tree::Trees,
     views,
 };
-use holdfast_crdt::{ApplyError, Document, Mutant, Order, StateVector, Undo, authors};
+use holdfast_crdt::{ApplyError, Document, Order, StateVector, Undo, authors};
 use holdfast_sim::{
     check::Violation,
     draw::{Domain, SeededRng},
@@ -19,7 +19,7 @@ use holdfast_sim::{
     steps::Steps,
     trace::Trace,
 };
-use holdfast_worker::{RunOptions, machine::StepLog, record::Stepped};
+use holdfast_worker::{Run, machine::StepLog, record::Stepped};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -68,13 +68,12 @@ pub(crate) struct World {
 }
 
 impl World {
-    pub fn new(run: &RunOptions, mutant: Option<Mutant>) -> World {
+    pub fn new(run: &Run) -> World {
         let seed = run.source.seed();
         let mut rng = SeededRng::new(seed, Domain::Workload, 0);
         let max_replicas = *rng.pick(&[4, 8, MAX_REPLICAS]);
         let count = rng.magnitude(2, max_replicas + 1);
-        let mut empty = Document::new(*rng.pick(&[Order::Yjs, Order::Yjs, Order::FugueMax]));
-        empty.plant(mutant);
+        let empty = Document::new(*rng.pick(&[Order::Yjs, Order::Yjs, Order::FugueMax]));
         let state = State {
             document: empty.clone(),
             ..State::default()

@@ -123,7 +123,7 @@ impl Users {
             self.operations.fetch_add(1, Relaxed);
             match self.operator.client(node).send(call).await {
                 Ok(response) => return Ok(Ok(response.body)),
-                Err(ClientError::Refused(problem)) if problem.kind.status().is_client_error() => {
+                Err(ClientError::Rejected(problem)) if problem.kind.status().is_client_error() => {
                     return Ok(Err(problem.kind));
                 }
                 Err(error) if self.world.now() >= deadline => {

@@ -12,27 +12,24 @@ mod restores;
 mod tokens;
 
 use client::Users;
-use holdfast_documents::{DocumentsSection, LifecycleMutant};
+use holdfast_cluster::config::Config;
+use holdfast_documents::DocumentsSection;
 use holdfast_harness::{
-    FullLane, Planted, Run, Scenario,
-    Switch::OfScenario,
-    cluster, describe,
+    FullLane, Planted, Scenario, cluster,
     events::{EventMenu, remove_faults},
     expect::Checked,
     planted_bugs,
-    record::own_bug,
 };
-use holdfast_planted::minority;
 use holdfast_record::worker::ScenarioInfo;
-use holdfast_runtime::{BaseConfig, ServiceList};
+use holdfast_runtime::ServiceList;
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
-    plan::FaultPlan,
+    plan::Plan,
 };
+use holdfast_worker::{Run, info::describe};
 
 /// The scenario.
-#[doc(hidden)]
 pub struct DocumentLifecycle;
 
 const NAME: &str = "document-lifecycle";
@@ -46,71 +43,52 @@ const MARKS: &[&str] = &[
     "observed",
     "without-quorum",
 ];
-/// The number of the planted bug in the replicas. Those of the service have lower ones.
-const ENTRIES_NOT_SHARED: u8 = 100;
-
-const MUTANTS: [LifecycleMutant; 14] = [
-    LifecycleMutant::EditsMergedSingly,
-    LifecycleMutant::CopyNotChecked,
-    LifecycleMutant::FeedIgnoresRestore,
-    LifecycleMutant::IssuerNotChecked,
-    LifecycleMutant::ShownBeforeStored,
-    LifecycleMutant::SilentClientsRemain,
-    LifecycleMutant::ReadBeforeStored,
-    LifecycleMutant::EditNeedsQuorum,
-    LifecycleMutant::RevocationErrorIgnored,
-    LifecycleMutant::LocalTokenKey,
-    LifecycleMutant::PendingEditsListed,
-    LifecycleMutant::UnmergedEditsDecoded,
-    LifecycleMutant::AwarenessNotForwarded,
-    LifecycleMutant::AwarenessJournaled,
-];
 
 const BUGS: &[Planted] = planted_bugs! {
     "document-lifecycle" Full {
-        "Y13" "edits-merged-singly" "holdfast-documents" OfScenario(LifecycleMutant::EditsMergedSingly as u8),
+        "Y13" "edits-merged-singly" "holdfast-documents",
             "this project: \"pay 100 euros\" became \"pay 1000 euros\" after a partition",
             "a merge keeps the insertions of a deleted generation, and drops its deletions";
-        "Y14" "copy-not-checked" "holdfast-documents" OfScenario(LifecycleMutant::CopyNotChecked as u8),
+        "Y14" "copy-not-checked" "holdfast-documents",
             "this project: Hocuspocus sends queued updates before its whole state",
             "an offline client's edit brings a deleted document back";
-        "Y15" "committed-entries-not-shared" "holdfast-replica" OfScenario(ENTRIES_NOT_SHARED),
+        "Y15" "committed-entries-not-shared" "holdfast-replica",
             "this project: only uncommitted edits were exchanged without a leader",
             "two connected nodes stay apart if one has missed a committed edit";
-        "Y16" "feed-ignores-restore" "holdfast-documents" OfScenario(LifecycleMutant::FeedIgnoresRestore as u8),
+        "Y16" "feed-ignores-restore" "holdfast-documents",
             "this project: a restore takes the numbers of updates back",
             "a follower of the change feed misses the edits after a restore";
-        "Y17" "issuer-not-checked" "holdfast-documents" OfScenario(LifecycleMutant::IssuerNotChecked as u8),
+        "Y17" "issuer-not-checked" "holdfast-documents",
             "this project: a revoked key issued tokens on a partitioned node",
             "a token outlives the API key that issued it";
-        "Y19" "shown-before-stored" "holdfast-documents" OfScenario(LifecycleMutant::ShownBeforeStored as u8),
+        "Y19" "shown-before-stored" "holdfast-documents",
             "y-websocket's server broadcasts an update before it has persisted it",
             "a client sees an edit that a power cut then loses";
-        "Y20" "silent-clients-remain" "holdfast-documents" OfScenario(LifecycleMutant::SilentClientsRemain as u8),
+        "Y20" "silent-clients-remain" "holdfast-documents",
             "presence that ends only with a close frame",
             "the cursor of a client whose node is gone stays forever";
-        "Y21" "read-before-stored" "holdfast-documents" OfScenario(LifecycleMutant::ReadBeforeStored as u8),
+        "Y21" "read-before-stored" "holdfast-documents",
             "this project: stale reads included the journal's unsynced edits",
             "a read returns an edit that a power cut then loses";
-        "Y22" "edit-needs-quorum" "holdfast-documents" OfScenario(LifecycleMutant::EditNeedsQuorum as u8),
+        "Y22" "edit-needs-quorum" "holdfast-documents",
             "common design error: a local write begins with a consistent read",
             "a node without a quorum rejects edits with w=1";
-        "Y23" "revocation-error-ignored" "holdfast-documents" OfScenario(LifecycleMutant::RevocationErrorIgnored as u8),
+        "Y23" "revocation-error-ignored" "holdfast-documents",
             "common bug: an error from the commit is only logged",
             "a node without a quorum acknowledges a revocation";
-        "Y24" "local-token-key" "holdfast-documents" OfScenario(LifecycleMutant::LocalTokenKey as u8),
+        "Y24" "local-token-key" "holdfast-documents",
             "common session bug: each server generates a signing key if it finds none",
             "a node without a quorum issues a token that no other node accepts";
-        "Y25" "pending-edits-listed" "holdfast-documents" OfScenario(LifecycleMutant::PendingEditsListed as u8),
+        "Y25" "pending-edits-listed" "holdfast-documents",
             "the dirty read anomaly",
             "a list shows edits that are not committed";
-        "Y26" "unmerged-edits-decoded" "holdfast-documents" OfScenario(LifecycleMutant::UnmergedEditsDecoded as u8),
+        "Y26" "unmerged-edits-decoded" "holdfast-documents",
             "Yjs keeps updates whose dependencies are missing outside the document",
             "the export of the edits that lost against a delete is incomplete";
-        "Y27" "awareness-not-forwarded" "holdfast-documents" OfScenario(LifecycleMutant::AwarenessNotForwarded as u8),
+        "Y27" "awareness-not-forwarded" "holdfast-documents",
             "Yjs servers behind a load balancer, which share only documents",
             "a client does not see the cursors of other nodes' clients";
-        "Y28" "awareness-journaled" "holdfast-documents" OfScenario(LifecycleMutant::AwarenessJournaled as u8),
+        "Y28" "awareness-journaled" "holdfast-documents",
             "common bug: ephemeral messages share the durable channel",
             "names and cursors are written to disk";
     }
@@ -149,28 +127,22 @@ impl Scenario for DocumentLifecycle {
     }
 }
 
-fn plan(seed: u64) -> FaultPlan {
+fn plan(seed: u64) -> Plan {
     // All partitions end at the horizon, so it must come after a script's timeouts.
     let mut menu = cluster::menu(NAME, 60 * SECOND, 60 * SECOND);
     menu.node_counts = vec![3, 5];
-    let mut plan = FaultPlan::draw(seed, &menu);
+    let mut plan = Plan::draw(seed, &menu);
     remove_faults(&mut plan);
     plan
 }
 
-async fn simulate(world: World, run: Run) -> u64 {
-    let not_shared = [minority::Mutant::CommittedEntriesNotShared];
-    let planted = cluster::plant(own_bug(&run, &MUTANTS, |bug| bug as u8)).with(own_bug(
-        &run,
-        &not_shared,
-        |_| ENTRIES_NOT_SHARED,
-    ));
+async fn simulate(world: World, _: Run) -> u64 {
     let seed = world.plan().seed;
     let mut rng = SeededRng::new(seed, Domain::Workload, 0);
     let compacts_often = rng.chance(0.5);
-    cluster::start(&world, planted, move |_, config| {
+    cluster::start(&world, move |_, config| {
         // The time bounds hold for the default timeouts and budgets.
-        config.raft = BaseConfig::default().raft;
+        config.raft = Config::default().raft;
         config.limits.request_memory_bytes = None;
         if compacts_often {
             (config.raft.snapshot_entries, config.raft.keep_entries) = (16, 4);

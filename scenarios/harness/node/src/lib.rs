@@ -1,5 +1,4 @@
 //! Runs the simulated cluster on `holdfast-node`, for scenarios that test its bridges between services.
-#![doc(hidden)]
 
 mod portable;
 pub mod xml;
@@ -7,7 +6,7 @@ pub mod xml;
 pub use portable::for_runtime;
 
 use holdfast_harness::cluster;
-use holdfast_node::{config::EngineConfig, http::Planted};
+use holdfast_node::config::EngineConfig;
 use holdfast_runtime::NodeConfig;
 use holdfast_sim::full::World;
 
@@ -32,12 +31,8 @@ pub fn configure(config: &mut NodeConfig, adapt: impl FnOnce(&mut EngineConfig))
 }
 
 /// Starts such a node on each machine of the plan. `adapt` also gets the node's number.
-pub fn start(
-    world: &World,
-    planted: Planted,
-    adapt: impl Fn(u32, &mut EngineConfig) + Send + Sync + 'static,
-) {
-    cluster::start(world, planted, move |node, config| {
+pub fn start(world: &World, adapt: impl Fn(u32, &mut EngineConfig) + Send + Sync + 'static) {
+    cluster::start(world, move |node, config| {
         configure(config, |engine| adapt(node, engine));
     });
 }

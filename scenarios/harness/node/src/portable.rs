@@ -1,14 +1,14 @@
 //! Hides search and the column store from a node on which they are disabled. A small build lacks them, and the members would
 //! otherwise exchange other settings and another build id there. A seed thus gives the same trace in every build.
 
-use holdfast_host::{BoxFuture, Host};
-use holdfast_node::config::EngineConfig;
-use holdfast_node::http::{
-    Planted,
+use holdfast_api::{
     budget::Capacity,
     launch::{LaunchError, Manifest},
 };
-use holdfast_runtime::{BaseConfig, Catalog, Launchers, Members, NodeConfig, Services};
+use holdfast_cluster::{Catalog, config::Config};
+use holdfast_host::{BoxFuture, Host};
+use holdfast_node::config::EngineConfig;
+use holdfast_runtime::{Launchers, Members, NodeConfig, Services};
 use std::collections::BTreeMap;
 
 /// The services that a build may lack, each with its configuration sections.
@@ -19,7 +19,7 @@ const OPTIONAL: [(&str, &[&str]); 2] = [
 
 /// Returns the configuration for the runtime, without the optional services that are disabled.
 pub fn for_runtime(engine: &EngineConfig) -> NodeConfig {
-    let mut config = engine.for_runtime();
+    let mut config = NodeConfig::from(engine.clone());
     let mut settings = config.services.shared_settings();
     let mut hidden = Vec::new();
     for (service, sections) in OPTIONAL {
@@ -63,7 +63,7 @@ impl Services for Portable {
     }
 
     // The launcher of a disabled service does nothing.
-    fn launchers(&self, base: &BaseConfig) -> Launchers<'_> {
+    fn launchers(&self, base: &Config) -> Launchers<'_> {
         self.all.launchers(base)
     }
 
@@ -82,10 +82,9 @@ impl Services for Portable {
     fn find_members<'a>(
         &'a self,
         host: &'a Host,
-        base: &'a BaseConfig,
-        planted: &'a Planted,
+        base: &'a Config,
     ) -> BoxFuture<'a, Result<Option<Members>, LaunchError>> {
-        self.all.find_members(host, base, planted)
+        self.all.find_members(host, base)
     }
 }
 

@@ -120,7 +120,6 @@ fn restore_to(
         cluster: None,
         skipped_revisions: 0,
         birth: data_id,
-        mutant: None,
     };
     let file = disk
         .freeze(Path::new("/backup"))

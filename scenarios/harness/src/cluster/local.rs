@@ -3,11 +3,10 @@
 use super::{Cluster, Phase, endpoints};
 use holdfast_client::{Call, Client, ClientConfig, ClientError, Effect};
 use holdfast_host::Host;
-use holdfast_journal::Mutant;
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
-    plan::{Action, Fault, FaultKind, FaultPlan, Target},
+    plan::{Action, Fault, FaultKind, Plan, Target},
 };
 use http::Method;
 use serde_json::Value;
@@ -19,14 +18,8 @@ const ATTEMPT: Duration = Duration::from_secs(2);
 /// The [`Domain::Plan`] entity that selects the seeds with a long partition.
 const LONG_PARTITION: u64 = 1 << 34;
 
-/// The planted bugs of the journal, with their numbers in a scenario.
-pub const BUGS: [Mutant; 2] = [Mutant::NotWritten, Mutant::MergedTwice];
-pub const fn bug_number(bug: Mutant) -> u8 {
-    200 + bug as u8
-}
-
 /// In half of the seeds, separates a minority from the other nodes for most of the run. Clients reach both sides.
-pub fn add_long_partition(mut plan: FaultPlan) -> FaultPlan {
+pub fn add_long_partition(mut plan: Plan) -> Plan {
     let mut rng = SeededRng::new(plan.seed, Domain::Plan, LONG_PARTITION);
     if plan.nodes > 1 && rng.chance(0.5) {
         let first = rng.range(0, plan.nodes.into()) as u32;

@@ -5,9 +5,8 @@ use super::{
     operator::{Operator, describe, id},
 };
 use crate::expect::Checked;
-use holdfast_cluster::recover::recover_with_mutant;
+use holdfast_cluster::recover::recover;
 use holdfast_host::Host;
-use holdfast_planted::minority::Mutant;
 use holdfast_sim::{
     check::Violation,
     full::{FaultEffect, World},
@@ -110,7 +109,7 @@ impl Minority {
     }
 
     /// Loses all other members for good, and recovers the cluster from the absent one.
-    pub async fn recover(&self, mutant: Option<Mutant>) -> Checked {
+    pub async fn recover(&self) -> Checked {
         let operator = &self.operator;
         let node = self.node;
         let world = &operator.world;
@@ -121,7 +120,7 @@ impl Minority {
 
         let random = world.plan().seed | 1;
         let recovered = world.disk(node, |disk| {
-            recover_with_mutant(disk, Path::new(DATA_DIR), random, false, mutant)
+            recover(disk, Path::new(DATA_DIR), random, false)
         });
         recovered.map_err(|error| Violation::new("recovery", error.to_string()).at(node))?;
         world.restart(node);

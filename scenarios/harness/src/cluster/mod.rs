@@ -20,20 +20,20 @@ pub use procedures::Procedures;
 pub use process::SCRUB_INTERVAL;
 pub use process::{Lifecycle, Process, start_processes};
 
-use holdfast_api::{ApiKey, Planted};
-use holdfast_kv::Kv;
+use holdfast_cluster::{Catalog, config::Config};
+use holdfast_kv_core::Kv;
 use holdfast_replica::ReplicaHandle;
-use holdfast_runtime::{BaseConfig, Catalog, Hooks, Node, NodeConfig};
+use holdfast_runtime::{Hooks, Node, NodeConfig};
+use holdfast_secrets::api_key::ApiKey;
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
-    plan::{Action, FaultKind, FaultPlan, Menu, NetworkProfile, Recipe, SwarmOption},
+    plan::{Action, FaultKind, Menu, NetworkProfile, Plan, Recipe, SwarmOption},
 };
 use holdfast_tables::TablesHandle;
 use holdfast_worker::settings::Chosen;
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::{
-    any::Any,
     collections::BTreeMap,
     net::SocketAddr,
     sync::{Arc, Mutex, MutexGuard, OnceLock},
@@ -71,7 +71,7 @@ pub fn healthy_nodes(world: &World) -> Vec<u32> {
 }
 
 /// Sets a node's id, directory and addresses, and its peers in a cluster of `members`.
-pub fn configure_node(config: &mut BaseConfig, node: u32, members: u32) {
+pub fn configure_node(config: &mut Config, node: u32, members: u32) {
     config.node.id = u64::from(node) + 1;
     config.node.data = DATA_DIR.into();
     config.node.listen = SocketAddr::new(World::ip(node), CLIENT_PORT);
@@ -115,14 +115,14 @@ pub fn menu(scenario: &str, horizon_ns: u64, liveness_ns: u64) -> Menu {
         Recipe::LoseDisk,
         Recipe::Amnesia,
     ]);
-    menu.twists = vec![(SwarmOption::TinyLimits, 0.2)];
+    menu.swarm_options = vec![(SwarmOption::TinyLimits, 0.2)];
     (menu.horizon_ns, menu.liveness_ns) = (horizon_ns, liveness_ns);
     menu
 }
 
 /// Generates the timed faults of a seed from a [`menu`].
-pub fn faults(seed: u64, menu: &Menu) -> FaultPlan {
-    let mut plan = FaultPlan::draw(seed, menu);
+pub fn faults(seed: u64, menu: &Menu) -> Plan {
+    let mut plan = Plan::draw(seed, menu);
     if SeededRng::new(seed, Domain::Plan, CALM_ENTITY).chance(FAULT_FREE_SHARE) {
         plan.faults.clear();
         plan.network = NetworkProfile::default();
@@ -131,7 +131,7 @@ pub fn faults(seed: u64, menu: &Menu) -> FaultPlan {
 }
 
 /// Isolates nodes only from each other, so that clients, including a simulated web, remain reachable.
-pub fn spare_clients(plan: &mut FaultPlan) {
+pub fn spare_clients(plan: &mut Plan) {
     for fault in &mut plan.faults {
         if let FaultKind::Isolate { targets } = &fault.kind {
             let side = targets.clone();
@@ -141,26 +141,13 @@ pub fn spare_clients(plan: &mut FaultPlan) {
 }
 
 /// Starts a node on each machine of the plan. `adapt` adjusts each node's configuration, given its number.
-pub fn start(
-    world: &World,
-    planted: Planted,
-    adapt: impl Fn(u32, &mut NodeConfig) + Send + Sync + 'static,
-) {
-    let configure = move |node, config: &mut NodeConfig, hooks: &mut Hooks| {
-        hooks.planted = planted.clone();
-        adapt(node, config);
-    };
+pub fn start(world: &World, adapt: impl Fn(u32, &mut NodeConfig) + Send + Sync + 'static) {
+    let configure = move |node, config: &mut NodeConfig, _: &mut Hooks| adapt(node, config);
     start_processes(world, configure);
-}
-
-/// Returns an optional planted bug of a service, in the form that [`start`] takes.
-pub fn plant<M: Any + Send + Sync>(mutant: Option<M>) -> Planted {
-    Planted::default().with(mutant)
 }
 
 /// Ends the fault of a [faulty member](crate::events::faulty_member) with the other faults. A run of several workloads needs
 /// this: they end at different times, and the final checks of each expect all members.
-#[doc(hidden)]
 pub fn repair_member_early(world: &World) {
     world.shared::<Cluster>().state().repairs_early = true;
 }

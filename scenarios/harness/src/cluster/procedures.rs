@@ -2,9 +2,9 @@
 
 use super::{Cluster, backup, name, operator::Operator};
 use crate::expect::Checked;
-use holdfast_api::ApiKey;
 use holdfast_client::Client;
 use holdfast_host::Host;
+use holdfast_secrets::api_key::ApiKey;
 use holdfast_sim::full::World;
 
 /// Performs procedures on the cluster of a world.

@@ -7,11 +7,11 @@ use holdfast_host::{
     Host,
     race::{First, first},
 };
+use holdfast_observer::{Onlooker, observer};
 use holdfast_runtime::{Hooks, LaunchFailure, Node, NodeConfig};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
-    harness::{Onlooker, observer},
     plan::{Action, Event, MemberFault},
 };
 use holdfast_worker::settings::choose;
@@ -108,7 +108,7 @@ pub fn start_processes(world: &World, process: impl Process) {
 
 fn configure(world: &World, node: u32, process: &dyn Process) -> (NodeConfig, Hooks) {
     let plan = world.plan();
-    let mut config = config(node, plan.nodes, &choose(&plan, None));
+    let mut config = config(node, plan.nodes, &choose(&plan));
     let mut hooks = Hooks::default();
     hooks.observer = Some(observer(world, node, LeaderTracker));
     // Small chunks and windows make a snapshot transfer long enough to overlap with faults.
@@ -156,7 +156,7 @@ async fn run(world: World, host: Host, node: u32, process: Arc<dyn Process>) {
         } else {
             host.clone()
         };
-        let running = match Node::launch(node_host, config, hooks).await {
+        let running = match Node::launch_with(node_host, config, hooks).await {
             Ok(running) => running,
             Err(error) if process.expects_start_error(&error) => return,
             Err(error) => return lifecycle.cannot_start(&error),

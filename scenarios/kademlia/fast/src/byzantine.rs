@@ -4,6 +4,10 @@ use super::{
     corrupt::corrupt,
     probe::{Probes, value},
 };
+use crate::{
+    overlay::{Addresses, Adversary, Chance, Post},
+    reference,
+};
 use holdfast_kademlia::{
     Id, Message,
     bencode::Raw,
@@ -11,10 +15,7 @@ use holdfast_kademlia::{
         Body, Call, Contact, Contacts, DATAGRAM_LIMIT_BYTES, ErrorCode, ErrorReply, Query, Reply,
     },
 };
-use holdfast_sim::{
-    draw::{Domain, SeededRng},
-    overlay::{Addresses, Adversary, Chance, Post},
-};
+use holdfast_sim::draw::{Domain, SeededRng};
 use std::{collections::BTreeMap, net::SocketAddrV4};
 
 const MS: u64 = 1_000_000;
@@ -302,7 +303,7 @@ impl ByzantineNodes {
 
 impl Adversary for ByzantineNodes {
     fn receive(&mut self, _: u64, node: u32, from: SocketAddrV4, datagram: &[u8], post: &mut Post) {
-        let Ok(message) = Message::decode(datagram) else {
+        let Ok(message) = reference::decode(datagram) else {
             return;
         };
         if self.probes.contains(node) {

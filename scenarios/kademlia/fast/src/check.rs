@@ -1,7 +1,8 @@
 //! Checks for lookups, routing tables and the overlay as a whole.
 
 use super::{World, byzantine::Lie, choose::Chosen};
-use holdfast_kademlia::{Finished, Id, secure_id};
+use crate::reference;
+use holdfast_kademlia::{Finished, Id};
 use holdfast_sim::check::Violation;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -137,7 +138,7 @@ impl Tally {
         // Sybils can push honest nodes out of the result, so reaching the closest node is enough.
         let reached = |id: Id| {
             let mut steps = end.steps.iter();
-            steps.any(|step| step.contact.id == id && step.answered_after.is_some())
+            steps.any(|step| step.contact.id == id && step.responded_after.is_some())
         };
         self.ended += 1;
         if let Some((closest, _)) = expected.first()
@@ -256,11 +257,11 @@ pub fn check_end(node: u32, end: &Finished<SocketAddrV4>, world: &World) -> Resu
         .steps
         .iter()
         .map(|step| {
-            let has_responded = step.answered_after.is_some();
+            let has_responded = step.responded_after.is_some();
             (
                 step.contact.address,
                 step.contact.id,
-                step.asked_after,
+                step.queried_after,
                 has_responded,
             )
         })
@@ -366,7 +367,7 @@ fn check_table(node: u32, world: &World) -> Result<(), Violation> {
             return Err(Violation::new("poisoning", message));
         }
         let ip = (*contact.address.ip()).into();
-        if config.secure_ids && !secure_id::is_valid(contact.id, ip) {
+        if config.secure_ids && !reference::is_secure_id(contact.id, ip) {
             let message = format!("{} is not a valid id for {}", contact.id, contact.address);
             return Err(Violation::new("poisoning", message));
         }

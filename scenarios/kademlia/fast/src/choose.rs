@@ -1,13 +1,11 @@
 //! Derives a run's parameters from its seed: node count, configuration and faults.
 
 use super::byzantine::Lie;
+use crate::overlay::{Ids, Links};
 use holdfast_kademlia::{
-    Config, Mutant, items::ItemLimits, limiter::RateLimits, pace::Pace, peers::PeerLimits,
+    Config, items::ItemLimits, limiter::RateLimits, pace::Pace, peers::PeerLimits,
 };
-use holdfast_sim::{
-    draw::{Domain, SeededRng},
-    overlay::{Ids, Links},
-};
+use holdfast_sim::draw::{Domain, SeededRng};
 
 const MS: u64 = 1_000_000;
 const MINUTE: u64 = 60_000 * MS;
@@ -113,7 +111,7 @@ pub struct Chosen {
 }
 
 /// Returns the parameters for `seed`.
-pub fn choose(seed: u64, mutant: Option<Mutant>) -> Chosen {
+pub fn choose(seed: u64) -> Chosen {
     let mut rng = SeededRng::new(seed, Domain::Scenario, 0);
     let mut limits_rng = SeededRng::new(seed, Domain::Scenario, 2);
     let has_tiny_limits = limits_rng.chance(TINY_LIMITS);
@@ -152,7 +150,6 @@ pub fn choose(seed: u64, mutant: Option<Mutant>) -> Chosen {
             wide_buckets: is_wide,
             secure_ids: is_secure,
             version: rng.chance(0.5).then_some(*b"HF\0\x01"),
-            mutant,
             items,
             peers,
             ..Config::default()
@@ -272,7 +269,7 @@ mod tests {
         let mut trials = BTreeSet::new();
         let mut lies = BTreeSet::new();
         for seed in 0..500 {
-            let chosen = choose(seed, None);
+            let chosen = choose(seed);
             assert!((20..=2_000).contains(&chosen.nodes));
             trials.insert(chosen.trial.name());
             if let Some((percent, drawn)) = chosen.trial.byzantine_nodes() {

@@ -176,7 +176,7 @@ impl Histories {
             let node = world.addresses().index(contact.address);
             node.is_none_or(|node| world.is_adversary(node))
         });
-        let newer = end.refusals.iter();
+        let newer = end.rejections.iter();
         let newer = newer.filter(|(number, _)| *number == ErrorCode::SequenceTooLow.number());
         let newer: u32 = newer.map(|(_, count)| count).sum();
         let ended = End {
@@ -344,7 +344,7 @@ fn queried_nodes(end: &Finished<SocketAddrV4>, k: usize) -> Vec<SocketAddrV4> {
     let responded = end
         .steps
         .iter()
-        .filter(|step| step.answered_after.is_some_and(in_time));
+        .filter(|step| step.responded_after.is_some_and(in_time));
     let mut responded: Vec<_> = responded.map(|step| step.contact).collect();
     responded.sort_by_key(|contact| end.target.distance(contact.id));
     responded.dedup();

@@ -5,6 +5,11 @@ use super::{
     grammar,
     limits::{self, Meter, Rate},
 };
+use crate::{
+    overlay::{Addresses, Watch},
+    reference,
+    register::{Broken, Registers},
+};
 use holdfast_kademlia::{
     Config, Id, Message, Node,
     krpc::{
@@ -12,12 +17,7 @@ use holdfast_kademlia::{
         TRANSACTION_LIMIT_BYTES,
     },
 };
-use holdfast_sim::check::register::{Broken, Registers};
-use holdfast_sim::{
-    check::Violation,
-    draw::bytes_hash,
-    overlay::{Addresses, Watch},
-};
+use holdfast_sim::{check::Violation, draw::bytes_hash};
 use std::{net::SocketAddrV4, ops::Range};
 
 /// The maximum number of pending queries tracked per pair of nodes. The oldest is evicted first.
@@ -306,7 +306,7 @@ impl Watch for Inspector {
             let message = format!("oversized datagram of {} bytes", datagram.len());
             self.fail(at, from, "well-formed", message);
         }
-        let message = match Message::decode(datagram) {
+        let message = match reference::decode(datagram) {
             Ok(message) => message,
             Err(malformed) => {
                 let message = format!("sent a malformed message to {to}: {malformed:?}");
@@ -358,7 +358,7 @@ impl Watch for Inspector {
         self.question = None;
         self.entering = None;
         self.is_malformed = self.untrusted.contains(&from) && grammar::is_malformed(datagram);
-        let (transaction, id) = match Message::decode(datagram) {
+        let (transaction, id) = match reference::decode(datagram) {
             Ok(message) => {
                 let transaction = bytes_hash(message.transaction);
                 match message.body {
@@ -626,7 +626,7 @@ mod tests {
     #[test]
     fn a_node_that_responded_and_fits_must_be_in_the_table() {
         let config = std::sync::Arc::new(Config::default());
-        let chance = &mut holdfast_sim::overlay::Chance::new(1, 0, 0);
+        let chance = &mut crate::overlay::Chance::new(1, 0, 0);
         let mut core = Node::new(LOCAL, config, 1, chance);
         let addresses = Addresses::new(0);
         let far = |n: u8| Id::new([0x80 | n; Id::LEN]);

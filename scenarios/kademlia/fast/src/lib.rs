@@ -9,17 +9,20 @@ mod grammar;
 mod history;
 mod inspect;
 mod limits;
+pub mod overlay;
 mod overlay_summary;
 mod probe;
+mod reference;
+pub mod register;
 mod store;
 mod trial;
 
-use holdfast_kademlia::{Config, Mutant};
+use crate::overlay::{BEGIN, Ids, Links, Overlay, Script};
+use holdfast_kademlia::Config;
 use holdfast_record::{Lane, SeedRecord, Timeline, worker::ScenarioInfo};
 use holdfast_sim::check::panics::without_panic;
-use holdfast_sim::overlay::{BEGIN, Ids, Links, Overlay, Script};
 use holdfast_worker::{
-    Outcome, RunOptions,
+    Outcome, Run,
     info::{describe, lane},
     record::{cpu_ns, failure},
 };
@@ -127,11 +130,11 @@ pub fn among_sybils(nodes: u32, percent: u32, paths: usize, lookups: u32, seed: 
 }
 
 /// Runs one seed in the fast lane.
-pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
+pub fn run(run: &Run) -> Outcome {
     let began = cpu_ns();
     let plan = run.source.steps_plan(NAME);
     let seed = plan.seed;
-    let chosen = choose::choose(seed, mutant);
+    let chosen = choose::choose(seed);
     let nodes = chosen.nodes;
     let name = chosen.trial.name();
     let (usual_hops, _) = check::usual_hops(chosen.nodes, 0, chosen.config.k);

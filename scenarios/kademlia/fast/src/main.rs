@@ -7,5 +7,5 @@ use holdfast_worker::FastLane;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
-    holdfast_worker::main(&FastLane::new(info(), |options| run(options, None)))
+    holdfast_worker::main(&FastLane::new(info(), run))
 }

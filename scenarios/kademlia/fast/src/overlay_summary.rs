@@ -1,9 +1,9 @@
 //! Collects the data for the overlay visualization on a run's page.
 
 use super::World;
+use crate::overlay::BEGIN;
 use holdfast_kademlia::{Finished, Id};
 use holdfast_record::{Moment, Portrait, PortraitNode, Walk, WalkStep};
-use holdfast_sim::overlay::BEGIN;
 use std::net::SocketAddrV4;
 
 const MS: f64 = 1e6;
@@ -105,14 +105,14 @@ fn walk(from: Id, end: &Finished<SocketAddrV4>) -> Walk {
         .map(|step| WalkStep {
             position: position(step.contact.id),
             named_by: step.named_by.map(u32::from),
-            asked_ms: step.asked_after as f64 / MS,
-            answered_ms: step.answered_after.map(|after| after as f64 / MS),
+            asked_ms: step.queried_after as f64 / MS,
+            answered_ms: step.responded_after.map(|after| after as f64 / MS),
             is_on_the_way: false,
         })
         .collect();
     let nearest = end.closest.first().and_then(|nearest| {
         let mut steps = end.steps.iter();
-        steps.position(|step| step.contact == *nearest && step.answered_after.is_some())
+        steps.position(|step| step.contact == *nearest && step.responded_after.is_some())
     });
     let mut at = nearest;
     while let Some(step) = at {

@@ -4,11 +4,12 @@
 //! They put their own items with higher and lower sequence numbers and every kind of `cas`, and other keys' items with
 //! invalid signatures. They use current, previous and expired tokens, from the address that received the token and from
 //! a colluding one. They announce bursts of new torrents to one node, and corrupt some of their queries. The required
-//! outcomes are defined by [`Registers`](holdfast_sim::check::register::Registers) and the [`grammar`](super::grammar).
+//! outcomes are defined by [`Registers`](crate::register::Registers) and the [`grammar`](super::grammar).
 //!
 //! They never respond, so they are in no routing table. They run no lookups, and write to arbitrary nodes.
 
 use super::corrupt::corrupt;
+use crate::overlay::{Addresses, Chance, Post};
 use holdfast_kademlia::{
     Id, Message,
     bencode::{Raw, write_bytes, write_dictionary, write_integer},
@@ -18,10 +19,7 @@ use holdfast_kademlia::{
         MutablePut, Put, Query, SIGNATURE_LEN,
     },
 };
-use holdfast_sim::{
-    draw::{Domain, SeededRng},
-    overlay::{Addresses, Chance, Post},
-};
+use holdfast_sim::draw::{Domain, SeededRng};
 use std::{collections::BTreeMap, net::SocketAddrV4, num::NonZeroU16, sync::Arc};
 
 const MS: u64 = 1_000_000;

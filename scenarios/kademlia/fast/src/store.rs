@@ -18,6 +18,7 @@ use super::{
     history::{Demand, Histories, LASTS, Misses},
     probe::{Foreign, value},
 };
+use crate::overlay::{BEGIN, Chance, Ended};
 use holdfast_kademlia::{
     Event, Finished, Id, LookupId, PutRequest, Request, SignedPut,
     bencode::Raw,
@@ -27,7 +28,6 @@ use holdfast_kademlia::{
 use holdfast_sim::{
     check::Violation,
     draw::{Domain, SeededRng},
-    overlay::{BEGIN, Chance, Ended},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -641,7 +641,7 @@ impl Storage {
     /// Checks that at least half of the closest nodes were sent the store request. The others may have responded too
     /// late.
     fn check_queried(&self, end: &Finished<SocketAddrV4>) -> Result<(), Violation> {
-        let rejected: u32 = end.refusals.iter().map(|(_, count)| *count).sum();
+        let rejected: u32 = end.rejections.iter().map(|(_, count)| *count).sum();
         let queried = (end.stored + rejected) as usize;
         let count = end.closest.len();
         if queried * 2 < count && !self.histories.has_byzantine_nodes {
@@ -661,7 +661,7 @@ impl Storage {
         reasons: &[i64],
     ) -> Result<(), Violation> {
         let is_reason = |number: i64| number == 0 || reasons.contains(&number);
-        let mut rejections = end.refusals.iter();
+        let mut rejections = end.rejections.iter();
         match rejections.find(|(number, _)| !is_reason(*number)) {
             Some((number, count)) if !self.histories.has_byzantine_nodes => {
                 let message = format!("{count} nodes rejected {} with error {number}", end.target);

@@ -10,12 +10,12 @@ use super::{
     probe::PROBES,
     store::{Mix, Storage, describe},
 };
+use crate::overlay::{Addresses, BEGIN, Overlay, Script, Setup};
 use holdfast_kademlia::{Event, Id, LookupId, Request, krpc::ErrorCode};
 use holdfast_sim::{
     check::Violation,
     draw::{Domain, SeededRng},
     marks::Marks,
-    overlay::{Addresses, BEGIN, Overlay, Script, Setup},
     sometimes,
 };
 use holdfast_worker::BLACK_BOX;
@@ -637,7 +637,7 @@ impl Run {
                 self.fail(Violation::new("lookup-result", message).at(ended.node));
             }
             if end
-                .refusals
+                .rejections
                 .iter()
                 .any(|(code, _)| *code == ErrorCode::Server.number())
             {
@@ -725,14 +725,14 @@ impl Run {
         let mut replacements = self
             .world
             .nodes()
-            .map(|(_, n)| n.health(self.world.now()).spares);
+            .map(|(_, n)| n.health(self.world.now()).replacements);
         hit(replacements.any(|count| count > 0), "spare-kept");
         let seen = self.world.watch().stores.seen;
         hit(seen.put > 0, "item-put");
         hit(seen.replaced > 0, "item-replaced");
-        hit(seen.cas_refused > 0, "cas-refused");
-        hit(seen.old_refused > 0, "old-sequence-refused");
-        hit(seen.unsigned_refused > 0, "wrong-signature-refused");
+        hit(seen.cas_rejected > 0, "cas-refused");
+        hit(seen.old_rejected > 0, "old-sequence-refused");
+        hit(seen.unsigned_rejected > 0, "wrong-signature-refused");
         hit(seen.old_tokens > 0, "token-of-the-period-before");
         hit(seen.bad_tokens > 0, "token-refused");
         hit(seen.announced > 0, "peer-announced");

@@ -261,7 +261,7 @@ impl Checker {
         for hop in got.reports.iter().flat_map(|report| &report.hops) {
             let stored = stored
                 .get(&hop.node.address)
-                .filter(|_| hop.answered_after.is_some());
+                .filter(|_| hop.responded_after.is_some());
             let item = stored.and_then(|stored| stored.item.as_ref());
             newest_stored = newest_stored.max(item.map(|(number, _)| *number));
         }
@@ -384,7 +384,7 @@ impl Checker {
                     outcome
                         .reports
                         .iter()
-                        .map(|report| &report.refusals)
+                        .map(|report| &report.rejections)
                         .collect::<Vec<_>>()
                 );
                 self.fail("compare-and-swap", message, Some(handle.node));
@@ -435,7 +435,7 @@ impl Checker {
                 continue;
             };
             // Republishing lookups have no caller, and finish soon.
-            if status.lookups > status.kept {
+            if status.lookups > status.republished {
                 let message = format!(
                     "{} lookups are still in flight with no caller",
                     status.lookups

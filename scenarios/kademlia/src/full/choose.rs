@@ -1,11 +1,11 @@
 //! Derives a run's parameters from its seed: faults and their durations, node kinds, and the workload.
 
 use holdfast_kademlia::Config;
-use holdfast_peers::{LocalNode, Mutant, Settings};
+use holdfast_peers::{LocalNode, Settings};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
-    plan::{FaultPlan, Menu, Recipe},
+    plan::{Menu, Plan, Recipe},
 };
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
@@ -69,8 +69,8 @@ pub(super) struct Chosen {
 }
 
 /// Returns the fault plan for a seed.
-pub(super) fn plan(seed: u64) -> FaultPlan {
-    let mut plan = FaultPlan::draw(seed, &menu());
+pub(super) fn plan(seed: u64) -> Plan {
+    let mut plan = Plan::draw(seed, &menu());
     let mut shape = SeededRng::new(seed, Domain::Scenario, SHAPE);
     // The recipes assume sub-second elections; routing tables change over minutes.
     let max = if plan.nodes > 60 { 4 } else { 30 };
@@ -91,7 +91,7 @@ pub(super) fn plan(seed: u64) -> FaultPlan {
 }
 
 fn menu() -> Menu {
-    let mut menu = Menu::new(super::super::NAME);
+    let mut menu = Menu::new(holdfast_kademlia_fast_lane::NAME);
     menu.node_counts = vec![20, 20, 24, 28, 32, 36, 40, 40, 40, 44, 48, 56, 80, 120, 200];
     menu.recipes.push(Recipe::SyncError);
     menu.horizon_ns = MINUTE;
@@ -100,7 +100,7 @@ fn menu() -> Menu {
 }
 
 /// Generates the remaining parameters.
-pub(super) fn choose(plan: &FaultPlan) -> Chosen {
+pub(super) fn choose(plan: &Plan) -> Chosen {
     let mut rng = SeededRng::new(plan.seed, Domain::Scenario, NODES);
     let has_v6 = rng.chance(0.5);
     let read_only = if rng.chance(0.5) { 0.1 } else { 0.0 };
@@ -142,12 +142,7 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
 
 impl Chosen {
     /// Returns a node's settings.
-    pub(super) fn settings(
-        &self,
-        node: u32,
-        config: Option<holdfast_kademlia::Mutant>,
-        mutant: Option<Mutant>,
-    ) -> Settings {
+    pub(super) fn settings(&self, node: u32) -> Settings {
         let kind = self.kinds[node as usize];
         let v4 = SocketAddr::new(World::ip(node), PORTS[0]);
         let v6 = SocketAddr::new(World::ip6(node), PORTS[1]);
@@ -179,15 +174,13 @@ impl Chosen {
             config: Config {
                 read_only: kind.is_read_only,
                 paths: self.paths,
-                mutant: config,
                 ..Config::default()
             },
             bootstrap,
             directory: Some(DIRECTORY.into()),
             save_interval: self.save_interval,
-            patience: self.lookup_timeout,
+            lookup_timeout: self.lookup_timeout,
             is_direct: false,
-            mutant,
         }
     }
 }

@@ -199,7 +199,7 @@ fn inspect(shared: &SharedState, node: u32, settings: &Settings, status: &Status
         let table = &family.table;
         let contacts = table.good + table.questionable + table.bad;
         let capacity: usize = (0..table.buckets).map(|depth| config.room(depth)).sum();
-        if contacts > capacity || table.spares > MAX_REPLACEMENTS {
+        if contacts > capacity || table.replacements > MAX_REPLACEMENTS {
             fail(format!("the routing table is too large: {table:?}"));
         }
         if family.queries > MAX_UNDER_WAY || family.lookups > config.lookups + OWN_LOOKUPS {

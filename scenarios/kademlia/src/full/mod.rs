@@ -15,8 +15,9 @@ mod workload;
 
 use choose::Chosen;
 use futures_util::future::LocalBoxFuture;
-use holdfast_harness::{FullLane, Run, cluster::name, corruption, events::EventMenu};
+use holdfast_harness::{FullLane, cluster::name, corruption, events::EventMenu};
 use holdfast_sim::full::World;
+use holdfast_worker::Run;
 use shared::SharedState;
 use std::sync::Arc;
 use tokio::sync::Notify;
@@ -68,32 +69,18 @@ pub(super) static FULL: FullLane = FullLane {
     simulate: start,
 };
 
-fn start(world: World, run: Run) -> LocalBoxFuture<'static, u64> {
-    let mutants = Mutants {
-        core: run.mutant.and_then(|planted| planted.kademlia()),
-        driver: run.mutant.and_then(|planted| planted.peers()),
-    };
+fn start(world: World, _: Run) -> LocalBoxFuture<'static, u64> {
     let chosen = choose::choose(&world.plan());
-    Box::pin(simulate(
-        SharedState::new(world, chosen.clone()),
-        chosen,
-        mutants,
-    ))
-}
-
-#[derive(Clone, Copy)]
-struct Mutants {
-    core: Option<holdfast_kademlia::Mutant>,
-    driver: Option<holdfast_peers::Mutant>,
+    Box::pin(simulate(SharedState::new(world, chosen.clone()), chosen))
 }
 
 /// Runs a seed. Returns the number of requests.
-async fn simulate(shared: SharedState, chosen: Chosen, mutants: Mutants) -> u64 {
+async fn simulate(shared: SharedState, chosen: Chosen) -> u64 {
     let world = shared.world.clone();
     let nodes = world.plan().nodes;
     let stops: Arc<Vec<Notify>> = Arc::new((0..nodes).map(|_| Notify::new()).collect());
     for node in 0..nodes {
-        let settings = chosen.settings(node, mutants.core, mutants.driver);
+        let settings = chosen.settings(node);
         let shared = shared.clone();
         let stops = stops.clone();
         world.machine(&name(node), move |host| {

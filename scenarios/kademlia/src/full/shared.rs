@@ -190,7 +190,10 @@ impl SharedState {
     /// Reads a node's routing table file.
     pub(super) fn table_file(&self, node: u32) -> TableFile {
         match self.world.disk(node, |disk| disk.contents(&table_path())) {
-            Ok(bytes) => Saved::decode(&bytes).map_or(TableFile::Corrupt, TableFile::Whole),
+            Ok(bytes) => {
+                let _correct = holdfast_planted::select(None);
+                Saved::decode(&bytes).map_or(TableFile::Corrupt, TableFile::Whole)
+            }
             Err(_) => TableFile::None,
         }
     }

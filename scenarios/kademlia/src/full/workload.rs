@@ -62,7 +62,7 @@ pub(super) fn holders(outcome: &Outcome) -> Vec<SocketAddr> {
     let target = outcome.target;
     let of_report = |report: &Report| {
         let in_time = |hop: &&Hop| {
-            hop.answered_after
+            hop.responded_after
                 .is_some_and(|after| after <= report.found_after)
         };
         let mut hops: Vec<&Hop> = report.hops.iter().filter(in_time).collect();

@@ -2,27 +2,26 @@
 
 use super::{
     requests::Requests,
-    settings::{Chosen, WATCH_LIMIT, choose},
     workload::{self, Generator},
+};
+use crate::{
+    check::{
+        explained::explained,
+        kv::{self, Change, Watch},
+    },
+    replicas::{self, ClientOptions, Cluster, MARKS, Setup, Workload},
 };
 use bytes::Bytes;
 use holdfast_kv_core::{KeyRange, Kv, KvCommand, KvError, KvOutcome};
 use holdfast_record::{SeedRecord, Timeline};
 use holdfast_replica::Consistency;
 use holdfast_sim::{
-    check::{
-        Violation,
-        explained::explained,
-        kv::{self, Change, Watch},
-        panics::without_panic,
-    },
+    check::{Violation, panics::without_panic},
     draw::{Domain, SeededRng},
-    fast::{self, ClientOptions, Cluster, Setup, Workload},
-    plan::{FaultPlan, SwarmOption},
+    plan::{Plan, SwarmOption},
 };
+use holdfast_worker::settings::{Chosen, WATCH_LIMIT, choose};
 use std::{fmt, num::NonZeroU64};
-
-pub use holdfast_sim::fast::MARKS;
 
 const MS: u64 = 1_000_000;
 
@@ -33,10 +32,6 @@ const PAUSE_PER_CLIENT: u64 = 7 * MS;
 /// The options for running a plan.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Options {
-    /// A bug to plant in the replicas.
-    pub mutant: Option<holdfast_replica::Mutant>,
-    /// A bug to plant in the store.
-    pub kv_mutant: Option<holdfast_kv_core::Mutant>,
     /// The properties to check, or `None` for all.
     pub heeded: Option<&'static [&'static str]>,
     /// Whether to record a timeline.
@@ -53,8 +48,8 @@ pub struct Ended {
 }
 
 /// Runs a plan, checks the run, and writes its counters into `record`.
-pub fn run(plan: FaultPlan, run: &Options, record: &mut SeedRecord) -> Ended {
-    let chosen = choose(&plan, run.mutant);
+pub fn run(plan: Plan, run: &Options, record: &mut SeedRecord) -> Ended {
+    let chosen = choose(&plan);
     let mean_pause = PAUSE_PER_CLIENT * u64::from(chosen.clients);
     if plan.has(SwarmOption::OddRequests) {
         let workload = Requests::new(&plan, &chosen, mean_pause);
@@ -66,7 +61,7 @@ pub fn run(plan: FaultPlan, run: &Options, record: &mut SeedRecord) -> Ended {
 }
 
 fn run_with<W: Workload<Machine = Kv>>(
-    plan: FaultPlan,
+    plan: Plan,
     run: &Options,
     record: &mut SeedRecord,
     chosen: Chosen,
@@ -77,7 +72,7 @@ fn run_with<W: Workload<Machine = Kv>>(
         settings: chosen.settings,
         segment_bytes: chosen.segment_bytes,
         snapshot_chunk_bytes: chosen.snapshot_chunk_bytes,
-        machine: Kv::new().with_mutant(run.kv_mutant),
+        machine: Kv::new(),
         clients: ClientOptions {
             clients: chosen.clients,
             attempt_timeout: 1_000 * MS,
@@ -107,7 +102,7 @@ fn run_with<W: Workload<Machine = Kv>>(
     let counts = cluster.counts();
     record.simulated_ns = cluster.now();
     record.messages = counts.messages;
-    record.operations = counts.answered;
+    record.operations = counts.completed;
     record.unknown = counts.unknown;
     record.faults = counts
         .faults
@@ -402,7 +397,7 @@ impl Workload for KvWorkload {
         }
     }
 
-    fn answer(&self, call: &KvCall, outcome: &fast::Outcome) -> Option<KvResponse> {
+    fn answer(&self, call: &KvCall, outcome: &holdfast_replica::Outcome) -> Option<KvResponse> {
         let outcome = workload::outcome(outcome)?;
         match (call, outcome) {
             (KvCall::Kv(call), outcome) => {
@@ -411,7 +406,7 @@ impl Workload for KvWorkload {
             (
                 KvCall::Compact { .. },
                 KvOutcome::Compact { .. }
-                | KvOutcome::Refused {
+                | KvOutcome::Rejected {
                     error: KvError::Compacted { .. },
                     ..
                 },

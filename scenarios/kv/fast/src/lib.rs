@@ -1,21 +1,19 @@
 //! The settings, workloads and fast lane of the `raft-kv` scenario. The rest is in `holdfast-kv-scenario`.
 //!
-//! The fast lane's loop is generic, so it is instantiated here. This crate is small enough to compile as one unit,
-//! which lets the compiler inline that loop, and its build does not wait for the node crate.
+//! It compiles neither the node nor SQLite, so its worker gives the first results of a build.
 
-mod compat;
+pub mod check;
 pub mod fast;
+pub mod replicas;
 mod requests;
 pub mod workload;
 
-pub use holdfast_worker::settings;
-
 use holdfast_record::Lane;
 use holdfast_record::worker::ScenarioInfo;
-use holdfast_sim::plan::{FaultPlan, Menu, Recipe, SwarmOption};
+use holdfast_sim::plan::{Menu, Plan, Recipe, SwarmOption};
 use holdfast_worker::record::{cpu_ns, failure, record};
 use holdfast_worker::{
-    BLACK_BOX, Outcome, RunOptions, Source,
+    BLACK_BOX, Outcome, Run, Source,
     info::{describe, lane},
 };
 
@@ -34,7 +32,7 @@ pub fn info() -> ScenarioInfo {
             "divergent replicas",
             "nodes that fail to restart",
         ],
-        vec![lane(NAME, Lane::Fast, 2_000, fast::MARKS)],
+        vec![lane(NAME, Lane::Fast, 2_000, replicas::MARKS)],
     )
 }
 
@@ -50,12 +48,14 @@ pub fn menu(lane: Lane) -> Menu {
         menu.outcasts = 0.3;
         // One seed in eight starts with a single initial member.
         menu.node_counts = vec![3, 5, 3, 5, 3, 5, 3, 1];
-        menu.spares = 0.25;
-        menu.upgrades = 0.3;
+        menu.joining_nodes = 0.25;
         menu.max_drift_ppm = 200_000;
-        menu.recipes
-            .extend([Recipe::LateNews, Recipe::CutCandidates, Recipe::Amnesia]);
-        menu.twists = vec![
+        menu.recipes.extend([
+            Recipe::WithholdNewTerms,
+            Recipe::CutCandidates,
+            Recipe::Amnesia,
+        ]);
+        menu.swarm_options = vec![
             (SwarmOption::TinyLimits, 0.25),
             (SwarmOption::OddRequests, 0.25),
             (SwarmOption::LongWaits, 0.2),
@@ -65,22 +65,16 @@ pub fn menu(lane: Lane) -> Menu {
 }
 
 /// Runs one seed or plan in the fast lane.
-pub fn run(
-    run: &RunOptions,
-    mutant: Option<holdfast_replica::Mutant>,
-    kv_mutant: Option<holdfast_kv_core::Mutant>,
-) -> Outcome {
+pub fn run(run: &Run) -> Outcome {
     let began = cpu_ns();
     let mut plan = match &run.source {
-        Source::Seed(seed) => FaultPlan::draw(*seed, &menu(Lane::Fast)),
+        Source::Seed(seed) => Plan::draw(*seed, &menu(Lane::Fast)),
         Source::Plan(plan) => plan.clone(),
     };
     plan.lane = Lane::Fast;
 
     let mut record = record(NAME, Lane::Fast, &plan);
     let options = fast::Options {
-        mutant,
-        kv_mutant,
         heeded: run.black_box.then_some(BLACK_BOX),
         timeline: run.timeline,
     };

@@ -1,19 +1,15 @@
 //! The workload of `raft-kv`: puts, gets, compare-and-sets, deletes and range reads over a few keys, so that operations
 //! conflict. Also converts between these calls and the store's commands.
 
-pub use crate::compat::workload_aliases::*;
-pub use holdfast_worker::settings::Lengths;
-
+use crate::check::kv::{Body, Call, Change, Found, Key, Response, Value};
 use bytes::Bytes;
 use holdfast_kv_core::{
     Compare, CompareWith, Comparison, Delete, KeyRange, KeyValue, Kv, KvCommand, KvOutcome, Put,
     RangeLimits, Step, StepOutcome, Txn,
 };
 use holdfast_replica::Outcome;
-use holdfast_sim::{
-    check::kv::{Body, Call, Change, Found, Key, Response, Value},
-    draw::{Domain, SeededRng},
-};
+use holdfast_sim::draw::{Domain, SeededRng};
+use holdfast_worker::settings::Lengths;
 use std::collections::BTreeMap;
 
 /// The number of digits in a key and in a value. Every call is encoded and decoded in this form, so the four functions
@@ -200,7 +196,7 @@ impl Generator {
         let longest = if self.tape.chance(LONGEST_VALUES) {
             lengths.longest
         } else {
-            lengths.most
+            lengths.typical_max
         };
         let length = self.tape.magnitude(VALUE_DIGITS as u64 + 1, longest);
         if length <= MIN_CHUNK || self.tape.chance(0.5) {

@@ -2,13 +2,16 @@
 //! through a watch.
 
 use super::{
-    super::{http::CompareBy, workload::Generator},
+    super::http::CompareBy,
     ATTEMPT, CLIENTS, SETTLING, SharedState, WATCHERS, Watched,
     workload::{call, read_up_to},
 };
 use holdfast_client::{Client, ClientConfig, Retry, wire::StatusReply};
 use holdfast_host::Host;
-use holdfast_sim::check::kv::{Call, Operation};
+use holdfast_kv_fast_lane::{
+    check::kv::{Call, Operation},
+    workload::Generator,
+};
 use std::time::Duration;
 
 /// The time allowed for the nodes to converge once the load has stopped.

@@ -12,28 +12,29 @@ mod rejoin;
 mod shared;
 mod workload;
 
-use super::{
-    RaftKv,
-    settings::{Chosen, choose},
-    workload::{Lengths, is_command},
-};
+use super::RaftKv;
 use holdfast_cluster::bootstrap::JoinError;
 use holdfast_harness::{
-    FullLane, Planted, Run,
+    FullLane,
     cluster::{self, Process, endpoints},
     events::EventMenu,
     full_lane::UnknownOutcomes,
+};
+use holdfast_kv_fast_lane::{
+    check::kv::{self, Change, Operation},
+    workload::is_command,
 };
 use holdfast_record::Lane;
 use holdfast_replica::{StartError, StoreError};
 use holdfast_runtime::{Hooks, LaunchFailure, NodeConfig};
 use holdfast_sim::{
-    check::{
-        Violation,
-        kv::{self, Change, Operation},
-    },
+    check::Violation,
     draw::{Domain, SeededRng},
     full::World,
+};
+use holdfast_worker::{
+    Run,
+    settings::{Chosen, Lengths, choose},
 };
 use shared::{SharedState, Watched};
 use std::{sync::atomic::Ordering, time::Duration};
@@ -120,7 +121,7 @@ pub(super) static FULL: FullLane = FullLane {
 };
 
 async fn simulate(world: World, run: Run) -> u64 {
-    let observations = observe(SharedState::new(world.clone(), run.black_box), run.mutant).await;
+    let observations = observe(SharedState::new(world.clone(), run.black_box)).await;
     if let Err(violation) = observations.check() {
         world.report(violation);
     }
@@ -138,14 +139,13 @@ async fn simulate(world: World, run: Run) -> u64 {
 }
 
 /// Runs the nodes and the clients, and collects what they have seen.
-async fn observe(shared: SharedState, bug: Option<&'static Planted>) -> Observations {
+async fn observe(shared: SharedState) -> Observations {
     let world = shared.world.clone();
     let nodes = world.plan().nodes;
-    let chosen = choose(&world.plan(), bug.and_then(Planted::replica));
+    let chosen = choose(&world.plan());
     let process = Observed {
         shared: shared.clone(),
         lengths: chosen.lengths,
-        bug,
     };
     cluster::start_processes(&world, process);
     let endpoints = endpoints(nodes);
@@ -297,7 +297,6 @@ fn unserved(history: &[Operation], settled: u64) -> Option<String> {
 struct Observed {
     shared: SharedState,
     lengths: Lengths,
-    bug: Option<&'static Planted>,
 }
 
 impl Process for Observed {
@@ -305,8 +304,6 @@ impl Process for Observed {
         let peers = &mut config.cluster.peers;
         peers.retain(|peer, _| self.shared.lists_member(node, *peer as u32 - 1));
         config.limits.watch_progress = WATCH_PROGRESS;
-        hooks.mutant = self.bug.and_then(Planted::replica);
-        hooks.kv_mutant = self.bug.and_then(Planted::kv);
         hooks.observer = Some(self.shared.observer(node));
 
         // Small chunks and a small window make a transfer last long enough to overlap with faults. One chunk per
@@ -361,7 +358,7 @@ impl Process for Observed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use holdfast_sim::check::kv::{Body, Call, Response};
+    use holdfast_kv_fast_lane::check::kv::{Body, Call, Response};
 
     fn served(from: u64) -> Vec<Operation> {
         let calls = [

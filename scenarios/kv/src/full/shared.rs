@@ -3,21 +3,20 @@
 //! An observer in each node's replica sees the core's actions as they happen. This provides the Raft safety checks, the
 //! coverage marks, the current leader (for faults that target leaders), and the changes made by the committed log.
 
-use super::super::fast::{changes_since, watch_from};
-use holdfast_harness::BLACK_BOX;
-use holdfast_kv::Kv;
-use holdfast_raft::{Event as RaftEvent, Role, Term};
-use holdfast_replica::{Event, Observer, Outcome, Output, Replica, StoreCommand};
-use holdfast_sim::{
+use holdfast_kv_core::Kv;
+use holdfast_kv_fast_lane::{
     check::{
-        Violation,
         kv::{Change, Watch},
         raft::RaftChecker,
     },
-    fast,
-    full::World,
-    harness::role_name,
+    fast::{changes_since, watch_from},
+    replicas,
 };
+use holdfast_observer::role_name;
+use holdfast_raft::{Event as RaftEvent, Role, Term};
+use holdfast_replica::{Event, Observer, Outcome, Output, Replica, StoreCommand};
+use holdfast_sim::{check::Violation, full::World};
+use holdfast_worker::BLACK_BOX;
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -187,11 +186,11 @@ impl Watched {
     pub(super) fn check(&self, changes: &[Change]) -> Result<(), Violation> {
         let watch = std::slice::from_ref(&self.watch);
         let Some(keys) = &self.keys else {
-            return holdfast_sim::check::kv::watches(watch, changes);
+            return holdfast_kv_fast_lane::check::kv::watches(watch, changes);
         };
         let among = changes.iter().filter(|change| keys.contains(&change.key));
         let changes: Vec<Change> = among.copied().collect();
-        holdfast_sim::check::kv::watches(watch, &changes)
+        holdfast_kv_fast_lane::check::kv::watches(watch, &changes)
     }
 }
 
@@ -303,14 +302,14 @@ impl NodeObserver {
             RaftEvent::CampaignOrdered => {
                 self.shared.observations().nodes[self.node as usize].was_ordered = true;
             }
-            RaftEvent::Newcomer { .. } => world.mark("newcomer-met"),
+            RaftEvent::Joining { .. } => world.mark("newcomer-met"),
             RaftEvent::GroupChanged
-            | RaftEvent::SnapshotWanted
+            | RaftEvent::SnapshotRequested
             | RaftEvent::Dismissed
             | RaftEvent::Contradiction { .. }
             | RaftEvent::Forgot { .. }
             | RaftEvent::Silent { .. }
-            | RaftEvent::Answers { .. }
+            | RaftEvent::Responsive { .. }
             | RaftEvent::Transfer { .. }
             | RaftEvent::Rests
             | RaftEvent::Woke

@@ -4,21 +4,23 @@ use super::{
     super::{
         SHORT_HORIZON_NS,
         http::{self, CompareBy, execute, key_range},
-        settings::Chosen,
-        workload::{Generator, Lengths, is_command},
     },
     ATTEMPT, CLIENTS, SharedState, WATCH_PROGRESS, Watched, is_served, settled_at,
 };
 use holdfast_api::ProblemKind;
 use holdfast_client::{Client, ClientConfig, ClientError, Retry, Watch, WatchItem};
 use holdfast_host::Host;
+use holdfast_kv_fast_lane::{
+    check::kv::{Call, Operation, Response},
+    workload::{Generator, is_command},
+};
 use holdfast_record::{PlannedCall, TimelineEvent};
 use holdfast_runtime::NodeConfig;
 use holdfast_sim::{
-    check::kv::{Call, Operation, Response},
     draw::{Domain, SeededRng},
     plan::Calls,
 };
+use holdfast_worker::settings::{Chosen, Lengths};
 use std::{ops::Range, time::Duration};
 
 /// A client's mean delay between calls. Including latency, this gives about 100 calls per second in total.
@@ -69,7 +71,7 @@ pub(super) async fn call(
             return None;
         }
         Err(error) => {
-            if error.problem_kind() == Some(ProblemKind::OutcomeNotKept) {
+            if error.problem_kind() == Some(ProblemKind::OutcomeNotRetained) {
                 world.mark("outcome-too-long-to-keep");
             }
             None
@@ -296,7 +298,7 @@ async fn watch_once(
                     world.mark("watch-of-some-keys-told");
                 }
             }
-            Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::Compacted => {
+            Err(ClientError::Rejected(problem)) if problem.kind == ProblemKind::Compacted => {
                 world.mark("watch-lost-to-compaction");
                 let oldest = problem.extra.get("compact_revision");
                 let oldest = oldest.and_then(|revision| revision.as_u64());
@@ -314,7 +316,10 @@ async fn watch_once(
 }
 
 /// Records a watch item. Returns whether it contained events.
-pub(super) fn record_item(recorded: &mut holdfast_sim::check::kv::Watch, item: WatchItem) -> bool {
+pub(super) fn record_item(
+    recorded: &mut holdfast_kv_fast_lane::check::kv::Watch,
+    item: WatchItem,
+) -> bool {
     match item {
         WatchItem::Events { revision, events } => {
             let changes = events.iter().map(|event| http::change(revision, event));
@@ -373,7 +378,7 @@ async fn compact(
             Ok(())
         }
         // Already compacted to a later revision.
-        Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::Compacted => Ok(()),
+        Err(ClientError::Rejected(problem)) if problem.kind == ProblemKind::Compacted => Ok(()),
         Err(error) => Err(error),
     }
 }

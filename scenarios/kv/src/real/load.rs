@@ -1,18 +1,16 @@
 //! Clients that put, get, compare-and-set, delete and read ranges on a few keys, and the history of their operations.
 
 use super::{
-    super::{
-        http::{CompareBy, execute, is_passing},
-        workload::Generator,
-    },
+    super::http::{CompareBy, execute, is_passing},
     wait_for,
 };
 use holdfast_client::{Client, ClientConfig};
 use holdfast_host::{Host, Moment};
-use holdfast_sim::check::{
-    Violation,
-    kv::{Body, Operation, Response},
+use holdfast_kv_fast_lane::{
+    check::kv::{Body, Operation, Response},
+    workload::Generator,
 };
+use holdfast_sim::check::Violation;
 use std::{
     sync::{
         Arc, Mutex,

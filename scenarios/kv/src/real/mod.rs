@@ -3,7 +3,6 @@
 mod load;
 mod verdict;
 
-pub use crate::compat::real_aliases::*;
 pub use load::{Load, Recorder, is_write};
 pub use verdict::{changes, check, check_history, check_that_a_loss_shows};
 

@@ -9,10 +9,8 @@ use holdfast_client::{
     wire::{Consistency, RangeReply},
 };
 use holdfast_host::Host;
-use holdfast_sim::check::{
-    Violation,
-    kv::{self, Change, Found, Operation},
-};
+use holdfast_kv_fast_lane::check::kv::{self, Change, Found, Operation};
+use holdfast_sim::check::Violation;
 use std::collections::BTreeMap;
 
 /// Checks the history and the nodes' final state after the clients have stopped.

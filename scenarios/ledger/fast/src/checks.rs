@@ -20,11 +20,10 @@ impl World {
         let Some(books) = &mut self.books else {
             return Ok(());
         };
-        books.invariant_mutant = self.invariant_mutant;
         let entries = &self.log[entries];
         let commands: Vec<_> = entries.iter().map(|entry| entry.command.clone()).collect();
         // A node's clock may have any value.
-        let clock = UnixTime::from_nanos(self.machine.draws.bits() >> 2);
+        let clock = UnixTime::from_nanos(self.machine.rng.bits() >> 2);
         let expiry = books.next_expiry();
         let deadline = *expiry.borrow();
         let responses = match books.apply(&mut self.machine.disk, clock, &commands) {

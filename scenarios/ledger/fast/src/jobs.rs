@@ -27,7 +27,7 @@ impl World {
             return;
         };
         let rate = self.rates.job;
-        let rng = &mut self.machine.draws;
+        let rng = &mut self.machine.rng;
         let disk = &mut self.machine.disk;
         jobs.waiting
             .extend(std::iter::from_fn(|| jobs.queue.try_recv().ok()));

@@ -17,15 +17,13 @@ mod storage;
 mod workload;
 mod world;
 
-use holdfast_ledger::InvariantMutant;
-use holdfast_ledger_books::Mutant;
 use holdfast_record::{
     Lane,
     worker::{LaneInfo, ScenarioInfo},
 };
 use holdfast_sim::check::panics::without_panic;
 use holdfast_worker::{
-    Outcome, RunOptions,
+    Outcome, Run,
     info::describe,
     record::{Stepped, cpu_ns, in_fast_lane},
 };
@@ -59,20 +57,10 @@ pub fn info() -> ScenarioInfo {
 }
 
 /// Runs one seed in the fast lane.
-pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
-    run_planted(run, mutant, None)
-}
-
-/// Like [`run`], with either kind of planted bug.
-#[doc(hidden)]
-pub fn run_planted(
-    run: &RunOptions,
-    mutant: Option<Mutant>,
-    invariant_mutant: Option<InvariantMutant>,
-) -> Outcome {
+pub fn run(run: &Run) -> Outcome {
     let began = cpu_ns();
     let plan = run.source.steps_plan(NAME);
-    let mut world = World::new(plan.seed, mutant, invariant_mutant, run.timeline);
+    let mut world = World::new(plan.seed, run.timeline);
     let broken = without_panic(|| world.run(&plan)).err();
     let ended = Stepped {
         now: world.machine.now,

@@ -21,8 +21,8 @@ impl World {
     /// Starts the process, which may lose power during startup, and replays the commands that it is missing.
     pub(crate) fn start(&mut self) -> Checked {
         self.machine.end();
-        if self.machine.draws.chance(2.0 * self.rates.power_cut) {
-            let operations = self.machine.draws.magnitude(1, 60) - 1;
+        if self.machine.rng.chance(2.0 * self.rates.power_cut) {
+            let operations = self.machine.rng.magnitude(1, 60) - 1;
             self.machine.disk.cut_after(operations);
         }
         let opened = self.open()?;
@@ -56,7 +56,7 @@ impl World {
         self.take_jobs(&books);
         self.books = Some(books);
 
-        let batch = self.machine.draws.magnitude(1, 30) as usize;
+        let batch = self.machine.rng.magnitude(1, 30) as usize;
         for first in (applied as usize..self.log.len()).step_by(batch) {
             self.apply(first..self.log.len().min(first + batch))?;
         }
@@ -80,9 +80,9 @@ impl World {
                 );
             };
 
-            let is_corrupt = self.machine.draws.chance(0.1);
+            let is_corrupt = self.machine.rng.chance(0.1);
             if is_corrupt {
-                let at = self.machine.draws.range(8, copy.len() as u64);
+                let at = self.machine.rng.range(8, copy.len() as u64);
                 copy[at as usize] ^= 1;
             }
             let fetched = Path::new(BOOKS).join("fetched.tmp");
@@ -108,10 +108,10 @@ impl World {
     pub(crate) fn corrupt(&mut self) {
         let mut names = self.machine.disk.list(Path::new(BOOKS)).unwrap_or_default();
         names.retain(|name| name.starts_with("segment-"));
-        if names.is_empty() || self.books.is_none() || self.machine.draws.chance(0.4) {
+        if names.is_empty() || self.books.is_none() || self.machine.rng.chance(0.4) {
             return;
         }
-        let name = self.machine.draws.pick(&names);
+        let name = self.machine.rng.pick(&names);
         let path = Path::new(BOOKS).join(name);
         let Ok(content) = read_file(&mut self.machine.disk, &path, u64::MAX) else {
             return;
@@ -119,8 +119,8 @@ impl World {
 
         // A file that is already corrupt has a saved copy, which is kept.
         let content = self.copies.entry(name.clone()).or_insert(content);
-        let at = self.machine.draws.range(8, content.len() as u64);
-        let mask = 1 << self.machine.draws.range(0, 8);
+        let at = self.machine.rng.range(8, content.len() as u64);
+        let mask = 1 << self.machine.rng.range(0, 8);
         self.describe(|| format!("corrupt byte {at} of {name}"));
         if self.machine.disk.rot(&path, at, mask).is_err() {
             self.books = None;
@@ -195,7 +195,7 @@ impl World {
             sync_error: 0.0,
             ..self.profile.clone()
         };
-        let mut disk = SimDisk::new(self.machine.draws.bits(), 1, &profile);
+        let mut disk = SimDisk::new(self.machine.rng.bits(), 1, &profile);
         let mut copy = self.install(&mut disk, &snapshot).or_else(|error| {
             violation(
                 "recovery",
@@ -217,7 +217,7 @@ impl World {
         }
         self.interrupt_install(&profile, &snapshot, expected)?;
 
-        if self.machine.draws.chance(0.5) && !self.machine.disk.power_failed() {
+        if self.machine.rng.chance(0.5) && !self.machine.disk.power_failed() {
             self.describe(|| "continue on the other replica".to_owned());
             self.machine.disk = disk;
             books = copy;
@@ -273,7 +273,7 @@ impl World {
     fn receive(&mut self, disk: &mut SimDisk, snapshot: &[u8]) -> Result<Books, Box<dyn Error>> {
         let now = UnixTime::from_nanos(self.machine.now);
         let mut copy = Books::open(disk, self.options.clone())?;
-        let applied = self.log.iter().take(*self.machine.draws.pick(&[0, 3, 20]));
+        let applied = self.log.iter().take(*self.machine.rng.pick(&[0, 3, 20]));
         let commands: Vec<_> = applied.map(|entry| entry.command.clone()).collect();
         copy.apply(disk, now, &commands)?;
         write_file(disk, Path::new(RECEIVED), snapshot)?;
@@ -294,7 +294,7 @@ impl World {
     /// or the `new` one, and with the new one if it has reported success.
     fn interrupt_install(&mut self, profile: &DiskProfile, snapshot: &[u8], new: State) -> Checked {
         let now = UnixTime::from_nanos(self.machine.now);
-        let disk = &mut SimDisk::new(self.machine.draws.bits(), 2, profile);
+        let disk = &mut SimDisk::new(self.machine.rng.bits(), 2, profile);
         let failed = |error: &dyn Error| {
             let message = format!("expected a replica on a healthy disk to work, got: {error}");
             Violation::new("recovery", message)
@@ -305,8 +305,8 @@ impl World {
         copy.persist(disk, now).map_err(|error| failed(&error))?;
         let old = state(&mut copy, disk, now);
 
-        let operations = self.machine.draws.magnitude(1, 200) - 1;
-        if self.machine.draws.chance(0.5) {
+        let operations = self.machine.rng.magnitude(1, 200) - 1;
+        if self.machine.rng.chance(0.5) {
             disk.cut_after(operations);
         } else {
             disk.fail_after(Some(operations));

@@ -18,7 +18,7 @@ const CLIENTS: u64 = 3;
 
 impl World {
     pub(crate) fn create_main_accounts(&mut self) -> Checked {
-        let accounts = self.generator.main_accounts(&mut self.machine.draws);
+        let accounts = self.generator.main_accounts(&mut self.machine.rng);
         self.create(Batch::CreateAccounts(accounts), self.epoch)
     }
 

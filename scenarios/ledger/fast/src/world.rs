@@ -9,12 +9,11 @@ use crate::{
     model::{MAX_TIMESTAMP, Model, SECOND},
     sessions::Sessions,
 };
-use holdfast_ledger::InvariantMutant;
-use holdfast_ledger_books::{Books, BooksOptions, Mutant};
+use holdfast_ledger_books::{Books, BooksOptions};
 use holdfast_sim::{
     disk::DiskFault,
     draw::{Domain, SeededRng},
-    plan::{DiskProfile, FaultPlan},
+    plan::{DiskProfile, Plan},
     steps::Steps,
 };
 use holdfast_worker::machine::Machine;
@@ -47,7 +46,6 @@ pub(crate) struct World {
     pub machine: Machine,
     pub profile: DiskProfile,
     pub options: BooksOptions,
-    pub invariant_mutant: Option<InvariantMutant>,
     pub rates: Rates,
     /// The leader's clock at the start of the run.
     pub epoch: u64,
@@ -67,12 +65,7 @@ pub(crate) struct World {
 }
 
 impl World {
-    pub(crate) fn new(
-        seed: u64,
-        mutant: Option<Mutant>,
-        invariant_mutant: Option<InvariantMutant>,
-        is_drawn: bool,
-    ) -> World {
+    pub(crate) fn new(seed: u64, is_drawn: bool) -> World {
         let mut rng = SeededRng::new(seed, Domain::Workload, 0);
         let profile = DiskProfile {
             short_io: *rng.pick(&[0.0, 0.05]),
@@ -84,7 +77,6 @@ impl World {
             // Small parts cause many merges, and large ones keep the history in memory.
             part: *rng.pick(&[1, 4, 8, 8, 8, 32, 200, 1 << 16]),
             mends: true,
-            mutant,
             ..BooksOptions::new(PathBuf::from(BOOKS), IDENTITY)
         };
         let mut rates = Rates {
@@ -113,7 +105,6 @@ impl World {
             machine: Machine::new(seed, rng, &profile, marks::all(), lane),
             profile,
             options,
-            invariant_mutant,
             rates,
             epoch,
             books: None,
@@ -128,8 +119,8 @@ impl World {
         }
     }
 
-    pub(crate) fn run(&mut self, plan: &FaultPlan) -> Checked {
-        let mut count = self.machine.draws.magnitude(30, 400);
+    pub(crate) fn run(&mut self, plan: &Plan) -> Checked {
+        let mut count = self.machine.rng.magnitude(30, 400);
         if self.rates.bulk > 0.0 {
             count = count.min(BULK_STEPS);
         }
@@ -138,12 +129,12 @@ impl World {
         let mut steps = Steps::new(plan, count as u32);
         while let Some(mut rng) = steps.next(&mut self.machine.trace) {
             self.machine.now = (u64::from(steps.number()) + 1) * STEP_NS;
-            self.machine.draws = SeededRng::new(rng.bits(), Domain::DiskFault, 0);
+            self.machine.rng = SeededRng::new(rng.bits(), Domain::DiskFault, 0);
             self.step(&mut rng, steps.number())?;
         }
 
         self.machine.now += STEP_NS;
-        self.machine.draws = SeededRng::new(plan.seed, Domain::Workload, FINAL_CHECKS);
+        self.machine.rng = SeededRng::new(plan.seed, Domain::Workload, FINAL_CHECKS);
         self.machine.disk.keep_power();
         for _ in 0..100 {
             self.books = None;

@@ -219,7 +219,7 @@ impl Http {
                 .timeout(timeout, client.call(request.to_call()));
             let error = match attempt.await {
                 Ok(Ok(body)) => break (Ok(body), String::new()),
-                Ok(Err(ClientError::Refused(problem)))
+                Ok(Err(ClientError::Rejected(problem)))
                     if matches!(
                         problem.kind,
                         BadRequest | InvalidCursor | NotFound | WrongStatus

@@ -1,14 +1,16 @@
 //! Presents a file as a worker's only scenario, which gives it the command `explore`.
 
 use crate::{Scenario, run};
-use holdfast_hunt::search::Detail;
 use holdfast_record::{
     Lane,
     worker::{MutantInfo, ScenarioInfo},
 };
 use holdfast_scenarios::custom::check_events;
-use holdfast_sim::plan::{Event, FaultPlan, Plan};
-use holdfast_worker::{Catalog, Outcome, RunOptions, Source, info::lane};
+use holdfast_sim::{
+    plan::{Event, Plan},
+    runner::Detail,
+};
+use holdfast_worker::{Catalog, Outcome, Run, Source, info::lane};
 use std::{process::ExitCode, sync::Arc};
 
 struct OneFile(Arc<Scenario>);
@@ -60,7 +62,7 @@ impl Catalog for OneFile {
         Some(self.0.plan(self.0.file.seed.unwrap_or(0)))
     }
 
-    fn planned_clients(&self, _: &str, _: Lane, _: &FaultPlan) -> u32 {
+    fn planned_clients(&self, _: &str, _: Lane, _: &Plan) -> u32 {
         run::MAX_CLIENTS
     }
 
@@ -71,10 +73,10 @@ impl Catalog for OneFile {
         )
     }
 
-    fn run(&self, _: &str, options: RunOptions, _: Option<&str>) -> Outcome {
-        let plan = match options.source {
-            Source::Seed(seed) => self.0.plan(seed),
-            Source::Plan(base) => Plan::from(base).with(|plan| plan.events = options.events),
+    fn run(&self, _: &str, options: &Run) -> Outcome {
+        let plan = match &options.source {
+            Source::Seed(seed) => self.0.plan(*seed),
+            Source::Plan(plan) => plan.clone(),
         };
         let detail = if options.timeline {
             Detail::Timeline

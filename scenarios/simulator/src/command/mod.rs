@@ -13,8 +13,11 @@ mod sweep;
 use crate::{FileError, Scenario, file::DEFAULT_SEEDS, run};
 use clap::Parser;
 use effects::Effects;
-use holdfast_hunt::{child::Request, search::RunError};
-use holdfast_sim::plan::{Plan, PlanError};
+use holdfast_sim::{
+    plan::{Plan, PlanError},
+    runner::{RunError, child::Request},
+};
+use holdfast_text::{Charset, decode};
 use search::Search;
 use std::{
     io,
@@ -112,7 +115,9 @@ fn load(path: &str) -> Result<Scenario, CommandError> {
         if std::fs::metadata(path)?.len() > MAX_FILE_BYTES {
             return Err(io::Error::other("the file is larger than 4 MiB"));
         }
-        holdfast_record::text::decode(std::fs::read(path)?).map_err(io::Error::other)
+        let bytes = std::fs::read(path)?;
+        let text = decode(&bytes, Charset::Utf8).map_err(io::Error::other)?;
+        Ok(text.into_owned())
     };
     let text = read().map_err(|error| CommandError::Io(path.into(), error))?;
     Ok(Scenario::parse(path, &text)?)

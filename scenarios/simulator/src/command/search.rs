@@ -10,12 +10,16 @@ use crate::{
     Scenario,
     run::{Measurement, Property},
 };
-use holdfast_hunt::{
-    child,
-    search::{Detail, Run, RunError, Runner},
+use holdfast_record::{Failure, TimelineEvent};
+use holdfast_reports::{
+    html::{self, Page},
+    story,
 };
-use holdfast_record::Failure;
-use holdfast_sim::{first::first, plan::Plan};
+use holdfast_sim::{
+    first::first,
+    plan::Plan,
+    runner::{Detail, Run, RunError, Runner, child},
+};
 use std::{
     collections::BTreeMap, ops::Range, path::Path, process::Command, sync::Mutex, time::Duration,
 };
@@ -58,7 +62,7 @@ impl Search<'_> {
             "{} {} --seed {}",
             self.program, self.scenario.path, plan.seed
         );
-        write(&page, measurement.run.page(&command))?;
+        write(&page, render(&measurement.run, &command))?;
 
         let runs = vec![measurement];
         self.print_summary(&runs);
@@ -160,10 +164,28 @@ impl Search<'_> {
         let file = self.directory.join(format!("{name}.toml"));
         let page = self.directory.join(format!("{name}.html"));
         let command = format!("{} {}", self.program, file.display());
-        found.set_command(command.clone());
-        write(&file, self.scenario.with_plan(&found.plan_with_events())?)?;
-        write(&page, found.page())?;
-        println!("{found}report: {}\nreproduce: {command}", page.display());
+        if let Some(turn) = &found.turning_point {
+            let events = &mut found.run.timeline.events;
+            events.insert(0, story::turning(turn));
+            events.sort_by_key(TimelineEvent::at);
+        }
+        write(&file, self.scenario.with_plan(&found.plan)?)?;
+        write(&page, render(&found.run, &command))?;
+
+        println!("{}:", found.heading());
+        for line in story::with_messages(&found.run.timeline) {
+            println!("| {line}");
+        }
+        println!("report: {}\nreproduce: {command}", page.display());
         Ok(Verdict::Failed)
     }
+}
+
+/// Renders a run as an HTML page that shows the command to reproduce it.
+fn render(run: &Run, reproduce: &str) -> String {
+    html::page(&Page {
+        record: &run.record,
+        timeline: &run.timeline,
+        reproduce,
+    })
 }

@@ -5,7 +5,6 @@ use toml_edit::{Document, Item};
 /// An error in a scenario file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{file}:{line}: {message}")]
-#[non_exhaustive]
 pub struct FileError {
     /// The name of the file.
     pub file: String,

@@ -20,11 +20,12 @@ pub(crate) use sweep::Variants;
 pub(crate) use syntax::{Expect, Link, Time};
 
 use error::{Checked, invalid, require};
-use holdfast_node::config::{EngineConfig, explain};
+use holdfast_node::config::EngineConfig;
+use holdfast_cluster::config::explain;
 use holdfast_record::Lane;
 use holdfast_sim::{
     full::FaultId,
-    plan::{Action, FaultPlan, MAX_RUN_NS, Plan},
+    plan::{Action, MAX_RUN_NS, Plan},
 };
 use std::{collections::BTreeSet, path::Path, time::Duration};
 use syntax::File;
@@ -297,7 +298,7 @@ fn quiet_plan(path: &str, file: &File, loads: &[Load]) -> Checked<Plan> {
         |letter: char| !letter.is_alphanumeric() && letter != '_',
         "-",
     );
-    let mut plan = FaultPlan::quiet(&name, 0, file.nodes, file.duration.0);
+    let mut plan = Plan::quiet(&name, 0, file.nodes, file.duration.0);
     plan.lane = Lane::Full;
 
     let recoveries = loads.iter().filter_map(|load| match load {

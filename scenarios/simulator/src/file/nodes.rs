@@ -6,8 +6,9 @@ use super::{
     fields::node_index,
     syntax::File,
 };
+use holdfast_harness::cluster::{SCRUB_INTERVAL, name};
 use holdfast_node::config::EngineConfig;
-use holdfast_scenarios::custom::{self, SCRUB_INTERVAL};
+use holdfast_scenarios::custom;
 use std::path::Path;
 use toml::{Table, Value};
 
@@ -114,7 +115,7 @@ impl Needs<'_> {
                         .take(BOOTSTRAP_NODES);
                     config.dht.enabled = true;
                     config.dht.bootstrap = others
-                        .map(|peer| format!("{}:{port}", custom::name(peer)))
+                        .map(|peer| format!("{}:{port}", name(peer)))
                         .collect();
                 }
                 Load::Measured(_) => {}

@@ -6,13 +6,10 @@
 
 use super::figures::{Request, RequestError};
 use crate::file::{Measured, Scenario, Store};
+use holdfast_client::{Call, Client, ClientConfig, ClientError, Condition, Effect, wire::Consistency};
+use holdfast_harness::cluster::endpoints;
 use holdfast_host::{Host, race::first};
-use holdfast_node::{
-    client::{Call, Client, ClientConfig, ClientError, Condition, Effect},
-    wire::Consistency,
-};
 use holdfast_record::what_if::Sample;
-use holdfast_scenarios::custom::endpoints;
 use holdfast_sim::full::{Returned, World};
 use http::Method;
 use serde_json::{Value, json};

@@ -10,11 +10,12 @@ pub(crate) use figures::{Request, RequestStatistics, samples};
 
 use crate::file::{Load, Scenario};
 use futures_util::future::{LocalBoxFuture, join, join_all};
-use holdfast_hunt::search::{Detail, Run};
+use holdfast_harness::{cluster, run_world};
 use holdfast_scenarios::custom;
 use holdfast_sim::{
-    full::{self, FaultOutcome, Settings, World},
+    full::{FaultOutcome, Settings, World},
     plan::Plan,
+    runner::{Detail, Run},
 };
 use measured::{History, Spawned};
 use serde::{Deserialize, Serialize};
@@ -39,7 +40,7 @@ pub(crate) struct Measurement {
 /// Runs a plan. A process can repeat a run exactly only if it is its first.
 pub(crate) fn run(scenario: Arc<Scenario>, plan: &Plan, detail: Detail) -> Measurement {
     let plan = scenario.normalized(plan);
-    let mut settings = Settings::new(plan.base.clone(), MAX_CLIENTS);
+    let mut settings = Settings::new(plan.clone(), MAX_CLIENTS);
     settings.timeline = detail == Detail::Timeline;
     settings.any_marks = true;
     let script = scenario
@@ -50,14 +51,12 @@ pub(crate) fn run(scenario: Arc<Scenario>, plan: &Plan, detail: Detail) -> Measu
 
     let history = Arc::new(History::default());
     let shared = history.clone();
-    let events = plan.events.clone();
     // A violation stops the run before it returns anything.
     let saved_world = Arc::new(OnceLock::new());
     let keep = saved_world.clone();
-    let ended = full::run(settings, move |world| async move {
+    let ended = run_world(settings, move |world| async move {
         keep.get_or_init(|| world.clone());
         world.stop_at_first_failure();
-        world.schedule(&events);
         simulate(&scenario, &world, &shared).await
     });
 
@@ -127,11 +126,11 @@ async fn simulate(scenario: &Scenario, world: &World, history: &Arc<History>) ->
 
     let checked = async {
         let requests = work.await;
-        custom::settle(world).await;
+        cluster::settle(world).await;
         measured::check_durability(world, history).await;
         requests
     };
-    join(checked, custom::operate(world)).await.0
+    join(checked, cluster::operate(world)).await.0
 }
 
 /// Delays the links between regions. `placed` has the machines of each.

@@ -2,9 +2,9 @@
 
 use super::Property;
 use crate::file::Step;
+use holdfast_harness::cluster::endpoints;
 use holdfast_host::Host;
 use holdfast_http::{Addresses, BodyPolicy, Client, ClientConfig, tls::Roots};
-use holdfast_scenarios::custom::endpoints;
 use holdfast_sim::{full::World, plan::Target};
 use std::time::Duration;
 

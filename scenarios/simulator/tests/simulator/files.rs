@@ -152,7 +152,7 @@ fn a_saved_file_gives_the_same_plan() {
         let plan = scenario.plan(seed).with(|plan| {
             plan.faults.retain(|fault| fault.id % 3 != 1);
             plan.faults.truncate(20);
-            plan.luck = seed as u32 % 2;
+            plan.seed_offset = seed as u32 % 2;
             plan.network = NetworkProfile::default();
         });
         kinds.extend(plan.faults.iter().map(|fault| fault.kind.name()));

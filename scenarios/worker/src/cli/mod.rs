@@ -9,10 +9,10 @@ mod explore;
 mod runner;
 mod shrink;
 
-use crate::{Catalog, Outcome, RunOptions, Source};
+use crate::{Catalog, Outcome, Run, Source};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use holdfast_record::Lane;
-use holdfast_sim::plan::FaultPlan;
+use holdfast_sim::plan::Plan;
 use rustix::process::{
     Resource, Rlimit, Signal, getrlimit, set_parent_process_death_signal, setrlimit,
 };
@@ -57,8 +57,8 @@ enum Command {
         #[arg(long, default_value_t = 0)]
         port: u16,
         /// The directory for saved plans.
-        #[arg(long)]
-        folder: PathBuf,
+        #[arg(long = "folder", value_name = "FOLDER")]
+        directory: PathBuf,
     },
 }
 
@@ -133,19 +133,20 @@ fn dispatch(catalog: &dyn Catalog, command: Command) -> Result<(), String> {
         Command::Explore {
             run,
             port,
-            folder: directory,
+            directory,
         } => {
             // Stop serving the page when the parent process exits.
             set_parent_process_death_signal(Some(Signal::TERM))
                 .map_err(|error| error.to_string())?;
-            check_names(catalog, &run)?;
+            check_scenario(catalog, &run)?;
+            find_bug(catalog, &run)?;
             explore::explore(catalog, run, port, &directory)
         }
     }
 }
 
-/// Checks that the catalog has the scenario and the planted bug that `args` name.
-fn check_names(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
+/// Checks that the catalog has the scenario that `args` name.
+fn check_scenario(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
     let scenarios = catalog.scenarios();
     let names: Vec<&str> = scenarios.iter().map(|info| info.name.as_str()).collect();
     if !names.contains(&args.scenario.as_str()) {
@@ -155,28 +156,31 @@ fn check_names(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
             names.join(", ")
         ));
     }
+    Ok(())
+}
 
+/// Returns the name of the planted bug that `args` select by its name or id.
+fn find_bug(catalog: &dyn Catalog, args: &RunArgs) -> Result<Option<String>, String> {
     let Some(name) = &args.mutant else {
-        return Ok(());
+        return Ok(None);
     };
-    let mutants = catalog.mutants();
-    if !mutants
-        .iter()
-        .any(|bug| bug.name == *name || bug.id == *name)
-    {
+    let mut bugs = catalog.mutants().into_iter();
+    let Some(bug) = bugs.find(|bug| bug.name == *name || bug.id == *name) else {
         return Err(format!("planted bug `{name}` not found"));
-    }
+    };
     if !holdfast_planted::ENABLED {
         return Err(
             "planted bugs exist only in builds with debug assertions or the feature `planted`"
                 .into(),
         );
     }
-    Ok(())
+    Ok(Some(bug.name))
 }
 
 fn run(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
-    check_names(catalog, args)?;
+    check_scenario(catalog, args)?;
+    let bug = find_bug(catalog, args)?;
+    let _bug = holdfast_planted::select(bug.map(|name| &*name.leak()));
     if let Some(filter) = &args.log {
         let filter = EnvFilter::try_new(filter).map_err(|error| format!("--log: {error}"))?;
         let logs = tracing_subscriber::fmt().with_env_filter(filter);
@@ -192,10 +196,9 @@ fn run(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
         setrlimit(Resource::Cpu, limit).map_err(|error| error.to_string())?;
     }
     let lane = args.lane.unwrap_or(Lane::Fast);
-    let run_options = |lane, source| RunOptions {
+    let run_options = |lane, source| Run {
         lane,
         source,
-        events: Vec::new(),
         black_box: args.black_box,
         timeline: args.timeline.is_some(),
     };
@@ -205,14 +208,10 @@ fn run(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
         check_clients(&plan, catalog.planned_clients(&args.scenario, lane, &plan))
             .and_then(|()| catalog.check_events(&args.scenario, lane, &plan.events))
             .map_err(|problem| format!("{}: {problem}", path.display()))?;
-        let options = RunOptions {
-            events: plan.events,
-            ..run_options(lane, Source::Plan(plan.base))
-        };
-        return report(catalog, options, args).map(drop);
+        return report(catalog, &run_options(lane, Source::Plan(plan)), args).map(drop);
     }
     if let Some(seed) = args.seed {
-        return report(catalog, run_options(lane, Source::Seed(seed)), args).map(drop);
+        return report(catalog, &run_options(lane, Source::Seed(seed)), args).map(drop);
     }
     let (Some(from), Some(to)) = (args.from, args.to) else {
         return Err(
@@ -227,7 +226,7 @@ fn run(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
             Order::Forward => from + i,
             Order::Reverse => to - 1 - i,
         };
-        let outcome = report(catalog, run_options(lane, Source::Seed(seed)), args)?;
+        let outcome = report(catalog, &run_options(lane, Source::Seed(seed)), args)?;
         if args.stop_on_failure && outcome.record.failure.is_some() {
             break;
         }
@@ -235,7 +234,7 @@ fn run(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
     Ok(())
 }
 
-fn check_clients(plan: &FaultPlan, clients: u32) -> Result<(), String> {
+fn check_clients(plan: &Plan, clients: u32) -> Result<(), String> {
     let mut calls = plan.calls.iter().flatten().enumerate();
     match calls.find(|(_, call)| call.client >= clients) {
         Some((index, call)) => Err(format!(
@@ -246,8 +245,8 @@ fn check_clients(plan: &FaultPlan, clients: u32) -> Result<(), String> {
     }
 }
 
-fn report(catalog: &dyn Catalog, options: RunOptions, args: &RunArgs) -> Result<Outcome, String> {
-    let mut outcome = catalog.run(&args.scenario, options, args.mutant.as_deref());
+fn report(catalog: &dyn Catalog, run: &Run, args: &RunArgs) -> Result<Outcome, String> {
+    let mut outcome = catalog.run(&args.scenario, run);
     outcome.record.marks.extend(branches::take());
     print_line(&outcome.record)?;
     if let (Some(path), Some(timeline)) = (&args.timeline, &outcome.timeline) {

@@ -10,7 +10,7 @@ use holdfast_record::{
 };
 use holdfast_sim::{
     first::{count, first},
-    plan::{Plan, shrink_plan, turn},
+    plan::{Plan, shrink, turn},
 };
 use std::{
     collections::BTreeSet,
@@ -46,7 +46,7 @@ pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
     let calls = timeline.calls;
     let runs = AtomicUsize::new(0);
     let has_time = || Instant::now() < until;
-    let small = shrink_plan(&plan, &calls, failure.at_ns, &has_time, &mut |plans| {
+    let small = shrink(&plan, &calls, failure.at_ns, &has_time, &mut |plans| {
         let (index, (failed_at, seconds)) = first(plans.len(), |index| {
             let left = until.checked_duration_since(Instant::now())?;
             runs.fetch_add(1, Ordering::Relaxed);
@@ -113,8 +113,7 @@ fn turning_point(
                 return false;
             }
             runs.fetch_add(1, Ordering::Relaxed);
-            let fork = plan.with(|plan| plan.base = forks[index].clone());
-            let record = runner.run(Source::Plan(&fork), seconds);
+            let record = runner.run(Source::Plan(&forks[index]), seconds);
             let broken = record.ok().and_then(|record| record.failure);
             broken.is_some_and(|broken| broken.is_like(failure))
         })

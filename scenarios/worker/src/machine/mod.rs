@@ -3,7 +3,6 @@
 mod log;
 mod workload;
 
-pub use crate::compat::machine_aliases::*;
 pub use log::{StepLog, abbreviate, mismatch};
 pub use workload::{Stop, Workload};
 
@@ -19,16 +18,15 @@ use holdfast_sim::{
     disk::SimDisk,
     draw::SeededRng,
     marks::Marks,
-    plan::{DiskProfile, FaultPlan},
+    plan::{DiskProfile, Plan},
     trace::Trace,
 };
 use std::path::Path;
 
 /// The machine, with the run's random source, marks and trace.
-#[non_exhaustive]
 pub struct Machine {
     /// The random source of the workload.
-    pub draws: SeededRng,
+    pub rng: SeededRng,
     /// The disk.
     pub disk: SimDisk,
     /// The number of power losses so far.
@@ -57,7 +55,7 @@ impl Machine {
             None => Trace::new(seed),
         };
         Machine {
-            draws: rng,
+            rng,
             disk: SimDisk::new(seed, 0, profile),
             cuts: 0,
             now: 0,
@@ -74,8 +72,8 @@ impl Machine {
 
     /// With this probability, makes the power fail within the next `max_operations` disk operations.
     fn schedule_cut(&mut self, probability: f64, max_operations: u64) {
-        let operations = self.draws.magnitude(1, max_operations) - 1;
-        if self.draws.chance(probability) {
+        let operations = self.rng.magnitude(1, max_operations) - 1;
+        if self.rng.chance(probability) {
             self.disk.cut_after(operations);
         }
     }
@@ -96,7 +94,7 @@ impl Machine {
 
     /// Ends the process, by killing it or by cutting the machine's power.
     pub fn end(&mut self) {
-        if self.disk.power_failed() && self.draws.chance(0.6) {
+        if self.disk.power_failed() && self.rng.chance(0.6) {
             self.disk.power_cut();
             self.cuts += 1;
             self.note("power-cut");
@@ -111,7 +109,6 @@ impl Machine {
 
     /// Replaces the state of `replica`, whose files are in `directory`, with a snapshot of `source`. Both must have applied the
     /// same log.
-    #[doc(hidden)]
     pub fn install_snapshot<M: DiskMachine>(
         &mut self,
         replica: &mut M,
@@ -137,7 +134,7 @@ impl Machine {
     /// Records the result of the run. `began` is the [CPU time](crate::record::cpu_ns) at its start.
     pub fn finish(
         mut self,
-        plan: &FaultPlan,
+        plan: &Plan,
         began: u64,
         operations: u64,
         broken: Option<Violation>,

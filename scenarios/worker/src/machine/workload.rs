@@ -65,7 +65,7 @@ pub trait Workload: Sized {
     /// The first violation. A panic violates `no-panic`.
     fn run(&mut self, mut steps: Steps) -> Result<(), Violation> {
         without_panic(|| {
-            let last_recovery = fork(&mut self.machine().draws);
+            let last_recovery = fork(&mut self.machine().rng);
             let mut process = recover(self)?;
 
             while let Some(mut rng) = steps.next(&mut self.machine().trace) {
@@ -73,7 +73,7 @@ pub trait Workload: Sized {
                 let recovery = fork(&mut rng);
                 let is_killed = rng.chance(KILL);
                 let machine = self.machine();
-                machine.draws = rng;
+                machine.rng = rng;
                 machine.advance_to((u64::from(steps.number()) + 1) * Self::STEP_NS);
                 machine.schedule_cut(Self::CUT_IN_STEP, 60);
 
@@ -97,7 +97,7 @@ fn fork(rng: &mut SeededRng) -> SeededRng {
 }
 
 fn restart<W: Workload>(workload: &mut W, rng: SeededRng) -> Result<W::Process, Violation> {
-    workload.machine().draws = rng;
+    workload.machine().rng = rng;
     workload.machine().end();
     recover(workload)
 }

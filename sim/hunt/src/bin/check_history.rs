@@ -6,7 +6,7 @@
 )]
 
 use holdfast_hunt::history::{Level, Outcome, check, read};
-use holdfast_record::text::decode;
+use holdfast_text::{Charset, decode};
 use std::{io::Read, process::ExitCode};
 
 const USAGE: &str = "Arguments: FILE [LEVEL]\n\nFILE contains one event per line, in JSON or EDN; `-` is standard input. Levels: linearizable, \
@@ -40,7 +40,7 @@ fn run(file: Option<&str>, level: Option<&str>) -> Result<bool, String> {
         _ => std::fs::File::open(file).and_then(|mut file| file.read_to_end(&mut bytes)),
     };
     read_all.map_err(|error| format!("{file}: {error}"))?;
-    let text = decode(bytes).map_err(|problem| format!("{file}, {problem}"))?;
+    let text = decode(&bytes, Charset::Utf8).map_err(|problem| format!("{file}, {problem}"))?;
     let operations = read(&text).map_err(|malformed| format!("{file}, {malformed}"))?;
     if operations.is_empty() {
         return Err(format!("{file}: the history contains no client operations"));

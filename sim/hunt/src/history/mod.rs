@@ -11,7 +11,6 @@ mod read;
 mod registers;
 mod transactions;
 
-pub use crate::compat::history_aliases::*;
 pub use read::{Malformed, Operation, Outcome, read};
 
 use std::fmt;
@@ -72,7 +71,7 @@ pub struct Judgement {
     /// The strongest level that holds, or `None` if the search reached its limit.
     pub level: Option<Level>,
     /// The reasons why no stronger level holds, one per line.
-    pub why: Vec<String>,
+    pub explanation: Vec<String>,
 }
 
 impl fmt::Display for Judgement {
@@ -102,7 +101,9 @@ impl fmt::Display for Judgement {
             (Some(Level::Nothing), true) => "violates read committed",
         };
         writeln!(f, "{} operations: {level}", self.operations)?;
-        self.why.iter().try_for_each(|line| writeln!(f, "  {line}"))
+        self.explanation
+            .iter()
+            .try_for_each(|line| writeln!(f, "  {line}"))
     }
 }
 
@@ -118,7 +119,7 @@ impl fmt::Display for Judgement {
 /// Fails if an operation has none of these forms.
 pub fn check(operations: &[Operation]) -> Result<Judgement, Malformed> {
     let are_transactions = operations.iter().any(|operation| operation.f == "txn");
-    let (level, reason) = if are_transactions {
+    let (level, explanation) = if are_transactions {
         transactions::check_transactions(operations)?
     } else {
         registers::check_registers(operations)?
@@ -127,6 +128,6 @@ pub fn check(operations: &[Operation]) -> Result<Judgement, Malformed> {
         operations: operations.len(),
         are_transactions,
         level,
-        why: reason,
+        explanation,
     })
 }

@@ -1,6 +1,7 @@
 //! Parses events from text and pairs them into operations.
 
 use super::edn;
+use holdfast_text::{Charset, decode};
 use serde_json::{Value, value::RawValue};
 use std::{cmp::Ordering, collections::BTreeMap, fmt};
 
@@ -66,10 +67,10 @@ pub struct Operation {
 /// # Errors
 /// Fails if a line cannot be parsed, or a response does not match an invocation.
 pub fn read(text: &str) -> Result<Vec<Operation>, Malformed> {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let text = decode(text.as_bytes(), Charset::Utf8).expect("a `str` is UTF-8");
     let mut operations: Vec<Operation> = Vec::new();
     let mut open: BTreeMap<i64, usize> = BTreeMap::new();
-    for (time, (line, event)) in client_events(text)?.into_iter().enumerate() {
+    for (time, (line, event)) in client_events(&text)?.into_iter().enumerate() {
         let Some(outcome) = event.outcome else {
             if open.insert(event.process, operations.len()).is_some() {
                 let problem = format!(

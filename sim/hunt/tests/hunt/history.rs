@@ -99,7 +99,11 @@ fn anomalies_are_classified_by_consistency_level() {
     for (name, level, rounds) in cases {
         let judgement = check_text(&transactions(rounds));
         assert_eq!(judgement.level, Some(level), "{name}: {judgement}");
-        assert_eq!(judgement.why.is_empty(), level == Level::Strict, "{name}");
+        assert_eq!(
+            judgement.explanation.is_empty(),
+            level == Level::Strict,
+            "{name}"
+        );
     }
 }
 
@@ -225,7 +229,7 @@ fn one_stale_response_among_many_is_found() {
     assert_eq!(right.level, Some(Level::Strict), "{right}");
     let stale = check_text(&orderly(Some(15_001)));
     assert!(stale.level < Some(Level::Strict), "{stale}");
-    assert!(stale.why.len() < 10, "{stale}");
+    assert!(stale.explanation.len() < 10, "{stale}");
 }
 
 #[test]

@@ -1,5 +1,4 @@
-//! Integration tests of the simulator for outside programs.
+//! Tests of the history checker, and of the runner of Maelstrom's workloads.
 
 mod history;
 mod maelstrom;
-mod search;

@@ -28,42 +28,7 @@ fn streams() -> Vec<(Vec<u8>, Vec<&'static str>)> {
                 "HTTP/2 DATA (end of stream 3)",
             ],
         ),
-        #[cfg(feature = "engine")]
-        (
-            peer_stream(),
-            vec![
-                "peer handshake from node 1 in group 4",
-                "appended @17 (term 3) in group 4",
-                "peer message",
-            ],
-        ),
     ]
-}
-
-#[cfg(feature = "engine")]
-fn peer_stream() -> Vec<u8> {
-    use holdfast_replica::{Message, wire};
-    let hello = wire::Hello {
-        cluster: 9,
-        from: 1,
-        to: 2,
-        data_id: 5,
-        group: 4,
-        directory_id: 0,
-        expected: 0,
-        seen: None,
-    };
-    let message = holdfast_raft::Message {
-        from: 1,
-        to: 2,
-        term: 3,
-        body: holdfast_raft::Body::Appended { matched: 17 },
-    };
-    let mut bytes = Vec::new();
-    hello.encode(&mut bytes);
-    wire::encode(&Message::Raft(message), &mut bytes);
-    wire::encode(&"gossip", &mut bytes);
-    bytes
 }
 
 fn split<'a>(mut bytes: &'a [u8], rng: &mut SeededRng) -> Vec<&'a [u8]> {

@@ -1,13 +1,13 @@
 //! The simpler variants of a plan that shrinking tries.
 
 use crate::plan::{
-    Action, Fault, FaultKind, FaultPlan, NetworkProfile, NodeFilter, PacketOrder, Plan, Target,
-    Trigger, usual_drift_bound,
+    Action, Fault, FaultKind, NetworkProfile, NodeFilter, PacketOrder, Plan, Target, Trigger,
+    usual_drift_bound,
 };
 use std::collections::BTreeSet;
 
 /// The changes that make the network, disks and clocks more reliable.
-pub(super) const SIMPLIFICATIONS: [fn(&mut FaultPlan); 11] = [
+pub(super) const SIMPLIFICATIONS: [fn(&mut Plan); 11] = [
     |plan| plan.network = NetworkProfile::default(),
     |plan| plan.disk = Default::default(),
     |plan| plan.clocks.fill(Default::default()),
@@ -86,7 +86,7 @@ pub(super) fn without_faults(plan: &Plan) -> Plan {
 }
 
 /// Returns the largest drift of any clock. Nodes configured with a lower bound would fail without a bug.
-fn max_drift(plan: &FaultPlan) -> u32 {
+fn max_drift(plan: &Plan) -> u32 {
     let of_faults = plan.faults.iter().filter_map(|fault| match fault.kind {
         FaultKind::ClockDrift { drift_ppm, .. } => Some(drift_ppm),
         _ => None,
@@ -148,8 +148,8 @@ fn targets_mut(kind: &mut FaultKind) -> Vec<&mut Vec<Target>> {
         | FaultKind::LoseDisk { targets, .. }
         | FaultKind::ClockStep { targets, .. }
         | FaultKind::ClockDrift { targets, .. } => vec![targets],
-        FaultKind::Ambush { .. } | FaultKind::LateNews | FaultKind::CutCandidates { .. } => {
-            Vec::new()
-        }
+        FaultKind::Ambush { .. }
+        | FaultKind::WithholdNewTerms
+        | FaultKind::CutCandidates { .. } => Vec::new(),
     }
 }

@@ -4,7 +4,7 @@ mod edits;
 #[cfg(test)]
 mod tests;
 
-use super::{FaultPlan, Plan, SwarmOption};
+use super::{Plan, SwarmOption};
 use edits::{SIMPLIFICATIONS, among, fewer_targets, merged, shorter_chains, without_faults};
 use holdfast_record::{Lane, PlannedCall};
 use std::collections::BTreeSet;
@@ -60,36 +60,19 @@ const UNITS_NS: [u64; 4] = [100_000_000, 10_000_000, 1_000_000, 1_000];
 
 /// Runs plans in any order. Returns the index of the first one that fails in the same way as the original, and its
 /// failure time in simulated nanoseconds. Returns `None` if none fails or time runs out.
-pub type PlanTrial<'a> = dyn FnMut(&[Plan]) -> Option<(usize, u64)> + 'a;
-
-/// A [`PlanTrial`] for plans without events.
-pub type Trial<'a> = dyn FnMut(&[FaultPlan]) -> Option<(usize, u64)> + 'a;
-
-/// Like [`shrink_plan`], for a plan without events.
-pub fn shrink(
-    plan: &FaultPlan,
-    calls: &[PlannedCall],
-    failed_at: u64,
-    trial: &mut Trial,
-) -> FaultPlan {
-    let mut trial = |plans: &[Plan]| {
-        let bases: Vec<FaultPlan> = plans.iter().map(|plan| plan.base.clone()).collect();
-        trial(&bases)
-    };
-    shrink_plan(&plan.clone().into(), calls, failed_at, &|| true, &mut trial).base
-}
+pub type Trial<'a> = dyn FnMut(&[Plan]) -> Option<(usize, u64)> + 'a;
 
 /// Shrinks a plan that violates a property after `failed_at` nanoseconds: fewer faults, nodes and calls, a more
 /// reliable network and disks, and less time. `calls` lists the client calls of its run, and is empty if plans cannot
 /// specify calls. Shrinking stops once `has_time` returns false.
 ///
 /// The result is deterministic for the same trial results.
-pub fn shrink_plan(
+pub fn shrink(
     plan: &Plan,
     calls: &[PlannedCall],
     failed_at: u64,
     has_time: &dyn Fn() -> bool,
-    trial: &mut PlanTrial,
+    trial: &mut Trial,
 ) -> Plan {
     let mut shrinker = Shrinker {
         plan: plan.clone(),
@@ -156,7 +139,7 @@ struct Shrinker<'a, 'b> {
     /// The number of restarts so far, which selects the order of removal.
     restarts: usize,
     has_time: &'a dyn Fn() -> bool,
-    trial: &'a mut PlanTrial<'b>,
+    trial: &'a mut Trial<'b>,
 }
 
 impl Shrinker<'_, '_> {
@@ -240,8 +223,10 @@ impl Shrinker<'_, '_> {
         for plan in plans {
             // Changing only the seed offset does not shrink the plan.
             let step = u32::from(plan != self.plan);
-            let offset = |variant| plan.luck.wrapping_add(variant * step);
-            all.extend((0..schedules).map(|variant| plan.with(|plan| plan.luck = offset(variant))));
+            let offset = |variant| plan.seed_offset.wrapping_add(variant * step);
+            all.extend(
+                (0..schedules).map(|variant| plan.with(|plan| plan.seed_offset = offset(variant))),
+            );
         }
         self.attempt(all).map(|index| index / schedules as usize)
     }
@@ -294,7 +279,7 @@ impl Shrinker<'_, '_> {
     /// fastest and the least sensitive to timing.
     fn remove_all_faults(&mut self) {
         let fault_free = without_faults(&self.plan);
-        let single_node = among(&fault_free, fault_free.spares + 1);
+        let single_node = among(&fault_free, fault_free.joining_nodes + 1);
         let with_events = fault_free.with(|plan| plan.events.clone_from(&self.plan.events));
         self.attempt(vec![single_node, fault_free, with_events]);
     }
@@ -389,7 +374,7 @@ impl Shrinker<'_, '_> {
         for option in [SwarmOption::ShortValues, SwarmOption::NoHandovers] {
             if self.plan.calls.is_some() && !self.plan.has(option) {
                 let mut plan = self.plan.clone();
-                plan.twists.push(option);
+                plan.swarm_options.push(option);
                 self.attempt_with(schedules.max(2), vec![plan]);
             }
         }
@@ -399,21 +384,21 @@ impl Shrinker<'_, '_> {
             SwarmOption::OddRequests,
         ] {
             let mut plan = self.plan.clone();
-            plan.twists.retain(|other| *other != option);
+            plan.swarm_options.retain(|other| *other != option);
             self.attempt(vec![plan]);
         }
     }
 
     fn leave_out_nodes(&mut self, schedules: u32) {
-        let min_nodes = self.plan.spares + 1;
+        let min_nodes = self.plan.joining_nodes + 1;
         let sizes = min_nodes..self.plan.nodes;
         let step = sizes.len().div_ceil(WIDTH).max(1);
         let plans = sizes.step_by(step);
         let plans = plans.map(|nodes| among(&self.plan, nodes)).collect();
         self.attempt_with(schedules.max(EFFORTS[1].schedules), plans);
-        if self.plan.spares > 0 {
-            let members = self.plan.nodes - self.plan.spares;
-            let plan = among(&self.plan, members).with(|plan| plan.spares = 0);
+        if self.plan.joining_nodes > 0 {
+            let members = self.plan.nodes - self.plan.joining_nodes;
+            let plan = among(&self.plan, members).with(|plan| plan.joining_nodes = 0);
             self.attempt(vec![plan]);
         }
     }
@@ -437,8 +422,8 @@ impl Shrinker<'_, '_> {
         for index in 0..self.plan.faults.len() {
             let shorter = |part: u64| {
                 let mut plan = self.plan.clone();
-                let fault = &mut plan.base.faults[index];
-                let lasts = fault.ends(plan.base.horizon_ns) - fault.at_ns;
+                let fault = &mut plan.faults[index];
+                let lasts = fault.ends(plan.horizon_ns) - fault.at_ns;
                 fault.until_ns = fault
                     .kind
                     .lasts()

@@ -5,7 +5,7 @@ use std::cell::Cell;
 const SECOND: u64 = 1_000_000_000;
 
 /// Fails if the leader is killed and another node loses power later, with two certain calls in between.
-fn fails(plan: &FaultPlan) -> Option<u64> {
+fn fails(plan: &Plan) -> Option<u64> {
     let killed = plan.faults.iter().find(|fault| {
         matches!(&fault.kind, FaultKind::Kill { targets } if targets.contains(&Target::Leader))
     })?;
@@ -40,16 +40,16 @@ fn large_plan_shrinks_to_two_faults_and_two_calls() {
             number: n / 3,
         })
         .collect();
-    let full = |seed| FaultPlan {
+    let full = |seed| Plan {
         calls: Some(calls.clone()),
-        ..FaultPlan::draw(seed, &menu)
+        ..Plan::draw(seed, &menu)
     };
     let (plan, at) = (0..)
         .map(full)
         .find_map(|plan| fails(&plan).map(|at| (plan, at)))
         .expect("some seed does");
     let mut runs = 0;
-    let small = shrink(&plan, &[], at, &mut |plans| {
+    let small = shrink(&plan, &[], at, &|| true, &mut |plans| {
         runs += plans.len();
         let mut ends = plans.iter().map(fails).enumerate();
         ends.find_map(|(index, at)| Some((index, at?)))
@@ -65,14 +65,14 @@ fn large_plan_shrinks_to_two_faults_and_two_calls() {
     assert!(small.horizon_ns < SECOND, "{small:?}");
     let json = small.to_short_json();
     assert!(json.lines().count() < 30, "{json}");
-    assert_eq!(FaultPlan::from_json("small", &json).ok(), Some(small));
+    assert_eq!(Plan::from_json("small", &json).ok(), Some(small));
     assert!(runs < 1_500, "{runs}");
 }
 
 /// Shrinks a plan whose run fails at its end whenever `fails` returns true.
-fn shrunk(plan: &FaultPlan, fails: impl Fn(&FaultPlan) -> bool) -> FaultPlan {
+fn shrunk(plan: &Plan, fails: impl Fn(&Plan) -> bool) -> Plan {
     assert!(fails(plan));
-    shrink(plan, &[], plan.horizon_ns, &mut |plans| {
+    shrink(plan, &[], plan.horizon_ns, &|| true, &mut |plans| {
         let index = plans.iter().position(&fails)?;
         Some((index, plans[index].horizon_ns))
     })
@@ -85,7 +85,7 @@ fn shrinker_restart_finds_the_smaller_of_two_failing_subsets() {
         client: 0,
         number,
     };
-    let mut plan = FaultPlan::quiet("story", 7, 1, SECOND);
+    let mut plan = Plan::quiet("story", 7, 1, SECOND);
     plan.calls = Some((0..80).map(call).collect());
     let small = shrunk(&plan, |plan| {
         let has = |number| {
@@ -101,7 +101,7 @@ fn shrinker_restart_finds_the_smaller_of_two_failing_subsets() {
 
 #[test]
 fn simultaneous_power_cuts_become_one_fault() {
-    let mut plan = FaultPlan::quiet("story", 7, 7, 10 * SECOND);
+    let mut plan = Plan::quiet("story", 7, 7, 10 * SECOND);
     for node in 0..7 {
         let targets = vec![Target::Node(node)];
         let until = u64::from(2 + node) * SECOND;
@@ -116,9 +116,9 @@ fn simultaneous_power_cuts_become_one_fault() {
 
 #[test]
 fn no_candidate_is_tried_after_the_timeout() {
-    let plan: Plan = FaultPlan::draw(7, &Menu::new("story")).into();
+    let plan: Plan = Plan::draw(7, &Menu::new("story"));
     let batches = Cell::new(0);
-    shrink_plan(&plan, &[], 5, &|| batches.get() < 3, &mut |_| {
+    shrink(&plan, &[], 5, &|| batches.get() < 3, &mut |_| {
         batches.set(batches.get() + 1);
         None
     });
@@ -127,6 +127,6 @@ fn no_candidate_is_tried_after_the_timeout() {
 
 #[test]
 fn plan_is_unchanged_when_no_candidate_fails() {
-    let plan = FaultPlan::draw(7, &Menu::new("story"));
-    assert_eq!(shrink(&plan, &[], 5, &mut |_| None), plan);
+    let plan = Plan::draw(7, &Menu::new("story"));
+    assert_eq!(shrink(&plan, &[], 5, &|| true, &mut |_| None), plan);
 }

@@ -18,7 +18,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const SECOND_NS: u64 = 1_000_000_000;
 
 fn plan(events: impl IntoIterator<Item = (u64, Action)>) -> Plan {
-    let mut plan = Plan::from(FaultPlan::quiet("events", 1, 1, 10 * SECOND_NS));
+    let mut plan = Plan::quiet("events", 1, 1, 10 * SECOND_NS);
     for (second, action) in events {
         plan.add_event(second * SECOND_NS + SECOND_NS / 2, action);
     }
@@ -30,30 +30,26 @@ fn successes<F>(plan: Plan, work: fn(Host) -> F) -> Vec<u64>
 where
     F: Future<Output = bool> + Send + 'static,
 {
-    let ended = simulate(
-        Settings::new(plan.base.clone(), 0),
-        move |world| async move {
-            world.schedule(&plan.events);
-            let seconds = Arc::new(Mutex::new(Vec::new()));
-            let outside = world.clone();
-            let noted = seconds.clone();
-            world.machine("node", move |host| {
-                let world = outside.clone();
-                let noted = noted.clone();
-                async move {
-                    loop {
-                        let next = Duration::from_secs(world.now().as_secs() + 1);
-                        world.sleep_until(next).await;
-                        if work(host.clone()).await {
-                            noted.lock().unwrap().push(world.now().as_secs());
-                        }
+    let ended = simulate(Settings::new(plan, 0), move |world| async move {
+        let seconds = Arc::new(Mutex::new(Vec::new()));
+        let outside = world.clone();
+        let noted = seconds.clone();
+        world.machine("node", move |host| {
+            let world = outside.clone();
+            let noted = noted.clone();
+            async move {
+                loop {
+                    let next = Duration::from_secs(world.now().as_secs() + 1);
+                    world.sleep_until(next).await;
+                    if work(host.clone()).await {
+                        noted.lock().unwrap().push(world.now().as_secs());
                     }
                 }
-            });
-            world.sleep_until(world.horizon() + SECOND * 3 / 2).await;
-            seconds.lock().unwrap().clone()
-        },
-    );
+            }
+        });
+        world.sleep_until(world.horizon() + SECOND * 3 / 2).await;
+        seconds.lock().unwrap().clone()
+    });
     ended.output.unwrap()
 }
 
@@ -180,11 +176,10 @@ fn slow_tasks_wake_up_late_until_the_safety_phase_ends() {
 
 #[test]
 fn clients_prefer_a_node_just_after_its_restart() {
-    let mut plan = Plan::from(FaultPlan::quiet("events", 1, 3, 10 * SECOND_NS));
+    let mut plan = Plan::quiet("events", 1, 3, 10 * SECOND_NS);
     plan.add_event(0, Action::ProbeRestarts);
-    let settings = Settings::new(plan.base.clone(), 0);
+    let settings = Settings::new(plan, 0);
     let ended = simulate(settings, |world| async move {
-        world.schedule(&plan.events);
         for name in ["a", "b", "c"] {
             world.machine(name, |_| std::future::pending());
         }
@@ -202,7 +197,7 @@ fn clients_prefer_a_node_just_after_its_restart() {
 
 #[test]
 fn a_plan_selects_steps_without_changing_them() {
-    let run = |plan: FaultPlan| {
+    let run = |plan: Plan| {
         let mut settings = Settings::new(plan, 1);
         settings.timeline = true;
         let ended = simulate(settings, |world| async move {
@@ -222,7 +217,7 @@ fn a_plan_selects_steps_without_changing_them() {
         let calls: Vec<_> = timeline.events.into_iter().filter(is_call).collect();
         (calls, timeline.calls)
     };
-    let mut plan = plan([]).base;
+    let mut plan = plan([]);
     let (all, calls) = run(plan.clone());
     assert!(all.len() >= 10);
 

@@ -5,11 +5,9 @@ mod datagrams;
 mod determinism;
 mod disks;
 mod events;
-mod http;
 mod machines;
 mod outcomes;
 mod plans;
-mod politeness;
 mod processes;
 mod speed;
 mod streams;
@@ -20,7 +18,7 @@ use holdfast_host::{Host, Stream};
 use holdfast_sim::{
     full::{Ended, Settings, World, run},
     link::Disturbance,
-    plan::{FaultPlan, PacketOrder},
+    plan::{PacketOrder, Plan},
 };
 use std::{
     future::Future,
@@ -104,7 +102,7 @@ fn heal(world: &World) {
 
 /// A world of up to four machines on a quiet network, in which nothing happens by itself.
 fn quiet_settings(seed: u64) -> Settings {
-    let mut settings = Settings::new(FaultPlan::quiet("full-lane", seed, 4, HOUR_NS), 0);
+    let mut settings = Settings::new(Plan::quiet("full-lane", seed, 4, HOUR_NS), 0);
     settings.restart_after = None;
     settings
 }

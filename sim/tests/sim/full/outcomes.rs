@@ -13,14 +13,13 @@ use std::{collections::BTreeSet, path::Path, time::Duration};
 const SECOND: u64 = 1_000_000_000;
 
 fn plan(seed: u64) -> Plan {
-    FaultPlan::quiet("outcomes", seed, 3, 10 * SECOND).into()
+    Plan::quiet("outcomes", seed, 3, 10 * SECOND)
 }
 
 /// Runs three machines, of which only the first does anything: it writes a file and sends to the second.
 fn outcomes(plan: Plan) -> Vec<FaultOutcome> {
-    let settings = Settings::new(plan.base.clone(), 0);
+    let settings = Settings::new(plan, 0);
     let ended = simulate(settings, move |world| async move {
-        world.schedule(&plan.events);
         world.machine(&name(0), |host| async move {
             let socket = host
                 .network
@@ -186,10 +185,9 @@ fn overlapping_kills_are_reported_as_partially_effective() {
 
 /// Returns whether a client that is created during a partition is cut off from each side, and the faults on the timeline.
 fn client_links(plan: Plan) -> ([bool; 2], String) {
-    let mut settings = Settings::new(plan.base.clone(), 1);
+    let mut settings = Settings::new(plan, 1);
     settings.timeline = true;
     let ended = simulate(settings, move |world| async move {
-        world.schedule(&plan.events);
         for node in 0..3 {
             world.machine(&name(node), |_| std::future::pending());
         }

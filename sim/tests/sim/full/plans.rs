@@ -22,8 +22,8 @@ const MILLISECOND: Duration = Duration::from_millis(1);
 const SECOND_NS: u64 = 1_000_000_000;
 
 /// Twenty quiet seconds of three machines, but for these faults: when, until when, what.
-fn plan(seed: u64, faults: Vec<(u64, u64, FaultKind)>) -> FaultPlan {
-    let mut plan = FaultPlan::quiet("full-lane", seed, 3, 20 * SECOND_NS);
+fn plan(seed: u64, faults: Vec<(u64, u64, FaultKind)>) -> Plan {
+    let mut plan = Plan::quiet("full-lane", seed, 3, 20 * SECOND_NS);
     plan.faults = faults
         .into_iter()
         .zip(1..)
@@ -34,7 +34,7 @@ fn plan(seed: u64, faults: Vec<(u64, u64, FaultKind)>) -> FaultPlan {
             kind,
         })
         .collect();
-    FaultPlan::from_json("plan", &plan.to_json()).expect("a good plan")
+    Plan::from_json("plan", &plan.to_json()).expect("a good plan")
 }
 
 fn at(node: u32) -> Vec<Target> {
@@ -42,7 +42,7 @@ fn at(node: u32) -> Vec<Target> {
 }
 
 /// Runs a plan over machines that count seconds by their own clocks, and says at which true seconds each counted.
-fn seconds(plan: FaultPlan) -> Vec<Vec<f64>> {
+fn seconds(plan: Plan) -> Vec<Vec<f64>> {
     simulate(Settings::new(plan, 0), |world| async move {
         let ticks = Arc::new(Mutex::new(vec![Vec::new(); 3]));
         for node in 0..3 {
@@ -157,7 +157,7 @@ fn a_step_moves_the_wall_clock() {
 }
 
 /// Who of the first machine's datagrams, one each 100 ms, gets through to whom, by second and receiver.
-fn deliveries(plan: FaultPlan) -> BTreeMap<(u64, u32), u32> {
+fn deliveries(plan: Plan) -> BTreeMap<(u64, u32), u32> {
     simulate(Settings::new(plan, 1), |world| async move {
         let received = Arc::new(Mutex::new(BTreeMap::new()));
         for node in 0..3 {
@@ -434,14 +434,14 @@ async fn requester(outside: World, host: Host) -> u64 {
     responses
 }
 
-pub(super) fn drawn(seed: u64) -> FaultPlan {
+pub(super) fn drawn(seed: u64) -> Plan {
     let mut menu = Menu::new("full-lane");
     menu.node_counts = vec![3];
     menu.horizon_ns = 10 * SECOND_NS;
     menu.liveness_ns = 10 * SECOND_NS;
     // Only a log with checksums can detect what a failed sync leaves behind, and this one has none.
     assert!(!menu.recipes.contains(&Recipe::SyncError));
-    FaultPlan::draw(seed, &menu)
+    Plan::draw(seed, &menu)
 }
 
 #[test]
@@ -490,7 +490,7 @@ fn recording_a_timeline_does_not_change_the_trace() {
         let timeline = watched.timeline.expect("it was asked for");
         let lanes = ["node-0", "node-1", "node-2", "client-0", "client-1"];
         assert_eq!(timeline.lanes, lanes);
-        let plan = FaultPlan::from_json("timeline", &timeline.plan).unwrap();
+        let plan = Plan::from_json("timeline", &timeline.plan).unwrap();
         assert_eq!(plan, drawn(seed));
         let faults = timeline.events.iter();
         let faults = faults.filter(|event| matches!(event, TimelineEvent::Fault { .. }));

@@ -109,8 +109,8 @@ fn sleeps(sleepers: u64, rounds: u64) -> u64 {
 /// What five replicas do under a hundred writes a second, without the replicas: a leader syncs and sends each write
 /// over a stream to four followers, who sync and confirm; every 50 ms it sends them a heartbeat; two clients write
 /// over streams of their own. Says how many writes were answered.
-fn replication(seconds: u64, profile: impl FnOnce(&mut FaultPlan)) -> u64 {
-    let mut plan = FaultPlan::quiet("speed", 1, 5, seconds * 1_000_000_000);
+fn replication(seconds: u64, profile: impl FnOnce(&mut Plan)) -> u64 {
+    let mut plan = Plan::quiet("speed", 1, 5, seconds * 1_000_000_000);
     plan.liveness_ns = 2_000_000_000;
     profile(&mut plan);
     let settings = Settings::new(plan, 2);

@@ -3,7 +3,7 @@
 use holdfast_record::TimelineEvent;
 use holdfast_sim::{
     full::{self, Ended, Settings},
-    plan::FaultPlan,
+    plan::Plan,
 };
 use std::{
     future::pending,
@@ -19,7 +19,7 @@ use tracing_subscriber::{
 };
 
 fn settings(timeline: bool) -> Settings {
-    let plan = FaultPlan::quiet("timelines", 7, 1, 1_000_000_000);
+    let plan = Plan::quiet("timelines", 7, 1, 1_000_000_000);
     Settings {
         timeline,
         ..Settings::new(plan, 2)

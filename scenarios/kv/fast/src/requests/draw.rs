@@ -1,9 +1,6 @@
 //! Generates requests with boundary values for keys, values, limits and revisions.
 
-use super::{
-    super::{settings::Chosen, workload::Lengths},
-    Position, Request,
-};
+use super::{super::workload::Lengths, Position, Request};
 use bytes::Bytes;
 use holdfast_kv_core::{
     Compare, CompareWith, Comparison, Delete, KeyRange, KvCommand, Put, RangeRead, Step, Txn,
@@ -11,8 +8,9 @@ use holdfast_kv_core::{
 use holdfast_replica::MAX_CACHED_OUTCOME;
 use holdfast_sim::{
     draw::{Domain, SeededRng},
-    plan::FaultPlan,
+    plan::Plan,
 };
+use holdfast_worker::settings::Chosen;
 
 /// Keys that are prefixes and successors of each other, with bytes that commonly expose ordering bugs.
 const KEYS: [&[u8]; 10] = [
@@ -56,7 +54,7 @@ enum Kind {
 }
 
 impl RequestMix {
-    pub fn new(plan: &FaultPlan, chosen: &Chosen) -> Self {
+    pub fn new(plan: &Plan, chosen: &Chosen) -> Self {
         let mut rng = SeededRng::new(plan.seed, Domain::Workload, MIX);
         // Each client must write and read after the last fault.
         let mut kinds = [Kind::Put, Kind::Range].repeat(8);

@@ -7,7 +7,8 @@
 mod draw;
 mod words;
 
-use super::{settings::Chosen, workload};
+use super::workload;
+use crate::replicas::Workload;
 use bytes::Bytes;
 use draw::{RequestGenerator, RequestMix};
 use holdfast_kv_core::{
@@ -19,9 +20,9 @@ use holdfast_replica::{Consistency, Envelope, Outcome, Target};
 use holdfast_sim::{
     check::Violation,
     draw::{Domain, SeededRng},
-    fast::Workload,
-    plan::FaultPlan,
+    plan::Plan,
 };
+use holdfast_worker::settings::Chosen;
 use std::collections::BTreeMap;
 
 /// A client request.
@@ -82,7 +83,7 @@ pub struct Requests {
 }
 
 impl Requests {
-    pub fn new(plan: &FaultPlan, chosen: &Chosen, mean_pause: u64) -> Self {
+    pub fn new(plan: &Plan, chosen: &Chosen, mean_pause: u64) -> Self {
         let client = |number: u32| {
             let mut rng = SeededRng::new(plan.seed, Domain::Workload, number.into());
             Client {
@@ -126,7 +127,7 @@ impl Requests {
             .ever_at(requested)
             .filter(|_| requested <= at.newest);
         let map = map.ok_or(KvError::Future {
-            asked: requested,
+            requested,
             revision: at.newest,
         })?;
         Ok(limited(in_range(map, keys), limit))
@@ -196,7 +197,7 @@ impl Position {
     fn keeps(self, requested: u64) -> Result<(), KvError> {
         if requested < self.oldest {
             Err(KvError::Compacted {
-                asked: requested,
+                requested,
                 compact_revision: self.oldest,
             })
         } else {

@@ -160,6 +160,6 @@ fn outcome(outcome: &KvOutcome) -> String {
         KvOutcome::Compact {
             compact_revision, ..
         } => format!("oldest is rev {compact_revision}"),
-        KvOutcome::Refused { error, .. } => format!("refused: {error}"),
+        KvOutcome::Rejected { error, .. } => format!("refused: {error}"),
     }
 }

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::Catalog;
 use holdfast_record::{Lane, SeedRecord, Timeline};
-use holdfast_sim::plan::{FaultPlan, NetworkProfile, Plan};
+use holdfast_sim::plan::{NetworkProfile, Plan};
 use serde::Serialize;
 use server::{Request, Response};
 use std::{
@@ -67,9 +67,9 @@ pub fn explore(
         (Some(plan), ..) | (None, None, Some(plan)) => plan,
         (None, Some(seed), _) => of_seed(seed)?,
         _ if args.scenario == RAFT => {
-            let mut plan = FaultPlan::quiet(RAFT, 0, NODES, LASTS_NS);
+            let mut plan = Plan::quiet(RAFT, 0, NODES, LASTS_NS);
             (plan.lane, plan.liveness_ns) = (lane, 0);
-            plan.into()
+            plan
         }
         // The first seed with several nodes has the size and duration that the workload needs.
         _ => {

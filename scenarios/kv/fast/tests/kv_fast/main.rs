@@ -1,0 +1,4 @@
+//! Tests of the Raft fast lane and its checker.
+
+mod raft_checker;
+mod replicas;
