@@ -9,28 +9,22 @@
 pub mod auth;
 pub mod budget;
 pub mod client;
-mod compat;
 mod observability;
 mod operation;
 mod protocol;
 mod server;
 mod service;
 
-pub use observability::{audit, metrics};
+pub use observability::{admin_trail, audit, metrics, telemetry};
 pub use operation::{backend, call, openapi, show, table, typed};
-pub use protocol::{conditional, idempotency, page, session, time, units};
+pub use protocol::{conditional, idempotency, page, session};
 pub use server::{events, grpc, rate};
-pub use service::{lifecycle, records};
+pub use service::{launch, lifecycle, records};
 
 pub use auth::scope::{Grant, Grants, Scope, UnknownScope};
-pub use compat::*;
-pub use holdfast_http::rt::{HostExecutor, HostIo, HostTimer};
-pub use holdfast_secrets::api_key::{
-    ApiKey, KeyHash, KeyId, MalformedHash, MalformedId, MalformedKey,
-};
 pub use operation::{
     backend::{Backend, Limits, Parts},
-    begin::{Begin, Planted},
+    begin::Begin,
     dispatcher::Dispatcher,
     router::Router,
     table::PathValues,
@@ -47,6 +41,7 @@ pub use protocol::{
 };
 pub use server::{
     HttpLimits, Server, ServerStats,
+    allowed_hosts::AllowedHosts,
     body::{BrokenOff, ReplyBody, Talk},
     handler::Handler,
     listeners::{Listener, Listeners},
@@ -56,17 +51,11 @@ pub use server::{
         Socket,
         upgrade::{SocketAuthentication, is_requested as wants_socket},
     },
-    tls::{Acceptor, TlsAcceptor, TlsConnector, TlsError},
+    tls::{Acceptor, ClientName, TlsAcceptor, TlsConnector},
     upload::Upload,
 };
 pub use service::{
+    config_error::ConfigError,
     disk_group::DiskGroup,
     late_group::{GroupCreator, LateGroup},
 };
-
-#[doc(hidden)]
-pub use observability::{admin_trail, telemetry};
-#[doc(hidden)]
-pub use server::{allowed_hosts::AllowedHosts, tls::ClientName};
-#[doc(hidden)]
-pub use service::launch;

@@ -6,13 +6,14 @@ use crate::os::{
     stop_signal,
 };
 use clap::Args;
-use holdfast_api::{ProblemKind, units::format_bytes};
+use holdfast_api::ProblemKind;
 use holdfast_client::{BackupQuery, BackupSink, ClientError, wire::Consistency};
 use holdfast_cluster::backup::{AGE_MAGIC, Encryption, Head, MAGIC, Recipients};
 use holdfast_host::{
     Host,
     race::{First, first},
 };
+use holdfast_units::format_bytes;
 use std::{
     io::{self, IsTerminal, Write},
     path::PathBuf,

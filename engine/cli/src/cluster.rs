@@ -154,7 +154,11 @@ async fn execute(host: &Host, cluster: Cluster, connection: &Connection) -> Resu
     let reply = wait(host, &client, reply, is_removal, connection).await;
     print(connection, &reply)?;
     if reply.changing {
-        for member in reply.members.iter().filter(|m| m.answers == Some(false)) {
+        for member in reply
+            .members
+            .iter()
+            .filter(|m| m.is_responsive == Some(false))
+        {
             eprintln!("node {} is unreachable at {}", member.node, member.address);
         }
         eprintln!("change in progress; check it with `engine cluster status`");
@@ -208,7 +212,9 @@ fn add_progress(reply: &mut ClusterReply, overview: &Overview) {
         member.behind = replicas()
             .filter_map(|replica| replica.behind)
             .reduce(u64::saturating_add);
-        member.answers = queried.map(|other| other.is_reachable).or(member.answers);
+        member.is_responsive = queried
+            .map(|other| other.is_reachable)
+            .or(member.is_responsive);
     }
 }
 
@@ -292,7 +298,10 @@ async fn wait(
     let mut next_report = host.now().saturating_add(PROGRESS_DELAY);
     while reply.changing && host.now() < until {
         if host.now() >= next_report {
-            let silent = reply.members.iter().filter(|m| m.answers == Some(false));
+            let silent = reply
+                .members
+                .iter()
+                .filter(|m| m.is_responsive == Some(false));
             let silent: Vec<String> = silent.map(|m| format!("node {}", m.node)).collect();
             if silent.is_empty() {
                 eprintln!("accepted; waiting for the members to catch up");
@@ -323,7 +332,7 @@ fn print(connection: &Connection, reply: &ClusterReply) -> Result<(), Failure> {
     writeln!(out, "NODE  ROLE     ADDRESS                LAG     STATE")?;
     for member in &reply.members {
         let behind = member.behind.map_or("-".to_owned(), |b| b.to_string());
-        let state = match (Some(member.node) == reply.leader, member.answers) {
+        let state = match (Some(member.node) == reply.leader, member.is_responsive) {
             (true, Some(false)) => "leader, unreachable",
             (true, _) => "leader",
             (_, Some(true)) => "reachable",
@@ -336,7 +345,10 @@ fn print(connection: &Connection, reply: &ClusterReply) -> Result<(), Failure> {
         );
         writeln!(out, "{}", line.trim_end())?;
     }
-    let is_incomplete = reply.members.iter().any(|member| member.answers.is_none());
+    let is_incomplete = reply
+        .members
+        .iter()
+        .any(|member| member.is_responsive.is_none());
     if let Some(leader) = reply
         .leader
         .filter(|leader| *leader != reply.node && is_incomplete)

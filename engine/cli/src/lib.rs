@@ -4,7 +4,6 @@
 
 pub mod backup;
 pub mod cluster;
-mod compat;
 pub mod operations;
 pub mod os;
 pub mod progress;
@@ -17,11 +16,13 @@ pub mod verify;
 use crate::os::{environment, without_parents};
 use clap::{Args, ValueEnum};
 use holdfast_api::{
-    ApiKey, MalformedKey, ProblemKind, TlsConnector,
+    ProblemKind, TlsConnector,
     client::{TlsMismatch, check_endpoint},
 };
 use holdfast_client::{Client, ClientConfig, ClientError, Retry};
 use holdfast_host::{Disk, Host, read_file};
+use holdfast_secrets::api_key::{ApiKey, MalformedKey};
+use holdfast_text::{Charset, decode_lossy};
 use std::{
     io::{self, Write},
     path::{Path, PathBuf},
@@ -68,7 +69,7 @@ pub struct Connection {
     endpoints: Vec<String>,
     /// Time to keep retrying, such as 5s [default: 15s]
     #[arg(long, value_name = "DURATION", global = true,
-          value_parser = holdfast_api::units::parse_duration)]
+          value_parser = holdfast_units::parse_duration)]
     pub timeout: Option<Duration>,
     /// File containing the API key to send to nodes [default: the key in the environment variable HOLDFAST_API_KEY]
     #[arg(long, value_name = "FILE", global = true)]
@@ -189,7 +190,7 @@ impl Connection {
         let (whence, text) = match &self.api_key_file {
             Some(file) => {
                 let bytes = read_credential(host, file).await?;
-                let text = String::from_utf8_lossy(&bytes).into_owned();
+                let text = decode_lossy(&bytes, Charset::Utf8).text.into_owned();
                 (file.display().to_string(), text)
             }
             None => match environment(API_KEY_VARIABLE) {
@@ -198,8 +199,7 @@ impl Connection {
             },
         };
         // The file may contain the whole output of `engine keys`.
-        let mut words =
-            text.split(|letter: char| letter.is_whitespace() || "\"\u{feff}".contains(letter));
+        let mut words = text.split(|letter: char| letter.is_whitespace() || letter == '"');
         let key = words.find(|word| word.starts_with(ApiKey::PREFIX));
         let key = key.unwrap_or_else(|| text.trim()).parse();
         key.map(Some)
@@ -276,7 +276,7 @@ pub fn finish(result: Result<(), Failure>) -> ExitCode {
         Err(Failure::Credential(message) | Failure::Invalid(message)) => (message, 2),
         Err(Failure::Client(error)) => {
             let code = match &error {
-                ClientError::Refused(_) => 1,
+                ClientError::Rejected(_) => 1,
                 ClientError::Unreachable { .. } => UNREACHABLE,
                 ClientError::Unknown(_) => UNKNOWN,
             };

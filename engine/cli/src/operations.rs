@@ -6,10 +6,11 @@ use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use holdfast_api::{
     Grant, Scope, UnknownScope, parse_rfc3339,
     show::items,
-    table::{Operation, Path, Service, Types, Verb, scopes},
+    table::{Operation, Path, Routes, Types, Verb, scopes},
 };
 use holdfast_client::ClientError;
 use holdfast_host::Host;
+use holdfast_text::Charset;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 use std::{
@@ -56,7 +57,7 @@ struct CommandSpec {
     verb: Verb,
 }
 
-fn command_specs(service: &'static Service) -> impl Iterator<Item = CommandSpec> {
+fn command_specs(service: &'static Routes) -> impl Iterator<Item = CommandSpec> {
     let paths = service.paths.iter();
     let all = paths.flat_map(|path| {
         path.operations
@@ -75,7 +76,7 @@ fn command_specs(service: &'static Service) -> impl Iterator<Item = CommandSpec>
 }
 
 /// Adds the commands of all services.
-pub fn with_operations(mut command: Command, services: &[&'static Service]) -> Command {
+pub fn with_operations(mut command: Command, services: &[&'static Routes]) -> Command {
     let scopes = scopes(services);
     for service in services {
         let mut verbs = command_specs(service)
@@ -118,7 +119,7 @@ fn with_synonyms(group: Command) -> Command {
 ///
 /// # Errors
 /// Returns a message if the request is invalid.
-pub fn given(matches: &ArgMatches, services: &[&'static Service]) -> Option<Result<Given, String>> {
+pub fn given(matches: &ArgMatches, services: &[&'static Routes]) -> Option<Result<Given, String>> {
     let (group, matches) = matches.subcommand()?;
     let (name, matches) = matches.subcommand()?;
     let service = services.iter().find(|service| service.name == group)?;
@@ -150,7 +151,7 @@ pub fn given(matches: &ArgMatches, services: &[&'static Service]) -> Option<Resu
 }
 
 /// Returns the flags of a service's command, for a hand-written command that takes the same request.
-pub fn flags_of(service: &'static Service, verb: &str, without: &[&str]) -> Vec<Flag> {
+pub fn flags_of(service: &'static Routes, verb: &str, without: &[&str]) -> Vec<Flag> {
     let operation = command_specs(service).find(|candidate| candidate.verb.name == verb);
     let all = operation
         .expect("the service has this command")
@@ -198,21 +199,19 @@ fn read_input(
         let mut bytes = Vec::new();
         let read = io::stdin().lock().read_to_end(&mut bytes);
         read.map_err(ArgumentError::Stdin)?;
-        let value = match (&members[*member], String::from_utf8(bytes)) {
-            (Value::Array(_), Ok(text)) => {
-                let text = text.trim_start_matches('\u{feff}');
-                let documents = serde_json::Deserializer::from_str(text).into_iter::<Value>();
-                let documents: Result<Vec<Value>, _> = documents.collect();
-                let documents = documents.map_err(ArgumentError::StdinJson)?;
-                flatten_items(documents, member).into()
-            }
-            (_, Ok(text)) => text.into(),
-            (Value::Array(_), Err(_)) => return Err(ArgumentError::StdinNotUtf8),
+        let value = if members[*member].is_array() {
+            let text = holdfast_text::decode(&bytes, Charset::Utf8);
+            let text = text.map_err(|_| ArgumentError::StdinNotUtf8)?;
+            let documents = serde_json::Deserializer::from_str(&text).into_iter::<Value>();
+            let documents: Result<Vec<Value>, _> = documents.collect();
+            let documents = documents.map_err(ArgumentError::StdinJson)?;
+            flatten_items(documents, member).into()
+        } else if let Ok(text) = str::from_utf8(&bytes) {
+            text.into()
+        } else {
             // Requests that accept arbitrary bytes have this field.
-            (_, Err(error)) => {
-                members.insert("is_base64".to_owned(), true.into());
-                BASE64.encode(error.as_bytes()).into()
-            }
+            members.insert("is_base64".to_owned(), true.into());
+            BASE64.encode(&bytes).into()
         };
         members.insert((*member).to_owned(), value);
     }
@@ -321,32 +320,34 @@ impl Argument {
             };
         }
         let choices = choices(item);
-        match (format, kind(item)) {
-            _ if is_map(item) => {
-                let arg = arg.value_name("NAME=VALUE").action(ArgAction::Append);
-                if item["additionalProperties"] == json!({}) {
-                    arg.value_parser(any_pair)
-                } else {
-                    arg.value_parser(pair)
+        if is_map(item) {
+            let arg = arg.value_name("NAME=VALUE").action(ArgAction::Append);
+            if item["additionalProperties"] == json!({}) {
+                arg.value_parser(any_pair)
+            } else {
+                arg.value_parser(pair)
+            }
+        } else if !choices.is_empty() {
+            arg.value_parser(choices)
+        } else {
+            match (format, kind(item)) {
+                ("date-time", _) => arg.value_name("TIME").value_parser(time),
+                ("span", _) => arg.value_name("DURATION"),
+                ("size", _) => arg.value_name("SIZE"),
+                ("file", _) => arg.value_name("FILE"),
+                ("scope", _) => {
+                    let known = scopes.to_vec();
+                    arg.value_name("SCOPE")
+                        .value_parser(move |text: &str| scope(text, &known))
                 }
+                (_, "boolean") => arg.action(ArgAction::SetTrue),
+                (_, "integer") => arg
+                    .value_name("N")
+                    .allow_negative_numbers(true)
+                    .value_parser(value_parser!(i64)),
+                (_, "string") => arg.allow_negative_numbers(true),
+                _ => arg.value_name("JSON").value_parser(document),
             }
-            _ if !choices.is_empty() => arg.value_parser(choices),
-            ("date-time", _) => arg.value_name("TIME").value_parser(time),
-            ("span", _) => arg.value_name("DURATION"),
-            ("size", _) => arg.value_name("SIZE"),
-            ("file", _) => arg.value_name("FILE"),
-            ("scope", _) => {
-                let known = scopes.to_vec();
-                arg.value_name("SCOPE")
-                    .value_parser(move |text: &str| scope(text, &known))
-            }
-            (_, "boolean") => arg.action(ArgAction::SetTrue),
-            (_, "integer") => arg
-                .value_name("N")
-                .allow_negative_numbers(true)
-                .value_parser(value_parser!(i64)),
-            (_, "string") => arg.allow_negative_numbers(true),
-            _ => arg.value_name("JSON").value_parser(document),
         }
     }
 
@@ -364,10 +365,12 @@ impl Argument {
             "string" => self.values_of::<String>(matches),
             _ => self.values_of::<Value>(matches),
         };
-        match is_repeated {
-            true => Ok(Some(values.into())),
-            false if is_map(item) => self.merge(values).map(Some),
-            false => Ok(values.into_iter().next()),
+        if is_repeated {
+            Ok(Some(values.into()))
+        } else if is_map(item) {
+            self.merge(values).map(Some)
+        } else {
+            Ok(values.into_iter().next())
         }
     }
 
@@ -532,11 +535,14 @@ impl Given {
         loop {
             let request = client.ask_at(path.template, operation, self.members.clone());
             let reply: Value = request.await.map_err(|error| self.with_flag_names(error))?;
-            let printed = match items(&reply) {
-                Some(items) if connection.json => items.iter().try_for_each(print_json),
-                _ if connection.json && reply.is_null() => print_json(&self.done()),
-                _ if connection.json => print_json(&reply),
-                _ => table.print(&(types.show)(&reply)),
+            let printed = if !connection.json {
+                table.print(&(types.show)(&reply))
+            } else if let Some(items) = items(&reply) {
+                items.iter().try_for_each(print_json)
+            } else if reply.is_null() {
+                print_json(&self.done())
+            } else {
+                print_json(&reply)
             };
             // Report a failed result even if the output could not be written.
             if let Some(fault) = (types.fault)(&reply) {
@@ -552,7 +558,7 @@ impl Given {
 
     /// Replaces request field names with flag names in an error response.
     fn with_flag_names(&self, error: ClientError) -> ClientError {
-        let ClientError::Refused(mut problem) = error else {
+        let ClientError::Rejected(mut problem) = error else {
             return error;
         };
         for argument in self.operation.arguments() {
@@ -562,7 +568,7 @@ impl Given {
                 problem.detail = problem.detail.replace(&member, &flag);
             }
         }
-        ClientError::Refused(problem)
+        ClientError::Rejected(problem)
     }
 
     /// Returns the JSON printed by a command with an empty response, such as `{"revoked": "…"}`.

@@ -262,10 +262,12 @@ fn print_table(responses: &Responses) -> io::Result<()> {
             leader(group.leader),
             group.commit.to_string(),
             group.applied.to_string(),
-            match group.leader {
-                _ if group.rests => "idle",
-                Some(_) => "active",
-                None => "no leader",
+            if group.rests {
+                "idle"
+            } else if group.leader.is_some() {
+                "active"
+            } else {
+                "no leader"
             }
             .to_owned(),
         ]

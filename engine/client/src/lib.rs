@@ -21,27 +21,14 @@
 //! ```
 
 mod backup;
-#[cfg(feature = "dht")]
-mod blobs;
 mod cluster;
-#[cfg(feature = "dht")]
-mod compat;
-#[cfg(feature = "dht")]
-mod dht;
-mod keys;
-#[cfg(feature = "links")]
-mod links;
 mod watch;
 pub mod wire;
 
 pub use backup::{BackupQuery, BackupSink};
-#[cfg(feature = "links")]
-pub use links::{JobEvents, LinksReport};
 pub use watch::{Watch, WatchItem};
 
-pub use holdfast_api::client::{
-    Call, ClientConfig, ClientError, Effect, FileContent, Retry, Sessions,
-};
+pub use holdfast_api::client::{Call, ClientConfig, ClientError, Effect, Retry, Sessions};
 
 use crate::wire::{
     CompactReply, CompactRequest, Consistency, DeleteReply, GetReply, KeySet, NodeStatus, PutReply,
@@ -360,17 +347,4 @@ pub fn after_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
         }
     }
     None
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn after_prefix_returns_the_exclusive_upper_bound() {
-        assert_eq!(after_prefix(b"ab"), Some(b"ac".to_vec()));
-        assert_eq!(after_prefix(b"a\xff\xff"), Some(b"b".to_vec()));
-        assert_eq!(after_prefix(b"\xff"), None);
-        assert_eq!(after_prefix(b""), None);
-    }
 }

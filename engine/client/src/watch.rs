@@ -127,7 +127,7 @@ impl Watch {
                         "the requested events have been compacted",
                     )
                     .with("compact_revision", compact_revision);
-                    return Err(ClientError::Refused(problem));
+                    return Err(ClientError::Rejected(problem));
                 }
                 WatchLine::Closing { detail } => return Err(ClientError::Unknown(detail)),
             }

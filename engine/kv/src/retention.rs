@@ -1,8 +1,7 @@
 //! The retention policy for old versions. The leader evaluates it and proposes an ordinary compaction, so replicas stay
 //! identical regardless of their settings and versions.
 
-use crate::Kv;
-use holdfast_api::units;
+use holdfast_kv_core::Kv;
 use serde::Deserialize;
 use std::{collections::VecDeque, time::Duration};
 
@@ -19,17 +18,17 @@ pub struct KvSection {
     /// The maximum number of old versions and tombstones to keep.
     pub history_versions: u64,
     /// The maximum total size of old versions and tombstones.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub history_bytes: u64,
     /// The time for which a revision stays readable after the next one is created.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub history_age: Duration,
     /// The total size of current keys at which puts are rejected.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub quota_bytes: u64,
     /// The memory for recent changes and the file cache. The store moves to files once it reaches half this size, and
     /// then stays in files. May differ between members; a change requires a restart.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub memory_bytes: u64,
 }
 
@@ -40,7 +39,7 @@ impl Default for KvSection {
             history_bytes: 32 << 20,
             history_age: Duration::ZERO,
             quota_bytes: 2 << 30,
-            memory_bytes: crate::DEFAULT_MEMORY_BYTES,
+            memory_bytes: holdfast_kv_core::DEFAULT_MEMORY_BYTES,
         }
     }
 }

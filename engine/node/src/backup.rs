@@ -1,11 +1,7 @@
 //! Backups: one file with the data of all services. [`holdfast_cluster::backup`] describes the format.
 
-pub use crate::compat::backup_aliases::*;
-pub use holdfast_cluster::backup::{
-    BackupError, Decoder, Frame, GroupPosition, Head, MAGIC, Target, check,
-};
-
 use crate::services::CATALOG;
+use holdfast_cluster::backup::{BackupError, Head, Target};
 use holdfast_host::Disk;
 use std::path::Path;
 

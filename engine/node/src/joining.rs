@@ -1,17 +1,13 @@
 //! Checks that a launcher needs before it starts a node: whose data a directory holds, and whether the cluster to join
 //! is reachable.
 
-pub use crate::compat::joining::*;
-
-use crate::{
-    config::{ClusterSection, EngineConfig},
-    error::NodeError,
-};
+use crate::config::{ClusterSection, EngineConfig};
 use holdfast_cluster::{
     bootstrap::same_cluster_check, credentials::Credentials, data_dir::Identity, known_peers,
 };
 use holdfast_host::Host;
 use holdfast_replica::meet;
+use holdfast_runtime::LaunchFailure;
 use std::{path::Path, time::Duration};
 
 /// Timeout for a member's response.
@@ -31,7 +27,7 @@ impl Remembered {
     ///
     /// # Errors
     /// If the identity file cannot be read.
-    pub async fn find(host: &Host, data_dir: &Path) -> Result<Option<Remembered>, NodeError> {
+    pub async fn find(host: &Host, data_dir: &Path) -> Result<Option<Remembered>, LaunchFailure> {
         let path = data_dir.to_owned();
         let found = host.blocking(move |disk| Identity::find(disk, &path));
         let Some(identity) = found.await? else {
@@ -54,7 +50,7 @@ pub enum Welcome {
     /// A member of the configured cluster responded.
     Member,
     /// Only nodes of a cluster with a different ID responded, one of them at this address.
-    Stranger(String),
+    OtherCluster(String),
     /// No node responded.
     Nobody,
 }
@@ -63,10 +59,8 @@ pub enum Welcome {
 ///
 /// # Errors
 /// If the certificates or keys cannot be used.
-pub async fn probe_members(host: &Host, config: &EngineConfig) -> Result<Welcome, NodeError> {
-    let host = Credentials::load(host, &config.base(), None)
-        .await?
-        .among_peers();
+pub async fn probe_members(host: &Host, config: &EngineConfig) -> Result<Welcome, LaunchFailure> {
+    let host = Credentials::load(host, &config.base()).await?.among_peers();
     let own_id = config.node.id;
     let is_same_cluster = same_cluster_check(&config.base());
     let mut welcome = Welcome::Nobody;
@@ -75,7 +69,7 @@ pub async fn probe_members(host: &Host, config: &EngineConfig) -> Result<Welcome
         let info = info.await;
         match info {
             Ok(Ok(info)) if is_same_cluster(&info) => return Ok(Welcome::Member),
-            Ok(Ok(_)) => welcome = Welcome::Stranger(address),
+            Ok(Ok(_)) => welcome = Welcome::OtherCluster(address),
             _ => {}
         }
     }

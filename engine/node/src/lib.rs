@@ -1,17 +1,17 @@
 //! The node, which assembles the services into a server.
 //!
 //! [`Node`] combines a data directory, a replica of the key-value store and an HTTP API. The `engine` binary runs one
-//! node on an operating system; the simulator runs many in a simulated world. [`client`] is the API's client, [`api`]
-//! describes the API, and [`wire`] has the JSON types that both use.
+//! node on an operating system; the simulator runs many in a simulated world. [`holdfast_client`] is the API's client,
+//! and `/openapi.json` describes the API.
 //!
 //! # Examples
 //!
 //! Run a single node inside a program, and write a key through its API:
 //!
 //! ```no_run
+//! use holdfast_client::{Client, ClientConfig, Condition, wire::Consistency};
 //! use holdfast_host::tokio_host;
-//! use holdfast_node::client::{Client, ClientConfig, Condition};
-//! use holdfast_node::{Node, config::EngineConfig, wire::Consistency};
+//! use holdfast_node::{Node, config::EngineConfig};
 //! use std::{error::Error, time::Duration};
 //!
 //! #[tokio::main]
@@ -88,51 +88,21 @@
 //! second signal ends it immediately. Killing it at any moment loses no acknowledged write. If storage fails
 //! permanently, the node exits with code 1 rather than risk returning wrong data.
 
-pub mod api;
-/// API keys and their scopes.
-pub mod auth {
-    pub use holdfast_api::{
-        ApiKey, Grant, Grants, KeyHash, KeyId, MalformedHash, MalformedId, MalformedKey, Scope,
-        UnknownScope, auth::*,
-    };
-    pub use holdfast_keys::ReplicatedKeys;
-}
+mod advice;
 pub mod backup;
-/// The node's blobs.
-#[cfg(feature = "blobs")]
-pub mod blobs {
-    pub use holdfast_blobs_server::NodeBlobs;
-}
 mod bridges;
-mod compat;
 pub mod config;
-#[cfg(feature = "dht")]
-pub mod discovery;
 #[cfg(feature = "links")]
 mod embedded;
-mod error;
+#[cfg(feature = "kv")]
 pub mod etcd_flags;
 pub mod joining;
-mod node;
 mod services;
-mod test_hooks;
 
-pub use compat::*;
+pub use advice::{advice, advice_on_storage};
 #[cfg(feature = "links")]
 pub use embedded::Embedded;
 #[cfg(feature = "crawl")]
 pub use embedded::LoneCrawler;
-pub use error::{NodeError, advice_on_storage};
-pub use holdfast_api as http;
-pub use holdfast_api::{audit, metrics};
-pub use holdfast_client::{self as client, wire};
-pub use holdfast_cluster::{
-    Mutant, data_dir,
-    recover::{Alone, RecoverError, data_of, groups_of, recover_alone},
-};
-pub use holdfast_host::race;
-#[cfg(feature = "ledger")]
-pub use holdfast_ledger_service::LedgerTestHooks;
-pub use node::{Node, first_group_settings};
+pub use holdfast_runtime::Node;
 pub use services::{CATALOG, OFFERED, supervised};
-pub use test_hooks::TestHooks;

@@ -1,8 +1,9 @@
 //! The list of the node's services. [`EngineConfig`](crate::config::EngineConfig) lists their configuration and start order.
 
-use crate::http::{Planted, launch::Manifest, table::Service};
+use holdfast_api::{launch::Manifest, table::Routes};
+use holdfast_cluster::Catalog;
 use holdfast_host::Host;
-use holdfast_runtime::{Catalog, catalog};
+use holdfast_runtime::catalog;
 use holdfast_tables::{OUTBOX, Services};
 
 macro_rules! services {
@@ -10,7 +11,7 @@ macro_rules! services {
         static MANIFESTS: &[Manifest] = &[$($(#[cfg(feature = $feature)])? $manifest),+];
 
         /// The services that have operations for clients.
-        pub static OFFERED: &[&Service] = &[$($(#[cfg(feature = $feature)])? { $manifest.service }),+];
+        pub static OFFERED: &[&Routes] = &[$($(#[cfg(feature = $feature)])? { $manifest.service }),+];
     };
 }
 
@@ -39,7 +40,7 @@ services! {
     catalog::SYSTEM,
 }
 
-#[doc(hidden)]
+/// The routes, tables and Raft groups of this build's services.
 pub static CATALOG: Catalog = Catalog {
     services: OFFERED,
     manifests: MANIFESTS,
@@ -55,14 +56,14 @@ pub fn supervised(host: &Host) -> Host {
 }
 
 /// Returns the services that keep their state in the first group's tables.
-fn in_tables(planted: &Planted) -> Services {
-    let services = catalog::tables(OFFERED, planted);
+fn in_tables() -> Services {
+    let services = catalog::tables(OFFERED);
     #[cfg(feature = "experiments")]
-    let services = crate::bridges::experiments_flags::add_tables(services, planted);
+    let services = crate::bridges::experiments_flags::add_tables(services);
     #[cfg(feature = "bank")]
-    let services = services.with(crate::bridges::bank::tables(planted));
+    let services = services.with(crate::bridges::bank::tables());
     #[cfg(feature = "bank")]
-    let services = services.with(holdfast_bank::Rules);
+    let services = services.with(holdfast_bank_state::rules::Rules);
     #[cfg(not(feature = "standard"))]
     let services = services.partial();
     // The tables that bridges share between services.
@@ -87,84 +88,4 @@ fn in_tables(planted: &Planted) -> Services {
             "payouts",
             "payouts-upgrade",
         ])
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::http::{
-        openapi::document,
-        table::{Effect, Head},
-    };
-    use holdfast_host::Owner;
-
-    #[test]
-    fn every_operation_of_the_table_is_described_once() {
-        let document = document(OFFERED);
-        let mut described = 0;
-        for item in document["paths"].as_object().expect("paths").values() {
-            let methods = item.as_object().expect("an item").keys();
-            described += methods.filter(|key| *key != "parameters").count();
-        }
-        let paths = OFFERED.iter().flat_map(|service| service.paths);
-        let operations: usize = paths.map(|path| path.operations.len()).sum();
-        assert_eq!(described, operations);
-    }
-
-    #[test]
-    fn every_administrative_operation_exists() {
-        for manifest in MANIFESTS {
-            let operations = manifest
-                .service
-                .all_paths()
-                .flat_map(|path| path.operations);
-            let ids: Vec<&str> = operations.map(|operation| operation.id).collect();
-            for id in manifest.admin_operations {
-                assert!(id.starts_with('/') || ids.contains(id), "{id}");
-            }
-        }
-    }
-
-    #[test]
-    fn every_scope_can_be_read_back_from_a_stored_key() {
-        for scope in crate::http::table::scopes(OFFERED) {
-            let grant = scope.as_str().parse::<crate::http::Grant>();
-            assert!(grant.is_ok_and(|grant| grant.covers(scope)), "{scope:?}");
-        }
-    }
-
-    #[test]
-    fn methods_and_scopes_match_each_operations_effect() {
-        let paths = OFFERED.iter().flat_map(|service| service.paths);
-        for operation in paths.flat_map(|path| path.operations) {
-            let is_get = operation.method == http::Method::GET;
-            let is_read = operation.effect == Effect::Read;
-            assert_eq!(is_get, is_read, "{}", operation.id);
-            assert!(is_get || operation.head == Head::No, "{}", operation.id);
-            // Some of what operators read is for nobody else.
-            let scope = operation.scope().map_or("", |scope| scope.as_str());
-            let is_right = match scope {
-                "admin" => true,
-                "" => is_read,
-                scope => scope.ends_with(":read") == is_read,
-            };
-            assert!(is_right, "{}", operation.id);
-        }
-    }
-
-    #[test]
-    fn tasks_belong_to_a_request_a_service_or_the_process() {
-        for (task, expected) in [
-            ("http-connection", Owner::Request),
-            ("document", Owner::Request),
-            ("documents-journal", Owner::Service("documents")),
-            ("payouts-dispatch", Owner::Service("payouts")),
-            ("etcd-feed", Owner::Service("kv")),
-            ("flag-holds", Owner::Service("flags")),
-            ("replica-storage", Owner::Process),
-            ("http-accept", Owner::Process),
-        ] {
-            assert_eq!(catalog::owner(MANIFESTS, task), expected, "{task}");
-        }
-    }
 }

@@ -1,5 +1,6 @@
 //! The `[s3]` section of the configuration, and the equivalent environment variables.
 
+use holdfast_api::ConfigError;
 use serde::Deserialize;
 use std::{fmt, path::PathBuf};
 use url::Url;
@@ -7,7 +8,6 @@ use url::Url;
 /// `[s3]`. The object store behind `s3://` URLs. Unset keys are taken from the standard `AWS_*` environment variables.
 #[derive(Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct S3Section {
     /// The URL of an S3-compatible server, such as `http://127.0.0.1:8333`. If unset, AWS is used.
     pub endpoint: Option<String>,
@@ -41,8 +41,8 @@ impl S3Section {
         }
     }
 
-    /// Returns the first error, naming its key.
-    pub fn validation_error(&self) -> Option<String> {
+    /// Validates the section. The error names the first invalid key.
+    pub fn validate(&self) -> Result<(), ConfigError> {
         let is_endpoint = |text: &String| {
             Url::parse(text).is_ok_and(|url| {
                 ["http", "https"].contains(&url.scheme())
@@ -63,9 +63,9 @@ impl S3Section {
         } else if self.session_token.is_some() && self.access_key_id.is_none() {
             "s3.session_token (AWS_SESSION_TOKEN) requires s3.access_key_id"
         } else {
-            return None;
+            return Ok(());
         };
-        Some(message.to_owned())
+        Err(ConfigError::new(message))
     }
 }
 

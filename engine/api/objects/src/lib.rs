@@ -54,7 +54,6 @@ enum Backend {
 
 /// A part of an object.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Chunk {
     /// The data. It is empty only at the end of the object.
     pub bytes: Bytes,

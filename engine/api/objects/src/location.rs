@@ -16,7 +16,6 @@ pub fn is_url(path: &Path) -> bool {
 
 /// The location of an object or a prefix.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct S3Url {
     /// The bucket's name.
     pub bucket: String,

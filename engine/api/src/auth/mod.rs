@@ -23,7 +23,6 @@ pub(crate) mod scope;
 mod store;
 
 pub use jwt::{KeyError, KeyLocation, TokenPolicy, TokenVerifier};
-#[doc(hidden)]
 pub use jwt::{SignMethod, TokenSigner, UserClaims};
 pub use store::{CachedKeys, ConfiguredKeys, KeyStore, StoreError, StoredKey};
 
@@ -229,14 +228,12 @@ impl Authenticator {
     }
 
     /// Sets the key with which the etcd API issues JSON Web Tokens to its users.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_signer(self, signer: Option<Arc<TokenSigner>>) -> Authenticator {
         Authenticator { signer, ..self }
     }
 
     /// Returns the key for the tokens of etcd users, if they get JSON Web Tokens.
-    #[doc(hidden)]
     pub fn signer(&self) -> Option<&Arc<TokenSigner>> {
         self.signer.as_ref()
     }
@@ -293,7 +290,6 @@ impl Authenticator {
     ///
     /// # Errors
     /// 503 if a store is unavailable.
-    #[doc(hidden)]
     pub async fn is_revoked(&self, id: KeyId) -> Result<bool, Problem> {
         Ok(self.find(id).await?.is_some_and(|stored| stored.is_revoked))
     }

@@ -1,11 +1,9 @@
 //! The disk reserve and the services' quotas. The reserve is the free space that only deletes, compaction, snapshots
 //! and restarts may use.
 
-use crate::protocol::{
-    problem::{Problem, ProblemKind},
-    units::format_bytes,
-};
+use crate::protocol::problem::{Problem, ProblemKind};
 use holdfast_host::Host;
+use holdfast_units::format_bytes;
 use std::{
     collections::BTreeMap,
     path::PathBuf,
@@ -86,7 +84,6 @@ impl DiskBudget {
     ///
     /// # Errors
     /// `overloaded` if this node or a member that the quorum needs has reached its reserve.
-    #[doc(hidden)]
     pub async fn reserve(&self, host: &Host, bytes: u64) -> Result<(), Problem> {
         if let Some(member) = self.state().full_member {
             return Err(full(&format!("the disk of node {member}")));

@@ -6,15 +6,13 @@
 //! client's next message arrives have a second overdraft.
 
 use super::Budgets;
-use crate::protocol::{
-    problem::{Problem, ProblemKind},
-    units::format_bytes,
-};
+use crate::protocol::problem::{Problem, ProblemKind};
 use bytes::Bytes;
 use holdfast_host::{
     Host,
     race::{First, first},
 };
+use holdfast_units::format_bytes;
 use std::{
     collections::BTreeMap,
     future::poll_fn,
@@ -246,7 +244,6 @@ impl Reservation {
     ///
     /// # Errors
     /// `overloaded` if the bytes are not available.
-    #[doc(hidden)]
     pub fn try_set_response(&self, bytes: u64) -> Result<(), Problem> {
         self.try_set_with(&self.0.pool.response_overdraft, bytes)
     }
@@ -262,13 +259,11 @@ impl Reservation {
     }
 
     /// Raises the reserved bytes to `total` without waiting. Returns `false`, without a change, if that is not possible.
-    #[doc(hidden)]
     pub fn try_grow_to(&self, total: u64) -> bool {
         total <= self.bytes() || total <= self.max_bytes() && self.0.try_resize(total)
     }
 
     /// Lowers the reserved bytes to `total`. Returns the overdraft if the pool can provide them.
-    #[doc(hidden)]
     pub fn shrink_to(&self, total: u64) {
         let own = &self.0;
         let total = total.min(self.bytes());
@@ -277,14 +272,12 @@ impl Reservation {
     }
 
     /// Returns the limit of one request's reservation.
-    #[doc(hidden)]
     pub fn max_bytes(&self) -> u64 {
         self.0.pool.max_request_bytes
     }
 
     /// Sets the reserved bytes even if that exceeds the pool, because they are already allocated. Other requests then wait
     /// for them.
-    #[doc(hidden)]
     pub fn force(&self, bytes: u64) {
         let own = &self.0;
         if own.try_resize(bytes) {
@@ -304,7 +297,6 @@ impl Reservation {
     ///
     /// # Errors
     /// `overloaded` if the bytes are not available.
-    #[doc(hidden)]
     pub fn admit_stream(&self, bytes: u64) -> Result<(), Problem> {
         let own = &self.0;
         if !own.try_resize(bytes) {
@@ -317,7 +309,6 @@ impl Reservation {
     }
 
     /// Keeps the memory reserved until all clones of the result are dropped.
-    #[doc(hidden)]
     pub fn attach(self, bytes: Bytes) -> Bytes {
         Bytes::from_owner(Charged {
             bytes,

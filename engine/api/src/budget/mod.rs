@@ -18,7 +18,6 @@ use std::sync::LazyLock;
 
 /// The budgets of one node. They are an [extension](Host::with_extension) of its host.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Budgets {
     /// The memory for requests in flight.
     pub memory: MemoryBudget,
@@ -41,7 +40,6 @@ impl Budgets {
 
 /// The resources of a node, where they are known.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Capacity {
     /// The memory that the process may use.
     pub memory_bytes: Option<u64>,

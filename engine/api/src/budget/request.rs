@@ -36,7 +36,6 @@ pub(crate) async fn offloaded<F: Future>(
 ///
 /// # Errors
 /// `overloaded` if there is none.
-#[doc(hidden)]
 pub fn charge_read(host: &Host, service: &'static str, response: Bytes) -> Result<Bytes, Problem> {
     if response.len() <= SMALL_RESPONSE_BYTES {
         return Ok(response);

@@ -7,7 +7,6 @@ mod describe;
 mod retries;
 mod typed;
 
-pub use crate::compat::client_aliases::*;
 pub use connection::{Opened, RawResponse, check_endpoint};
 pub use content::{Content, FileContent};
 pub use retries::Retries;
@@ -115,9 +114,9 @@ impl ClientConfig {
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum ClientError {
     /// A node rejected the request. It was not applied and never will be, unless the kind is
-    /// [`ProblemKind::OutcomeNotKept`] or [`ProblemKind::Internal`].
+    /// [`ProblemKind::OutcomeNotRetained`] or [`ProblemKind::Internal`].
     #[error("{0}")]
-    Refused(Problem),
+    Rejected(Problem),
     /// No node accepted the request. It was not applied and never will be.
     #[error("cannot reach {endpoint}: {detail}")]
     Unreachable {
@@ -132,7 +131,6 @@ pub enum ClientError {
 }
 
 /// A mismatch between the TLS settings of a client and a node.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TlsMismatch {
     NodeUsesTls,
@@ -142,7 +140,6 @@ pub enum TlsMismatch {
 
 impl ClientError {
     /// Returns the likely TLS mismatch. This enum is exhaustive, and keeps only the text of HTTP and TLS errors.
-    #[doc(hidden)]
     pub fn tls_mismatch(&self) -> Option<TlsMismatch> {
         let message = self.to_string();
         // A TLS server's response to a plaintext request is not valid HTTP.
@@ -160,9 +157,9 @@ impl ClientError {
     /// Whether it is certain that the request was not applied and never will be.
     pub fn is_definite(&self) -> bool {
         match self {
-            ClientError::Refused(problem) => !matches!(
+            ClientError::Rejected(problem) => !matches!(
                 problem.kind,
-                ProblemKind::OutcomeNotKept | ProblemKind::Internal
+                ProblemKind::OutcomeNotRetained | ProblemKind::Internal
             ),
             ClientError::Unreachable { .. } => true,
             ClientError::Unknown(_) => false,
@@ -172,7 +169,7 @@ impl ClientError {
     /// Returns the problem kind, if a node rejected the request.
     pub fn problem_kind(&self) -> Option<ProblemKind> {
         match self {
-            ClientError::Refused(problem) => Some(problem.kind),
+            ClientError::Rejected(problem) => Some(problem.kind),
             _ => None,
         }
     }
@@ -187,7 +184,7 @@ fn check_target(call: &Call) -> Result<(), ClientError> {
     }
     let detail =
         format!("path and query are {bytes} bytes long; the maximum is {MAX_TARGET_BYTES}");
-    Err(ClientError::Refused(Problem::new(
+    Err(ClientError::Rejected(Problem::new(
         ProblemKind::TooLarge,
         detail,
     )))
@@ -376,7 +373,7 @@ impl Client {
                 None => self.shared.new_session(session.opens_at),
             };
             let mut result = self.with_retries(call, Some(ticket)).await;
-            if let Err(ClientError::Refused(problem)) = &result
+            if let Err(ClientError::Rejected(problem)) = &result
                 && problem.kind == ProblemKind::UnknownSession
             {
                 let index = problem.extra.get("index").and_then(|index| index.as_u64());
@@ -425,7 +422,7 @@ impl Client {
                 let should_retry = match &error {
                     ClientError::Unreachable { .. } => true,
                     ClientError::Unknown(_) => is_repeatable,
-                    ClientError::Refused(problem) => is_transient(problem.kind),
+                    ClientError::Rejected(problem) => is_transient(problem.kind),
                 };
                 if should_retry {
                     // Concurrent calls that fail at one endpoint must switch once, or they may end up there again.
@@ -434,7 +431,7 @@ impl Client {
                 if !error.is_definite() {
                     unknown = Some(error.clone());
                 }
-                if matches!(error, ClientError::Refused(_)) {
+                if matches!(error, ClientError::Rejected(_)) {
                     rejection = Some(error.clone());
                 }
                 if !should_retry || !self.back_off(attempt, deadline).await {
@@ -519,7 +516,7 @@ fn overall(error: ClientError, unknown: Option<ClientError>) -> ClientError {
     let outlived = match &error {
         ClientError::Unreachable { .. } => true,
         // The session expired or advanced, so the outcome of the earlier attempt is no longer available.
-        ClientError::Refused(problem) => {
+        ClientError::Rejected(problem) => {
             is_transient(problem.kind)
                 || matches!(
                     problem.kind,
@@ -558,7 +555,7 @@ fn response_error(response: &RawResponse) -> ClientError {
         Some(problem) if problem.kind == ProblemKind::OutcomeUnknown => {
             ClientError::Unknown(problem.detail)
         }
-        Some(problem) => ClientError::Refused(problem),
+        Some(problem) => ClientError::Rejected(problem),
         // The response is not from a node. It may be from a proxy that did forward the request.
         None => {
             let body: serde_json::Value =
@@ -626,7 +623,7 @@ mod tests {
 
     #[test]
     fn a_request_that_ended_in_an_internal_error_may_have_been_applied() {
-        let rejection = |kind| ClientError::Refused(Problem::new(kind, "detail"));
+        let rejection = |kind| ClientError::Rejected(Problem::new(kind, "detail"));
         assert!(!rejection(ProblemKind::Internal).is_definite());
         assert!(rejection(ProblemKind::NoLeader).is_definite());
     }

@@ -33,7 +33,7 @@ impl<'a> Retries<'a> {
     /// Returns `error` if there will be no further attempt.
     pub async fn after(&mut self, error: ClientError) -> Result<(), ClientError> {
         let shared = &self.client.shared;
-        if let ClientError::Refused(problem) = &error
+        if let ClientError::Rejected(problem) = &error
             && !is_transient(problem.kind)
         {
             return Err(error);

@@ -15,7 +15,9 @@ use crate::{
     protocol::problem::{Problem, ProblemKind},
 };
 use holdfast_host::{Disk, Host, race::both, read_file, write_durably};
-use holdfast_tables::{Caller, Change, Fault, Idempotency, Schema, Service, TablesHandle};
+use holdfast_tables::{
+    ApplyError, Caller, Change, Idempotency, Schema, TableService, TablesHandle,
+};
 use rand_chacha::rand_core::Rng;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -42,11 +44,11 @@ const DISK_TIMEOUT: Duration = Duration::from_secs(1);
 /// The table service whose commands do nothing but create an audit entry.
 pub(crate) struct AdminEntries;
 
-impl Service for AdminEntries {
+impl TableService for AdminEntries {
     /// The resource.
     type Command = String;
     type Outcome = ();
-    type Refusal = ();
+    type Rejection = ();
 
     const SCHEMA: Schema = Schema {
         name: "admin",
@@ -54,7 +56,7 @@ impl Service for AdminEntries {
     };
     const SINCE: u32 = 25;
 
-    fn apply(&self, change: &mut Change<'_>, resource: String) -> Result<(), Fault<()>> {
+    fn apply(&self, change: &mut Change<'_>, resource: String) -> Result<(), ApplyError<()>> {
         change.concerns(resource);
         Ok(())
     }
@@ -62,7 +64,6 @@ impl Service for AdminEntries {
 
 /// The result of an administrative change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Outcome {
     /// It was applied.
     Done,

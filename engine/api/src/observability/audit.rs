@@ -76,7 +76,6 @@ impl LogAudit {
         }
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn with_admin_trail(self, admin_trail: AdminTrail) -> LogAudit {
         LogAudit {
@@ -85,20 +84,17 @@ impl LogAudit {
         }
     }
 
-    #[doc(hidden)]
     pub fn admin_trail(&self) -> Option<&AdminTrail> {
         self.admin_trail.as_ref()
     }
 
     /// Whether a service's manifest lists this operation as administrative.
-    #[doc(hidden)]
     pub fn is_administrative(&self, operation: &str) -> bool {
         self.admin_trail()
             .is_some_and(|trail| trail.covers(operation))
     }
 
     /// Makes an administrative change, and adds it to the audit table unless it is rejected.
-    #[doc(hidden)]
     pub async fn administer<T>(
         &self,
         actor: Actor,

@@ -1,7 +1,7 @@
 //! Counters, gauges and histograms, written out in Prometheus' text format.
 
 pub use crate::observability::prometheus::{Kind, Page};
-pub use holdfast_replica::Latencies;
+use holdfast_replica::Latencies;
 
 use crate::observability::telemetry::Telemetry;
 use std::{
@@ -29,7 +29,6 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    #[doc(hidden)]
     pub fn with_telemetry(telemetry: Telemetry) -> Metrics {
         Metrics {
             telemetry,
@@ -37,7 +36,6 @@ impl Metrics {
         }
     }
 
-    #[doc(hidden)]
     pub fn telemetry(&self) -> &Telemetry {
         &self.telemetry
     }

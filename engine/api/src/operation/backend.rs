@@ -10,9 +10,9 @@ use crate::{
     server::listeners::Listeners,
 };
 use holdfast_host::{Execution, Host};
-use holdfast_planted::{minority::Mutant, planted};
+use holdfast_planted::planted;
 use holdfast_replica::{Rejection, RequestError};
-use holdfast_tables::{CallError, Caller, Proposed, Reader, Service, SqlError, TablesHandle};
+use holdfast_tables::{CallError, Caller, Proposed, Reader, SqlError, TableService, TablesHandle};
 use std::{
     any::{Any, TypeId},
     collections::BTreeMap,
@@ -21,10 +21,9 @@ use std::{
 };
 use tokio::sync::watch;
 
-pub use crate::compat::backend_aliases::*;
-
 /// The result of a command of service `V`: its outcome or error.
-pub type CommandResult<V> = Proposed<Result<<V as Service>::Outcome, <V as Service>::Refusal>>;
+pub type CommandResult<V> =
+    Proposed<Result<<V as TableService>::Outcome, <V as TableService>::Rejection>>;
 
 /// The errors that any table read can return.
 pub const READ: &[ProblemKind] = &[
@@ -85,10 +84,9 @@ pub struct Backend {
 
 impl Backend {
     /// Fails if this node is not, or no longer, a member of its cluster.
-    #[doc(hidden)]
     pub fn check_member(&self) -> Result<(), Problem> {
         let replica = self.tables.replica();
-        if replica.is_outside() && !planted!(replica.planted(), RemovedMemberServes) {
+        if replica.is_outside() && !planted!("removed-member-serves") {
             return Err(to_problem(Rejection::NotMember.into()));
         }
         Ok(())
@@ -119,7 +117,7 @@ impl Backend {
     }
 
     /// Replicates a command of a service.
-    pub async fn propose_to<V: Service>(
+    pub async fn propose_to<V: TableService>(
         &self,
         caller: Caller,
         command: &V::Command,
@@ -130,7 +128,7 @@ impl Backend {
     }
 
     /// Returns the stored outcome of an earlier request with the caller's idempotency key, if there is one.
-    pub async fn stored_outcome<V: Service>(
+    pub async fn stored_outcome<V: TableService>(
         &self,
         caller: Caller,
     ) -> Result<Option<V::Outcome>, Problem> {

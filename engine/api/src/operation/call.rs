@@ -14,6 +14,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_tables::{Caller, Idempotency};
+use holdfast_text::Charset;
 use http::{HeaderName, HeaderValue, Response, header};
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -100,8 +101,9 @@ impl Call<'_> {
 /// # Errors
 /// 400 if the body is not a JSON object, or its fields do not match `T`.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Problem> {
-    // Some editors start a file with a byte order mark.
-    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
+    // The JSON parser reports where an undecodable body is invalid.
+    let text = holdfast_text::decode(bytes, Charset::Utf8);
+    let bytes = text.as_deref().map_or(bytes, str::as_bytes);
     // serde would accept an array for a struct, matching elements to fields by position.
     if bytes.trim_ascii_start().first() != Some(&b'{') {
         return Err(Problem::bad_request("the body must be a JSON object"));

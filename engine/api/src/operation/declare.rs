@@ -47,7 +47,7 @@ macro_rules! operations {
                 fault(reply)
             })?
 
-            fn carry_out(context: $crate::RequestContext<'_>, request: $request) -> $crate::HandlerFuture<'_, $reply> {
+            fn handle(context: $crate::RequestContext<'_>, request: $request) -> $crate::HandlerFuture<'_, $reply> {
                 $crate::typed::call_handler(context, request, $handler)
             }
         }

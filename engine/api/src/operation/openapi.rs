@@ -4,8 +4,8 @@
 
 use crate::{
     operation::table::{
-        Caching, Content, Effect, Kind, Operation, Parameter, ParameterLocation, Path, SchemaOf,
-        Service,
+        Caching, Content, Effect, Kind, Operation, Parameter, ParameterLocation, Path, Routes,
+        SchemaOf,
     },
     protocol::problem::ProblemKind,
 };
@@ -28,7 +28,7 @@ const ABOUT: &str = "Holdfast's REST API.\n\nEvery error is a problem document (
 ///
 /// # Panics
 /// Panics if a type's schema is named `Problem`.
-pub fn document(services: &[&Service]) -> Value {
+pub fn document(services: &[&Routes]) -> Value {
     let mut derive = Derive::new();
     let mut schemas = Map::new();
     schemas.insert("Problem".to_owned(), problem_schema());
@@ -202,7 +202,7 @@ struct RequestParts {
     rest: Option<Value>,
 }
 
-fn path_item(service: &Service, path: &Path, derive: &mut Derive) -> Value {
+fn path_item(service: &Routes, path: &Path, derive: &mut Derive) -> Value {
     let mut item = Map::new();
     if !path.parameters.is_empty() {
         item.insert("parameters".to_owned(), parameters(path.parameters).into());
@@ -214,7 +214,7 @@ fn path_item(service: &Service, path: &Path, derive: &mut Derive) -> Value {
     item.into()
 }
 
-fn operation(service: &Service, path: &Path, operation: &Operation, derive: &mut Derive) -> Value {
+fn operation(service: &Routes, path: &Path, operation: &Operation, derive: &mut Derive) -> Value {
     let parts = operation
         .types
         .map(|types| derive.split(path, operation, types.request));
@@ -260,7 +260,7 @@ fn security(operation: &Operation) -> Value {
 
 fn parameters(parameters: &[Parameter]) -> Vec<Value> {
     let described = parameters.iter().map(|parameter| {
-        let location = match parameter.place {
+        let location = match parameter.location {
             ParameterLocation::Path => "path",
             ParameterLocation::Query => "query",
             ParameterLocation::Header => "header",
@@ -277,7 +277,7 @@ fn parameters(parameters: &[Parameter]) -> Vec<Value> {
         json!({
             "name": parameter.name,
             "in": location,
-            "required": parameter.place == ParameterLocation::Path,
+            "required": parameter.location == ParameterLocation::Path,
             "description": parameter.about,
             "schema": schema,
         })

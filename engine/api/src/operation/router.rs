@@ -1,7 +1,7 @@
 //! Finds the route of a request path.
 
 use crate::{
-    operation::table::{Path, PathValues, Service},
+    operation::table::{Path, PathValues, Routes},
     protocol::{
         problem::{Problem, ProblemKind},
         query::percent_decode,
@@ -56,7 +56,7 @@ impl Router {
     ///
     /// # Panics
     /// Panics if two templates match the same paths or one is malformed. The route table is static, so this is a bug.
-    pub fn new(services: &[&'static Service]) -> Router {
+    pub fn new(services: &[&'static Routes]) -> Router {
         let paths = services.iter().flat_map(|service| service.all_paths());
         let routes: Vec<_> = paths.collect();
         let mut root = Node::default();
@@ -265,7 +265,7 @@ mod tests {
     use bytes::Bytes;
     use proptest::prelude::*;
 
-    static MADE_UP: Service = Service {
+    static MADE_UP: Routes = Routes {
         name: "made-up",
         about: "",
         paths: &[
@@ -274,7 +274,7 @@ mod tests {
             path("/a/{id}/b"),
             path("/a/new"),
         ],
-        ..Service::BARE
+        ..Routes::BARE
     };
 
     const fn path(template: &'static str) -> Path {
@@ -286,18 +286,18 @@ mod tests {
         }
     }
 
-    static KEYS: Service = Service {
+    static KEYS: Routes = Routes {
         name: "keys",
         about: "",
         paths: &[path("/v1/kv/keys/{+key}"), path("/v1/kv/range")],
-        ..Service::BARE
+        ..Routes::BARE
     };
 
     #[test]
     fn a_suffix_selects_its_own_route() {
-        static MODELS: Service = Service {
+        static MODELS: Routes = Routes {
             paths: &[path("/m/{name}"), path("/m/{name}:predict")],
-            ..Service::BARE
+            ..Routes::BARE
         };
         let router = Router::new(&[&MODELS]);
         for (path, template, name) in [
@@ -372,9 +372,9 @@ mod tests {
 
     #[test]
     fn parameter_names_do_not_affect_precedence() {
-        static NAMED: Service = Service {
+        static NAMED: Routes = Routes {
             paths: &[path("/a/{id}/{x}"), path("/a/{name}/b")],
-            ..Service::BARE
+            ..Routes::BARE
         };
         let router = Router::new(&[&NAMED]);
         let template = |path| router.route(path).map(|route| route.template);
@@ -383,11 +383,11 @@ mod tests {
         assert_eq!(template("/b/7/c"), None);
     }
 
-    static TWICE: Service = Service {
+    static TWICE: Routes = Routes {
         name: "twice",
         about: "",
         paths: &[path("/a/{id}"), path("/a/{name}")],
-        ..Service::BARE
+        ..Routes::BARE
     };
 
     #[test]
@@ -396,7 +396,7 @@ mod tests {
         Router::new(&[&TWICE]);
     }
 
-    static NESTED: Service = Service {
+    static NESTED: Routes = Routes {
         paths: &[
             path("/{x}/b"),
             path("/{+rest}"),
@@ -408,7 +408,7 @@ mod tests {
             path("/b/a/b/{+rest}"),
             path("/b//{x}"),
         ],
-        ..Service::BARE
+        ..Routes::BARE
     };
 
     proptest! {

@@ -40,7 +40,6 @@ pub fn lines(members: &[(&str, String)]) -> String {
 }
 
 /// Formats a count with its noun: `1 file`, `2 files`.
-#[doc(hidden)]
 pub fn counted(count: impl Into<u64>, noun: &str) -> String {
     let count = count.into();
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })

@@ -1,13 +1,13 @@
 //! The route table: the name, required scope, request and response of each path and method.
 //!
 //! The [`Router`](crate::Router), the [OpenAPI document](crate::openapi), scope checks and the audit log all use this
-//! one description. Each service contributes a [`Service`].
+//! one description. Each service contributes a [`Routes`].
 
 use crate::{
     auth::{Actor, Identity, scope::Scope},
     operation::{
         backend::{Backend, Limits, Parts},
-        begin::{Begin, Planted},
+        begin::Begin,
     },
     protocol::problem::{Problem, ProblemKind},
     server::{body::ReplyBody, upload::Upload},
@@ -20,7 +20,6 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::Value;
 
 pub use crate::auth::scope::Access;
-pub use crate::compat::table_aliases::*;
 
 /// A function that derives the schema of a type.
 pub type SchemaOf = fn(&mut SchemaGenerator) -> Schema;
@@ -31,7 +30,7 @@ pub const fn schema_of<T: JsonSchema>() -> SchemaOf {
 }
 
 /// Returns every scope that an operation of these services requires.
-pub fn scopes(services: &[&Service]) -> Vec<Scope> {
+pub fn scopes(services: &[&Routes]) -> Vec<Scope> {
     let paths = services.iter().flat_map(|service| service.all_paths());
     let operations = paths.flat_map(|path| path.operations);
     let mut scopes = Vec::new();
@@ -44,7 +43,7 @@ pub fn scopes(services: &[&Service]) -> Vec<Scope> {
 }
 
 /// A service's routes.
-pub struct Service {
+pub struct Routes {
     /// The OpenAPI tag of its operations.
     pub name: &'static str,
     /// A description of the service.
@@ -54,7 +53,7 @@ pub struct Service {
     /// Web pages and third-party API paths. They are served like the others but omitted from the OpenAPI document.
     pub foreign: &'static [Path],
     /// Registers the service's tables, if it keeps its state in tables.
-    pub tables: Option<fn(Services, &Planted) -> Services>,
+    pub tables: Option<fn(Services) -> Services>,
     /// Starts the service on a node. Needed if it has shared state, background tasks or gRPC methods.
     pub begin: Option<fn(Begin<'_>)>,
     /// The script of its console page, if it has one: `export function page(main, signal, route)`. Its first line may name
@@ -62,9 +61,9 @@ pub struct Service {
     pub page: Option<&'static str>,
 }
 
-impl Service {
-    /// An empty service, for use as `..Service::BARE`.
-    pub const BARE: Service = Service {
+impl Routes {
+    /// An empty service, for use as `..Routes::BARE`.
+    pub const BARE: Routes = Routes {
         name: "",
         about: "",
         paths: &[],
@@ -80,7 +79,7 @@ impl Service {
     }
 }
 
-/// Exports a constant [`Service`] as `SERVICE`.
+/// Exports a constant [`Routes`] as `SERVICE`.
 ///
 /// It is a `static`, so that its handlers are compiled in the service's crate and not in the node. In the crate's unit
 /// tests it is a `const`, so that they compile only what they call: rustc generates code for every static, even an
@@ -90,10 +89,10 @@ macro_rules! export_service {
     ($service:expr) => {
         /// The service's part of the route table.
         #[cfg(not(test))]
-        pub static SERVICE: $crate::table::Service = $service;
+        pub static SERVICE: $crate::table::Routes = $service;
         /// The service's part of the route table.
         #[cfg(test)]
-        pub const SERVICE: $crate::table::Service = $service;
+        pub const SERVICE: $crate::table::Routes = $service;
     };
 }
 
@@ -138,7 +137,6 @@ pub const fn joined<const N: usize>(first: &[Path], second: &[Path]) -> [Path; N
 ///
 /// # Panics
 /// Panics at compile time if the paths differ.
-#[doc(hidden)]
 pub const fn one_path(paths: &[&'static str]) -> &'static str {
     let mut other = 1;
     while other < paths.len() {
@@ -197,7 +195,7 @@ pub struct Operation {
     /// The success response.
     pub reply: Reply,
     /// Its possible errors, in addition to the common ones that [`Operation::problem_kinds`] adds.
-    pub refusals: &'static [&'static [ProblemKind]],
+    pub errors: &'static [&'static [ProblemKind]],
     /// The handler.
     pub run: Run,
 }
@@ -260,7 +258,7 @@ pub struct Parameter {
     /// Its name.
     pub name: &'static str,
     /// Its location.
-    pub place: ParameterLocation,
+    pub location: ParameterLocation,
     /// Its type.
     pub kind: Kind,
     /// A description for the OpenAPI document.
@@ -405,7 +403,6 @@ impl PathValues {
     }
 
     /// Like [`get`](Self::get), but leaves an empty value behind. The first clone of a value would allocate.
-    #[doc(hidden)]
     pub fn take(&mut self, name: &str) -> Bytes {
         let found = self.0.iter_mut().find(|(key, _)| *key == name);
         let (_, value) = found.expect("the parameter is in the path template");
@@ -497,7 +494,7 @@ impl Operation {
             &[]
         };
         let groups = [any, guarded, body, stored].into_iter();
-        let groups = groups.chain(self.refusals.iter().copied());
+        let groups = groups.chain(self.errors.iter().copied());
         groups.flatten().copied()
     }
 
@@ -546,7 +543,7 @@ impl Parameter {
     pub const fn query(name: &'static str, kind: Kind, about: &'static str) -> Parameter {
         Parameter {
             name,
-            place: ParameterLocation::Query,
+            location: ParameterLocation::Query,
             kind,
             about,
         }
@@ -556,7 +553,7 @@ impl Parameter {
     pub const fn header(name: &'static str, about: &'static str) -> Parameter {
         Parameter {
             name,
-            place: ParameterLocation::Header,
+            location: ParameterLocation::Header,
             kind: Kind::Text,
             about,
         }

@@ -24,14 +24,12 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_host::BoxFuture;
-use holdfast_tables::{Caller, Reader, Service, SqlError};
+use holdfast_tables::{Caller, Reader, SqlError, TableService};
 use http::{HeaderName, HeaderValue, Method, Response, StatusCode};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, de, de::DeserializeOwned};
 use serde_json::{Map, Value};
 use std::fmt::{self, Write};
-
-pub use crate::compat::typed_aliases::*;
 
 /// An operation of a service. Its route, scope check, audit entry, OpenAPI entry and client call are all derived from
 /// this declaration.
@@ -62,7 +60,7 @@ pub trait Typed: Sized + 'static {
     }
 
     /// Handles a request.
-    fn carry_out(
+    fn handle(
         context: RequestContext<'_>,
         request: Self::Request,
     ) -> HandlerFuture<'_, Self::Reply>;
@@ -75,7 +73,6 @@ pub type HandlerResult<T> = Result<TypedResponse<T>, Problem>;
 pub type HandlerFuture<'a, T> = BoxFuture<'a, Result<TypedResponse<T>, Problem>>;
 
 /// Calls a handler for [`operations!`](crate::operations). The bound lets a closure infer the types of its parameters.
-#[doc(hidden)]
 pub fn call_handler<'a, Q, R, F: Future<Output = HandlerResult<R>> + Send + 'a>(
     context: RequestContext<'a>,
     request: Q,
@@ -122,7 +119,6 @@ impl<'a> RequestContext<'a> {
     }
 
     /// Returns the request's memory reservation.
-    #[doc(hidden)]
     pub fn memory(&self) -> &Reservation {
         &self.memory
     }
@@ -148,7 +144,7 @@ impl<'a> RequestContext<'a> {
     ///
     /// # Panics
     /// Panics if the operation is a read.
-    pub async fn propose<V: Service>(
+    pub async fn propose<V: TableService>(
         &self,
         command: &V::Command,
     ) -> Result<CommandResult<V>, Problem> {
@@ -161,7 +157,7 @@ impl<'a> RequestContext<'a> {
     ///
     /// # Panics
     /// Panics if the operation is a read.
-    pub async fn propose_part<V: Service>(
+    pub async fn propose_part<V: TableService>(
         &self,
         command: &V::Command,
     ) -> Result<CommandResult<V>, Problem> {
@@ -290,7 +286,7 @@ impl Operation {
             types: Some(types_of::<T>()),
             request: None,
             reply: Reply::json::<T::Reply>(about),
-            refusals: &[READ],
+            errors: &[READ],
             run: |call| Box::pin(run::<T>(call)),
         }
     }
@@ -314,7 +310,7 @@ impl Operation {
             types: Some(types_of::<T>()),
             request: None,
             reply,
-            refusals: &[COMMAND],
+            errors: &[COMMAND],
             run: |call| Box::pin(run::<T>(call)),
         }
     }
@@ -365,7 +361,7 @@ impl Operation {
         mut self,
         rejections: &'static [&'static [crate::protocol::problem::ProblemKind]],
     ) -> Operation {
-        self.refusals = rejections;
+        self.errors = rejections;
         self
     }
 }
@@ -402,11 +398,15 @@ const fn types_of<T: Typed>() -> Types {
         // The inline schema with its fields, not a reference.
         request: |generator| T::Request::json_schema(generator),
         check: check::<T>,
-        show: |reply| match T::Reply::deserialize(reply) {
-            _ if *reply == Types::HEADER => T::HEADER.to_owned(),
-            Ok(reply) => T::show(&reply),
-            // The response is from a newer node and has more fields.
-            Err(_) => show::text(reply),
+        show: |reply| {
+            if *reply == Types::HEADER {
+                return T::HEADER.to_owned();
+            }
+            match T::Reply::deserialize(reply) {
+                Ok(reply) => T::show(&reply),
+                // The response is from a newer node and has more fields.
+                Err(_) => show::text(reply),
+            }
         },
         fault: |reply| T::fault(&T::Reply::deserialize(reply).ok()?),
         verb: None,
@@ -425,7 +425,7 @@ pub async fn run<T: Typed>(mut call: Call<'_>) -> Result<Response<ReplyBody>, Pr
     } else {
         decode(&body)?
     };
-    let output = T::carry_out(request_context(&mut call, &body)?, request).await?;
+    let output = T::handle(request_context(&mut call, &body)?, request).await?;
     let response = match call.operation.reply.status {
         204 => Response::new(ReplyBody::Full(None)),
         _ => json_reply(&output.reply),
@@ -699,7 +699,7 @@ mod tests {
         const PATH: &'static str = "/v1/things/{id}";
         const OPERATION: Operation =
             Operation::read::<Self>("thingsRead", Scope::KV_READ, "Read a thing", "It.");
-        fn carry_out(_: RequestContext<'_>, _: Resource) -> HandlerFuture<'_, ()> {
+        fn handle(_: RequestContext<'_>, _: Resource) -> HandlerFuture<'_, ()> {
             Box::pin(async { Ok(().into()) })
         }
     }
@@ -716,7 +716,7 @@ mod tests {
             Reply::nothing("Done."),
         )
         .with_body::<Self>("What it is to be.");
-        fn carry_out(_: RequestContext<'_>, _: Resource) -> HandlerFuture<'_, ()> {
+        fn handle(_: RequestContext<'_>, _: Resource) -> HandlerFuture<'_, ()> {
             Box::pin(async { Ok(().into()) })
         }
     }

@@ -41,7 +41,6 @@ impl EntityTag {
     }
 
     /// Returns the header value of [`of_version`](Self::of_version), without building the tag.
-    #[doc(hidden)]
     pub fn version_value(version: u64) -> HeaderValue {
         let mut buffer = NumBuffer::new();
         let digits = version.format_into(&mut buffer).as_bytes();

@@ -10,8 +10,6 @@ use http::{HeaderMap, Method};
 use ring::digest::{Context, SHA256};
 use serde::{Deserialize, Serialize};
 
-pub use crate::compat::idempotency_aliases::*;
-
 /// The header's name.
 pub const IDEMPOTENCY_KEY_HEADER: &str = "idempotency-key";
 /// The header that marks a replayed response to a request already executed with this key.
@@ -110,7 +108,7 @@ pub struct Remembered {
     /// The request's fingerprint.
     pub fingerprint: Fingerprint,
     /// The response; `None` while the request is in progress.
-    pub answer: Option<SavedResponse>,
+    pub response: Option<SavedResponse>,
 }
 
 /// A response saved for replay.
@@ -145,12 +143,12 @@ pub fn admit(
             ProblemKind::IdempotencyKeyReused,
             "this Idempotency-Key was already used for a different request; this request was not applied",
         )),
-        Some(Remembered { answer: None, .. }) => Err(Problem::new(
+        Some(Remembered { response: None, .. }) => Err(Problem::new(
             ProblemKind::IdempotencyInProgress,
             "a request with this Idempotency-Key is still in progress; retry later",
         )),
         Some(Remembered {
-            answer: Some(response),
+            response: Some(response),
             ..
         }) => Ok(Admission::Replay(response)),
     }
@@ -224,7 +222,7 @@ mod tests {
         assert_eq!(admit(None, fingerprint), Ok(Admission::CarryOut));
         let mut remembered = Remembered {
             fingerprint,
-            answer: None,
+            response: None,
         };
         let kind = |result: Result<Admission<'_>, Problem>| result.expect_err("refused").kind;
         assert_eq!(
@@ -235,7 +233,7 @@ mod tests {
             status: 201,
             body: b"{}".to_vec(),
         };
-        remembered.answer = Some(response.clone());
+        remembered.response = Some(response.clone());
         assert_eq!(
             admit(Some(&remembered), fingerprint),
             Ok(Admission::Replay(&response))

@@ -10,6 +10,5 @@ pub(crate) mod query;
 pub(crate) mod range;
 pub(crate) mod request_id;
 pub mod session;
-pub mod time;
-pub mod units;
+pub(crate) mod time;
 pub(crate) mod value;

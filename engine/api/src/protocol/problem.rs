@@ -52,7 +52,7 @@ pub enum ProblemKind {
     /// Reading the request body timed out: 408.
     RequestTimeout,
     /// An earlier attempt applied the command, but its outcome was too large to store: 409.
-    OutcomeNotKept,
+    OutcomeNotRetained,
     /// The session has advanced to a later command: 409.
     StaleSequence,
     /// The session used this sequence number for a different command: 409.
@@ -107,7 +107,7 @@ impl ProblemKind {
         ProblemKind::KeyNotFound,
         ProblemKind::MethodNotAllowed,
         ProblemKind::RequestTimeout,
-        ProblemKind::OutcomeNotKept,
+        ProblemKind::OutcomeNotRetained,
         ProblemKind::StaleSequence,
         ProblemKind::SequenceReused,
         ProblemKind::UnknownSession,
@@ -226,7 +226,7 @@ impl ProblemKind {
                 "request-timeout",
                 "Request timed out",
             ),
-            Self::OutcomeNotKept => (
+            Self::OutcomeNotRetained => (
                 StatusCode::CONFLICT,
                 "outcome-not-kept",
                 "Already applied, but the outcome was too large to store",

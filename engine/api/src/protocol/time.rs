@@ -1,9 +1,7 @@
-//! UTC dates and times: RFC 3339 and HTTP formats, and serde helpers.
+//! UTC dates and times: RFC 3339 and HTTP formats.
 
 use holdfast_host::UnixTime;
 use std::time::{Duration, UNIX_EPOCH};
-
-pub use holdfast_units::time::{Civil, Exact, InvalidTime, Rfc3339, format, instant, maybe, parse};
 
 /// Formats a time for the `Date` header (RFC 9110, IMF-fixdate).
 pub fn http_date(time: UnixTime) -> String {
@@ -15,9 +13,11 @@ pub fn rfc3339(time: UnixTime) -> String {
     holdfast_units::time::format_seconds(time.as_nanos())
 }
 
-/// Parses a time like [`parse`].
+/// Parses a time like [`holdfast_units::time::parse`].
 pub fn parse_rfc3339(text: &str) -> Option<UnixTime> {
-    parse(text).ok().map(UnixTime::from_nanos)
+    holdfast_units::time::parse(text)
+        .ok()
+        .map(UnixTime::from_nanos)
 }
 
 #[cfg(test)]

@@ -96,7 +96,7 @@ pub struct StreamOptions {
     /// The idle time after which a comment is sent as a keep-alive for the client and proxies.
     pub heartbeat: Duration,
     /// The write timeout, after which a client that is not reading counts as disconnected.
-    pub patience: Duration,
+    pub timeout: Duration,
     /// The maximum number of chunks buffered for a slow client.
     pub waiting: usize,
 }
@@ -163,7 +163,7 @@ impl EventSender {
     async fn send_bytes(&mut self, bytes: Bytes) -> Result<(), Gone> {
         let sent = self
             .host
-            .timeout(self.options.patience, self.chunks.send(bytes));
+            .timeout(self.options.timeout, self.chunks.send(bytes));
         sent.await.map_err(|_| Gone)?.map_err(|_| Gone)?;
         self.sent_at = self.host.now();
         Ok(())
@@ -242,7 +242,7 @@ mod tests {
     fn idle_stream_sends_heartbeats_until_the_next_event() {
         let options = StreamOptions {
             heartbeat: MS * 10,
-            patience: LONG,
+            timeout: LONG,
             waiting: 64,
         };
         check(options, async |host, mut sender, body| {
@@ -269,7 +269,7 @@ mod tests {
     fn stream_ends_when_the_client_disconnects_or_stalls() {
         let options = StreamOptions {
             heartbeat: LONG,
-            patience: MS * 20,
+            timeout: MS * 20,
             waiting: 1,
         };
         check(options, async |_, mut sender, body| {

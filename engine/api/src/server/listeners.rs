@@ -44,7 +44,6 @@ impl Listeners {
     }
 
     /// Closes all streams whenever `condition` is true, so that their clients move to another node.
-    #[doc(hidden)]
     pub async fn close_while(&self, mut condition: watch::Receiver<bool>) {
         while condition.changed().await.is_ok() {
             let holds = *condition.borrow_and_update();

@@ -415,7 +415,8 @@ async fn idle_or_stalled(
         if is_stopping {
             host.sleep(poll_interval).await;
         } else if host.timeout(poll_interval, stopping).await.is_ok() {
-            (poll_interval, is_stopping) = (SHUTDOWN_IDLE_TIMEOUT / 2, true);
+            poll_interval = SHUTDOWN_IDLE_TIMEOUT / 2;
+            is_stopping = true;
         }
     }
 }

@@ -35,7 +35,7 @@ const MAX_LOGGED: usize = 256;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PlainPeers {
     /// Plaintext connections are neither accepted nor opened.
-    Refused,
+    Rejected,
     /// Plaintext peers are accepted, so that a running cluster can enable TLS node by node. Peers are not authenticated
     /// meanwhile.
     Allowed,
@@ -83,7 +83,6 @@ impl PeerNetwork {
     }
 
     /// Returns the number of times that the keys have been replaced.
-    #[doc(hidden)]
     pub fn generation(&self) -> u64 {
         self.0.generation.load(Ordering::SeqCst)
     }

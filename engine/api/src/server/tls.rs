@@ -2,7 +2,7 @@
 
 use crate::protocol::problem::Problem;
 use holdfast_host::{BoxFuture, Host, RawStream, Stream};
-use holdfast_http::tls::{self, Roots, TlsReason};
+use holdfast_http::tls::{self, Roots, TlsError, TlsReason};
 use std::{
     fmt, io,
     net::SocketAddr,
@@ -14,8 +14,6 @@ use tokio::io::{
     AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader, ReadBuf,
 };
 use tokio_rustls::rustls::{Error, ServerConfig, ServerConnection, pki_types::ServerName};
-
-pub use holdfast_http::tls::TlsError;
 
 /// The maximum number of bytes read from a plaintext request on a TLS port.
 const MAX_PLAINTEXT_BYTES: u64 = 1 << 20;
@@ -29,7 +27,6 @@ pub trait Acceptor: Send + Sync + 'static {
     fn accept(&self, stream: Stream) -> BoxFuture<'_, io::Result<Stream>>;
 
     /// Like [`accept`](Self::accept), and also returns the client's name if the handshake establishes one.
-    #[doc(hidden)]
     fn accept_named(&self, stream: Stream) -> BoxFuture<'_, io::Result<NamedStream>> {
         Box::pin(async move { Ok((self.accept(stream).await?, None)) })
     }
@@ -84,7 +81,6 @@ impl TlsAcceptor {
     }
 
     /// Creates an acceptor from a configuration of [`holdfast_http::tls`].
-    #[doc(hidden)]
     pub fn from_config(config: Arc<ServerConfig>) -> TlsAcceptor {
         TlsAcceptor(Mutex::new(Settings {
             acceptor: config.into(),
@@ -93,7 +89,6 @@ impl TlsAcceptor {
     }
 
     /// Makes the common name of a client's certificate its [`ClientName`].
-    #[doc(hidden)]
     pub fn name_clients(&mut self) {
         self.0.get_mut().expect("lock poisoned").names_clients = true;
     }

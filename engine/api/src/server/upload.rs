@@ -238,7 +238,8 @@ impl Upload {
     }
 
     async fn discard(mut self, host: &Host, (max_bytes, timeout): (usize, Duration)) {
-        (self.memory, self.turn) = (None, None);
+        self.memory = None;
+        self.turn = None;
         if self.awaits_continue || self.is_late || self.body.is_end_stream() {
             return;
         }

@@ -19,7 +19,7 @@ impl DiskGroup {
     }
 
     /// Returns the error that makes the group unusable, if any.
-    pub fn fault(&self) -> Option<String> {
+    pub fn error(&self) -> Option<String> {
         self.0.borrow().clone()?.err()
     }
 

@@ -11,7 +11,7 @@ use crate::{
 use bytes::Bytes;
 use holdfast_host::{BoxFuture, Execution, Host};
 use holdfast_replica::{DiskAccess, DiskHandle, Rejection, RequestError};
-use holdfast_tables::{CallError, Caller, Reader, Service, SqlError, Tables, TablesHandle};
+use holdfast_tables::{CallError, Caller, Reader, SqlError, TableService, Tables, TablesHandle};
 use std::{any::Any, sync::Arc, time::Duration};
 use tokio::sync::watch;
 
@@ -33,14 +33,14 @@ pub struct LateGroup {
     /// The local replica, once it exists.
     pub group: DiskGroup,
     /// Creates the group.
-    pub founder: Arc<dyn GroupCreator>,
+    pub creator: Arc<dyn GroupCreator>,
 }
 
 impl LateGroup {
     /// Fails if the local replica is unusable.
     pub fn check(&self) -> Result<(), Problem> {
         let unavailable = |error| Err(Problem::new(ProblemKind::Unavailable, error));
-        self.group.fault().map_or(Ok(()), unavailable)
+        self.group.error().map_or(Ok(()), unavailable)
     }
 
     /// Runs `call` on the state machine, blocking commands meanwhile. Returns `None` if the group does not exist.
@@ -62,7 +62,7 @@ impl LateGroup {
         consistency: Consistency,
         call: impl FnOnce(DiskAccess<'_>) -> T + Clone + Send + 'static,
     ) -> Result<Option<T>, Problem> {
-        if !self.founder.is_founded().await? {
+        if !self.creator.is_founded().await? {
             return Ok(None);
         }
         let replica = match self.group.begun() {
@@ -70,7 +70,8 @@ impl LateGroup {
             _ => self.group.replica(host).await.map_err(unread)?,
         };
         let attempt = move || {
-            let (replica, call): (DiskHandle, _) = (replica.clone(), call.clone());
+            let replica: DiskHandle = replica.clone();
+            let call = call.clone();
             async move { replica.call_as(execution, consistency.into(), call).await }
         };
         with_retries(host, attempt).await.map(Some).map_err(unread)
@@ -114,7 +115,7 @@ impl LateGroup {
     }
 
     /// Replicates a command of one of the group's services. Creates the group if necessary.
-    pub async fn propose_to<V: Service>(
+    pub async fn propose_to<V: TableService>(
         &self,
         backend: &Backend,
         caller: Option<Caller>,
@@ -122,7 +123,7 @@ impl LateGroup {
     ) -> Result<CommandResult<V>, Problem> {
         self.check()?;
         backend.begin_proposal()?;
-        self.founder.found().await?;
+        self.creator.found().await?;
         let replica = self.group.replica(&backend.host).await.map_err(unread)?;
         let tables = TablesHandle::new(replica, watch::channel(0).1);
         let proposed = tables.propose::<V>(caller, command).await;
@@ -132,7 +133,7 @@ impl LateGroup {
     /// Replicates a command and returns its outcome. Creates the group if necessary.
     pub async fn propose(&self, backend: &Backend, payload: Bytes) -> Result<Bytes, Problem> {
         backend.begin_proposal()?;
-        self.founder.found().await?;
+        self.creator.found().await?;
         let replica = self.group.replica(&backend.host).await.map_err(unread)?;
         let proposed = with_retries(&backend.host, || replica.propose(payload.clone())).await;
         Ok(proposed.map_err(|error| backend.not_proposed(error))?.1)

@@ -5,24 +5,24 @@ use crate::{
     observability::admin_trail::AdminEntries,
     operation::{
         backend::READ,
-        table::{Operation, Path, Reply, Service},
+        table::{Operation, Path, Reply, Routes},
         typed::{HandlerResult, RequestContext, Typed, TypedResponse},
     },
     operations,
     protocol::{
         page::{ListRequest, Position},
         problem::{Problem, ProblemKind as P},
-        time,
         value::Value,
     },
 };
 use holdfast_tables::{Caller, MAX_RECORDS, Reader, audit_entries, dead_letters};
+use holdfast_units::time;
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The routes of these operations.
-pub static SERVICE: Service = Service {
+pub static SERVICE: Routes = Routes {
     name: "records",
     about: "Records shared by table-backed services: the audit log, and external actions that failed permanently (dead letters).",
     paths: &[
@@ -46,7 +46,7 @@ pub static SERVICE: Service = Service {
         },
     ],
     tables: Some(|services, _| services.with(AdminEntries)),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 /// A page of the audit log, newest first.

@@ -7,8 +7,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-pub use crate::compat::files_aliases::*;
-
 /// Lists the files in a directory recursively, skipping hidden files and symlinks to directories. Any other path is
 /// returned as is.
 pub fn files_within(path: &Path) -> io::Result<Vec<PathBuf>> {

@@ -28,8 +28,6 @@ use tokio::{
 };
 use tracing_subscriber::{EnvFilter, fmt::writer::BoxMakeWriter};
 
-pub use crate::compat::os_aliases::*;
-
 /// Thread stack size, large enough for deeply nested SQL. Only touched pages use memory.
 const STACK_BYTES: usize = 32 << 20;
 
@@ -58,7 +56,6 @@ pub fn run_scratch<F: Future<Output = ExitCode>>(program: impl FnOnce(Host) -> F
 }
 
 /// Returns a host that syncs its files, for the output of a program under [`run_scratch`].
-#[doc(hidden)]
 pub fn durable_host() -> Host {
     tokio_host::host(PathBuf::from("."), Handle::current())
 }

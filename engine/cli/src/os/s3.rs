@@ -10,7 +10,7 @@ use std::{
 };
 use tokio::runtime::{Builder, Runtime};
 
-pub use holdfast_objects::is_url;
+use holdfast_objects::is_url;
 
 /// The runtime of the connections. The caller's may be blocked, and some commands have none.
 static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {

@@ -74,9 +74,9 @@ pub fn keep_private(directory: &Path) {
     let private = fs::Permissions::from_mode(mode & !0o077);
     let directory_name = directory.display();
     if has_only_data && fs::set_permissions(directory, private).is_ok() {
-        tracing::info!(folder = %directory_name, "revoked other users' access to the data directory");
+        tracing::info!(data_dir = %directory_name, "revoked other users' access to the data directory");
     } else if mode & 0o007 != 0 {
-        tracing::warn!(folder = %directory_name, "the data directory is accessible to other users: give the node a dedicated directory with mode 700");
+        tracing::warn!(data_dir = %directory_name, "the data directory is accessible to other users: give the node a dedicated directory with mode 700");
     }
 }
 

@@ -83,23 +83,8 @@ fn parse_peer_url(url: &str) -> Result<(u64, String), &'static str> {
     Ok((holdfast_kv::member_id(&address), url.to_owned()))
 }
 
-/// Restores or verifies a backup.
+/// Restores or verifies a backup. `resets` are the groups that `--reset-time` rewrites.
 pub async fn run(
-    host: Host,
-    restore: Restore,
-    connection: Connection,
-    catalog: &'static Catalog,
-) -> ExitCode {
-    if restore.reset_time {
-        let message = "this program does not support --reset-time: use `engine restore`";
-        return finish(Err(Failure::Invalid(message.to_owned())));
-    }
-    run_with_resets(host, restore, connection, catalog, &[]).await
-}
-
-/// Like [`run`], for a program that supports `--reset-time`.
-#[doc(hidden)]
-pub async fn run_with_resets(
     host: Host,
     restore: Restore,
     connection: Connection,
@@ -228,15 +213,14 @@ impl Restore {
             return Ok(None);
         };
         Ok(Some(Target {
-            folder: without_parents(directory)?,
+            data_dir: without_parents(directory)?,
             node: self.peer_url.as_ref().map_or(self.id, |(id, _)| *id),
             cluster: self
                 .cluster_name
                 .as_deref()
                 .map(|name| (name.to_owned(), identity_of(name))),
             skipped_revisions: self.skip_revisions,
-            birth: host.rng("birth").next_u64(),
-            mutant: None,
+            data_id: host.rng("birth").next_u64(),
         }))
     }
 

@@ -1,6 +1,7 @@
-//! `engine kv`.
+//! The commands of `engine kv`, and the [`flags`] of `engine etcd`.
 #![allow(missing_docs, reason = "clap turns doc comments into help")]
 
+pub mod flags;
 mod lines;
 mod lock;
 mod migrate;

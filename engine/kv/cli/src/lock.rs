@@ -2,7 +2,7 @@
 
 use super::{Connection, Failure};
 use clap::Args;
-use holdfast_api::{ProblemKind, units::parse_duration};
+use holdfast_api::ProblemKind;
 use holdfast_cli::os::{child::Child, stop_signal};
 use holdfast_client::{Client, Condition, wire::Consistency};
 use holdfast_host::{
@@ -12,6 +12,7 @@ use holdfast_host::{
 use holdfast_kv::api::leases::{
     self, Grant, GrantRequest, LeaseRequest, LockReply, LockRequest, Renew, Revoke, Time,
 };
+use holdfast_units::parse_duration;
 use std::{ffi::OsString, time::Duration};
 
 /// The maximum time that one request waits for the lock.

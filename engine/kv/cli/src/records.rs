@@ -26,7 +26,8 @@ pub fn text_of(mut bytes: Vec<u8>) -> Result<String, String> {
     if bytes.starts_with(MAGIC) {
         return Err("this file is a backup: use `engine restore`".to_owned());
     }
-    holdfast_text::decode_unicode(bytes).map_err(|error| error.to_string())
+    holdfast_text::decode_owned(bytes, holdfast_text::Charset::Utf8)
+        .map_err(|error| error.to_string())
 }
 
 /// A `kv export` line, a Consul export entry, or an etcd range response or one of its pairs.
@@ -180,7 +181,6 @@ impl Record<'_> {
 
 /// Parses a sequence of JSON objects or arrays of objects.
 pub fn parse(text: &str) -> Result<Parsed, String> {
-    let text = text.trim_start_matches('\u{feff}');
     let mut parsed = Parsed::default();
     for value in serde_json::Deserializer::from_str(text).into_iter::<&RawValue>() {
         let json = value

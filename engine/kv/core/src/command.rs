@@ -1,4 +1,4 @@
-use crate::{KeyRange, KeyValue, Mutant, RangeResult};
+use crate::{KeyRange, KeyValue, RangeResult};
 use bytes::Bytes;
 use holdfast_planted::planted;
 use serde::{Deserialize, Serialize};
@@ -200,7 +200,7 @@ pub enum KvOutcome {
         compact_revision: u64,
     },
     /// The command was rejected and changed nothing.
-    Refused {
+    Rejected {
         /// The store's revision.
         revision: u64,
         /// The reason.
@@ -227,7 +227,7 @@ impl KvOutcome {
             | KvOutcome::Delete { revision, .. }
             | KvOutcome::Txn { revision, .. }
             | KvOutcome::Compact { revision, .. }
-            | KvOutcome::Refused { revision, .. } => *revision,
+            | KvOutcome::Rejected { revision, .. } => *revision,
         }
     }
 }
@@ -274,8 +274,8 @@ pub enum KvError {
     DuplicateKey(Bytes),
     /// The revision has been compacted away.
     #[error(
-        "revision {asked} {}",
-        if .asked < .compact_revision {
+        "revision {requested} {}",
+        if .requested < .compact_revision {
             format!("has been compacted; the oldest available revision is {compact_revision}")
         } else {
             "is already the oldest available revision".to_owned()
@@ -283,15 +283,15 @@ pub enum KvError {
     )]
     Compacted {
         /// The requested revision.
-        asked: u64,
+        requested: u64,
         /// The oldest readable revision.
         compact_revision: u64,
     },
     /// The revision does not exist yet.
-    #[error("revision {asked} is in the future; the current revision is {revision}")]
+    #[error("revision {requested} is in the future; the current revision is {revision}")]
     Future {
         /// The requested revision.
-        asked: u64,
+        requested: u64,
         /// The store's revision.
         revision: u64,
     },
@@ -316,14 +316,10 @@ impl KvCommand {
     /// Checks that the command is well formed, independently of the store's contents. [`Kv`](crate::Kv) rejects
     /// malformed commands; a server checks before replicating.
     pub fn check(&self) -> Result<(), KvError> {
-        self.check_with(None)
-    }
-
-    pub(crate) fn check_with(&self, planted: Option<Mutant>) -> Result<(), KvError> {
         match self {
             KvCommand::Put(put) => put.check(),
             KvCommand::Delete(delete) => check_range(&delete.keys),
-            KvCommand::Txn(txn) => txn.check(planted),
+            KvCommand::Txn(txn) => txn.check(),
             KvCommand::Compact { .. } => Ok(()),
         }
     }
@@ -350,24 +346,24 @@ impl Txn {
         costly.next().is_some()
     }
 
-    fn check(&self, planted: Option<Mutant>) -> Result<(), KvError> {
+    fn check(&self) -> Result<(), KvError> {
         for len in [self.compare.len(), self.success.len(), self.failure.len()] {
             if len > MAX_TXN_STEPS {
                 return Err(KvError::TooManySteps(len as u64));
             }
         }
         self.compare.iter().try_for_each(|c| check_key(&c.key))?;
-        check_branch(&self.success, planted)?;
-        if planted!(planted, FailureBranchUnchecked) {
+        check_branch(&self.success)?;
+        if planted!("failure-branch-unchecked") {
             return Ok(());
         }
-        check_branch(&self.failure, planted)
+        check_branch(&self.failure)
     }
 }
 
 /// Checks that a branch changes each key at most once, so that a revision and a key identify one version (as in etcd).
 /// Two deletions may overlap: the later one finds nothing.
-fn check_branch(steps: &[Step], planted: Option<Mutant>) -> Result<(), KvError> {
+fn check_branch(steps: &[Step]) -> Result<(), KvError> {
     let mut puts = std::collections::BTreeSet::new();
     for step in steps {
         match step {
@@ -384,7 +380,7 @@ fn check_branch(steps: &[Step], planted: Option<Mutant>) -> Result<(), KvError> 
     for step in steps {
         if let Step::Delete(Delete { keys, .. }) = step
             && !keys.is_empty()
-            && !(keys.end().is_none() && planted!(planted, OpenRangeUnchecked))
+            && !(keys.end().is_none() && planted!("open-range-unchecked"))
             && let Some(key) = puts.range::<Bytes, _>(keys.bounds()).next()
         {
             return Err(KvError::DuplicateKey((*key).clone()));

@@ -2,14 +2,10 @@
 //! clock, whose clones are snapshots. A replica (`holdfast-replica`) applies committed [`KvCommand`]s and etcd requests
 //! to it, and controls when a large store writes its immutable files. `holdfast-kv` serves it over REST and gRPC.
 
-#[doc(hidden)]
 pub mod budget;
 mod command;
-mod compat;
-#[doc(hidden)]
 pub mod etcd;
 pub mod model;
-mod mutant;
 mod range;
 mod snapshot;
 mod store;
@@ -19,10 +15,8 @@ pub use command::{
     MAX_DELETED_BYTES, MAX_KEY_BYTES, MAX_OUTCOME_BYTES, MAX_TXN_STEPS, MAX_VALUE_BYTES, Put,
     RangeRead, Step, StepOutcome, Txn,
 };
-pub use mutant::{EtcdMutant, Mutant};
 pub use range::KeyRange;
 pub use snapshot::SnapshotChunks;
-#[doc(hidden)]
 pub use store::{Card, Change, Leases, TOO_MUCH};
 pub use store::{
     DEFAULT_MEMORY_BYTES, Event, Events, KeyValue, Kv, MAX_COUNTED, MAX_TXN_RESPONSE_BYTES,

@@ -70,7 +70,7 @@ impl Model {
     pub fn at(&self, revision: u64) -> Result<&Map, KvError> {
         if revision > self.revision() {
             Err(KvError::Future {
-                asked: revision,
+                requested: revision,
                 revision: self.revision(),
             })
         } else {
@@ -82,7 +82,7 @@ impl Model {
     fn check_retained(&self, revision: u64) -> Result<(), KvError> {
         if revision < self.compacted {
             Err(KvError::Compacted {
-                asked: revision,
+                requested: revision,
                 compact_revision: self.compacted,
             })
         } else {
@@ -104,7 +104,7 @@ impl Model {
     pub fn execute(&mut self, command: &KvCommand) -> KvOutcome {
         match self.try_execute(command) {
             Ok(outcome) => outcome,
-            Err(error) => KvOutcome::Refused {
+            Err(error) => KvOutcome::Rejected {
                 revision: self.revision(),
                 error,
             },
@@ -151,7 +151,7 @@ impl Model {
                 self.at(*revision)?;
                 if *revision == self.compacted {
                     return Err(KvError::Compacted {
-                        asked: *revision,
+                        requested: *revision,
                         compact_revision: self.compacted,
                     });
                 }
@@ -316,11 +316,11 @@ pub fn agree(store: &KvOutcome, model: &KvOutcome) -> bool {
     let malformed = |error: &KvError| matches!(error, KvError::EmptyKey | KvError::DuplicateKey(_));
     match (store, model) {
         (
-            KvOutcome::Refused {
+            KvOutcome::Rejected {
                 revision: a,
                 error: x,
             },
-            KvOutcome::Refused {
+            KvOutcome::Rejected {
                 revision: b,
                 error: y,
             },

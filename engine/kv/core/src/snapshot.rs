@@ -12,7 +12,7 @@
 //! identifies the files.
 
 use crate::{
-    EtcdMutant, Kv,
+    Kv,
     store::{Change, Metadata},
 };
 use fnv::FnvHasher;
@@ -126,7 +126,7 @@ fn read_part(source: &mut dyn Read) -> Result<Vec<u8>, CorruptSnapshot> {
 fn decode_changes(part: &[u8], kv: &Kv) -> Result<(u64, Vec<Change>), CorruptSnapshot> {
     let ((at, mut changes), rest): ((u64, Vec<Change>), _) =
         postcard::take_from_bytes(part).map_err(corrupt)?;
-    if !rest.is_empty() && !planted!(kv.etcd_mutant, EtcdMutant::LeaseKeysLostInSnapshot) {
+    if !rest.is_empty() && !planted!("lease-keys-lost-in-snapshot") {
         let leases: Vec<i64> = postcard::from_bytes(rest).map_err(corrupt)?;
         let puts = changes.iter_mut().flat_map(|change| &mut change.stored);
         puts.zip(leases)
@@ -140,7 +140,7 @@ pub fn write(kv: &Kv, sink: &mut dyn Write) -> io::Result<()> {
         .try_for_each(|chunk| sink.write_all(&chunk))
 }
 
-/// Reads a snapshot into memory. The store gets the settings and the planted bugs of `template`.
+/// Reads a snapshot into memory. The store gets the settings of `template`.
 pub fn read(source: &mut dyn Read, template: &Kv) -> Result<Kv, CorruptSnapshot> {
     let [version] = take(source)?;
     let mut kv = read_head(source, version, template)?;
@@ -189,7 +189,7 @@ fn read_head(source: &mut dyn Read, version: u8, template: &Kv) -> Result<Kv, Co
         if kv.compact_revision() > revision {
             return Err(corrupt(format!("compacted beyond revision {revision}")));
         }
-        if planted!(kv.etcd_mutant, EtcdMutant::AuthLostInSnapshot) {
+        if planted!("auth-lost-in-snapshot") {
             std::sync::Arc::make_mut(&mut kv.metadata.users).is_on = false;
         }
     }

@@ -10,7 +10,7 @@ pub enum Flow {
     /// One request and one response.
     Unary,
     /// One request and a stream of responses.
-    Answers,
+    Responses,
     /// Streams in both directions.
     Duplex,
 }
@@ -101,7 +101,7 @@ macro_rules! methods {
             }
 
             /// Converts a protobuf response to JSON. Returns `None` if it does not decode.
-            pub fn answer_to_json(self, response: Bytes) -> Option<Value> {
+            pub fn response_to_json(self, response: Bytes) -> Option<Value> {
                 match self {
                     $($(Method::$name => to_json::<$response>(response),)+)+
                 }
@@ -141,7 +141,7 @@ methods! {
         Defragment DEFRAGMENT "maintenance/defragment" Unary: Empty => Done;
         Hash HASH "maintenance/hash" Unary: Empty => HashResponse;
         HashKV HASH_KV "maintenance/hashkv" Unary: HashKvRequest => HashResponse;
-        Snapshot SNAPSHOT "maintenance/snapshot" Answers: Empty => SnapshotResponse;
+        Snapshot SNAPSHOT "maintenance/snapshot" Responses: Empty => SnapshotResponse;
         MoveLeader MOVE_LEADER "maintenance/transfer-leadership" Unary: MoveLeaderRequest => Done;
     }
     "etcdserverpb.Auth" {
@@ -171,7 +171,7 @@ methods! {
         Campaign CAMPAIGN "election/campaign" Unary: CampaignRequest => CampaignResponse;
         Proclaim PROCLAIM "election/proclaim" Unary: ProclaimRequest => Done;
         Leader LEADER "election/leader" Unary: LeaderRequest => LeaderResponse;
-        Observe OBSERVE "election/observe" Answers: LeaderRequest => LeaderResponse;
+        Observe OBSERVE "election/observe" Responses: LeaderRequest => LeaderResponse;
         Resign RESIGN "election/resign" Unary: ResignRequest => Done;
     }
 }

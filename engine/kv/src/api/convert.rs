@@ -1,9 +1,9 @@
 //! Conversions between the API's JSON types and the store's types.
 
 use super::types::{self, KeySet};
-use crate::{KeyRange, KeyValue, KvError, RangeResult};
 use bytes::Bytes;
 use holdfast_api::{Problem, ProblemKind, Query};
+use holdfast_kv_core::{KeyRange, KeyValue, KvError, RangeResult};
 
 pub(super) fn pair(pair: KeyValue) -> types::KeyValue {
     types::KeyValue {
@@ -29,15 +29,15 @@ pub(super) fn range(found: RangeResult, revision: u64) -> types::RangeReply {
     }
 }
 
-pub(super) fn event(event: crate::Event) -> types::WatchEvent {
+pub(super) fn event(event: holdfast_kv_core::Event) -> types::WatchEvent {
     match event {
-        crate::Event::Put(kv) => types::WatchEvent::Put { kv: pair(kv) },
-        crate::Event::Delete { key } => types::WatchEvent::Delete { key: key.into() },
+        holdfast_kv_core::Event::Put(kv) => types::WatchEvent::Put { kv: pair(kv) },
+        holdfast_kv_core::Event::Delete { key } => types::WatchEvent::Delete { key: key.into() },
     }
 }
 
 /// Parses the `key`, `prefix`, `start` and `end` query parameters.
-pub(super) fn key_set(query: &mut Query) -> KeySet {
+pub fn key_set(query: &mut Query) -> KeySet {
     let mut key = |name| query.bytes(name).map(types::Key);
     KeySet {
         key: key("key"),
@@ -48,7 +48,7 @@ pub(super) fn key_set(query: &mut Query) -> KeySet {
 }
 
 /// Converts a key set to a range. Fails if it does not specify exactly one.
-pub(super) fn key_range(keys: KeySet) -> Result<KeyRange, Problem> {
+pub fn key_range(keys: KeySet) -> Result<KeyRange, Problem> {
     let bytes = |key: Option<types::Key>| key.map(|key| key.0);
     let key = bytes(keys.key);
     let prefix = bytes(keys.prefix);
@@ -93,40 +93,6 @@ pub(super) fn to_problem(error: KvError) -> Problem {
         }
         KvError::Future { revision, .. } => {
             Problem::new(ProblemKind::FutureRevision, detail).with("revision", revision)
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn range_of(query: &str) -> Result<KeyRange, Problem> {
-        let mut query = Query::parse(Some(query)).expect("a query");
-        key_range(key_set(&mut query))
-    }
-
-    #[test]
-    fn query_must_specify_exactly_one_key_range() {
-        for (query, expected) in [
-            ("key=a%00", KeyRange::key(&b"a\0"[..])),
-            ("prefix=a/", KeyRange::prefix("a/")),
-            ("prefix=", KeyRange::all()),
-            ("start=a", KeyRange::from("a")),
-            ("start=a&end=b", KeyRange::between("a", "b")),
-            ("end=b", KeyRange::between("", "b")),
-        ] {
-            assert_eq!(range_of(query), Ok(expected), "{query}");
-        }
-        for bad in [
-            "",
-            "key=",
-            "key=a&prefix=b",
-            "prefix=a&end=b",
-            "key=a&start=b",
-        ] {
-            let problem = range_of(bad).expect_err(bad);
-            assert_eq!(problem.kind, ProblemKind::BadRequest, "{bad}");
         }
     }
 }

@@ -16,18 +16,18 @@ use holdfast_api::{
     table::{Operation, Reply},
 };
 use holdfast_etcd::{Code, messages as etcd};
-use holdfast_tables::{CallError, Change, Fault, Schema, Service};
+use holdfast_tables::{ApplyError, Change, Schema, TableService};
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The table service whose command records that the log needs data version 26, so that no older member joins.
+/// The table service whose command records that the log needs data version 26.
 pub(super) struct Imports;
 
-impl Service for Imports {
+impl TableService for Imports {
     type Command = ();
     type Outcome = ();
-    type Refusal = ();
+    type Rejection = ();
 
     const SCHEMA: Schema = Schema {
         name: "kv-import",
@@ -35,7 +35,7 @@ impl Service for Imports {
     };
     const SINCE: u32 = 26;
 
-    fn apply(&self, _: &mut Change<'_>, (): ()) -> Result<(), Fault<()>> {
+    fn apply(&self, _: &mut Change<'_>, (): ()) -> Result<(), ApplyError<()>> {
         Ok(())
     }
 }
@@ -43,7 +43,6 @@ impl Service for Imports {
 /// A key of another store.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ImportedKey {
     /// The key, its value and its revisions.
     pub pair: KeyValue,
@@ -70,7 +69,6 @@ impl From<&etcd::KeyValue> for ImportedKey {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "KeyImport")]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ImportRequest {
     /// The revision that the store must have.
     pub after: u64,
@@ -87,7 +85,6 @@ pub struct ImportRequest {
 /// The result of an import.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "KeyImportResult")]
-#[non_exhaustive]
 pub struct ImportReply {
     /// The store's revision.
     pub revision: u64,
@@ -140,10 +137,7 @@ async fn import(context: RequestContext<'_>, request: ImportRequest) -> HandlerR
     let kvs = kvs.collect::<Result<_, _>>()?;
 
     let recorded = context.backend.tables.propose::<Imports>(None, &()).await;
-    recorded.map_err(|error| match error {
-        CallError::NotUpgraded => Problem::new(P::WrongStatus, error.to_string()),
-        error => Problem::new(P::Unavailable, error.to_string()),
-    })?;
+    recorded.map_err(|error| Problem::new(P::Unavailable, error.to_string()))?;
     let etcd: &Etcd = context.parts.get().expect("the node brings it");
     let caller = Caller::of_identity(holdfast_api::auth::Identity::of_the_node());
     let revision = etcd.import(&caller, action, kvs).await;

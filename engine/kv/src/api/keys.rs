@@ -3,10 +3,6 @@ use super::{
     leases::lease_id,
     types::{DeleteReply, GetReply, PutReply},
 };
-use crate::{
-    Compare, CompareWith, Comparison, Delete, KeyRange, KvCommand, KvOutcome, Put, Step,
-    StepOutcome, Txn,
-};
 use bytes::Bytes;
 use holdfast_api::{
     Problem, ProblemKind, Query, ReplyBody, Scope,
@@ -14,6 +10,10 @@ use holdfast_api::{
     conditional::{Conditions, EntityTag, Tags, Verdict},
     session::session,
     table::Call,
+};
+use holdfast_kv_core::{
+    Compare, CompareWith, Comparison, Delete, KeyRange, KvCommand, KvOutcome, Put, Step,
+    StepOutcome, Txn,
 };
 use holdfast_replica::Session;
 use http::{HeaderMap, Response, StatusCode, header, request::Parts};
@@ -78,18 +78,18 @@ impl KvApi {
             value,
             return_previous,
         };
-        let (revision, previous) = match compare.is_empty() {
-            _ if let Some(lease) = lease => {
-                Box::pin(self.put_leased(&call, session, (put, lease), &compare)).await?
-            }
-            true => match self.execute(session, &KvCommand::Put(put)).await? {
+        let (revision, previous) = if let Some(lease) = lease {
+            Box::pin(self.put_leased(&call, session, (put, lease), &compare)).await?
+        } else if compare.is_empty() {
+            match self.execute(session, &KvCommand::Put(put)).await? {
                 KvOutcome::Put { revision, previous } => (revision, previous),
                 other => return Err(unexpected(&other)),
-            },
-            false => match Box::pin(self.when(session, compare, Step::Put(put))).await? {
+            }
+        } else {
+            match Box::pin(self.when(session, compare, Step::Put(put))).await? {
                 (revision, StepOutcome::Put { previous }) => (revision, previous),
                 (_, other) => return Err(unexpected(&other)),
-            },
+            }
         };
         let mut response = json_reply(&PutReply {
             revision,
@@ -183,7 +183,7 @@ impl KvApi {
         }
         let bytes = self.propose(session, bytes).await?;
         match KvOutcome::decode(&bytes) {
-            Some(KvOutcome::Refused { error, .. }) => Err(convert::to_problem(error)),
+            Some(KvOutcome::Rejected { error, .. }) => Err(convert::to_problem(error)),
             Some(outcome) => Ok(outcome),
             None => Err(unexpected(&"undecodable outcome")),
         }
@@ -215,7 +215,7 @@ pub(super) fn precondition_failed() -> Problem {
 
 /// Converts `If-Match` and `If-None-Match` into transaction conditions. A key's entity tag is its last modified
 /// revision; a missing key has revision 0.
-fn conditions(headers: &HeaderMap, key: &Bytes) -> Result<Vec<Compare>, Problem> {
+pub fn conditions(headers: &HeaderMap, key: &Bytes) -> Result<Vec<Compare>, Problem> {
     let conditions = Conditions::of(headers)?;
     let compare = |comparison, revision| Compare {
         key: key.clone(),
@@ -254,68 +254,4 @@ fn conditions(headers: &HeaderMap, key: &Bytes) -> Result<Vec<Compare>, Problem>
         }
     }
     Ok(all)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use http::HeaderValue;
-
-    #[track_caller]
-    fn check(
-        if_match: Option<&'static str>,
-        if_none: Option<&'static str>,
-        expected: &[(Comparison, u64)],
-    ) {
-        let all = of(if_match, if_none).expect("well-formed");
-        let compare = |(comparison, revision): &(Comparison, u64)| Compare {
-            key: "a".into(),
-            comparison: *comparison,
-            with: CompareWith::ModRevision(*revision),
-        };
-        assert_eq!(all, expected.iter().map(compare).collect::<Vec<_>>());
-    }
-
-    fn of(
-        if_match: Option<&'static str>,
-        if_none: Option<&'static str>,
-    ) -> Result<Vec<Compare>, Problem> {
-        let mut map = HeaderMap::new();
-        for (name, value) in [
-            (header::IF_MATCH, if_match),
-            (header::IF_NONE_MATCH, if_none),
-        ] {
-            map.extend(value.map(|value| (name, HeaderValue::from_static(value))));
-        }
-        conditions(&map, &Bytes::from_static(b"a"))
-    }
-
-    #[test]
-    fn conditional_headers_map_to_transaction_comparisons() {
-        use Comparison::{Equal, Greater, NotEqual};
-        check(None, None, &[]);
-        check(Some("\"7\""), None, &[(Equal, 7)]);
-        check(Some("\"7\", \"other\", \"7\""), None, &[(Equal, 7)]);
-        check(Some("*"), None, &[(Greater, 0)]);
-        check(None, Some("*"), &[(Equal, 0)]);
-        check(
-            None,
-            Some("\"7\", W/\"8\", \"other\""),
-            &[(NotEqual, 7), (NotEqual, 8)],
-        );
-        check(None, Some("\"other\""), &[]);
-        check(Some("*"), Some("\"7\""), &[(Greater, 0), (NotEqual, 7)]);
-        for (bad, kind) in [
-            ("", ProblemKind::BadRequest),
-            ("7", ProblemKind::BadRequest),
-            ("\"1\", \"2\"", ProblemKind::BadRequest),
-            // No key has these.
-            ("\"0\"", ProblemKind::PreconditionFailed),
-            ("\"+7\"", ProblemKind::PreconditionFailed),
-            ("W/\"7\"", ProblemKind::PreconditionFailed),
-            ("\"\"", ProblemKind::PreconditionFailed),
-        ] {
-            assert_eq!(of(Some(bad), None).expect_err(bad).kind, kind, "{bad}");
-        }
-    }
 }

@@ -5,17 +5,15 @@ use super::{
     keys::{precondition_failed, unexpected},
     leases::to_problem,
 };
-use crate::{
-    Compare, CompareWith, Comparison, KeyValue, Put,
-    etcd::{
-        check::Op,
-        command::{Action, Applied, EtcdCommand, read},
-        serve::{Caller, gateway::etcd},
-        users::Principal,
-    },
+use crate::etcd::{
+    check::Op,
+    command::{Action, Applied, EtcdCommand, read},
+    serve::{Caller, gateway::etcd},
+    users::Principal,
 };
 use holdfast_api::{Problem, table::Call};
 use holdfast_etcd::{Message, messages as etcd};
+use holdfast_kv_core::{Compare, CompareWith, Comparison, KeyValue, Put};
 use holdfast_replica::Session;
 
 /// Converts a condition on a key's last modified revision to etcd's form.
@@ -63,7 +61,6 @@ impl KvApi {
             etcd.admit(&caller, Op::Put(&put))
                 .await
                 .map_err(to_problem)?;
-            etcd.check_versions().await.map_err(to_problem)?;
             let txn = etcd::TxnRequest {
                 compare,
                 success: vec![put.into()],

@@ -9,7 +9,7 @@ use holdfast_api::{
     operations,
     page::{ListRequest, PageRequest, Position},
     table::{Operation, Path, Reply},
-    typed_paths, units,
+    typed_paths,
 };
 use holdfast_etcd::{Code, Error, messages as etcd};
 use http::Method;
@@ -45,20 +45,27 @@ pub(super) fn lease_id(text: &str) -> Result<i64, Problem> {
 
 /// Converts an etcd error into a problem.
 pub(super) fn to_problem(error: Error) -> Problem {
-    let kind = match error.code {
-        _ if error == Error::LEASE_NOT_FOUND || error == Error::SESSION_EXPIRED => {
-            return Problem::new(P::NotFound, "lease not found; it may have expired");
+    if error == Error::LEASE_NOT_FOUND || error == Error::SESSION_EXPIRED {
+        return Problem::new(P::NotFound, "lease not found; it may have expired");
+    }
+    if error.code == Code::PermissionDenied {
+        let detail =
+            "the API key lacks the scope for some of these keys, or for keys attached to the lease";
+        return Problem::new(P::InsufficientScope, detail);
+    }
+
+    let kind = if error == Error::NO_SPACE {
+        P::QuotaReached
+    } else if error == Error::TIMED_OUT {
+        P::OutcomeUnknown
+    } else if error == Error::REQUEST_TOO_LARGE {
+        P::TooLarge
+    } else {
+        match error.code {
+            Code::ResourceExhausted => P::Overloaded,
+            Code::InvalidArgument | Code::OutOfRange => P::BadRequest,
+            _ => P::Unavailable,
         }
-        _ if error == Error::NO_SPACE => P::QuotaReached,
-        _ if error == Error::TIMED_OUT => P::OutcomeUnknown,
-        _ if error == Error::REQUEST_TOO_LARGE => P::TooLarge,
-        Code::PermissionDenied => {
-            let detail = "the API key lacks the scope for some of these keys, or for keys attached to the lease";
-            return Problem::new(P::InsufficientScope, detail);
-        }
-        Code::ResourceExhausted => P::Overloaded,
-        Code::InvalidArgument | Code::OutOfRange => P::BadRequest,
-        _ => P::Unavailable,
     };
     Problem::new(kind, error.text.trim_start_matches("etcdserver: "))
 }
@@ -71,7 +78,7 @@ fn parts<'a>(context: &RequestContext<'a>) -> (&'a Etcd, Caller) {
 /// Parses a duration such as `30s`. A bare number means seconds.
 fn time(name: &str, text: &str) -> Result<std::time::Duration, Problem> {
     let seconds = text.parse().map(std::time::Duration::from_secs);
-    let time = seconds.or_else(|_| units::parse_duration(text));
+    let time = seconds.or_else(|_| holdfast_units::parse_duration(text));
     time.map_err(|reason| Problem::bad_request(format!("{name}: {reason}")))
 }
 

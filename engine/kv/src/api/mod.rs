@@ -1,6 +1,6 @@
 //! Client operations: keys, ranges, transactions, watches, leases and locks.
 
-mod convert;
+pub mod convert;
 pub mod import;
 mod keys;
 mod leased;
@@ -12,15 +12,15 @@ mod txn;
 pub mod types;
 mod watch;
 
-pub use holdfast_api::session::SESSION_HEADER;
+pub use keys::conditions;
 pub use quota::{Keeper, full};
 pub use table::{MANIFEST, SERVICE};
 
-use crate::{ApiMutant, KeyRange, Kv};
 use bytes::Bytes;
 use holdfast_api::{
     Backend, Consistency, Problem, ProblemKind, Scope, backend::unread, table::Call,
 };
+use holdfast_kv_core::{KeyRange, Kv};
 use holdfast_replica::{Outcome, ReplicaHandle, Session};
 use std::sync::Arc;
 use watch::Watches;
@@ -45,7 +45,6 @@ pub struct KvApi {
     limits: KvLimits,
     watches: Watches,
     keeper: Option<Keeper>,
-    mutant: Option<ApiMutant>,
 }
 
 /// Returns the state shared by the service's handlers.
@@ -99,7 +98,6 @@ impl KvApi {
             limits,
             watches,
             keeper: None,
-            mutant: None,
         }
     }
 
@@ -108,13 +106,6 @@ impl KvApi {
     pub fn with_keeper(mut self, keeper: Keeper) -> KvApi {
         self.keeper = Some(keeper);
         self
-    }
-
-    /// Plants a bug.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_mutant(self, mutant: Option<ApiMutant>) -> KvApi {
-        KvApi { mutant, ..self }
     }
 
     /// Returns a snapshot of the store with the given consistency.
@@ -129,8 +120,8 @@ impl KvApi {
         let (index, outcome) = proposed.map_err(|error| self.backend.not_proposed(error))?;
         let problem = match outcome {
             Outcome::Applied(bytes) | Outcome::Duplicate(bytes) => return Ok(bytes),
-            Outcome::NotKept => Problem::new(
-                ProblemKind::OutcomeNotKept,
+            Outcome::NotRetained => Problem::new(
+                ProblemKind::OutcomeNotRetained,
                 "an earlier attempt with this session and sequence number was already applied",
             ),
             Outcome::StaleSequence => Problem::new(

@@ -1,13 +1,15 @@
 //! Enforces the store's limits: compacts old versions, and rejects puts that exceed the quota.
 
-use crate::{Kv, KvCommand, KvSection, Put, Retention, Step, retention::STEP_CHANGES};
+use crate::{KvSection, Retention, retention::STEP_CHANGES};
 use bytes::Bytes;
-use holdfast_api::{Problem, ProblemKind, backend::unread, units::format_bytes};
+use holdfast_api::{Problem, ProblemKind, backend::unread};
 use holdfast_host::{BoxFuture, Host};
+use holdfast_kv_core::{Kv, KvCommand, Put, Step};
 use holdfast_replica::{
     Consistency, ReplicaHandle, RequestError,
     tasks::{Next, Schedule, Task, TaskResult},
 };
+use holdfast_units::format_bytes;
 use std::{
     sync::{
         Arc, Mutex,

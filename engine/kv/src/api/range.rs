@@ -3,7 +3,6 @@ use super::{
     keys::unexpected,
     types::{CompactReply, CompactRequest, DeleteReply},
 };
-use crate::{ApiMutant, Delete, KeyRange, KvCommand, KvOutcome, MAX_COUNTED, Mutant, RangeLimits};
 use bytes::Bytes;
 use holdfast_api::{
     Problem, Query, ReplyBody, Scope,
@@ -12,6 +11,7 @@ use holdfast_api::{
     session::session,
     table::Call,
 };
+use holdfast_kv_core::{Delete, KeyRange, KvCommand, KvOutcome, MAX_COUNTED, RangeLimits};
 use holdfast_planted::planted;
 use http::{Response, header};
 use serde::{Deserialize, Serialize};
@@ -84,8 +84,7 @@ impl KvApi {
         // Every page reports the first page's revision; otherwise a watch started from it would miss changes made
         // between pages.
         let now = first_at.unwrap_or(store.revision());
-        let revision =
-            revision.filter(|_| first_at.is_none() || !planted!(store.mutant, PageOfNow));
+        let revision = revision.filter(|_| first_at.is_none() || !planted!("page-of-now"));
         // The read may scan the whole store, so run it on a blocking thread.
         let found = self
             .backend
@@ -94,7 +93,7 @@ impl KvApi {
             .await
             .map_err(convert::to_problem)?;
         let mut reply = convert::range(found, now);
-        if planted!(self.mutant, ApiMutant::RevisionOfNewestKey) {
+        if planted!("rest-revision-of-newest-key") {
             let revisions = reply.kvs.iter().map(|pair| pair.mod_revision);
             reply.revision = revisions.max().unwrap_or(now);
         }

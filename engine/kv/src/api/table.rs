@@ -1,23 +1,24 @@
 //! The key-value store's routes.
 
-use super::types::{
-    CompactReply, CompactRequest, DeleteReply, GetReply, PutReply, RangeReply, TxnReply,
-    TxnRequest, WatchLine,
+use super::{
+    import, kv, leases,
+    types::{
+        CompactReply, CompactRequest, DeleteReply, GetReply, PutReply, RangeReply, TxnReply,
+        TxnRequest, WatchLine,
+    },
 };
-use super::{import, kv, leases};
 use holdfast_api::{
     ProblemKind as P, Scope, Typed,
     launch::Manifest,
     table::{
         Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter,
-        ParameterLocation, Path, Reply, RequestBody, Service, joined, schema_of,
+        ParameterLocation, Path, Reply, RequestBody, Routes, joined, schema_of,
     },
 };
 use http::Method;
 
 holdfast_api::export_service!(DEFINITION);
 
-#[doc(hidden)]
 pub const MANIFEST: Manifest = Manifest {
     aliases: &[
         "etcd",
@@ -59,7 +60,7 @@ pub const MANIFEST: Manifest = Manifest {
     ..Manifest::new(&SERVICE)
 };
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: "kv",
     about: "A replicated, multi-version key-value store. Keys are arbitrary bytes, percent-encoded in paths, queries and \
      JSON; values are arbitrary bytes, base64-encoded in JSON.",
@@ -67,7 +68,7 @@ const DEFINITION: Service = Service {
     foreign: crate::etcd::serve::gateway::PATHS,
     tables: Some(|services, _| services.with(import::Imports)),
     page: Some(include_str!("../console.js")),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 const PATHS: &[Path] = &[
@@ -76,7 +77,7 @@ const PATHS: &[Path] = &[
         label: "keys",
         parameters: &[Parameter {
             name: "key",
-            place: ParameterLocation::Path,
+            location: ParameterLocation::Path,
             kind: Kind::Text,
             about: "The key: everything after `keys/`, slashes included, percent-encoded.",
         }],
@@ -174,7 +175,7 @@ const COMMAND: &[P] = &[
     P::Unavailable,
     P::OutcomeUnknown,
     P::TooLarge,
-    P::OutcomeNotKept,
+    P::OutcomeNotRetained,
     P::StaleSequence,
     P::SequenceReused,
     P::UnknownSession,
@@ -204,7 +205,7 @@ const GET: Operation = Operation {
         caching: Caching::ByTag,
         ..Reply::json::<GetReply>("The key and its value.")
     },
-    refusals: &[&[P::KeyNotFound, P::PreconditionFailed], PAST, READ],
+    errors: &[&[P::KeyNotFound, P::PreconditionFailed], PAST, READ],
     run: |call| Box::pin(kv(&call).get(call)),
 };
 
@@ -226,7 +227,7 @@ const PUT: Operation = Operation {
         headers: &[ETAG],
         ..Reply::json::<PutReply>("The key was written.")
     },
-    refusals: &[&[P::PreconditionFailed, P::NotFound], QUOTA, COMMAND],
+    errors: &[&[P::PreconditionFailed, P::NotFound], QUOTA, COMMAND],
     run: |call| Box::pin(kv(&call).put(call)),
 };
 
@@ -241,7 +242,7 @@ const DELETE: Operation = Operation {
     parameters: &[PREV_KV, IF_MATCH, IF_NONE_MATCH, SESSION],
     request: None,
     reply: Reply::json::<DeleteReply>("The key no longer exists."),
-    refusals: &[&[P::PreconditionFailed], COMMAND],
+    errors: &[&[P::PreconditionFailed], COMMAND],
     run: |call| Box::pin(kv(&call).delete(call)),
 };
 
@@ -275,7 +276,7 @@ const RANGE: Operation = Operation {
     ],
     request: None,
     reply: Reply::json::<RangeReply>("The pairs, in key order."),
-    refusals: &[&[P::InvalidCursor], PAST, READ],
+    errors: &[&[P::InvalidCursor], PAST, READ],
     run: |call| Box::pin(kv(&call).read_range(call)),
 };
 
@@ -290,7 +291,7 @@ const DELETE_RANGE: Operation = Operation {
     parameters: &[KEY, PREFIX, START, END, PREV_KV, SESSION],
     request: None,
     reply: Reply::json::<DeleteReply>("The keys no longer exist."),
-    refusals: &[COMMAND],
+    errors: &[COMMAND],
     run: |call| Box::pin(kv(&call).delete_range(call)),
 };
 
@@ -309,7 +310,7 @@ const TXN: Operation = Operation {
         about: "The conditions, and the operations to run on success and on failure.",
     }),
     reply: Reply::json::<TxnReply>("One of the branches was executed."),
-    refusals: &[QUOTA, COMMAND],
+    errors: &[QUOTA, COMMAND],
     run: |call| Box::pin(kv(&call).txn(call)),
 };
 
@@ -328,7 +329,7 @@ const COMPACT: Operation = Operation {
         about: "The oldest revision to keep.",
     }),
     reply: Reply::json::<CompactReply>("The history was compacted."),
-    refusals: &[PAST, COMMAND],
+    errors: &[PAST, COMMAND],
     run: |call| Box::pin(kv(&call).compact(call)),
 };
 
@@ -360,6 +361,6 @@ const WATCH: Operation = Operation {
         headers: &[],
         caching: Caching::No,
     },
-    refusals: &[&[P::Compacted], READ],
+    errors: &[&[P::Compacted], READ],
     run: |call| Box::pin(kv(&call).watch(call)),
 };

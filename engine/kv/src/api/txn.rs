@@ -6,12 +6,12 @@ use super::{
         TxnResult,
     },
 };
-use crate::{
-    Compare, CompareWith, Comparison, Delete, KeyRange, KvCommand, KvOutcome, Put, RangeRead, Step,
-    StepOutcome, Txn,
-};
 use holdfast_api::{
     Problem, Query, ReplyBody, Scope, call::json_reply, session::session, table::Call,
+};
+use holdfast_kv_core::{
+    Compare, CompareWith, Comparison, Delete, KeyRange, KvCommand, KvOutcome, Put, RangeRead, Step,
+    StepOutcome, Txn,
 };
 use http::Response;
 

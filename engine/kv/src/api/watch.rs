@@ -4,7 +4,6 @@
 //! them since the last compaction. Only a few encoded chunks are buffered for a slow client.
 
 use super::{KvApi, check_scope, convert, types::WatchLine};
-use crate::{Events, KeyRange, Kv, KvError};
 use bytes::Bytes;
 use holdfast_api::{
     Consistency, Listener, Listeners, Problem, Query, ReplyBody, Scope,
@@ -16,6 +15,7 @@ use holdfast_host::{
     Host, Moment,
     race::{First, first},
 };
+use holdfast_kv_core::{Events, KeyRange, Kv, KvError};
 use holdfast_replica::ReplicaHandle;
 use http::{HeaderMap, HeaderValue, Response, header};
 use std::{
@@ -106,7 +106,7 @@ impl KvApi {
         let next = next.max(1);
         if next < store.compact_revision() {
             return Err(convert::to_problem(KvError::Compacted {
-                asked: next,
+                requested: next,
                 compact_revision: store.compact_revision(),
             }));
         }

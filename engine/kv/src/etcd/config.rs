@@ -1,7 +1,7 @@
 //! The `[etcd]` section, and member IDs derived from peer URLs.
 
 use fnv::FnvHasher;
-use holdfast_api::units;
+use holdfast_api::ConfigError;
 use serde::Deserialize;
 use std::{hash::Hasher, net::SocketAddr, time::Duration};
 
@@ -22,16 +22,17 @@ pub struct EtcdSection {
     /// The maximum number of comparisons, or of operations per branch, in a transaction.
     pub max_txn_ops: usize,
     /// The maximum size of a write request.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub request_bytes: u64,
     /// The maximum size of a read response. Each pair counts an extra 256 bytes for its memory overhead.
-    #[serde(deserialize_with = "units::bytes")]
-    pub answer_bytes: u64,
+    #[serde(deserialize_with = "holdfast_units::bytes")]
+    #[serde(rename = "answer_bytes")]
+    pub response_bytes: u64,
     /// The interval between progress notifications to an idle watcher that requested them.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub progress_interval: Duration,
     /// The time after which an unused auth token expires.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub token_ttl: Duration,
     /// The number of PBKDF2 rounds for new passwords.
     pub password_rounds: u32,
@@ -39,7 +40,7 @@ pub struct EtcdSection {
     pub watchers: usize,
     /// The maximum size of the events queued for one stream. Beyond it, the stream's watchers catch up from the store
     /// at the client's pace.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub stream_bytes: u64,
 }
 
@@ -53,7 +54,7 @@ impl Default for EtcdSection {
             publish: false,
             max_txn_ops: 128,
             request_bytes: 3 << 19,
-            answer_bytes: 256 << 20,
+            response_bytes: 256 << 20,
             progress_interval: Duration::from_secs(600),
             token_ttl: Duration::from_secs(300),
             password_rounds: 100_000,
@@ -64,35 +65,36 @@ impl Default for EtcdSection {
 }
 
 impl EtcdSection {
-    /// Returns an error message for the first invalid setting, if any.
-    pub fn fault(&self) -> Option<String> {
+    /// Validates the section. The error names the first invalid key.
+    pub fn validate(&self) -> Result<(), ConfigError> {
         let ranges = [
             ("max_txn_ops", self.max_txn_ops as u64, 1, 1 << 16),
             ("request_bytes", self.request_bytes, 1 << 10, 7 << 20),
-            ("answer_bytes", self.answer_bytes, 1 << 10, 2 << 30),
+            ("answer_bytes", self.response_bytes, 1 << 10, 2 << 30),
             ("password_rounds", self.password_rounds.into(), 1, 1 << 24),
             ("watchers", self.watchers as u64, 1, 1 << 24),
             ("stream_bytes", self.stream_bytes, 1, 1 << 30),
         ];
         for (key, value, min, max) in ranges {
             if !(min..=max).contains(&value) {
-                return Some(format!(
+                return Err(ConfigError::new(format!(
                     "etcd.{key} is {value}; it must be between {min} and {max}"
-                ));
+                )));
             }
         }
         if self.progress_interval.is_zero() || self.token_ttl.is_zero() {
-            return Some(
-                "etcd.progress_interval and etcd.token_ttl must be greater than zero".into(),
-            );
+            return Err(ConfigError::new(
+                "etcd.progress_interval and etcd.token_ttl must be greater than zero",
+            ));
         }
-        let invalid = self
-            .client_urls
-            .iter()
-            .find(|url| peer_address(url).is_none())?;
-        Some(format!(
-            "etcd.client_urls: invalid URL `{invalid}`: expected http://HOST:PORT"
-        ))
+        for url in &self.client_urls {
+            if peer_address(url).is_none() {
+                return Err(ConfigError::new(format!(
+                    "etcd.client_urls: invalid URL `{url}`: expected http://HOST:PORT"
+                )));
+            }
+        }
+        Ok(())
     }
 }
 

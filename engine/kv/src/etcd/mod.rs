@@ -6,10 +6,11 @@
 mod config;
 mod outbox;
 pub(crate) mod serve;
-mod watchers;
+pub mod watchers;
 
 pub use config::{EtcdSection, member_id, peer_address};
 pub(crate) use holdfast_kv_core::etcd::{check, command, lessor, users};
+pub use outbox::Outbox;
 pub use serve::{Backups, Etcd, EtcdParts, Pulse};
 
 /// The etcd version whose API is implemented. Kubernetes enables features based on it.

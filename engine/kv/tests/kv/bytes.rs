@@ -2,7 +2,7 @@
 
 use crate::{apply, restored};
 use bytes::Bytes;
-use holdfast_kv::{KeyRange, Kv, KvCommand, KvError, KvOutcome, Put, RangeRead, Step, Txn};
+use holdfast_kv_core::{KeyRange, Kv, KvCommand, KvError, KvOutcome, Put, RangeRead, Step, Txn};
 use holdfast_replica::{Command, StateMachine};
 use proptest::{collection::vec, prelude::*};
 
@@ -41,7 +41,7 @@ fn malformed_command_is_rejected_and_changes_nothing() {
             time: 9,
             payload: &payload,
         });
-        let expected = KvOutcome::Refused {
+        let expected = KvOutcome::Rejected {
             revision: kv.revision(),
             error: KvError::Malformed,
         };

@@ -1,12 +1,14 @@
 //! The store against a model that keeps every revision whole, its encoding, and its REST interface.
 
 mod bytes;
+mod etcd;
 mod random;
+mod ranges;
 mod rest;
 mod retention;
 mod rules;
 
-use holdfast_kv::{Kv, KvCommand, KvOutcome};
+use holdfast_kv_core::{Kv, KvCommand, KvOutcome};
 use holdfast_replica::{Command, StateMachine};
 
 /// Carries out a command as a replica does: through its bytes.

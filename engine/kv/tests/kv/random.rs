@@ -2,7 +2,7 @@
 
 use crate::{apply, restored};
 use bytes::Bytes;
-use holdfast_kv::{
+use holdfast_kv_core::{
     Compare, CompareWith, Comparison, Delete, KeyRange, Kv, KvCommand, KvOutcome, Put, RangeLimits,
     RangeRead, Step, Txn,
     model::{Model, agree, in_range, limited},
@@ -206,7 +206,7 @@ fn run(actions: &[Action], ranges: &[KeyRange]) {
             "{outcome:?} is not {expected:?}"
         );
         assert_eq!(outcome.revision(), model.revision());
-        if matches!(outcome, KvOutcome::Refused { .. }) {
+        if matches!(outcome, KvOutcome::Rejected { .. }) {
             assert_eq!(kv.digest(), before, "refused, so nothing changed");
         }
         check(&kv, &model, ranges);

@@ -1,7 +1,8 @@
 //! Automatic compaction of old versions.
 
 use crate::apply;
-use holdfast_kv::{Kv, KvCommand, KvSection, Put, Retention, VERSION_BYTES};
+use holdfast_kv::{KvSection, Retention};
+use holdfast_kv_core::{Kv, KvCommand, Put, VERSION_BYTES};
 use std::time::Duration;
 
 const NO_BOUNDS: KvSection = KvSection {

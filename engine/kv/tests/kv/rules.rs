@@ -2,7 +2,7 @@
 
 use crate::apply;
 use bytes::Bytes;
-use holdfast_kv::{
+use holdfast_kv_core::{
     Delete, KeyRange, Kv, KvCommand, KvError, KvOutcome, MAX_COMMAND_KEYS, MAX_COUNTED,
     MAX_DELETED_BYTES, MAX_KEY_BYTES, MAX_OUTCOME_BYTES, MAX_TXN_RESPONSE_BYTES, MAX_TXN_STEPS,
     MAX_VALUE_BYTES, Put, RangeLimits, RangeRead, Step, StepOutcome, Txn,
@@ -35,7 +35,7 @@ fn txn(success: Vec<Step>) -> KvCommand {
 fn error_of(command: KvCommand) -> KvError {
     let mut kv = Kv::new();
     match apply(&mut kv, &command) {
-        KvOutcome::Refused { revision: 1, error } => {
+        KvOutcome::Rejected { revision: 1, error } => {
             assert_eq!(command.check(), Err(error.clone()));
             error
         }
@@ -161,7 +161,7 @@ fn check_too_much(kv: &mut Kv, command: &KvCommand, expected: &KvError) {
     let revision = kv.revision();
     let keys = kv.key_count();
     match apply(kv, command) {
-        KvOutcome::Refused { error, .. } => assert_eq!(&error, expected),
+        KvOutcome::Rejected { error, .. } => assert_eq!(&error, expected),
         outcome => panic!("carried out: revision {}", outcome.revision()),
     }
     assert_eq!(

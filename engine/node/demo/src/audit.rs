@@ -1,7 +1,7 @@
 //! Compares each service's data with the shop's own record.
 
 use crate::{
-    Fault, NOTES, RANKING, Record, Result, Shop,
+    ApplyError, NOTES, RANKING, Record, Result, Shop,
     catalog::major,
     expect,
     open::text,
@@ -17,12 +17,12 @@ impl Shop {
     pub async fn audit(&self) -> Result {
         for endpoint in &self.settings.endpoints {
             let audit = Audit {
-                rest: Rest::new(&self.host, vec![endpoint.clone()], self.settings.patience),
+                rest: Rest::new(&self.host, vec![endpoint.clone()], self.settings.timeout),
                 record: self.record().clone(),
                 currency: self.settings.currency,
             };
             audit.run().await.map_err(|fault| match fault {
-                Fault::Wrong(words) => Fault::Wrong(format!("at {endpoint}, {words}")),
+                ApplyError::Wrong(words) => ApplyError::Wrong(format!("at {endpoint}, {words}")),
                 fault => fault,
             })?;
         }

@@ -40,7 +40,7 @@ pub enum Fault {
     Unanswered(String),
     /// The cluster rejected a valid request.
     #[error("refused: {0}")]
-    Refused(String),
+    Rejected(String),
     /// A response contradicts the shop's record.
     #[error("unexpected response: {0}")]
     Wrong(String),
@@ -56,7 +56,7 @@ fn expect<T: PartialEq + std::fmt::Debug>(label: &str, actual: T, expected: T) -
     if actual == expected {
         Ok(())
     } else {
-        Err(Fault::Wrong(format!(
+        Err(ApplyError::Wrong(format!(
             "{label}: {actual:?}, not {expected:?}"
         )))
     }
@@ -72,7 +72,7 @@ pub struct Settings {
     /// The currency, which must have two decimals. No other client may book in it.
     pub currency: &'static str,
     /// Timeout for retrying a request or waiting for background work.
-    pub patience: Duration,
+    pub timeout: Duration,
 }
 
 /// A shop on a cluster, with its own record of everything that the cluster has acknowledged.
@@ -98,7 +98,7 @@ impl Shop {
     pub fn new(host: &Host, settings: Settings) -> Shop {
         Shop {
             host: host.clone(),
-            rest: Rest::new(host, settings.endpoints.clone(), settings.patience),
+            rest: Rest::new(host, settings.endpoints.clone(), settings.timeout),
             settings,
             record: Mutex::default(),
         }

@@ -9,7 +9,7 @@ impl Shop {
     /// Connects each node to the next one. The nodes need `gnutella.listen`.
     pub async fn connect_peers(&self) -> Result {
         let connect = |endpoint: &String| {
-            Rest::new(&self.host, vec![endpoint.clone()], self.settings.patience)
+            Rest::new(&self.host, vec![endpoint.clone()], self.settings.timeout)
         };
         let nodes: Vec<Rest> = self.settings.endpoints.iter().map(connect).collect();
         for (node, next) in nodes.iter().zip(&nodes[1..]) {

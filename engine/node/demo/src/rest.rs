@@ -1,6 +1,6 @@
 //! JSON requests that are retried until they get a response, and executed exactly once.
 
-use crate::{Fault, Result};
+use crate::{ApplyError, Result};
 use bytes::Bytes;
 use holdfast_api::{
     ProblemKind,
@@ -107,7 +107,7 @@ impl Rest {
                 return Ok(response);
             }
             if host.now() > deadline {
-                return Err(Fault::Unanswered(format!(
+                return Err(ApplyError::Unanswered(format!(
                     "{target} still returns {response}"
                 )));
             }
@@ -143,10 +143,10 @@ impl Rest {
                 };
                 let message = format!("{} {}: {error}", call.method, call.target);
                 if !is_transient(&error) {
-                    return Err(Fault::Refused(message));
+                    return Err(ApplyError::Rejected(message));
                 }
                 if host.now() > deadline {
-                    return Err(Fault::Unanswered(message));
+                    return Err(ApplyError::Unanswered(message));
                 }
                 host.sleep(pause).await;
                 pause = PAUSE.min(pause * 2);

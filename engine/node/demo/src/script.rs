@@ -15,7 +15,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The nodes on which the demo runs, and its output. Node IDs start at 1.
 pub trait Stage {
     /// Reports a step.
-    fn tell(&mut self, topic: &str, line: &str);
+    fn report(&mut self, topic: &str, line: &str);
 
     /// Kills a node without warning.
     fn kill(&mut self, node: usize) -> io::Result<()>;
@@ -29,26 +29,26 @@ pub async fn play(shop: &Shop, stage: &mut impl Stage) -> Result {
     open(shop, stage).await?;
     let killed = trade(shop, stage).await?;
     stage.start(killed)?;
-    stage.tell(
+    stage.report(
         "cluster",
         &format!("node {killed} restarted and is catching up"),
     );
     shop.audit().await?;
     sum_up(shop, stage).await?;
-    stage.tell(
+    stage.report(
         "checked",
         "every node has each order once, in all services, and every line of the notes",
     );
 
     let sheet = shop.balance_sheet().await?;
-    stage.tell(
+    stage.report(
         "bank",
         "the statement is imported and agrees with the ledger; the balance sheet has:",
     );
     for (account, amount) in sheet {
         let amount = major(amount);
         let currency = shop.settings.currency;
-        stage.tell("ledger", &format!("{account:<24}{amount:>9} {currency}"));
+        stage.report("ledger", &format!("{account:<24}{amount:>9} {currency}"));
     }
     Ok(())
 }
@@ -56,19 +56,19 @@ pub async fn play(shop: &Shop, stage: &mut impl Stage) -> Result {
 async fn open(shop: &Shop, stage: &mut impl Stage) -> Result {
     let pages = shop.crawl().await?;
     let site = &shop.settings.site;
-    stage.tell(
+    stage.report(
         "crawl",
         &format!("{pages} pages of {site}/ are in the search index `shop`"),
     );
     let broken = shop.check_links().await?;
-    stage.tell("links", &format!("one link is broken: {broken}"));
+    stage.report("links", &format!("one link is broken: {broken}"));
     shop.add_model().await?;
-    stage.tell(
+    stage.report(
         "models",
         "`ranker` scores products by their rating and price",
     );
     shop.start_experiment().await?;
-    stage.tell(
+    stage.report(
         "flags",
         "the experiment `ranking` shows half of the visitors hits ranked by the model",
     );
@@ -77,7 +77,7 @@ async fn open(shop: &Shop, stage: &mut impl Stage) -> Result {
 
 /// Runs the visitors and two editors, and kills the leader meanwhile. Returns the killed node.
 async fn trade(shop: &Shop, stage: &mut impl Stage) -> Result<usize> {
-    stage.tell(
+    stage.report(
         "trade",
         &format!(
             "{VISITORS} simulated visitors search and order, while two users edit `shop/notes`"
@@ -96,7 +96,7 @@ async fn trade(shop: &Shop, stage: &mut impl Stage) -> Result<usize> {
             .wait("/v1/status", |status| status["leader"].is_u64());
         let leader = status.await?["leader"].as_u64().unwrap_or(1) as usize;
         stage.kill(leader)?;
-        stage.tell(
+        stage.report(
             "cluster",
             &format!("node {leader}, the leader, is killed; the other two continue"),
         );
@@ -130,21 +130,21 @@ async fn sum_up(shop: &Shop, stage: &mut impl Stage) -> Result {
     let sum =
         |part: fn(&Order) -> i64| format!("{} {currency}", major(orders.iter().map(part).sum()));
     let count = orders.len();
-    stage.tell(
+    stage.report(
         "invoices",
         &format!("{count} are paid: {} with VAT", sum(Order::gross)),
     );
-    stage.tell(
+    stage.report(
         "payouts",
         &format!("{count} have gone to the workshop: {}", sum(Order::payout)),
     );
-    stage.tell(
+    stage.report(
         "ledger",
         &format!("income:sales:{currency} has {}", sum(|order| order.net)),
     );
     let best = "SELECT product, count(*) FROM sales GROUP BY product ORDER BY 2 DESC, 1 LIMIT 1";
     let best = shop.rest.sql(best, json!([])).await?;
-    stage.tell(
+    stage.report(
         "sql",
         &format!(
             "the best seller is `{}`, with {} orders",
@@ -166,7 +166,7 @@ async fn sum_up(shop: &Shop, stage: &mut impl Stage) -> Result {
         )
     };
     let [first, other] = [0, 1].map(|variant| share(&report["metrics"][0]["variants"][variant]));
-    stage.tell(
+    stage.report(
         "report",
         &format!("share of visitors who have bought so far: {first}, {other}"),
     );

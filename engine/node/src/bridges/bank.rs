@@ -2,10 +2,11 @@
 
 use super::ledger_entries::{self, Entries};
 use holdfast_api::{
-    Backend, Consistency, Planted, Problem, ProblemKind,
+    Backend, Consistency, Problem, ProblemKind,
     launch::{Launcher, StartContext, Step},
 };
-use holdfast_bank::{Bank, Books, Entry, Mutant, Position, participant::Participant};
+use holdfast_bank::{Bank, Books, Position};
+use holdfast_bank_state::{entries::Entry, participant::Participant};
 use holdfast_host::BoxFuture;
 use holdfast_ledger_service::api::{
     AccountName, AccountReply, AccountRequest, GetAccount, PeriodChecks,
@@ -17,23 +18,14 @@ use std::sync::Arc;
 const CODE: u16 = 493;
 
 /// Returns the bank book's table service. Payouts see a line first, since their references are the more specific.
-pub(crate) fn tables(planted: &Planted) -> Bank {
+pub(crate) fn tables() -> Bank {
     let participants: Vec<Box<dyn Participant>> = vec![
         #[cfg(feature = "payouts")]
-        holdfast_payouts::participant(planted),
+        Box::new(holdfast_payouts_state::apply::Payouts),
         #[cfg(feature = "invoices")]
-        Box::new(holdfast_invoices::Invoices {
-            mutant: planted.get(),
-        }),
+        Box::new(holdfast_invoices_state::apply::Invoices),
     ];
-    let repeats_lines = [
-        #[cfg(feature = "payouts")]
-        (planted.get() == Some(holdfast_payouts::Mutant::LineAgain)),
-        #[cfg(feature = "invoices")]
-        (planted.get() == Some(holdfast_invoices::Mutant::StatementLineAgain)),
-    ];
-    let mutant = repeats_lines.contains(&true).then_some(Mutant::LineAgain);
-    Bank::new(participants, mutant.or(planted.get()))
+    Bank::new(participants)
 }
 
 pub(crate) struct BankBridge {
@@ -54,8 +46,7 @@ impl Launcher for BankBridge {
             context.add_part(period_checks(context.backend(), books.clone()));
             context.setup.resources.insert(books);
         }
-        let setup = &mut context.setup;
-        setup.resources.insert(tables(&setup.planted));
+        context.setup.resources.insert(tables());
         Box::pin(std::future::ready(Ok(())))
     }
 }

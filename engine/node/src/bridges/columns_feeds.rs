@@ -5,8 +5,8 @@ use holdfast_api::launch::StartContext;
 use holdfast_columns::{
     OwnTable,
     publish::{Changes, Feed},
-    sql::Value,
 };
+use holdfast_sql::Value;
 
 /// The tables of the schema `holdfast` that can be published.
 pub(crate) const NAMES: &[&str] = &[
@@ -48,8 +48,8 @@ fn feed(table: OwnTable) -> Feed {
 mod predictions {
     use super::{Changes, Feed, Value};
     use holdfast_api::parse_rfc3339;
-    use holdfast_columns::sql::{Field, Type};
     use holdfast_models::{Prediction, Server};
+    use holdfast_sql::{Field, Type};
     use std::sync::Arc;
 
     const COLUMNS: [(&str, Type); 9] = [

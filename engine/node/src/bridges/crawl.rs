@@ -16,7 +16,6 @@ pub(crate) fn worker_settings(
         in_flight: section.in_flight,
         archives,
         index: None,
-        mutant: None,
     }
 }
 
@@ -26,7 +25,7 @@ impl Launcher for CrawlWorker<'_> {
     fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
         let setup = &context.setup;
         let links = setup.resources.get().expect("`crawl` enables `links`");
-        let archives = Archives::Folder(setup.node.data.join("warc"));
+        let archives = Archives::Directory(setup.node.data.join("warc"));
         let settings = worker_settings(self.0, links, archives);
         #[cfg(feature = "search")]
         let settings = WorkerSettings {
@@ -42,8 +41,9 @@ impl Launcher for CrawlWorker<'_> {
 mod search {
     use holdfast_api::{Backend, Problem, launch::StartContext};
     use holdfast_crawl::{DocumentChange, Index, SiteIndex};
+    use holdfast_fulltext::Action;
     use holdfast_host::BoxFuture;
-    use holdfast_search::{SearchHandle, fulltext::Action};
+    use holdfast_search::SearchHandle;
     use serde_json::Value;
     use std::sync::Arc;
 

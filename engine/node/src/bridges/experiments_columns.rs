@@ -1,12 +1,10 @@
 //! Stores the exposures and events of experiments in the column store.
 
 use holdfast_api::{Problem, ProblemKind as P, launch::StartContext};
-use holdfast_columns::{
-    Columns,
-    sql::{Array, Batch, ErrorKind, Result as Sql},
-};
+use holdfast_columns::Columns;
 use holdfast_experiments::{Reading, Store, Table};
 use holdfast_host::BoxFuture;
+use holdfast_sql::{Array, Batch, ErrorKind, Result as Sql};
 
 pub(crate) fn connect(context: &mut StartContext) {
     if let Some(columns) = context.part().cloned() {

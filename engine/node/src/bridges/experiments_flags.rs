@@ -1,31 +1,27 @@
 //! Lets experiments change flags, and records flag evaluations as exposures.
 
-use holdfast_api::{Planted, launch::StartContext};
-use holdfast_experiments::{
-    Experiments, ExperimentsHandle, FlagChange, FlagTables, Ramps, Refresh,
+use holdfast_api::launch::StartContext;
+use holdfast_experiments::{ExperimentsHandle, Refresh};
+use holdfast_experiments_state::{
+    apply::{Experiments, FlagChange, FlagTables},
+    ramps::Ramps,
 };
-use holdfast_flags_service::{
-    LiveFlags,
-    holds::{self, Edit, Overlay, is_off},
-};
-use holdfast_tables::{Change, Fault, Reader, Services, SqlError};
+use holdfast_flags_service::LiveFlags;
+use holdfast_flags_state::holds::{self, Edit, Overlay, is_off};
+use holdfast_tables::{ApplyError, Change, Reader, Services, SqlError};
 use serde_json::Value;
 
 /// Adds the table services of experiments.
-pub(crate) fn add_tables(services: Services, planted: &Planted) -> Services {
-    services.with(tables(planted)).with(Ramps::new(&Flags))
+pub(crate) fn add_tables(services: Services) -> Services {
+    services.with(tables()).with(Ramps::new(&Flags))
 }
 
-fn tables(planted: &Planted) -> Experiments {
-    Experiments {
-        flags: &Flags,
-        mutant: planted.get(),
-    }
+fn tables() -> Experiments {
+    Experiments { flags: &Flags }
 }
 
 pub(crate) fn connect(context: &mut StartContext) {
-    let setup = &mut context.setup;
-    setup.resources.insert(tables(&setup.planted));
+    context.setup.resources.insert(tables());
 }
 
 /// Registers the hook that records exposures. Runs after the experiments service has started.
@@ -77,11 +73,15 @@ impl FlagTables for Flags {
         change: &mut Change<'_>,
         flags: &FlagChange,
         terms: &str,
-    ) -> Result<(), Fault<String>> {
+    ) -> Result<(), ApplyError<String>> {
         edit(flags, |edit, overlays| edit.hold(change, overlays, terms))
     }
 
-    fn release(&self, change: &mut Change<'_>, flags: &FlagChange) -> Result<(), Fault<String>> {
+    fn release(
+        &self,
+        change: &mut Change<'_>,
+        flags: &FlagChange,
+    ) -> Result<(), ApplyError<String>> {
         edit(flags, |edit, overlays| edit.release(change, overlays))
     }
 
@@ -95,7 +95,7 @@ impl FlagTables for Flags {
         flags: &FlagChange,
         terms: &str,
         phase: &str,
-    ) -> Result<(), Fault<String>> {
+    ) -> Result<(), ApplyError<String>> {
         edit(flags, |edit, overlays| {
             edit.replace(change, overlays, terms, phase)
         })

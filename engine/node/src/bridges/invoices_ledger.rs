@@ -3,7 +3,8 @@
 use super::ledger_entries::{self, Entries};
 use holdfast_api::{Backend, Problem, launch::StartContext};
 use holdfast_host::BoxFuture;
-use holdfast_invoices::{Books, NotBooked, types::Entry};
+use holdfast_invoices::{Books, NotBooked};
+use holdfast_invoices_state::types::Entry;
 use holdfast_ledger_service::api::FixedValues;
 use holdfast_money::Date;
 use std::{collections::BTreeMap, sync::Arc};

@@ -59,9 +59,7 @@ impl Entries {
     }
 
     pub async fn call<T: Typed>(&self, request: T::Request) -> Result<T::Reply, Problem> {
-        Ok(T::carry_out(self.context::<T>(), request)
-            .await?
-            .into_reply())
+        Ok(T::handle(self.context::<T>(), request).await?.into_reply())
     }
 
     /// Opens an account, or completes an opening that a crash interrupted before the account was named.

@@ -1,6 +1,5 @@
 //! Provides the neural network runtimes for model serving.
 
-use crate::error::NodeError;
 use holdfast_api::launch::{LaunchError, Launcher, Setup, Step};
 use holdfast_models::ModelsConfig;
 use holdfast_tensor::Runtime;
@@ -11,17 +10,23 @@ pub(crate) struct Runtimes<'a>(pub &'a ModelsConfig);
 impl Launcher for Runtimes<'_> {
     fn load<'a>(&'a self, setup: &'a mut Setup) -> Step<'a> {
         let loaded = runtimes(self.0).map(|runtimes| setup.resources.insert(runtimes));
-        Box::pin(std::future::ready(loaded.map_err(LaunchError::service)))
+        Box::pin(std::future::ready(loaded))
     }
 }
 
+/// Returns the error for an ONNX Runtime library that cannot be used.
+fn unusable(reason: &str) -> LaunchError {
+    LaunchError::service(format!("models.onnxruntime: {reason}"))
+}
+
 #[cfg(feature = "neural")]
-fn runtimes(section: &ModelsConfig) -> Result<Vec<Arc<dyn Runtime>>, NodeError> {
+fn runtimes(section: &ModelsConfig) -> Result<Vec<Arc<dyn Runtime>>, LaunchError> {
     use holdfast_runtimes::{OnnxRuntime, Rten, TextRuntime};
 
     let mut runtimes: Vec<Arc<dyn Runtime>> = Vec::new();
     if let Some(library) = section.onnxruntime.as_ref().filter(|_| section.enabled) {
-        let runtime = OnnxRuntime::open(library, section.threads).map_err(NodeError::Models)?;
+        let runtime =
+            OnnxRuntime::open(library, section.threads).map_err(|reason| unusable(&reason))?;
         runtimes.push(Arc::new(runtime));
     }
     runtimes.push(Arc::new(Rten::new(section.threads)));
@@ -32,10 +37,10 @@ fn runtimes(section: &ModelsConfig) -> Result<Vec<Arc<dyn Runtime>>, NodeError> 
 }
 
 #[cfg(not(feature = "neural"))]
-fn runtimes(section: &ModelsConfig) -> Result<Vec<Arc<dyn Runtime>>, NodeError> {
+fn runtimes(section: &ModelsConfig) -> Result<Vec<Arc<dyn Runtime>>, LaunchError> {
     match section.onnxruntime {
-        Some(_) => Err(NodeError::Models(
-            "this program was built without the feature `neural`".to_owned(),
+        Some(_) => Err(unusable(
+            "this program was built without the feature `neural`",
         )),
         None => Ok(Vec::new()),
     }

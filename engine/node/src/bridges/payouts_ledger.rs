@@ -1,14 +1,15 @@
 //! Books payout transfers in the ledger.
 
 use holdfast_api::{
-    Backend, Consistency, Parts, Problem, ProblemKind, RequestContext, Typed,
+    Backend, ConfigError, Consistency, Parts, Problem, ProblemKind, RequestContext, Typed,
     backend::unread,
     launch::{Launcher, NodeSettings, StartContext, Step},
 };
 use holdfast_host::BoxFuture;
 use holdfast_ledger::{CreateResult, Transfer, TransferStatus};
+use holdfast_ledger_books::Change;
 use holdfast_ledger_service::{
-    Change, LedgerConfig, LedgerHandle,
+    LedgerConfig, LedgerHandle,
     api::{
         AccountName, AccountRequest, BalanceRule, GetAccount, Number, Open, OpenRequest,
         account_ids, describe_dated_transfers, describe_transfers,
@@ -24,10 +25,14 @@ const CODE: u16 = 450;
 pub(crate) struct PayoutsLedger<'a>(pub &'a PayoutsSection, pub &'a LedgerConfig);
 
 impl Launcher for PayoutsLedger<'_> {
-    fn validate(&self, _node: &NodeSettings) -> Option<String> {
-        let lacks_ledger = self.0.has_drop() && !self.1.enabled;
-        let error = "payouts with an outbox or an inbox require ledger.enabled = true";
-        self.0.fault().or(lacks_ledger.then(|| error.to_owned()))
+    fn validate(&self, _node: &NodeSettings) -> Result<(), ConfigError> {
+        self.0.validate()?;
+        if self.0.has_drop() && !self.1.enabled {
+            return Err(ConfigError::new(
+                "payouts with an outbox or an inbox require ledger.enabled = true",
+            ));
+        }
+        Ok(())
     }
 
     fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
@@ -63,7 +68,7 @@ impl Ledger {
     }
 
     fn check(&self) -> Result<(), Problem> {
-        self.handle.fault().map_or(Ok(()), |error| {
+        self.handle.error().map_or(Ok(()), |error| {
             Err(Problem::new(ProblemKind::Unavailable, error))
         })
     }
@@ -102,7 +107,7 @@ impl Books for Ledger {
                 user_data_64: 0,
                 user_data_32: 0,
             };
-            match Open::carry_out(self.context::<Open>(), account).await {
+            match Open::handle(self.context::<Open>(), account).await {
                 // `WrongStatus` means that the account was already opened with different settings.
                 Err(problem) if problem.kind != ProblemKind::WrongStatus => Err(problem),
                 _ => Ok(()),
@@ -142,7 +147,7 @@ impl Books for Ledger {
                 .propose(&self.backend.host, Change::Transfers(&transfers))
                 .await;
             let response = response.map_err(|error| self.backend.not_proposed(error))?;
-            let results = holdfast_ledger_service::results(
+            let results = holdfast_ledger_books::results(
                 &response,
                 CreateResult::<TransferStatus>::from_bytes,
             );
@@ -233,7 +238,7 @@ impl Books for Ledger {
                 at: None,
                 consistency: Consistency::Linearizable,
             };
-            match GetAccount::carry_out(self.context::<GetAccount>(), request)
+            match GetAccount::handle(self.context::<GetAccount>(), request)
                 .await
                 .map(|response| response.into_reply())
             {

@@ -55,9 +55,9 @@ fn pause<'a>(host: &'a Host, tables: &'a TablesHandle) -> BoxFuture<'a, Result<(
         #[cfg(feature = "documents")]
         holdfast_documents::restart_feed(tables).await?;
         #[cfg(feature = "invoices")]
-        holdfast_invoices::pause_after_recovery(host, tables).await?;
+        holdfast_invoices_state::recovery::pause_after_recovery(host, tables).await?;
         #[cfg(feature = "payouts")]
-        holdfast_payouts::pause_after_recovery(host, tables).await?;
+        holdfast_payouts_state::interlock::pause_after_recovery(host, tables).await?;
         Ok(())
     })
 }

@@ -1,11 +1,9 @@
 use clap::{Args, Subcommand};
+use holdfast_api::{Grant, parse_rfc3339};
 use holdfast_cli::{Connection, Failure, finish, operations::time, print_json};
 use holdfast_host::Host;
-use holdfast_node::{
-    auth::{ApiKey, Grant},
-    config::parse_grant,
-    http::parse_rfc3339,
-};
+use holdfast_node::config::parse_grant;
+use holdfast_secrets::api_key::ApiKey;
 use serde::Serialize;
 use std::{
     collections::BTreeSet,

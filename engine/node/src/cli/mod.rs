@@ -146,9 +146,7 @@ impl Command {
                     holdfast_ledger_service::RESET_TIME,
                 ];
                 os::run(|host| {
-                    holdfast_cli::restore::run_with_resets(
-                        host, restore, connection, &CATALOG, resets,
-                    )
+                    holdfast_cli::restore::run(host, restore, connection, &CATALOG, resets)
                 })
             }
             Command::Verify(_) if connection.is_for_nodes() => {

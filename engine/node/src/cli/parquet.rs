@@ -1,10 +1,8 @@
 //! Lends the column store's Parquet reader to `engine experiments analyse`.
 
-use holdfast_columns::{
-    FileEncoder,
-    columnar::{Nested, import_parquet},
-    sql::{Budget, Result as Sql},
-};
+use holdfast_columnar::{Nested, import_parquet};
+use holdfast_columns::FileEncoder;
+use holdfast_sql::{Budget, Result as Sql};
 
 /// Converts a Parquet file to CSV.
 pub fn to_csv(file: Vec<u8>) -> Result<Vec<u8>, String> {

@@ -1,12 +1,15 @@
 use super::JwtSection;
-use crate::{
-    auth::{Authenticator, Grant, KeyHash, KeyId, StoredKey, UnknownScope},
-    http::{parse_rfc3339, table::scopes, units},
-    services::OFFERED,
+use crate::services::OFFERED;
+use holdfast_api::{
+    ConfigError, Grant, UnknownScope,
+    auth::{Authenticator, StoredKey},
+    launch::{LaunchError, Launcher, NodeSettings, Setup, Step},
+    parse_rfc3339,
+    table::scopes,
 };
-use holdfast_api::launch::{LaunchError, Launcher, NodeSettings, Setup, Step};
 use holdfast_host::{Host, UnixTime};
 use holdfast_runtime::ApiKeys;
+use holdfast_secrets::api_key::{KeyHash, KeyId};
 use holdfast_tables::TablesHandle;
 use serde::{Deserialize, Deserializer, de};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -26,7 +29,7 @@ pub struct AuthSection {
     pub keys: Vec<AuthKey>,
     /// Time for which a key stored in the cluster is cached. This node may accept a key for this long after applying
     /// its revocation. At most 10 minutes. A node that is partitioned from the quorum does not learn of revocations.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub cache_ttl: Duration,
 }
 
@@ -120,42 +123,45 @@ impl AuthSection {
             };
             (key.id, stored)
         });
-        let mut keys = ApiKeys::default();
-        keys.configured = configured.collect();
-        keys.cache_ttl = self.cache_ttl;
-        keys
+        ApiKeys {
+            configured: configured.collect(),
+            cache_ttl: self.cache_ttl,
+        }
     }
 
-    fn validation_error(&self, has_tokens: bool) -> Option<String> {
+    fn validate(&self, has_tokens: bool) -> Result<(), ConfigError> {
         if !self.is_on() && !self.keys.is_empty() {
-            return Some(
-                "auth.keys lists keys, but auth.mode is none: no client would be asked for a key"
-                    .into(),
-            );
+            return Err(ConfigError::new(
+                "auth.keys lists keys, but auth.mode is none: no client would be asked for a key",
+            ));
         }
         if self.is_on() && self.keys.is_empty() && !has_tokens {
-            return Some(
+            return Err(ConfigError::new(
                 "auth.mode is keys, but auth.keys lists none: the cluster's first key could not be created. Generate \
-                 one with `engine keys new` and add its output to the configuration"
-                    .into(),
-            );
+                 one with `engine keys new` and add its output to the configuration",
+            ));
         }
         if self.cache_ttl > MAX_CACHE_TTL {
-            return Some(
-                "auth.cache_ttl must be at most 10m: a revoked key may be accepted for that long"
-                    .into(),
-            );
+            return Err(ConfigError::new(
+                "auth.cache_ttl must be at most 10m: a revoked key may be accepted for that long",
+            ));
         }
+
         let mut ids = BTreeSet::new();
-        self.keys.iter().find_map(|key| {
+        for key in &self.keys {
+            let id = key.id;
             if key.scopes.is_empty() {
-                return Some(format!(
-                    "auth.keys: the key {} has no scopes, so it grants no access",
-                    key.id
-                ));
+                return Err(ConfigError::new(format!(
+                    "auth.keys: the key {id} has no scopes, so it grants no access"
+                )));
             }
-            (!ids.insert(key.id)).then(|| format!("auth.keys lists the key {} twice", key.id))
-        })
+            if !ids.insert(id) {
+                return Err(ConfigError::new(format!(
+                    "auth.keys lists the key {id} twice"
+                )));
+            }
+        }
+        Ok(())
     }
 }
 
@@ -166,11 +172,10 @@ pub(super) struct Authentication<'a> {
 }
 
 impl Launcher for Authentication<'_> {
-    fn validate(&self, _node: &NodeSettings) -> Option<String> {
+    fn validate(&self, _node: &NodeSettings) -> Result<(), ConfigError> {
         let has_tokens = *self.jwt != JwtSection::default();
-        self.auth
-            .validation_error(has_tokens)
-            .or_else(|| self.jwt.validation_error(self.auth.is_on()))
+        self.auth.validate(has_tokens)?;
+        self.jwt.validate(self.auth.is_on())
     }
 
     fn load<'a>(&'a self, setup: &'a mut Setup) -> Step<'a> {

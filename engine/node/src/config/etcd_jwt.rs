@@ -1,7 +1,7 @@
 use holdfast_api::{
+    ConfigError,
     auth::{SignMethod, TokenSigner},
     launch::{LaunchError, Launcher, NodeSettings, Setup, Step},
-    units,
 };
 use serde::Deserialize;
 use std::{path::PathBuf, sync::Arc, time::Duration};
@@ -9,7 +9,6 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 /// `[etcd_jwt]`: JSON Web Tokens for etcd users, in place of simple tokens. All members need the same key and method.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct EtcdJwtSection {
     /// A PEM file with the RSA key that signs tokens. Setting it enables them. Read at startup.
     pub private_key: Option<PathBuf>,
@@ -18,7 +17,7 @@ pub struct EtcdJwtSection {
     /// `RS256`, `RS384` or `RS512`.
     pub sign_method: String,
     /// The time after login at which a token expires.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub ttl: Duration,
 }
 
@@ -34,15 +33,17 @@ impl Default for EtcdJwtSection {
 }
 
 impl Launcher for EtcdJwtSection {
-    fn validate(&self, _node: &NodeSettings) -> Option<String> {
+    fn validate(&self, _node: &NodeSettings) -> Result<(), ConfigError> {
         if let Err(error) = self.sign_method.parse::<SignMethod>() {
-            return Some(format!("etcd_jwt.sign_method: {error}"));
+            return Err(ConfigError::new(format!("etcd_jwt.sign_method: {error}")));
         }
         if self.ttl < Duration::from_secs(1) {
-            return Some("etcd_jwt.ttl must be at least 1s".to_owned());
+            return Err(ConfigError::new("etcd_jwt.ttl must be at least 1s"));
         }
-        (self.private_key.is_none() && *self != EtcdJwtSection::default())
-            .then(|| "[etcd_jwt] requires etcd_jwt.private_key".to_owned())
+        if self.private_key.is_none() && *self != EtcdJwtSection::default() {
+            return Err(ConfigError::new("[etcd_jwt] requires etcd_jwt.private_key"));
+        }
+        Ok(())
     }
 
     fn load<'a>(&'a self, setup: &'a mut Setup) -> Step<'a> {

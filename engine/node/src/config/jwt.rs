@@ -1,6 +1,8 @@
 use super::auth::parse_grant;
-use crate::auth::Grant;
-use holdfast_api::auth::{KeyError, KeyLocation, TokenPolicy, TokenVerifier};
+use holdfast_api::{
+    ConfigError, Grant,
+    auth::{KeyError, KeyLocation, TokenPolicy, TokenVerifier},
+};
 use holdfast_host::Host;
 use serde::{Deserialize, Deserializer, de};
 use std::{
@@ -14,7 +16,6 @@ use std::{
 /// `jwks_url`, `key_file` and `secret_file`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct JwtSection {
     /// The required `iss` claim.
     pub issuer: String,
@@ -81,19 +82,20 @@ impl JwtSection {
         let Some(location) = self.locations().pop() else {
             return Ok(None);
         };
-        let mut policy = TokenPolicy::default();
-        policy.issuer.clone_from(&self.issuer);
-        policy.audience.clone_from(&self.audience);
-        policy.claim.clone_from(&self.claim);
-        policy.roles.clone_from(&self.roles);
+        let policy = TokenPolicy {
+            issuer: self.issuer.clone(),
+            audience: self.audience.clone(),
+            claim: self.claim.clone(),
+            roles: self.roles.clone(),
+        };
         Ok(Some(Arc::new(
             TokenVerifier::open(host, policy, location).await?,
         )))
     }
 
-    pub(super) fn validation_error(&self, has_keys: bool) -> Option<String> {
+    pub(super) fn validate(&self, has_keys: bool) -> Result<(), ConfigError> {
         let message = if *self == JwtSection::default() {
-            return None;
+            return Ok(());
         } else if !has_keys {
             "[jwt] requires auth.mode = \"keys\": otherwise no client is asked for a token"
         } else if self.locations().len() != 1 {
@@ -109,9 +111,9 @@ impl JwtSection {
         {
             "jwt.jwks_url must be an https URL, or an http URL on loopback"
         } else {
-            return None;
+            return Ok(());
         };
-        Some(message.to_owned())
+        Err(ConfigError::new(message))
     }
 }
 

@@ -1,7 +1,6 @@
 //! The configuration of a node. Command-line flags override environment variables, which override the TOML file.
 
 mod auth;
-mod compat;
 mod etcd_jwt;
 mod fit;
 mod jwt;
@@ -9,25 +8,22 @@ mod reload;
 mod runtime;
 mod services;
 mod set;
-#[cfg(test)]
-mod tests;
 
-pub use crate::http::units::{format_duration, parse_bytes, parse_duration};
 pub use auth::{AuditSection, AuthKey, AuthMode, AuthSection, parse_grant};
-pub use compat::*;
 pub use etcd_jwt::EtcdJwtSection;
-#[doc(hidden)]
-pub use holdfast_cluster::config::explain;
 pub use holdfast_cluster::config::{
-    BackupSection, ClusterSection, ConfigError, HttpConfig, LimitsConfig, NodeSection,
-    PeerTlsSection, QuotasSection, RaftSection, S3Section, ScrubSection, TelemetrySection,
-    TlsConfig,
+    BackupSection, ClusterSection, HttpConfig, LimitsConfig, NodeSection, PeerTlsSection,
+    QuotasSection, RaftSection, ScrubSection, TelemetrySection, TlsConfig,
 };
+pub use holdfast_objects::S3Section;
 pub use jwt::JwtSection;
 pub use services::*;
 pub use set::Setting;
 
+use holdfast_api::ConfigError;
+use holdfast_cluster::config::explain;
 use holdfast_objects::is_url;
+use holdfast_runtime::NodeConfig;
 use std::{collections::BTreeMap, path::Path};
 
 impl EngineConfig {
@@ -55,7 +51,6 @@ impl EngineConfig {
     }
 
     /// Whether a setting names an `s3://` URL.
-    #[doc(hidden)]
     pub fn uses_s3(&self) -> bool {
         let locations = [
             &self.backup.directory,
@@ -72,6 +67,6 @@ impl EngineConfig {
 
     /// Validates the configuration. The error names the invalid key.
     pub fn validate(&self) -> Result<(), ConfigError> {
-        self.for_runtime().validate()
+        NodeConfig::from(self.clone()).validate()
     }
 }

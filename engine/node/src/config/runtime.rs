@@ -3,30 +3,31 @@
 use super::EngineConfig;
 use crate::CATALOG;
 use holdfast_api::budget::Capacity;
-use holdfast_cluster::agreement::Settings;
-use holdfast_runtime::{BaseConfig, Catalog, Launchers, NodeConfig, Services, settings};
 #[cfg(feature = "dht")]
-use {
-    holdfast_api::{Planted, launch::LaunchError},
-    holdfast_host::{BoxFuture, Host},
-    holdfast_runtime::Members,
-};
+use holdfast_api::launch::LaunchError;
+use holdfast_cluster::{Catalog, agreement::Settings, config::Config};
+#[cfg(feature = "dht")]
+use holdfast_discovery::{DiscoveryError, find_members};
+#[cfg(feature = "dht")]
+use holdfast_host::{BoxFuture, Host};
+#[cfg(feature = "dht")]
+use holdfast_runtime::Members;
+use holdfast_runtime::{Launchers, NodeConfig, Services, settings};
+
+impl From<EngineConfig> for NodeConfig {
+    fn from(config: EngineConfig) -> NodeConfig {
+        NodeConfig {
+            base: config.base(),
+            keys: config.auth.api_keys(),
+            services: Box::new(AllServices(config)),
+        }
+    }
+}
 
 impl EngineConfig {
-    /// Returns the configuration in the form that the runtime takes.
-    #[doc(hidden)]
-    pub fn for_runtime(&self) -> NodeConfig {
-        let mut config = NodeConfig::default();
-        config.base = self.base();
-        config.keys = self.auth.api_keys();
-        config.set_services(AllServices(self.clone()));
-        config
-    }
-
     /// Returns the sections that do not belong to a service.
-    #[doc(hidden)]
-    pub fn base(&self) -> BaseConfig {
-        BaseConfig {
+    pub fn base(&self) -> Config {
+        Config {
             node: self.node.clone(),
             cluster: self.cluster.clone(),
             raft: self.raft.clone(),
@@ -47,7 +48,6 @@ impl EngineConfig {
     }
 
     /// Disables search and the column store, if this build has them.
-    #[doc(hidden)]
     pub fn disable_heavy_services(&mut self) {
         #[cfg(feature = "search")]
         {
@@ -60,8 +60,7 @@ impl EngineConfig {
     }
 
     /// Changes the sections that do not belong to a service.
-    #[doc(hidden)]
-    pub fn change_base(&mut self, change: impl FnOnce(&mut BaseConfig)) {
+    pub fn change_base(&mut self, change: impl FnOnce(&mut Config)) {
         let mut base = self.base();
         change(&mut base);
 
@@ -90,7 +89,7 @@ impl Services for AllServices {
         &CATALOG
     }
 
-    fn launchers(&self, base: &BaseConfig) -> Launchers<'_> {
+    fn launchers(&self, base: &Config) -> Launchers<'_> {
         self.0.launchers(base)
     }
 
@@ -130,14 +129,31 @@ impl Services for AllServices {
     fn find_members<'a>(
         &'a self,
         host: &'a Host,
-        base: &'a BaseConfig,
-        planted: &'a Planted,
+        base: &'a Config,
     ) -> BoxFuture<'a, Result<Option<Members>, LaunchError>> {
         let mut config = self.0.clone();
         config.change_base(|target| target.clone_from(base));
         Box::pin(async move {
-            let completed = crate::discovery::with_members(host, config, planted).await;
-            Ok(Some(completed.map_err(LaunchError::service)?.cluster.peers))
+            let members = discover_members(host, config).await;
+            Ok(Some(members.map_err(LaunchError::service)?))
         })
     }
+}
+
+/// Returns the discovered members, or the configured ones if there are any or discovery is disabled. A node that has
+/// discovered them before uses its saved list without querying the DHT.
+///
+/// # Errors
+/// If nothing usable was found within `discovery.timeout`. Nothing is written in that case.
+#[cfg(feature = "dht")]
+async fn discover_members(
+    host: &Host,
+    mut config: EngineConfig,
+) -> Result<Members, DiscoveryError> {
+    let found = find_members(host, &config.discovery_config(&config.base())).await?;
+    if let Some(peers) = found {
+        config.cluster.peers = peers;
+        config.validate().map_err(DiscoveryError::Config)?;
+    }
+    Ok(config.cluster.peers)
 }

@@ -38,10 +38,11 @@ use super::{
 #[allow(unused_imports, reason = "some builds have no bridge")]
 use crate::bridges::*;
 use holdfast_cluster::config::{
-    BackupSection, ClusterSection, HttpConfig, LimitsConfig, NodeSection, PeerTlsSection,
-    QuotasSection, RaftSection, S3Section, ScrubSection, TelemetrySection, TlsConfig,
+    BackupSection, ClusterSection, Config, HttpConfig, LimitsConfig, NodeSection, PeerTlsSection,
+    QuotasSection, RaftSection, ScrubSection, TelemetrySection, TlsConfig,
 };
-use holdfast_runtime::{BaseConfig, Launchers};
+use holdfast_objects::S3Section;
+use holdfast_runtime::Launchers;
 use serde::Deserialize;
 use std::{path::PathBuf, sync::Arc};
 
@@ -147,7 +148,7 @@ sections! {
 
 impl EngineConfig {
     /// Returns the services and bridges in start order, each after its dependencies.
-    pub(crate) fn launchers(&self, _base: &BaseConfig) -> Launchers<'_> {
+    pub(crate) fn launchers(&self, _base: &Config) -> Launchers<'_> {
         vec![
             Arc::new(Authentication {
                 auth: &self.auth,
@@ -246,7 +247,7 @@ impl EngineConfig {
     #[cfg(feature = "dht")]
     pub(crate) fn discovery_config(
         &self,
-        base: &BaseConfig,
+        base: &Config,
     ) -> holdfast_discovery::DiscoveryConfig<'_> {
         holdfast_discovery::DiscoveryConfig {
             base: base.clone(),
@@ -256,7 +257,6 @@ impl EngineConfig {
     }
 
     /// Returns the paths of the configured certificates and keys.
-    #[doc(hidden)]
     pub fn credential_paths(&mut self) -> Vec<&mut Option<PathBuf>> {
         vec![
             &mut self.tls.cert,

@@ -1,13 +1,14 @@
 //! The crawler without a server.
 
 use super::open_data_dir;
-use crate::{bridges::crawl::worker_settings, config::EngineConfig, error::NodeError};
-use holdfast_api::launch::tables_opener;
+use crate::{bridges::crawl::worker_settings, config::EngineConfig};
+use holdfast_api::launch::{LaunchError, tables_opener};
 use holdfast_cluster::{data_dir::DataDir, disk_group::shorten_log};
-use holdfast_crawl::{Archives, Crawls, GROUP, Worker};
+use holdfast_crawl::{Archives, GROUP, Worker};
+use holdfast_crawl_state::service::Crawls;
 use holdfast_host::{BoxFuture, Host};
 use holdfast_replica::{Extras, ReplicaHandle};
-use holdfast_runtime::{Hooks, setup::replica_config};
+use holdfast_runtime::{Hooks, LaunchFailure, setup::replica_config};
 use holdfast_tables::TablesHandle;
 
 /// A crawler embedded in a program, with its own data directory, a replica without peers, and no API.
@@ -25,26 +26,26 @@ impl LoneCrawler {
     /// Locks the data directory of `config` and resumes from its contents.
     ///
     /// # Errors
-    /// [`NodeError`].
+    /// [`LaunchFailure`].
     pub fn launch(
         host: Host,
         config: EngineConfig,
         archives: Archives,
-    ) -> BoxFuture<'static, Result<LoneCrawler, NodeError>> {
+    ) -> BoxFuture<'static, Result<LoneCrawler, LaunchFailure>> {
         Box::pin(async move {
             let data_dir = open_data_dir(&host, &config).await?;
             let links = config.links.load_settings(&host).await?;
             let worker = Worker::new(&host, worker_settings(&config.crawl, &links, archives))
-                .map_err(|error| NodeError::Links(error.to_string()))?;
+                .map_err(LaunchError::service)?;
 
             let directory = data_dir.path().to_owned();
             let path = directory.display().to_string();
-            let services = || Crawls::default().services();
+            let services = || Crawls.services();
             let open = tables_opener(&host, &GROUP, directory, config.crawl.cache_bytes, services);
             let tables = host
                 .blocking(move |disk| open(disk))
                 .await
-                .map_err(|error| NodeError::Tables { path, error })?;
+                .map_err(|error| LaunchFailure::Tables { path, error })?;
             let changed = tables.changed();
             let mut replica = replica_config(&config.base(), &data_dir, &Hooks::default());
             shorten_log(&mut replica.settings);

@@ -1,14 +1,15 @@
 //! The link checker without a server.
 
 use super::open_data_dir;
-use crate::{CATALOG, config::EngineConfig, error::NodeError};
+use crate::{CATALOG, config::EngineConfig};
+use holdfast_api::launch::LaunchError;
 use holdfast_cluster::data_dir::DataDir;
 use holdfast_host::{BoxFuture, Host};
-use holdfast_kv::Kv;
+use holdfast_kv_core::Kv;
 use holdfast_links::LinksWorker;
 use holdfast_replica::{Extras, ReplicaHandle};
 use holdfast_runtime::{
-    Hooks,
+    Hooks, LaunchFailure,
     setup::{open_tables, replica_config},
 };
 use holdfast_tables::TablesHandle;
@@ -28,15 +29,15 @@ impl Embedded {
     /// Client-related settings in `config` are ignored.
     ///
     /// # Errors
-    /// [`NodeError`]; the directory is left unchanged.
+    /// [`LaunchFailure`]; the directory is left unchanged.
     pub fn launch(
         host: Host,
         config: EngineConfig,
-    ) -> BoxFuture<'static, Result<Embedded, NodeError>> {
+    ) -> BoxFuture<'static, Result<Embedded, LaunchFailure>> {
         Box::pin(Embedded::start_here(host, config))
     }
 
-    async fn start_here(host: Host, config: EngineConfig) -> Result<Embedded, NodeError> {
+    async fn start_here(host: Host, config: EngineConfig) -> Result<Embedded, LaunchFailure> {
         let data_dir = open_data_dir(&host, &config).await?;
         match serve(&host, &config, &data_dir).await {
             Ok((replica, tables, links)) => Ok(Embedded {
@@ -84,7 +85,7 @@ async fn serve(
     host: &Host,
     config: &EngineConfig,
     data_dir: &DataDir,
-) -> Result<(ReplicaHandle<Kv>, TablesHandle, LinksWorker), NodeError> {
+) -> Result<(ReplicaHandle<Kv>, TablesHandle, LinksWorker), LaunchFailure> {
     let settings = config.links.load_settings(host).await?;
     let hooks = Hooks::default();
     let replica = replica_config(&config.base(), data_dir, &hooks);
@@ -101,7 +102,7 @@ async fn serve(
         Ok(links) => Ok((replica, tables, links)),
         Err(error) => {
             replica.shutdown().await;
-            Err(NodeError::Links(error.to_string()))
+            Err(LaunchError::service(error).into())
         }
     }
 }

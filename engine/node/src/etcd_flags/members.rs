@@ -1,14 +1,13 @@
 //! Determines this member's ID and the other members, from the data directory or else from the `--initial-*` flags.
 
-pub use crate::compat::etcd_members::*;
-
 use crate::{
     config::EngineConfig,
     joining::{Remembered, Welcome, probe_members},
 };
-use holdfast_etcd_flags::{FlagError, flags::Flags, urls::Url};
 use holdfast_host::Host;
 use holdfast_kv::member_id;
+use holdfast_kv_cli::flags::{FlagError, Flags, urls::Url};
+use holdfast_runtime::LaunchFailure;
 use std::{collections::BTreeMap, time::Duration};
 
 const ADVERTISED: &str = "initial-advertise-peer-urls";
@@ -22,7 +21,7 @@ pub fn configure_restart(
     flags: &Flags,
     config: &mut EngineConfig,
     remembered: Remembered,
-) -> Result<(), String> {
+) -> Result<(), FlagError> {
     let Remembered { node, mut cluster } = remembered;
     let own_address = advertised_url(flags)?.map(|url| url.address);
     let own_address = own_address.or_else(|| cluster.peers.remove(&node));
@@ -38,12 +37,13 @@ pub fn configure_restart(
     cluster.peers.retain(|_, address| *address != own_address);
     cluster.peers.insert(node, own_address);
     cluster.peers.append(&mut config.cluster.peers);
-    (config.node.id, config.cluster) = (node, cluster);
+    config.node.id = node;
+    config.cluster = cluster;
     Ok(())
 }
 
 /// Sets the node ID and members in the configuration for a first start. Members already listed keep their IDs.
-pub fn configure_first_start(flags: &Flags, config: &mut EngineConfig) -> Result<(), String> {
+pub fn configure_first_start(flags: &Flags, config: &mut EngineConfig) -> Result<(), FlagError> {
     let name = &config.etcd.name;
     let advertised = advertised_url(flags)?;
     let mut members = initial_cluster(flags, config)?;
@@ -59,57 +59,75 @@ pub fn configure_first_start(flags: &Flags, config: &mut EngineConfig) -> Result
     let Some(own_address) = members.get(&name[..]) else {
         let reason =
             format!("couldn't find local name \"{name}\" in it. Set --name to one of these");
-        return Err(flags.fault(CLUSTER, &reason));
+        return Err(flags.invalid(CLUSTER, reason));
     };
     if let Some(url) = advertised.filter(|url| !may_be_equal(&url.address, own_address)) {
         let reason = format!("it lists {name} at {own_address}, but --{ADVERTISED} is {url}");
-        return Err(flags.fault(CLUSTER, &reason));
+        return Err(flags.invalid(CLUSTER, reason));
     }
     if is_joining(flags)? && members.len() == 1 {
         let reason =
             "--initial-cluster must list the other members, as printed by `etcdctl member add`";
-        return Err(flags.fault("initial-cluster-state", reason));
+        return Err(flags.invalid("initial-cluster-state", reason));
     }
     let id = |address: &String| {
         let known = config.cluster.peers.iter().find(|(_, at)| *at == address);
         known.map_or_else(|| member_id(address), |(id, _)| *id)
     };
     let peers = members.values().map(|at| (id(at), at.clone())).collect();
-    (config.node.id, config.cluster.peers) = (id(own_address), peers);
+    config.node.id = id(own_address);
+    config.cluster.peers = peers;
     Ok(())
 }
 
 /// Whether `--initial-cluster-state` is `existing`.
-pub fn is_joining(flags: &Flags) -> Result<bool, String> {
+pub fn is_joining(flags: &Flags) -> Result<bool, FlagError> {
     match flags.text("initial-cluster-state") {
         None | Some("new") => Ok(false),
         Some("existing") => Ok(true),
-        Some(_) => Err(flags.fault("initial-cluster-state", "expected new or existing")),
+        Some(_) => Err(flags.invalid("initial-cluster-state", "expected new or existing")),
     }
 }
 
+/// The reason that a member cannot join its cluster.
+#[derive(Debug, thiserror::Error)]
+pub enum ProbeError {
+    /// The certificates or keys cannot be used.
+    #[error(transparent)]
+    Credentials(#[from] LaunchFailure),
+    /// Only nodes of another cluster responded.
+    #[error(
+        "the cluster at {address} was not started with the token `{token}`. Unlike in etcd, a joining member \
+         needs the cluster's --initial-cluster-token; `engine status --json` on a member shows it as \
+         `cluster`"
+    )]
+    OtherCluster {
+        /// The address of one of them.
+        address: String,
+        /// This member's cluster token.
+        token: String,
+    },
+    /// No node responded.
+    #[error(
+        "cannot fetch cluster info from peer urls: no other member of --initial-cluster responded. They must be running, \
+         be Holdfast rather than etcd, and use the same peer TLS settings"
+    )]
+    Unreachable,
+}
+
 /// Verifies that the cluster to join is reachable, before anything is written.
-pub async fn wait_for_cluster(host: &Host, config: &EngineConfig) -> Result<(), String> {
+pub async fn wait_for_cluster(host: &Host, config: &EngineConfig) -> Result<(), ProbeError> {
     for _ in 0..CONTACT_ATTEMPTS {
-        match probe_members(host, config)
-            .await
-            .map_err(|error| error.to_string())?
-        {
+        match probe_members(host, config).await? {
             Welcome::Member => return Ok(()),
-            Welcome::Stranger(address) => {
-                return Err(format!(
-                    "the cluster at {address} was not started with the token `{}`. Unlike in etcd, a joining member \
-                     needs the cluster's --initial-cluster-token; `engine status --json` on a member shows it as \
-                     `cluster`",
-                    config.cluster.name
-                ));
+            Welcome::OtherCluster(address) => {
+                let token = config.cluster.name.clone();
+                return Err(ProbeError::OtherCluster { address, token });
             }
             Welcome::Nobody => host.sleep(CONTACT_RETRY_INTERVAL).await,
         }
     }
-    Err("cannot fetch cluster info from peer urls: no other member of --initial-cluster responded. They must be running, \
-     be Holdfast rather than etcd, and use the same peer TLS settings"
-        .to_owned())
+    Err(ProbeError::Unreachable)
 }
 
 fn advertised_url(flags: &Flags) -> Result<Option<Url>, FlagError> {

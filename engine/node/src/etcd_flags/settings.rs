@@ -3,9 +3,8 @@
 use super::{AUTO_CERT, AUTO_CLUSTER_KEY, AUTO_KEY};
 use crate::config::{EngineConfig, EtcdJwtSection, Setting};
 use holdfast_api::auth::SignMethod;
-use holdfast_etcd_flags::{
-    FlagError,
-    flags::{Flags, duration},
+use holdfast_kv_cli::flags::{
+    FlagError, Flags, duration,
     urls::{Listening, Url},
 };
 use std::{
@@ -31,9 +30,9 @@ pub struct EtcdSettings {
 
 impl EtcdSettings {
     /// Builds the settings. Flags override Holdfast's own `variables`, which override etcd's defaults.
-    pub fn of(flags: &Flags, variables: &[Setting]) -> Result<EtcdSettings, String> {
+    pub fn of(flags: &Flags, variables: &[Setting]) -> Result<EtcdSettings, FlagError> {
         let parse = |text: &str| {
-            EngineConfig::parse_with(text, Path::new(""), variables).map_err(|error| error.message)
+            EngineConfig::parse_with(text, Path::new(""), variables).map_err(FlagError::Setting)
         };
         let quota = match flags.number("quota-backend-bytes") {
             None | Some(0) => parse("")?.kv.quota_bytes,
@@ -122,7 +121,8 @@ impl EtcdSettings {
             config.etcd.listen_metrics = metrics.sockets;
         }
         if let Some((first, others)) = listening.sockets.split_first() {
-            (config.node.listen, config.etcd.listen) = (*first, others.to_vec());
+            config.node.listen = *first;
+            config.etcd.listen = others.to_vec();
         }
         let files = [
             ("cert-file", &mut config.tls.cert),

@@ -1,12 +1,13 @@
 //! The translation of etcd's flags into a node's configuration.
 
-use holdfast_etcd_flags::{
-    file,
-    flags::{Flags, Invocation, duration},
-    help,
-    table::{Class, FLAGS},
-};
 use holdfast_kv::member_id;
+use holdfast_kv_cli::{
+    flags::{
+        FlagError, Flags, Invocation, duration, file, help,
+        table::{Class, FLAGS},
+    },
+    records::text_of,
+};
 use holdfast_node::{
     config::{EngineConfig, Setting},
     etcd_flags::{EtcdSettings, members},
@@ -15,7 +16,7 @@ use holdfast_node::{
 use std::{assert_matches, collections::BTreeSet, path::Path, time::Duration};
 
 /// Reads a line as a shell would: words with `=` before the first flag are variables.
-fn flags(line: &str) -> Result<(Flags, Vec<Setting>), String> {
+fn flags(line: &str) -> Result<(Flags, Vec<Setting>), FlagError> {
     let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
     let count = words
         .iter()
@@ -33,19 +34,19 @@ fn flags(line: &str) -> Result<(Flags, Vec<Setting>), String> {
             flags.effective(|_| unreachable!("no file is named"))?,
             own.collect(),
         )),
-        other => Err(format!("{other:?}")),
+        other => panic!("{line}: {other:?}"),
     }
 }
 
-fn in_file(text: &str) -> Result<Flags, String> {
+fn in_file(text: &str) -> Result<Flags, FlagError> {
     file::parse(text, "a.yml")?.effective(|_| unreachable!("a file names no other"))
 }
 
-fn settings(line: &str) -> Result<EtcdSettings, String> {
+fn settings(line: &str) -> Result<EtcdSettings, FlagError> {
     let (flags, own) = flags(line)?;
     let mut settings = EtcdSettings::of(&flags, &own)?;
     members::configure_first_start(&flags, &mut settings.config)?;
-    settings.config.validate().map_err(|error| error.message)?;
+    settings.config.validate().map_err(FlagError::Setting)?;
     Ok(settings)
 }
 
@@ -100,7 +101,7 @@ fn etcd_3_6_flags_and_feature_gates_map_to_their_3_5_equivalents() {
         ("LeaseCheckpoint=maybe", "feature gate LeaseCheckpoint"),
     ] {
         let error = flags(&format!("--feature-gates={gates}")).unwrap_err();
-        assert!(error.contains(message), "{error}");
+        assert!(error.to_string().contains(message), "{error}");
     }
 }
 
@@ -261,7 +262,7 @@ fn an_error_names_its_cause() {
     ];
     for (line, words) in cases {
         let error = settings(line).expect_err(line);
-        assert!(error.contains(words), "{line}: {error}");
+        assert!(error.to_string().contains(words), "{line}: {error}");
     }
 }
 
@@ -271,7 +272,7 @@ fn yaml_config_file_is_equivalent_to_flags() {
                 listen-peer-urls: &peer https://127.0.0.1:2\r\ninitial-advertise-peer-urls: *peer\r\n\
                 experimental-watch-progress-notify-interval: 5000000000\r\nclient-transport-security:\r\n\
                 peer-transport-security:\r\n  cert-file: c\r\n  key-file: k\r\n  trusted-ca-file: ca\r\n";
-    let read = in_file(text);
+    let read = in_file(&text_of(text.into()).expect("it is UTF-8"));
     let read = read.expect("it is read");
     let mut of_file = EtcdSettings::of(&read, &[]).expect("it is taken").config;
     members::configure_first_start(&read, &mut of_file).expect("one member");
@@ -290,7 +291,7 @@ fn yaml_config_file_is_equivalent_to_flags() {
     for (text, words) in faults {
         let error = in_file(text);
         let error = error.expect_err(text);
-        assert!(error.contains(words), "{text}: {error}");
+        assert!(error.to_string().contains(words), "{text}: {error}");
     }
 }
 
@@ -298,13 +299,13 @@ fn yaml_config_file_is_equivalent_to_flags() {
 fn every_flag_is_listed_once_and_in_its_class_in_the_manual() {
     let names: BTreeSet<&str> = FLAGS.iter().map(|flag| flag.name).collect();
     assert_eq!(names.len(), FLAGS.len());
-    let manual = include_str!("../../../kv/flags/README.md");
+    let manual = include_str!("../../../kv/cli/README.md");
     let help = help();
     for flag in FLAGS {
         let heading = match flag.class {
             Class::Taken(_) => "Supported",
             Class::Idle(_) => "Accepted",
-            Class::Refused { .. } => "Rejected",
+            Class::Rejected { .. } => "Rejected",
         };
         let section = manual
             .split("\n#")

@@ -6,5 +6,7 @@
 )]
 
 mod api;
+mod config;
 mod etcd_flags;
 mod process;
+mod services;

@@ -1,9 +1,6 @@
 //! Client operations: create, list, read and revoke API keys.
 
-use crate::{
-    ApiKey, ApiKeyInfo, Command, CreatedKey, KeyId, KeyRecord, Keys, KeysError, KeysReply,
-    MAX_SCOPE_BYTES, NewKey, NewKeyRequest, Outcome, query, spelling,
-};
+use crate::{ApiKeyInfo, CreatedKey, KeysReply, NewKeyRequest, spelling};
 use holdfast_api::{
     Consistency, Grant, Grants, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope,
     Typed, TypedResponse, UnknownScope,
@@ -11,18 +8,22 @@ use holdfast_api::{
     operations,
     page::{ListRequest, Position},
     show,
-    table::{Operation, Path, Reply, Service},
-    time,
+    table::{Operation, Path, Reply, Routes},
+};
+use holdfast_keys_state::{
+    Command, KeyRecord, Keys, KeysError, MAX_SCOPE_BYTES, NewKey, Outcome, query,
 };
 use holdfast_planted::planted;
+use holdfast_secrets::api_key::{ApiKey, KeyId};
 use holdfast_tables::Reader;
+use holdfast_units::time;
 use http::{Method, header};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 holdfast_api::export_service!(DEFINITION);
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: "keys",
     about: "API keys that every node of the cluster accepts. A new key cannot have a scope that the creating key lacks, and \
      cannot expire later. Keys in a node's configuration are not included.",
@@ -41,35 +42,12 @@ const DEFINITION: Service = Service {
         },
     ],
     tables: Some(|services, _| services.with(Keys)),
-    begin: Some(|node| {
-        node.parts.insert(node.planted.get::<IssueMutant>());
-    }),
     page: Some(include_str!("console.js")),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 const ALL: &str = "/v1/keys";
 const KEY_PATH: &str = "/v1/keys/{id}";
-
-/// A planted bug in the creation or revocation of keys.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum IssueMutant {
-    /// A retry returns the key that it has generated itself.
-    RetryShowsKey,
-    /// A key without a name is named after itself.
-    NamedAfterSecret,
-    /// The scopes are not compared with the creator's.
-    ScopesUnchecked,
-    /// A key without an expiry time never expires.
-    ExpiryNotInherited,
-    /// A revocation extends to the keys that the key created.
-    RevocationCascades,
-}
-
-fn mutant(context: &RequestContext<'_>) -> Option<IssueMutant> {
-    *context.parts.get()?
-}
 
 /// The start of a page of keys.
 #[derive(Debug, Serialize, Deserialize)]
@@ -171,7 +149,7 @@ async fn create(context: RequestContext<'_>, request: NewKeyRequest) -> HandlerR
     let expires_at = expiry(&context, request.expires_at.as_deref())?;
     let key = ApiKey::generate(&mut context.backend.host.rng("api-key"));
     let mut name = request.name;
-    if planted!(mutant(&context), IssueMutant::NamedAfterSecret) && name.is_empty() {
+    if planted!("key-named-after-secret") && name.is_empty() {
         name = key.reveal().to_owned();
     }
     let command = Command::Create(NewKey {
@@ -185,7 +163,7 @@ async fn create(context: RequestContext<'_>, request: NewKeyRequest) -> HandlerR
     let proposed = context.propose::<Keys>(&command).await?;
     let Outcome::Key(record) = proposed.outcome.map_err(to_problem)?;
     context.backend.authenticator.forget(record.id);
-    let is_ours = record.id == key.id() || planted!(mutant(&context), IssueMutant::RetryShowsKey);
+    let is_ours = record.id == key.id() || planted!("retry-shows-key");
     let created = CreatedKey {
         key: is_ours.then(|| key.reveal().to_owned()),
         // A replay has only the stored outcome, which does not contain the secret.
@@ -260,7 +238,7 @@ async fn revoke(
     context.backend.authenticator.forget(id);
     let proposed = proposed?;
     proposed.outcome.map_err(to_problem)?;
-    if planted!(mutant(&context), IssueMutant::RevocationCascades) {
+    if planted!("revocation-cascades") {
         let read = |reader: Reader<'_>| query::list(reader, None, query::MAX_PAGE);
         let keys = context
             .backend
@@ -289,7 +267,7 @@ fn expiry(context: &RequestContext<'_>, requested: Option<&str>) -> Result<Optio
         );
         return Err(Problem::new(P::InsufficientScope, detail));
     }
-    if planted!(mutant(context), IssueMutant::ExpiryNotInherited) {
+    if planted!("key-expiry-not-inherited") {
         return Ok(requested);
     }
     Ok(requested.or(caller_expiry))
@@ -313,7 +291,7 @@ fn granted(context: &RequestContext<'_>, scopes: &[String]) -> Result<Grants, Pr
         );
         return Err(invalid("scopes", &reason));
     }
-    if !planted!(mutant(context), IssueMutant::ScopesUnchecked) {
+    if !planted!("key-scopes-unchecked") {
         grants
             .iter()
             .try_for_each(|grant| context.identity.check_grant(grant))?;

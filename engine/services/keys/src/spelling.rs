@@ -1,6 +1,5 @@
 //! The encoding of scopes in the tables. All versions must apply commands identically, so the set of allowed characters
-//! is fixed. Any other byte in a key prefix is escaped as `_` and two hexadecimal digits. A version without prefix
-//! support ignores such a scope.
+//! is fixed. Any other byte in a key prefix is escaped as `_` and two hexadecimal digits.
 
 use holdfast_api::{Grant, percent_decode};
 

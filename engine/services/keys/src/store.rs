@@ -1,23 +1,11 @@
-use crate::query;
-use holdfast_api::{
-    KeyId,
-    auth::{KeyStore, StoreError, StoredKey},
-};
+use holdfast_api::auth::{KeyStore, StoreError, StoredKey};
 use holdfast_host::{BoxFuture, Host, UnixTime};
+use holdfast_keys_state::query;
 use holdfast_planted::planted;
 use holdfast_replica::Consistency;
+use holdfast_secrets::api_key::KeyId;
 use holdfast_tables::TablesHandle;
 use std::sync::Arc;
-
-/// A planted bug in the lookup of a key.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LookupMutant {
-    /// The lookup is a linearizable read.
-    Linearizable,
-    /// A key is valid only from its creation time on, by this node's wall clock.
-    NotBeforeCreation,
-}
 
 /// The API keys in the cluster's tables, as of this node's applied log index.
 ///
@@ -26,33 +14,24 @@ pub enum LookupMutant {
 /// stale reads.
 pub struct ReplicatedKeys {
     tables: TablesHandle,
-    /// A planted bug, with the host whose clock it reads.
-    mutant: Option<(LookupMutant, Host)>,
+    /// Only a planted bug reads its clock.
+    host: Host,
 }
 
 impl ReplicatedKeys {
     /// Creates a key store backed by these tables.
-    pub fn new(tables: TablesHandle) -> ReplicatedKeys {
+    pub fn new(host: &Host, tables: TablesHandle) -> ReplicatedKeys {
         ReplicatedKeys {
             tables,
-            mutant: None,
+            host: host.clone(),
         }
-    }
-
-    /// Plants a bug.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_mutant(self, host: &Host, mutant: Option<LookupMutant>) -> ReplicatedKeys {
-        let mutant = mutant.map(|mutant| (mutant, host.clone()));
-        ReplicatedKeys { mutant, ..self }
     }
 }
 
 impl KeyStore for ReplicatedKeys {
     fn find(&self, id: KeyId) -> BoxFuture<'_, Result<Option<Arc<StoredKey>>, StoreError>> {
         Box::pin(async move {
-            let (mutant, host) = self.mutant.clone().unzip();
-            let consistency = if planted!(mutant, LookupMutant::Linearizable) {
+            let consistency = if planted!("key-check-needs-leader") {
                 Consistency::Linearizable
             } else {
                 Consistency::Stale
@@ -61,10 +40,8 @@ impl KeyStore for ReplicatedKeys {
                 .tables
                 .read(consistency, move |reader| query::credentials(reader, id));
             let mut found = read.await.map_err(|error| StoreError(error.to_string()))?;
-            if planted!(mutant, LookupMutant::NotBeforeCreation)
-                && let Some(host) = host
-            {
-                found.take_if(|(record, _)| record.created_at > host.unix_time().as_nanos());
+            if planted!("key-not-before-creation") {
+                found.take_if(|(record, _)| record.created_at > self.host.unix_time().as_nanos());
             }
 
             Ok(found.map(|(record, hash)| {

@@ -65,8 +65,8 @@ async fn roots(host: &Host, section: &S3Section) -> io::Result<Roots> {
 
 impl Bucket {
     pub async fn new(host: &Host, name: &str, section: &S3Section) -> io::Result<Bucket> {
-        if let Some(message) = section.validation_error() {
-            return Err(invalid_input(message));
+        if let Err(error) = section.validate() {
+            return Err(invalid_input(error.message));
         }
         let region = section.region.as_deref().unwrap_or(DEFAULT_REGION);
         let aws = format!("https://s3.{region}.amazonaws.com");

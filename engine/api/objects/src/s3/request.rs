@@ -90,11 +90,14 @@ impl Failure {
 
 impl From<Failure> for io::Error {
     fn from(failure: Failure) -> io::Error {
-        let kind = match failure.status {
-            _ if failure.code == "NoSuchKey" => io::ErrorKind::NotFound,
-            Some(StatusCode::FORBIDDEN) => io::ErrorKind::PermissionDenied,
-            Some(StatusCode::INSUFFICIENT_STORAGE) => io::ErrorKind::StorageFull,
-            _ => io::ErrorKind::Other,
+        let kind = if failure.code == "NoSuchKey" {
+            io::ErrorKind::NotFound
+        } else {
+            match failure.status {
+                Some(StatusCode::FORBIDDEN) => io::ErrorKind::PermissionDenied,
+                Some(StatusCode::INSUFFICIENT_STORAGE) => io::ErrorKind::StorageFull,
+                _ => io::ErrorKind::Other,
+            }
         };
         io::Error::new(kind, failure.message)
     }

@@ -69,8 +69,10 @@ impl WebKey {
                     .collect(),
             )
         };
+        if self.usage.is_some_and(|usage| usage != "sig") {
+            return None;
+        }
         let material = match (self.kty.as_str(), self.crv.as_str()) {
-            _ if self.usage.is_some_and(|usage| usage != "sig") => return None,
             ("RSA", _) => Material::Rsa {
                 n: number(&self.n)?,
                 e: number(&self.e)?,

@@ -29,7 +29,6 @@ const LEEWAY_SECONDS: f64 = 30.0;
 
 /// The conditions that a token must meet, and the meaning of its claims.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct TokenPolicy {
     /// The required `iss` claim.
     pub issuer: String,

@@ -3,6 +3,7 @@
 use super::keys::{Key, KeyError};
 use holdfast_host::{Host, Moment, read_file};
 use holdfast_http::{BodyPolicy, Client, ClientConfig, Request, tls::Roots};
+use holdfast_text::Charset;
 use std::{
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard},
@@ -18,7 +19,6 @@ pub(super) const MIN_AGE: Duration = Duration::from_secs(5);
 
 /// The location of the keys that verify tokens.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum KeyLocation {
     /// A file with a JSON Web Key Set, or with public keys in PEM.
     PublicFile(PathBuf),
@@ -134,8 +134,13 @@ pub(super) async fn read(host: &Host, path: &Path) -> Result<Vec<u8>, KeyError> 
     let bytes = read
         .await
         .map_err(|error| error_at(path.display(), error))?;
-    let without_mark = bytes.strip_prefix("\u{feff}".as_bytes());
-    Ok(without_mark.unwrap_or(&bytes).to_vec())
+    // A secret may be binary, and is then used as it is.
+    if str::from_utf8(&bytes).is_ok()
+        && let Ok(text) = holdfast_text::decode(&bytes, Charset::Utf8)
+    {
+        return Ok(text.as_bytes().to_vec());
+    }
+    Ok(bytes)
 }
 
 pub(super) fn error_at(

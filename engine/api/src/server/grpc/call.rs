@@ -19,7 +19,6 @@ use tonic::{Code, Status, body::Body};
 pub(crate) const MESSAGE_BYTES: usize = 4 << 20;
 
 /// A call whose request has not been read yet.
-#[doc(hidden)]
 pub struct Call {
     body: Body,
     limit: usize,
@@ -89,7 +88,6 @@ impl Call {
 }
 
 /// The decoded messages of a client's stream. It ends after the first error.
-#[doc(hidden)]
 pub struct Requests<Q> {
     messages: Option<Messages<Body>>,
     decoded: PhantomData<fn() -> Q>,

@@ -13,7 +13,6 @@ use std::{
 };
 
 /// The reason why the next message of a request cannot be read. Each protocol words these in its own way.
-#[doc(hidden)]
 #[derive(Debug)]
 pub enum ReadError<E> {
     /// The prefix shows that the message is compressed or too large.
@@ -25,7 +24,6 @@ pub enum ReadError<E> {
 }
 
 /// The encoded messages of a request.
-#[doc(hidden)]
 pub struct Messages<B> {
     body: B,
     deframer: Deframer,
@@ -59,7 +57,6 @@ impl<B: Body<Data = Bytes> + Unpin> Messages<B> {
 
 /// Builds a response from `chunks` of whole, framed messages. The first error ends it, and becomes its status. An error
 /// instead of `chunks` is sent in the headers.
-#[doc(hidden)]
 pub fn response<S>(chunks: Result<S, Status>) -> Response<tonic::body::Body>
 where
     S: Stream<Item = Result<Bytes, Status>> + Send + Unpin + 'static,

@@ -18,7 +18,6 @@ use http::{HeaderMap, Request, Response, Uri, header};
 use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
 use tonic::{Code, Status, body::Body, codegen::Service, server::NamedService};
 
-pub use crate::compat::tonic_codec::*;
 pub(crate) use call::MESSAGE_BYTES;
 pub use call::{Call, Requests};
 pub use framing::{Messages, ReadError, response};
@@ -121,7 +120,6 @@ impl GrpcServices {
 }
 
 /// Returns the name of the method that a request calls.
-#[doc(hidden)]
 pub fn method(uri: &Uri) -> &str {
     uri.path().rsplit('/').next().unwrap_or_default()
 }

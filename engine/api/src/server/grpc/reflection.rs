@@ -56,7 +56,6 @@ impl Reflection {
     }
 
     /// Serves a call to either version of the service. Their messages have the same encoding.
-    #[doc(hidden)]
     pub fn serve(self: Arc<Self>, request: Request<Body>) -> Response<Body> {
         if method(request.uri()) != "ServerReflectionInfo" {
             return Status::unimplemented("unknown method").into_http();

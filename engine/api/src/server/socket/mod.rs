@@ -185,7 +185,6 @@ impl Socket {
     ///
     /// # Errors
     /// [`Gone`] if the write times out or the client has disconnected.
-    #[doc(hidden)]
     pub async fn send_with_prefix(&mut self, prefix: &[u8], body: Bytes) -> Result<(), Gone> {
         if body.len() <= MAX_COPIED_BYTES {
             let message = if prefix.is_empty() {

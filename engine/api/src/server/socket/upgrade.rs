@@ -27,7 +27,6 @@ const MAX_DUPLEX_MESSAGE: usize = 33 << 20;
 
 /// The operations that authenticate WebSocket clients themselves, by id. This is one of the dispatcher's
 /// [parts](crate::Parts). An upgrade request without an API key reaches their handlers with no identity.
-#[doc(hidden)]
 #[derive(Default)]
 pub struct SocketAuthentication(pub Vec<&'static str>);
 

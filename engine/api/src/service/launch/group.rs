@@ -179,7 +179,6 @@ pub fn tables_opener<F: Fn() -> Services>(
         let options = TablesOptions {
             path: directory.join(format!("{name}.db")),
             cache_kib: u32::try_from(cache_bytes >> 10).unwrap_or(u32::MAX),
-            mutant: None,
             witness: None,
         };
         let rng = host.rng(&format!("{name}-tables"));

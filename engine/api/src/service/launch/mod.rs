@@ -4,29 +4,28 @@
 //! this order: [`validate`](Launcher::validate), [`load`](Launcher::load), [`bind`](Launcher::bind), then, once the
 //! node has joined its cluster, [`start`](Launcher::start). A running service is monitored and stopped through
 //! [`Lifecycle`].
-//!
-//! This module is the engine's wiring, not a stable interface.
 
 mod group;
+mod overrides;
 
 pub use group::{
     ClusterHandle, GroupSpec, LocalReplica, OpenMachine, ReplicaStarter, StateKind, tables_opener,
 };
+pub use overrides::Overrides;
 
 use crate::{
     operation::{
         backend::{Backend, Parts},
-        begin::Planted,
         dispatcher::Dispatcher,
         router::Router,
-        table::Service,
+        table::Routes,
     },
     protocol::request_id::RequestIds,
     server::{
         HttpLimits, allowed_hosts::AllowedHosts, grpc::GrpcServices, origin::Origins,
         rate::RateLimiter, tls::Acceptor,
     },
-    service::lifecycle::Lifecycle,
+    service::{config_error::ConfigError, lifecycle::Lifecycle},
 };
 use holdfast_host::{BoxFuture, Disk, Host, Listener, TaskHandle, UnixTime};
 use holdfast_http::{Addresses, tls::Roots};
@@ -43,7 +42,7 @@ use std::{
 /// The static description of a service, available even if it is not running.
 pub struct Manifest {
     /// Its routes, tables and console page.
-    pub service: &'static Service,
+    pub service: &'static Routes,
     /// Its own Raft group, which is included in every backup.
     pub group: Option<&'static GroupSpec>,
     /// Whether its health check can raise the alarm `<name>-stuck`.
@@ -90,7 +89,7 @@ pub const RESTORED_WRITES: &str = "restored";
 
 impl Manifest {
     /// Describes a service that has only what `service` declares.
-    pub const fn new(service: &'static Service) -> Manifest {
+    pub const fn new(service: &'static Routes) -> Manifest {
         Manifest {
             service,
             group: None,
@@ -109,9 +108,9 @@ pub type Step<'a> = BoxFuture<'a, Result<(), LaunchError>>;
 
 /// Starts a service. Usually implemented by its configuration section.
 pub trait Launcher: Send + Sync {
-    /// Returns the first configuration error, naming its key.
-    fn validate(&self, _node: &NodeSettings) -> Option<String> {
-        None
+    /// Validates the configuration. The error names the first invalid key.
+    fn validate(&self, _node: &NodeSettings) -> Result<(), ConfigError> {
+        Ok(())
     }
 
     /// Reads the files that the configuration refers to. Must have no side effects, because `engine serve --check` also
@@ -197,7 +196,7 @@ impl NodeSettings {
     pub fn dispatcher(
         &self,
         backend: Arc<Backend>,
-        services: &[&'static Service],
+        services: &[&'static Routes],
         mut parts: Parts,
     ) -> Dispatcher {
         if let Some(hosts) = &self.hosts {
@@ -234,8 +233,8 @@ pub struct Setup {
     pub host: Host,
     /// The node's configuration.
     pub node: NodeSettings,
-    /// The simulator's planted bugs and overrides.
-    pub planted: Planted,
+    /// A simulator's overrides.
+    pub overrides: Overrides,
     /// Values passed from one step to a later one, or from a bridge to a service.
     pub resources: Parts,
     /// The node's memory and disk.

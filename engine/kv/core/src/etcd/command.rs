@@ -272,14 +272,12 @@ impl Kv {
     }
 
     /// Rejects a user who lacks any permission that a request requires.
-    #[doc(hidden)]
     pub fn allow_all(&self, principal: &Principal, op: Op<'_>) -> Result<(), Error> {
         self.metadata.users.check_known(principal)?;
         op.needs(&mut |need| self.allow(principal, need))
     }
 
     /// Rejects a user who lacks a permission.
-    #[doc(hidden)]
     pub fn allow(&self, principal: &Principal, need: Requirement<'_>) -> Result<(), Error> {
         let Some(rights) = self.metadata.users.rights(principal)? else {
             return Ok(());
@@ -292,7 +290,6 @@ impl Kv {
     }
 
     /// Whether `covers` accepts all keys of a required permission.
-    #[doc(hidden)]
     pub fn has_right(
         &self,
         need: Requirement<'_>,

@@ -84,8 +84,10 @@ impl Lessor {
         let mut gone = Vec::new();
         for (_, id) in self.queue.range(..=(now, i64::MAX)) {
             let stamp = self.ends[id].0;
+            if due.len() == limit {
+                break;
+            }
             match leases.get(*id) {
-                _ if due.len() == limit => break,
                 Some(_) => due.push((*id, stamp)),
                 // Another caller may have recorded a newer state.
                 None if stamp <= leases.last_stamp() => gone.push(*id),

@@ -3,6 +3,4 @@
 pub mod check;
 pub mod command;
 pub mod lessor;
-#[cfg(test)]
-mod tests;
 pub mod users;

@@ -1,7 +1,7 @@
 //! Pages of events for REST watches, and for programs that use the store directly.
 
 use super::{Change, KeyValue, Kv, lookup::Revision, version};
-use crate::{KeyRange, KvError, Mutant};
+use crate::{KeyRange, KvError};
 use bytes::Bytes;
 use holdfast_planted::planted;
 use std::{
@@ -131,7 +131,7 @@ impl Kv {
     ) -> Result<u64, KvError> {
         if from < self.compact_revision() {
             return Err(KvError::Compacted {
-                asked: from,
+                requested: from,
                 compact_revision: self.compact_revision(),
             });
         }
@@ -148,14 +148,14 @@ impl Kv {
                 if !range.contains(&change.borrow().key) {
                     continue;
                 }
-                if visited >= limit && planted!(self.mutant, RevisionCut) {
+                if visited >= limit && planted!("revision-cut") {
                     return Ok(revision + 1);
                 }
                 visited += 1;
                 visit(revision, change);
             }
         }
-        if planted!(self.mutant, FutureWatchGoesBack) {
+        if planted!("future-watch-goes-back") {
             return Ok(self.revision + 1);
         }
         Ok(from.max(self.revision + 1))

@@ -4,7 +4,7 @@ use super::{
     Change, Kv,
     version::{Facts, weight},
 };
-use crate::{EtcdMutant, KvError, Mutant};
+use crate::KvError;
 use holdfast_planted::planted;
 use std::ops::ControlFlow;
 
@@ -43,7 +43,6 @@ impl Kv {
 
     /// Returns the first revision whose compaction discards at least `versions` old versions and all history before
     /// `min_revision`. Stops early after about `changes` changes, since the compaction must scan them.
-    #[doc(hidden)]
     pub fn revision_freeing(&self, versions: u64, min_revision: u64, changes: usize) -> u64 {
         let mut freed = 0;
         let mut seen = 0;
@@ -65,7 +64,6 @@ impl Kv {
     }
 
     /// Counts the changes after a revision, and stops at about `limit`.
-    #[doc(hidden)]
     pub fn changes_after(&self, revision: u64, limit: u64) -> u64 {
         let mut count = 0;
         self.visit_marks(self.compact_revision.max(revision + 1), |_, marks| {
@@ -104,13 +102,13 @@ impl Kv {
     pub(super) fn compact(&mut self, revision: u64) -> Result<(), KvError> {
         if revision > self.revision {
             return Err(KvError::Future {
-                asked: revision,
+                requested: revision,
                 revision: self.revision,
             });
         }
         if revision <= self.compact_revision {
             return Err(KvError::Compacted {
-                asked: revision,
+                requested: revision,
                 compact_revision: self.compact_revision,
             });
         }
@@ -119,11 +117,11 @@ impl Kv {
         let mut bytes = 0;
         let mut older = self.older.clone();
         let mut forget = |at: u64, weight: u64| {
-            (versions, bytes) = (versions + 1, bytes + weight);
+            versions += 1;
+            bytes += weight;
             older.iter_mut().for_each(|older| older.forget(at, weight));
         };
-        let is_eager = planted!(self.mutant, TombstoneCompacted)
-            || planted!(self.etcd_mutant, EtcdMutant::TombstoneSwept);
+        let is_eager = planted!("tombstone-compacted") || planted!("tombstone-swept");
         let deletions = before..revision + u64::from(is_eager);
         self.visit_marks(before, |at, marks| {
             if at > revision {
@@ -141,7 +139,8 @@ impl Kv {
         });
         self.counts.versions -= versions;
         self.counts.version_bytes -= bytes;
-        (self.compact_revision, self.older) = (revision, older);
+        self.compact_revision = revision;
+        self.older = older;
         if self.older.is_none() {
             self.memory.forget(revision, deletions);
         }

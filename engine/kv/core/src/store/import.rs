@@ -21,7 +21,6 @@ fn invalid(reason: &'static str) -> Error {
 
 impl Kv {
     /// Returns the log commands that have the effect of [`skip`](Kv::skip) on this store.
-    #[doc(hidden)]
     pub fn skip_commands(&self, revisions: u64) -> Vec<Bytes> {
         // An import needs space. The alarm returns with the next write that exceeds the quota.
         let alarms = self.metadata.alarms.iter();

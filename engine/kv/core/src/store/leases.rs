@@ -2,7 +2,6 @@
 //! deadlines.
 
 use super::{Batch, Kv, SearchScope, lookup::NOW};
-use crate::EtcdMutant;
 use bytes::Bytes;
 use holdfast_etcd::Error;
 use holdfast_planted::planted;
@@ -11,7 +10,6 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Lease {
     /// The granted TTL, in seconds.
     pub ttl: u64,
@@ -25,7 +23,6 @@ pub struct Lease {
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Leases {
     all: OrdMap<i64, Lease>,
     by_stamp: OrdMap<u64, i64>,
@@ -100,7 +97,8 @@ impl Leases {
         self.last_stamp += 1;
         self.by_stamp.remove(&lease.stamp);
         self.by_stamp.insert(self.last_stamp, id);
-        (lease.stamp, lease.left) = (self.last_stamp, lease.ttl);
+        lease.stamp = self.last_stamp;
+        lease.left = lease.ttl;
         lease.ttl
     }
 
@@ -148,7 +146,7 @@ impl Kv {
     }
 
     /// Revokes a lease, and deletes its keys at one revision.
-    pub(crate) fn revoke(&mut self, id: i64) -> Result<(), Error> {
+    pub fn revoke(&mut self, id: i64) -> Result<(), Error> {
         let leases = &mut self.metadata.leases;
         let lease = leases.all.remove(&id).ok_or(Error::LEASE_NOT_FOUND)?;
         leases.by_stamp.remove(&lease.stamp);
@@ -162,10 +160,8 @@ impl Kv {
 
     /// Revokes a lease unless it was renewed after `stamp`. This makes an expiry safe regardless of which node proposes
     /// it and how late it is applied.
-    pub(crate) fn expire(&mut self, id: i64, stamp: u64) {
-        let is_due = |lease: &Lease| {
-            lease.stamp == stamp || planted!(self.etcd_mutant, EtcdMutant::ExpiryIgnoresRenewal)
-        };
+    pub fn expire(&mut self, id: i64, stamp: u64) {
+        let is_due = |lease: &Lease| lease.stamp == stamp || planted!("expiry-ignores-renewal");
         if self.metadata.leases.get(id).is_some_and(is_due) {
             self.revoke(id).expect("it was just there");
         }

@@ -133,7 +133,6 @@ impl Kv {
     }
 
     /// Returns the retained changes from a revision onward, in order.
-    #[doc(hidden)]
     pub fn changes_from(&self, first: u64) -> impl Iterator<Item = Revision> {
         let older = self.older.as_ref().filter(|older| first <= older.end());
         let older = older.map(|older| older.changes_from(self, first));

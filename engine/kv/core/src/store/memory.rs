@@ -35,7 +35,8 @@ impl Index {
 
     pub fn push(&mut self, modified: u64, stored: Option<Stored>) {
         self.past.push_back(self.modified);
-        (self.modified, self.stored) = (modified, stored);
+        self.modified = modified;
+        self.stored = stored;
     }
 }
 

@@ -1,7 +1,7 @@
 //! The store's state besides its keys, present once the etcd API or a lease has been used.
 
 use super::{Kv, leases::Leases};
-use crate::{EtcdMutant, KvError, etcd::users::Users};
+use crate::{KvError, etcd::users::Users};
 use holdfast_etcd::Error;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -10,7 +10,6 @@ use std::{
 };
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Metadata {
     /// Whether an [`EtcdCommand`](crate::etcd::command::Order) was applied. Until then, releases before data version 14 can
     /// read the snapshots.
@@ -26,7 +25,6 @@ pub struct Metadata {
 
 /// The attributes of a member that are reported to etcd clients along with its ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Card {
     pub name: String,
     pub client_urls: Vec<String>,
@@ -36,17 +34,7 @@ pub struct Card {
 }
 
 impl Kv {
-    /// Sets the planted bug for the etcd API.
-    #[must_use]
-    pub fn with_etcd_mutant(self, etcd_mutant: Option<EtcdMutant>) -> Self {
-        Kv {
-            etcd_mutant,
-            ..self
-        }
-    }
-
     /// Returns the last compaction revision as etcd reports it: -1 before the first compaction.
-    #[doc(hidden)]
     pub fn compacted_at(&self) -> i64 {
         match self.metadata.floor {
             None if self.compact_revision == 1 => -1,
@@ -56,7 +44,6 @@ impl Kv {
     }
 
     /// Returns the oldest revision whose changes are all still retained.
-    #[doc(hidden)]
     pub fn swept_revision(&self) -> u64 {
         self.compact_revision
     }
@@ -67,7 +54,6 @@ impl Kv {
     }
 
     /// Makes a compaction visible to readers immediately, and defers the removal to [`sweep`](Kv::sweep).
-    #[doc(hidden)]
     pub fn raise_floor(&mut self, revision: i64) -> Result<(), Error> {
         if revision <= self.compacted_at() {
             return Err(Error::COMPACTED);
@@ -86,7 +72,7 @@ impl Kv {
         }
         if revision <= self.compact_revision() {
             return Err(KvError::Compacted {
-                asked: revision,
+                requested: revision,
                 compact_revision: self.compact_revision(),
             });
         }
@@ -95,7 +81,6 @@ impl Kv {
     }
 
     /// Scans about `changes` changes and removes the compacted versions.
-    #[doc(hidden)]
     pub fn sweep(&mut self, changes: usize) {
         if self.is_sweeping() {
             let step = self.revision_freeing(u64::MAX, 0, changes);

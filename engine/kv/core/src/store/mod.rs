@@ -19,8 +19,8 @@ pub(crate) use metadata::Metadata;
 pub use reads::TOO_MUCH;
 
 use crate::{
-    Compare, CompareWith, Comparison, Delete, EtcdMutant, KeyRange, KvCommand, KvError, KvOutcome,
-    Mutant, Put, Step, StepOutcome, Txn, budget::Budget, etcd::command::EtcdCommand,
+    Compare, CompareWith, Comparison, Delete, KeyRange, KvCommand, KvError, KvOutcome, Put, Step,
+    StepOutcome, Txn, budget::Budget, etcd::command::EtcdCommand,
 };
 use bytes::Bytes;
 use events::EventArena;
@@ -59,7 +59,6 @@ pub struct KeyValue {
 
 /// A stored version of a key, without the key and revision that index it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Stored {
     pub value: Bytes,
     pub create_revision: u64,
@@ -83,7 +82,6 @@ impl Stored {
 
 /// A change to one key. `stored` is `None` for a deletion.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Change {
     pub key: Bytes,
     pub stored: Option<Stored>,
@@ -138,11 +136,7 @@ pub struct Kv {
     /// The memory limit, if any.
     memory_budget: Option<Arc<MemoryBudget>>,
     arena: EventArena,
-    #[doc(hidden)]
     pub metadata: Metadata,
-    #[doc(hidden)]
-    pub mutant: Option<Mutant>,
-    pub(crate) etcd_mutant: Option<EtcdMutant>,
 }
 
 /// The size counters of a store. Local snapshots encode these fields in this order.
@@ -168,8 +162,6 @@ impl Default for Kv {
             memory_budget: None,
             arena: EventArena::default(),
             metadata: Metadata::default(),
-            mutant: None,
-            etcd_mutant: None,
         }
     }
 }
@@ -178,12 +170,6 @@ impl Kv {
     /// Creates an empty store.
     pub fn new() -> Self {
         Kv::default()
-    }
-
-    /// Sets the planted bug.
-    #[must_use]
-    pub fn with_mutant(self, mutant: Option<Mutant>) -> Self {
-        Kv { mutant, ..self }
     }
 
     /// Returns the revision of the last change.
@@ -244,9 +230,7 @@ impl Kv {
         };
         let mut bytes = 0_usize;
         for pair in self.walk(range, revision) {
-            if result.more
-                && (result.count >= MAX_COUNTED || planted!(self.mutant, CountStopsAtLimit))
-            {
+            if result.more && (result.count >= MAX_COUNTED || planted!("count-stops-at-limit")) {
                 break;
             }
             budget.charge_scan()?;
@@ -267,18 +251,18 @@ impl Kv {
         Ok(result)
     }
 
-    /// Executes a command atomically. On [`KvOutcome::Refused`], nothing has changed.
+    /// Executes a command atomically. On [`KvOutcome::Rejected`], nothing has changed.
     pub fn execute(&mut self, command: &KvCommand) -> KvOutcome {
         let before = self.revision;
         self.try_execute(command)
-            .unwrap_or_else(|error| KvOutcome::Refused {
+            .unwrap_or_else(|error| KvOutcome::Rejected {
                 revision: before,
                 error,
             })
     }
 
     fn try_execute(&mut self, command: &KvCommand) -> Result<KvOutcome, KvError> {
-        command.check_with(self.mutant)?;
+        command.check()?;
         let mut batch = Batch::new(self.revision + 1);
         match command {
             KvCommand::Put(put) => {
@@ -365,10 +349,8 @@ impl Kv {
             CompareWith::Version(operand) => version.cmp(operand),
             CompareWith::Value(operand) => match present {
                 Some(pair) => self.value_of(&pair).cmp(operand),
-                None if planted!(self.mutant, MissingNeverDiffers) => return false,
-                None if operand.is_empty() && planted!(self.mutant, MissingIsEmpty) => {
-                    Ordering::Equal
-                }
+                None if planted!("missing-never-differs") => return false,
+                None if operand.is_empty() && planted!("missing-is-empty") => Ordering::Equal,
                 // A missing value satisfies only a not-equal comparison.
                 None => return compare.comparison == Comparison::NotEqual,
             },
@@ -497,13 +479,13 @@ impl Kv {
     fn check_revision(&self, revision: u64) -> Result<(), KvError> {
         if revision > self.revision {
             return Err(KvError::Future {
-                asked: revision,
+                requested: revision,
                 revision: self.revision,
             });
         }
         if revision < self.compact_revision() {
             return Err(KvError::Compacted {
-                asked: revision,
+                requested: revision,
                 compact_revision: self.compact_revision(),
             });
         }
@@ -516,15 +498,13 @@ impl Kv {
             revision,
             compact_revision,
             memory_budget: self.memory_budget.clone(),
-            mutant: self.mutant,
-            etcd_mutant: self.etcd_mutant,
             ..Kv::default()
         }
     }
 
     /// Adds a revision's changes. Revisions must be added in ascending order.
     pub(crate) fn restore(&mut self, at: u64, mut changes: Vec<Change>) {
-        if planted!(self.mutant, LoneTombstoneDropped) {
+        if planted!("lone-tombstone-dropped") {
             changes
                 .retain(|change| change.stored.is_some() || self.find(&change.key, NOW).is_some());
         }
@@ -588,7 +568,7 @@ impl StateMachine for Kv {
         }
         let outcome = match KvCommand::decode_shared(command.payload) {
             Some(command) => self.execute(&command),
-            None => KvOutcome::Refused {
+            None => KvOutcome::Rejected {
                 revision: self.revision,
                 error: KvError::Malformed,
             },

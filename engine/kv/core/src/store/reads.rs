@@ -27,7 +27,6 @@ impl Pair<'_> {
 }
 
 /// The error for a request that has exhausted its [`Budget`].
-#[doc(hidden)]
 pub const TOO_MUCH: Error = Error {
     code: Code::ResourceExhausted,
     text: Cow::Borrowed(
@@ -65,10 +64,12 @@ fn needed(request: &RangeRequest) -> usize {
     ];
     let by_key = request.sort_target == SortTarget::KEY && request.sort_order != SortOrder::DESCEND;
     let is_plain = request.sort_order == SortOrder::NONE && filters == [0; 4];
-    match request.limit {
-        _ if request.count_only => 0,
-        limit if limit > 0 && (by_key || is_plain) => (limit as usize).saturating_add(1),
-        _ => usize::MAX,
+    if request.count_only {
+        0
+    } else if request.limit > 0 && (by_key || is_plain) {
+        (request.limit as usize).saturating_add(1)
+    } else {
+        usize::MAX
     }
 }
 
@@ -128,25 +129,28 @@ impl Kv {
             SortTarget::VALUE => self.value_of(a).cmp(&self.value_of(b)),
             _ => a.key.cmp(&b.key),
         };
-        match request.sort_order {
-            SortOrder::DESCEND => pairs.sort_by(|a, b| ascending(b, a)),
-            _ if request.sort_target == SortTarget::KEY => {}
-            _ => pairs.sort_by(ascending),
+        if request.sort_order == SortOrder::DESCEND {
+            pairs.sort_by(|a, b| ascending(b, a));
+        } else if request.sort_target != SortTarget::KEY {
+            pairs.sort_by(ascending);
         }
     }
 
     pub(super) fn check_readable(&self, revision: i64) -> Result<(), Error> {
-        match revision {
-            0 => Ok(()),
-            _ if revision > self.revision as i64 => Err(Error::FUTURE_REVISION),
-            _ if revision < self.compacted_at() => Err(Error::COMPACTED),
-            _ => Ok(()),
+        if revision == 0 {
+            return Ok(());
         }
+        if revision > self.revision as i64 {
+            return Err(Error::FUTURE_REVISION);
+        }
+        if revision < self.compacted_at() {
+            return Err(Error::COMPACTED);
+        }
+        Ok(())
     }
 
     /// Executes a range request; the response has no header. Values are read only once the response is known to fit the
     /// budget.
-    #[doc(hidden)]
     pub fn execute_range(
         &self,
         request: &RangeRequest,
@@ -219,7 +223,6 @@ impl Kv {
     }
 
     /// Builds the watch event for a change, without the previous pair.
-    #[doc(hidden)]
     pub fn event(change: &Change, revision: u64) -> Event {
         let version = Version::in_memory(revision, change.stored.as_ref());
         let value = version.value.cloned().unwrap_or_default();
@@ -242,7 +245,6 @@ impl Kv {
     }
 
     /// Returns the version that a key had before a revision, unless it has been swept.
-    #[doc(hidden)]
     pub fn before(&self, key: &Bytes, revision: u64) -> Option<KeyValue> {
         let pair =
             (revision > self.compact_revision).then(|| self.pair_at(key, revision - 1))??;
@@ -251,7 +253,6 @@ impl Kv {
 
     /// Hashes all versions up to a revision that survive the last compaction. The result is independent of the sweep's
     /// progress.
-    #[doc(hidden)]
     pub fn hash_up_to(&self, revision: i64) -> Result<u32, Error> {
         self.check_readable(revision.max(0))?;
         let last = if revision > 0 {

@@ -6,7 +6,6 @@ use super::{
     reads::{TOO_MUCH, header},
 };
 use crate::{
-    EtcdMutant,
     budget::Budget,
     command::SHARED_BYTES,
     etcd::check::{Op, op},
@@ -47,7 +46,7 @@ impl Kv {
     }
 
     /// Executes a standalone put. A large value remains a slice of its log entry.
-    pub(crate) fn execute_put(&mut self, request: &PutRequest) -> Result<PutResponse, Error> {
+    pub fn execute_put(&mut self, request: &PutRequest) -> Result<PutResponse, Error> {
         self.check_lease(request)?;
         self.check_present(request)?;
         let value = if request.value.len() >= SHARED_BYTES.max(8 * request.key.len()) {
@@ -70,7 +69,6 @@ impl Kv {
     }
 
     /// Executes a transaction atomically.
-    #[doc(hidden)]
     pub fn execute_txn(
         &mut self,
         request: &TxnRequest,
@@ -84,7 +82,7 @@ impl Kv {
                 self.check_lease(put)?;
             }
         }
-        let fails_late = planted!(self.etcd_mutant, EtcdMutant::TxnFailsLate);
+        let fails_late = planted!("txn-fails-late");
         for step in plan.steps.iter().filter(|_| !fails_late) {
             if let Op::Range(range) = step {
                 self.check_readable(range.revision)?;

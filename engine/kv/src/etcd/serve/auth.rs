@@ -53,8 +53,8 @@ fn read_auth(
             let perm = users.permissions(&role)?;
             AuthRoleGetResponse { header, perm }.encode_to_vec()
         }
-        _ if is_admin.is_err() => return is_admin.map(|()| None),
         Method::AuthStatus => {
+            is_admin?;
             let enabled = users.is_on;
             let auth_revision = users.revision();
             AuthStatusResponse {
@@ -65,14 +65,19 @@ fn read_auth(
             .encode_to_vec()
         }
         Method::UserList => {
+            is_admin?;
             let users = users.users.keys().cloned().collect();
             UsersResponse { header, users }.encode_to_vec()
         }
         Method::RoleList => {
+            is_admin?;
             let roles = users.roles.keys().cloned().collect();
             RolesResponse { header, roles }.encode_to_vec()
         }
-        _ => return Ok(None),
+        _ => {
+            is_admin?;
+            return Ok(None);
+        }
     }))
 }
 

@@ -2,15 +2,13 @@
 //! versions.
 
 use super::{Etcd, locked};
-use crate::{
-    ApiMutant, EtcdMutant, Kv,
-    etcd::{command::Action, users::Principal},
-};
+use crate::etcd::{command::Action, users::Principal};
 use holdfast_etcd::Error;
 use holdfast_host::{
     BoxFuture, Moment,
     race::{First, both, first},
 };
+use holdfast_kv_core::Kv;
 use holdfast_planted::planted;
 use holdfast_replica::{
     StateFiles,
@@ -148,7 +146,7 @@ impl LeaseExpiry<'_> {
     fn restart_after_outage(&mut self, max_gap: Duration) {
         let etcd = self.etcd;
         let now = self.etcd.host.now();
-        if !etcd.has_leader() || planted!(etcd.api_mutant, ApiMutant::OutageCounted) {
+        if !etcd.has_leader() || planted!("outage-expires-leases") {
             return;
         }
         let last = self.leader_seen_at.replace(now);
@@ -173,8 +171,7 @@ impl LeaseExpiry<'_> {
     async fn expire(&self, due: Vec<(i64, u64)>) -> Result<(), Error> {
         let etcd = self.etcd;
         let term = self.leading_since.map(|(term, _)| term);
-        let is_forwarded = planted!(etcd.api_mutant, ApiMutant::ExpiryForwarded)
-            || planted!(etcd.parts.mutant, EtcdMutant::ExpiryIgnoresRenewal);
+        let is_forwarded = planted!("expiry-forwarded") || planted!("expiry-ignores-renewal");
         let mut standing = etcd.parts.replica.disk().standing();
         let deposed = async {
             let ended =
@@ -207,23 +204,20 @@ impl Task for LeaseExpiry<'_> {
             self.leading_since = match (etcd.leads(), self.leading_since) {
                 (Some(term), Some((known, since))) if term == known => Some((term, since)),
                 (Some(term), _) => {
-                    if planted!(etcd.api_mutant, ApiMutant::ResetByNewLeader) {
+                    if planted!("new-leader-resets-leases") {
                         locked(&etcd.lessor).restart();
                     }
                     Some((term, host.now()))
                 }
-                (None, known) => {
-                    known.filter(|_| planted!(etcd.parts.mutant, EtcdMutant::ExpiryIgnoresRenewal))
-                }
+                (None, known) => known.filter(|_| planted!("expiry-ignores-renewal")),
             };
-            let grace = if planted!(etcd.api_mutant, ApiMutant::LongGracePeriod) {
+            let grace = if planted!("new-leader-waits-too-long") {
                 2 * etcd.parts.request_timeout
             } else {
                 grace
             };
             let may_expire = self.leading_since.is_some_and(|(_, since)| {
-                host.now().since(since) >= grace
-                    || planted!(etcd.api_mutant, ApiMutant::NoGracePeriod)
+                host.now().since(since) >= grace || planted!("new-leader-expires-at-once")
             });
 
             let due = locked(&etcd.lessor).due(&leases, now, EXPIRIES);
@@ -234,7 +228,7 @@ impl Task for LeaseExpiry<'_> {
                 return Ok(Next::Now);
             }
             if may_expire && host.now().since(self.checkpointed) >= CHECKPOINT {
-                let min_remaining = if planted!(etcd.api_mutant, ApiMutant::LastCheckpointSkipped) {
+                let min_remaining = if planted!("last-checkpoint-skipped") {
                     CHECKPOINT
                 } else {
                     Duration::ZERO

@@ -1,7 +1,8 @@
 //! Cached replica state that every request needs, readable without messaging the replica's task.
 
 use super::locked;
-use crate::{Kv, etcd::users::Users};
+use crate::etcd::users::Users;
+use holdfast_kv_core::Kv;
 use holdfast_replica::{Observer, Output, Replica};
 use std::sync::{
     Arc, Mutex,
@@ -16,7 +17,7 @@ pub struct Pulse {
     term: AtomicU64,
     /// The leader's ID, or 0 if there is none.
     leader: AtomicU64,
-    is_extended: AtomicBool,
+    is_used: AtomicBool,
     is_locked: Arc<AtomicBool>,
     users: Mutex<Arc<Users>>,
     /// Changes when there may be background work.
@@ -36,7 +37,7 @@ impl Pulse {
             revision: AtomicU64::new(1),
             term: AtomicU64::new(0),
             leader: AtomicU64::new(0),
-            is_extended: AtomicBool::new(false),
+            is_used: AtomicBool::new(false),
             is_locked: Arc::default(),
             users: Mutex::default(),
             pending_work: watch::Sender::default(),
@@ -61,8 +62,8 @@ impl Pulse {
         Some(self.leader.load(Ordering::Relaxed)).filter(|leader| *leader != 0)
     }
 
-    pub(super) fn is_extended(&self) -> bool {
-        self.is_extended.load(Ordering::Relaxed)
+    pub(super) fn is_used(&self) -> bool {
+        self.is_used.load(Ordering::Relaxed)
     }
 
     pub(super) fn is_locked(&self) -> bool {
@@ -99,7 +100,7 @@ impl Pulse {
             *locked(&self.users) = metadata.users.clone();
             self.is_locked
                 .store(metadata.users.is_on, Ordering::Relaxed);
-            self.is_extended.store(true, Ordering::Relaxed);
+            self.is_used.store(true, Ordering::Relaxed);
             let pending_work = (true, metadata.leases.last_stamp(), metadata.floor);
             (self.pending_work)
                 .send_if_modified(|known| std::mem::replace(known, pending_work) != pending_work);

@@ -5,12 +5,9 @@
 //! that member. With `[etcd_jwt]`, only JSON Web Tokens are issued and accepted.
 
 use super::{Etcd, locked};
-use crate::{
-    ApiMutant, KeyRange, Kv,
-    etcd::{
-        check::{Op, Requirement},
-        users::{Principal, User, Users},
-    },
+use crate::etcd::{
+    check::{Op, Requirement},
+    users::{Principal, User, Users},
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
 use holdfast_api::{
@@ -22,6 +19,7 @@ use holdfast_host::{
     Moment,
     race::{First, first},
 };
+use holdfast_kv_core::{KeyRange, Kv};
 use holdfast_planted::planted;
 use http::{HeaderMap, HeaderValue, header};
 use ring::hmac;
@@ -190,17 +188,20 @@ impl Etcd {
         let has_keys = self.parts.backend.authenticator.asks_for_keys();
         let has_key = has_keys && headers.contains_key(API_KEY_HEADER);
         let name = name.filter(|name| !name.0.is_empty() && !has_key);
-        let mut caller = match (token, name) {
-            _ if method == Method::Authenticate => Caller::of(Principal::Anonymous),
-            (None, Some(name)) => Box::pin(self.identify_by_name(method, &name.0)).await?,
-            (None, None) if !has_keys => Caller::of(Principal::Anonymous),
-            _ => match Box::pin(self.identify_by(token, headers)).await {
-                // As in etcd, the stream opens but each watcher is rejected, since no user has this name.
-                Err(error) if method == Method::Watch && error == Error::INVALID_TOKEN => {
-                    Caller::of(Principal::User(String::new(), 0))
-                }
-                caller => caller?,
-            },
+        let mut caller = if method == Method::Authenticate {
+            Caller::of(Principal::Anonymous)
+        } else {
+            match (token, name) {
+                (None, Some(name)) => Box::pin(self.identify_by_name(method, &name.0)).await?,
+                (None, None) if !has_keys => Caller::of(Principal::Anonymous),
+                _ => match Box::pin(self.identify_by(token, headers)).await {
+                    // As in etcd, the stream opens but each watcher is rejected, since no user has this name.
+                    Err(error) if method == Method::Watch && error == Error::INVALID_TOKEN => {
+                        Caller::of(Principal::User(String::new(), 0))
+                    }
+                    caller => caller?,
+                },
+            }
         };
         caller.needs_leader = headers
             .get("hasleader")
@@ -259,10 +260,12 @@ impl Etcd {
             users = self.current().await?.metadata.users;
             found = find(&users);
         }
-        match found {
-            Some(principal) => Ok(Caller::of(principal)),
-            _ if !users.is_on && !has_keys => Ok(Caller::of(Principal::Anonymous)),
-            _ => Err(Error::INVALID_TOKEN),
+        if let Some(principal) = found {
+            Ok(Caller::of(principal))
+        } else if !users.is_on && !has_keys {
+            Ok(Caller::of(Principal::Anonymous))
+        } else {
+            Err(Error::INVALID_TOKEN)
         }
     }
 
@@ -287,11 +290,11 @@ impl Etcd {
             return false;
         };
         let authenticator = &self.parts.backend.authenticator;
-        if planted!(self.api_mutant, ApiMutant::StreamIgnoresRevocation) {
+        if planted!("watch-ignores-revocation") {
             let now = self.host.unix_time();
             return identity.expires().is_some_and(|expires| expires <= now);
         }
-        if planted!(self.api_mutant, ApiMutant::StreamIgnoresExpiry)
+        if planted!("watch-ignores-expiry")
             && let Actor::Key(id) = identity.actor
         {
             return authenticator.is_revoked(id).await.unwrap_or(false);

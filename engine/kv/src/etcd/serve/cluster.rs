@@ -1,16 +1,14 @@
 //! The Cluster service, backed by the membership of the Raft group.
 
 use super::{Caller, Etcd, RETRY, to_etcd_error};
-use crate::{
-    Card, Kv,
-    etcd::{
-        command::{Action, read},
-        member_id, peer_address,
-        users::Principal,
-    },
+use crate::etcd::{
+    command::{Action, read},
+    member_id, peer_address,
+    users::Principal,
 };
 use bytes::Bytes;
 use holdfast_etcd::{Code, Error, Method, messages::*};
+use holdfast_kv_core::{Card, Kv};
 use holdfast_replica::{GroupCommand, MemberRole, MemberStatus, MembershipError, meet};
 use std::time::Duration;
 
@@ -102,7 +100,7 @@ impl Etcd {
         if request.linearizable {
             self.current().await?;
         }
-        if self.parts.pulse.is_extended() || !self.has_leader() || self.publish().await.is_err() {
+        if self.parts.pulse.is_used() || !self.has_leader() || self.publish().await.is_err() {
             return Ok(());
         }
         for _ in 0..MAX_POLLS {

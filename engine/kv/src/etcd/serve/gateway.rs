@@ -14,6 +14,7 @@ use holdfast_etcd::{
 };
 use holdfast_host::race::{First, first};
 use holdfast_http::grpc::{Deframer, PREFIX_BYTES};
+use holdfast_text::Charset;
 use http::{HeaderValue, Response, StatusCode, header};
 use serde_json::{Value, json};
 use std::{collections::VecDeque, time::Duration};
@@ -53,7 +54,7 @@ const ABOUT: Operation = Operation {
     types: None,
     request: None,
     reply: table::Reply::text("application/json", "The same response as in etcd."),
-    refusals: &[],
+    errors: &[],
     run: |_| {
         let versions = json!({"etcdserver": VERSION, "etcdcluster": "3.5.0"});
         Box::pin(std::future::ready(Ok(json_reply(&versions))))
@@ -74,7 +75,7 @@ const LIVE: Operation = Operation {
 
 const LIVE_CHECK: Operation = Operation {
     id: "etcdLiveCheck",
-    refusals: &[&[ProblemKind::UnknownRoute]],
+    errors: &[&[ProblemKind::UnknownRoute]],
     run: |call| Box::pin(run_check(call, &CHECKS[..1])),
     ..ABOUT
 };
@@ -121,7 +122,7 @@ const GATEWAY: Operation = Operation {
         limit: BodyLimit::Body,
         about: "An etcd request in JSON, or several for a stream.",
     }),
-    refusals: &[&[ProblemKind::UnknownRoute]],
+    errors: &[&[ProblemKind::UnknownRoute]],
     run: |call| Box::pin(etcd(&call).pass_through(call)),
     ..ABOUT
 };
@@ -159,7 +160,9 @@ fn invalid(reason: String) -> Error {
 
 /// Converts a body of JSON objects to protobuf. An empty body is a request without fields.
 fn requests(method: Method, body: &[u8]) -> Result<Requests, Error> {
-    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
+    // The JSON parser reports where an undecodable body is invalid.
+    let text = holdfast_text::decode(body, Charset::Utf8);
+    let body = text.as_deref().map_or(body, str::as_bytes);
     let objects = serde_json::Deserializer::from_slice(body).into_iter::<Value>();
     let mut all = VecDeque::new();
     for object in objects {
@@ -204,7 +207,7 @@ async fn write_json_lines(
             }})),
         }
         while let Ok(Some(message)) = messages.message() {
-            replies.push(json!({"result": method.answer_to_json(message)}));
+            replies.push(json!({"result": method.response_to_json(message)}));
         }
         for line in replies {
             if lines.send(format!("{line}\n").into()).await.is_err() {
@@ -233,7 +236,7 @@ impl Etcd {
         Ok(match result {
             Err(error) => error_response(&error),
             Ok(Reply::One(frame)) => {
-                json_reply(&method.answer_to_json(frame.slice(PREFIX_BYTES..)))
+                json_reply(&method.response_to_json(frame.slice(PREFIX_BYTES..)))
             }
             Ok(Reply::Many(mut chunks)) => {
                 // With status 200, clients would take a failed renewal for a success or for an expired lease.
@@ -267,18 +270,18 @@ impl Etcd {
         } else {
             self.host.timeout(HEALTH_TIMEOUT, self.current()).await
         };
-        let reason = match store {
-            Ok(Ok(store)) => {
-                let alarms = self.alarms(&store).into_iter();
-                let mut names = alarms.map(|alarm| match alarm.alarm {
-                    AlarmType::NOSPACE => "NOSPACE",
-                    _ => "CORRUPT",
-                });
-                let found = names.find(|name| !has_param(&format!("exclude={name}")));
-                found.map(|name| format!("ALARM {name}"))
-            }
-            _ if !self.has_leader() => Some("RAFT NO LEADER".to_owned()),
-            _ => Some(format!("RANGE ERROR:{}", Error::TIMED_OUT)),
+        let reason = if let Ok(Ok(store)) = store {
+            let alarms = self.alarms(&store).into_iter();
+            let mut names = alarms.map(|alarm| match alarm.alarm {
+                AlarmType::NOSPACE => "NOSPACE",
+                _ => "CORRUPT",
+            });
+            let found = names.find(|name| !has_param(&format!("exclude={name}")));
+            found.map(|name| format!("ALARM {name}"))
+        } else if self.has_leader() {
+            Some(format!("RANGE ERROR:{}", Error::TIMED_OUT))
+        } else {
+            Some("RAFT NO LEADER".to_owned())
         };
         let health = reason.is_none().to_string();
         let mut response =

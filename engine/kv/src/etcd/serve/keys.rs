@@ -1,18 +1,16 @@
 //! The KV service.
 
 use super::{Caller, Etcd, background::idle_step};
-use crate::{
-    EtcdMutant, Kv, TOO_MUCH,
-    budget::Budget,
-    etcd::{
-        check::{Op, Requirement, check_one_request_per_step},
-        command::{Action, Applied, read},
-        users::Principal,
-    },
+use crate::etcd::{
+    check::{Op, Requirement, check_one_request_per_step},
+    command::{Action, Applied, read},
+    users::Principal,
 };
 use bytes::Bytes;
 use holdfast_api::{ProblemKind, budget::charge_read};
 use holdfast_etcd::{Error, Message, Method, messages::*};
+use holdfast_kv_core::{Kv, TOO_MUCH, budget::Budget};
+use holdfast_planted::planted;
 use holdfast_replica::{Consistency, StateFiles};
 use std::sync::Arc;
 
@@ -41,7 +39,7 @@ impl Etcd {
         mut store: Kv,
         execute: impl Fn(&mut Kv, Budget) -> Result<A, Error> + Send + Sync + 'static,
     ) -> Result<Bytes, Error> {
-        let limit = self.parts.config.answer_bytes;
+        let limit = self.parts.config.response_bytes;
         let keys = if store.has_files() {
             SHORT_KEYS_IN_FILES
         } else {
@@ -76,13 +74,15 @@ impl Etcd {
     }
 
     /// Authorizes a read-only request and returns the snapshot to serve it from.
-    async fn store_for(&self, caller: &Caller, op: Op<'_>, bug: EtcdMutant) -> Result<Kv, Error> {
+    async fn store_for(&self, caller: &Caller, op: Op<'_>) -> Result<Kv, Error> {
         let is_local = op.all(&mut |step| matches!(step, Op::Range(range) if range.serializable));
         // A transaction with only comparisons is also linearizable.
         let has_range = !op.all(&mut |_| false);
-        let consistency = if is_local && has_range
-            || holdfast_planted::ENABLED && self.parts.mutant == Some(bug)
-        {
+        let skips_quorum = match op {
+            Op::Range(_) => planted!("stale-range"),
+            _ => planted!("stale-txn"),
+        };
+        let consistency = if is_local && has_range || skips_quorum {
             Consistency::Stale
         } else {
             Consistency::Linearizable
@@ -99,7 +99,7 @@ impl Etcd {
     ) -> Result<Bytes, Error> {
         let op = Op::Range(&request);
         op.check(0)?;
-        let store = self.store_for(caller, op, EtcdMutant::StaleRead).await?;
+        let store = self.store_for(caller, op).await?;
         let execute = move |store: &mut Kv, mut budget| store.execute_range(&request, &mut budget);
         self.look_up(store, execute).await
     }
@@ -129,7 +129,7 @@ impl Etcd {
             return Ok(self.reply_applied(&self.write(caller, op, request).await?));
         }
         op.check(self.parts.config.max_txn_ops)?;
-        let store = self.store_for(caller, op, EtcdMutant::StaleTxn).await?;
+        let store = self.store_for(caller, op).await?;
         let execute = move |store: &mut Kv, budget| store.execute_txn(&txn, budget);
         self.look_up(store, execute).await
     }
@@ -255,7 +255,7 @@ impl Etcd {
 }
 
 fn too_large(limit: u64) -> Error {
-    let limit = holdfast_api::units::format_bytes(limit);
+    let limit = holdfast_units::format_bytes(limit);
     let text = format!(
         "etcdserver: the response is larger than {limit}; paginate with a limit, or raise etcd.answer_bytes"
     );

@@ -1,16 +1,14 @@
 //! The Lease service. Grants, renewals and revocations go through the log.
 
 use super::{Caller, Etcd, Reply, ResponseSender, grpc::Requests, locked, watch::send};
-use crate::{
-    ApiMutant, EtcdMutant, Kv,
-    etcd::{
-        check::{Requirement, SINGLE, span},
-        command::{Action, read},
-    },
+use crate::etcd::{
+    check::{Requirement, SINGLE, span},
+    command::{Action, read},
 };
 use bytes::{Buf, Bytes};
 use holdfast_api::Scope;
 use holdfast_etcd::{Error, Method, messages::*};
+use holdfast_kv_core::Kv;
 use holdfast_planted::planted;
 use rand_chacha::rand_core::Rng;
 use std::time::Duration;
@@ -164,19 +162,17 @@ impl Etcd {
 
     /// Starts the timers for new grants and renewals in `store`. Returns the current time.
     pub(super) fn note_leases(&self, store: &Kv) -> Duration {
-        let now = Duration::from_nanos(
-            if planted!(self.parts.mutant, EtcdMutant::LeaseOnWallClock) {
-                self.host.unix_time().as_nanos()
-            } else {
-                self.host.now().as_nanos()
-            },
-        );
+        let now = Duration::from_nanos(if planted!("lease-on-wall-clock") {
+            self.host.unix_time().as_nanos()
+        } else {
+            self.host.now().as_nanos()
+        });
         let mut lessor = locked(&self.lessor);
         let leases = &store.metadata.leases;
         let leads = self.parts.pulse.leader() == Some(self.parts.node);
-        if planted!(self.parts.mutant, EtcdMutant::NewLeaderForgetsLeases) && !leads {
+        if planted!("new-leader-forgets-leases") && !leads {
             lessor.overlook(leases)
-        } else if planted!(self.api_mutant, ApiMutant::NoDriftMargin) {
+        } else if planted!("lease-ignores-drift") {
             lessor.observe(leases, now, 0)
         } else {
             lessor.observe(leases, now, self.parts.drift_ppm)

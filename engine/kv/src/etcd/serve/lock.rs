@@ -8,15 +8,12 @@ use super::{
     Caller, Etcd, Reply, ResponseSender,
     watch::{Stream, send},
 };
-use crate::{
-    EtcdMutant, KeyRange, Kv,
-    budget::Budget,
-    etcd::{check::Op, command::read, users::Principal},
-};
+use crate::etcd::{check::Op, command::read, users::Principal};
 use bytes::Bytes;
 use holdfast_etcd::{Code, Error, Message, Method, messages::*};
 use holdfast_host::race::{First, first};
 use holdfast_http::grpc::Deframer;
+use holdfast_kv_core::{KeyRange, Kv, budget::Budget};
 use holdfast_planted::planted;
 use std::time::Duration;
 
@@ -295,11 +292,12 @@ impl Etcd {
         loop {
             // The local state has the candidate's key, and therefore all older ones, which can only be deleted.
             let store = self.local().await?;
-            let is_own = |pair: crate::KeyValue| pair.create_revision == claim.rev as u64;
+            let is_own =
+                |pair: holdfast_kv_core::KeyValue| pair.create_revision == claim.rev as u64;
             if !store.get(&claim.key).is_some_and(is_own) {
                 return Err(Error::SESSION_EXPIRED);
             }
-            let is_hasty = has_waited && planted!(self.parts.mutant, EtcdMutant::LockWaitsOnce);
+            let is_hasty = has_waited && planted!("lock-waits-once");
             let revision = store.revision();
             let Some(other) = first_of(&store, &before)?.filter(|_| !is_hasty) else {
                 // This node may be lagging, and the lease may have ended in the meantime.

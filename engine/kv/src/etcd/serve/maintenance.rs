@@ -1,18 +1,16 @@
 //! The Maintenance service.
 
 use super::{Caller, Etcd, RETRY, Reply, ResponseSender, to_etcd_error, watch::send};
-use crate::{
-    Kv,
-    etcd::{
-        VERSION,
-        command::{Action, read},
-    },
+use crate::etcd::{
+    VERSION,
+    command::{Action, read},
 };
 use bytes::Bytes;
 use holdfast_api::{BrokenOff, Problem};
 use holdfast_etcd::{Code, Error, Message, Method, messages::*};
 use holdfast_host::BoxFuture;
 use holdfast_http::grpc::framed;
+use holdfast_kv_core::Kv;
 use holdfast_replica::{Consistency, MemberRole};
 use ring::digest;
 use tokio::sync::mpsc;

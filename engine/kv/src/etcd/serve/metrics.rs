@@ -1,10 +1,7 @@
 //! Counts and audits calls, and exports the metrics that etcd's dashboards and alerts use.
 
 use super::{Caller, Etcd, Reply, Requests, locked_after_panic, maintenance::weight};
-use crate::{
-    Kv,
-    etcd::{VERSION, users::Principal},
-};
+use crate::etcd::{VERSION, users::Principal};
 use holdfast_api::{
     admin_trail::Outcome,
     audit::{Audit, Record},
@@ -13,6 +10,7 @@ use holdfast_api::{
 };
 use holdfast_etcd::{Code, Error, Flow, Method};
 use holdfast_host::Moment;
+use holdfast_kv_core::Kv;
 use holdfast_replica::Status;
 use std::{
     future::ready,
@@ -65,10 +63,13 @@ impl Calls {
         for (method, ended) in Method::ALL.iter().zip(&self.ended) {
             let counts = ended.iter().map(|count| count.load(Ordering::Relaxed));
             for (code, count) in counts.enumerate().filter(|(_, count)| *count > 0) {
-                let code = match Code::of(code as u16) {
-                    _ if code == 0 => "OK".to_owned(),
-                    Code::Cancelled => "Canceled".to_owned(),
-                    other => format!("{other:?}"),
+                let code = if code == 0 {
+                    "OK".to_owned()
+                } else {
+                    match Code::of(code as u16) {
+                        Code::Cancelled => "Canceled".to_owned(),
+                        other => format!("{other:?}"),
+                    }
                 };
                 let labels = [&[("grpc_code", &code[..])], &labels_of(*method)[..]].concat();
                 page.sample(&labels, count as f64);
@@ -85,7 +86,7 @@ fn labels_of(method: Method) -> [(&'static str, &'static str); 3] {
     let (service, name) = method.path()[1..].split_once('/').expect("a path");
     let flow = match method.flow() {
         Flow::Unary => "unary",
-        Flow::Answers => "server_stream",
+        Flow::Responses => "server_stream",
         Flow::Duplex => "bidi_stream",
     };
     [

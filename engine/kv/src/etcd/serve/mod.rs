@@ -26,18 +26,16 @@ use super::{
     users::Principal,
     watchers::{Bounds, Watchers},
 };
-use crate::{ApiMutant, Card, EtcdMutant, Kv, api::Keeper};
+use crate::api::Keeper;
 use bytes::Bytes;
 use grpc::Requests;
 use holdfast_api::Backend;
 use holdfast_etcd::{Error, Message, Method, messages::*};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_http::grpc::{PREFIX_BYTES, put_prefix};
+use holdfast_kv_core::{Card, Kv};
 use holdfast_planted::planted;
-use holdfast_replica::{
-    Consistency, DATA_VERSION, Outcome, Rejection, ReplicaHandle, RequestError,
-};
-use holdfast_tables::CallError;
+use holdfast_replica::{Consistency, Outcome, Rejection, ReplicaHandle, RequestError};
 use rand_chacha::ChaCha8Rng;
 use std::{
     ops::Deref,
@@ -46,9 +44,6 @@ use std::{
 };
 use tokio::sync::{Notify, mpsc};
 
-/// The data version that introduced [`EtcdCommand`]s.
-const SINCE_VERSION: u32 = 14;
-const _: () = assert!(SINCE_VERSION <= DATA_VERSION);
 /// The delay before retrying a request that found no leader.
 const RETRY: Duration = Duration::from_millis(25);
 
@@ -78,8 +73,6 @@ pub struct EtcdParts {
     pub request_timeout: Duration,
     /// The source of the node's backups.
     pub backups: Backups,
-    /// A bug to plant.
-    pub mutant: Option<EtcdMutant>,
 }
 
 /// The etcd API on one node. Clones share the same state.
@@ -87,7 +80,6 @@ pub struct EtcdParts {
 pub struct Etcd(Arc<Shared>);
 
 /// The shared state of an [`Etcd`].
-#[doc(hidden)]
 pub struct Shared {
     parts: EtcdParts,
     host: Host,
@@ -96,14 +88,11 @@ pub struct Shared {
     /// Wakes the task that feeds the watchers. Both are created with the first watcher.
     feeder: OnceLock<Arc<Notify>>,
     lessor: Mutex<Lessor>,
-    api_mutant: Option<ApiMutant>,
     tokens: Mutex<caller::Tokens>,
     /// Limits concurrent password hashing, which is CPU-intensive.
     hashing: tokio::sync::Semaphore,
     /// Allows one read at a time to build a large response or hash the whole store.
     large_reads: tokio::sync::Semaphore,
-    /// Held while querying the members' data versions.
-    version_check: tokio::sync::Mutex<()>,
     calls: metrics::Calls,
 }
 
@@ -150,31 +139,23 @@ fn to_etcd_error(error: RequestError) -> Error {
 impl Etcd {
     /// Creates the API without starting any task. The caller must run [`tend`](Etcd::tend).
     pub fn new(parts: EtcdParts) -> Etcd {
-        Etcd::with_mutant(parts, None)
-    }
-
-    /// Like [`new`](Etcd::new), with a planted bug.
-    #[doc(hidden)]
-    pub fn with_mutant(parts: EtcdParts, api_mutant: Option<ApiMutant>) -> Etcd {
         let mut bounds = Bounds {
             watchers: parts.config.watchers,
             stream_bytes: parts.config.stream_bytes as usize,
             fragment_bytes: parts.config.request_bytes as usize,
         };
-        if planted!(api_mutant, ApiMutant::StreamUnbounded) {
+        if planted!("watch-buffer-unbounded") {
             bounds.stream_bytes = usize::MAX;
         }
         let host = parts.backend.host.clone();
         Etcd(Arc::new(Shared {
             rng: Mutex::new(host.rng("etcd")),
-            watchers: Mutex::new(Watchers::new(bounds, parts.mutant)),
+            watchers: Mutex::new(Watchers::new(bounds)),
             feeder: OnceLock::new(),
             lessor: Mutex::default(),
-            api_mutant,
             tokens: Mutex::default(),
             hashing: tokio::sync::Semaphore::new(1),
             large_reads: tokio::sync::Semaphore::new(1),
-            version_check: tokio::sync::Mutex::default(),
             calls: metrics::Calls::default(),
             host,
             parts,
@@ -220,9 +201,13 @@ impl Etcd {
         caller: &'a Caller,
         request: &'a Bytes,
     ) -> BoxFuture<'a, Result<Bytes, Error>> {
+        if method == Method::Txn {
+            return Box::pin(self.txn(caller, request));
+        }
+        if method == Method::Compact {
+            return Box::pin(self.compact(caller, request));
+        }
         match method.path().split('/').nth(1) {
-            _ if method == Method::Txn => Box::pin(self.txn(caller, request)),
-            _ if method == Method::Compact => Box::pin(self.compact(caller, request)),
             Some("etcdserverpb.Lease") => Box::pin(self.lease(method, caller, request)),
             Some("etcdserverpb.Cluster") => Box::pin(self.cluster(method, caller, request)),
             Some("etcdserverpb.Maintenance") => Box::pin(self.maintain(method, caller, request)),
@@ -231,9 +216,9 @@ impl Etcd {
         }
     }
 
-    /// Whether the store has version 14 data, which older releases would misread.
+    /// Whether the store has applied an etcd command, and so needs data version 14.
     pub fn is_used(&self) -> bool {
-        self.parts.pulse.is_extended()
+        self.parts.pulse.is_used()
     }
 
     fn has_leader(&self) -> bool {
@@ -307,29 +292,6 @@ impl Etcd {
             .await
     }
 
-    /// Rejects the cluster's first [`EtcdCommand`] until all members run a version that can apply it.
-    pub(crate) async fn check_versions(&self) -> Result<(), Error> {
-        if self.parts.pulse.is_extended() {
-            return Ok(());
-        }
-        let _one_at_a_time = self.version_check.lock().await;
-        if self.parts.pulse.is_extended() || self.current().await?.metadata.is_used {
-            return Ok(());
-        }
-        match self.parts.backend.tables.require(SINCE_VERSION).await {
-            Ok(()) => {}
-            Err(CallError::Request(error)) => return Err(to_etcd_error(error)),
-            Err(_) => {
-                let text = "etcdserver: not capable: before leases or the etcd API are first used, every member must report a \
-                    version that supports them. Start or upgrade all members";
-                return Err(Error::new(Error::NOT_CAPABLE.code, text));
-            }
-        }
-        // Record the result in the log, so that waiting requests skip the check.
-        let first = EtcdCommand::encode(&Principal::Node, &Action::Sweep { changes: 0 }, &[]);
-        self.propose(first).await.map(drop)
-    }
-
     /// Replicates a command.
     async fn replicate(
         &self,
@@ -337,9 +299,6 @@ impl Etcd {
         action: Action,
         request: &[u8],
     ) -> Result<Applied, Error> {
-        if !self.parts.pulse.is_extended() {
-            Box::pin(self.check_versions()).await?;
-        }
         self.propose(EtcdCommand::encode(principal, &action, request))
             .await
     }

@@ -1,18 +1,16 @@
 //! The Watch service: one task per stream, and one that feeds all of the node's watchers.
 
 use super::{Caller, Etcd, RETRY, Reply, ResponseSender, grpc::Requests, locked};
-use crate::{
-    KeyRange,
-    etcd::{
-        check::span,
-        command::read,
-        users::Principal,
-        watchers::{Watchers, checked_keys, reason},
-    },
+use crate::etcd::{
+    check::span,
+    command::read,
+    users::Principal,
+    watchers::{Watchers, checked_keys, reason},
 };
 use bytes::Bytes;
 use holdfast_etcd::{Error, messages::*};
 use holdfast_host::race::{First, first};
+use holdfast_kv_core::KeyRange;
 use std::sync::{Arc, MutexGuard};
 use tokio::sync::{Notify, mpsc};
 
@@ -89,7 +87,7 @@ impl Stream {
             let keys = span(&key, &end);
             let users = self.etcd.parts.pulse.users();
             watchers.check_rights(&users);
-            let checked = checked_keys(&keys, self.etcd.parts.mutant);
+            let checked = checked_keys(&keys);
             let is_allowed = users.rights(&caller.principal).map(|rights| {
                 rights.is_none_or(|granted| granted.cover(PermissionType::READ, &checked))
                     && caller.has_scope(PermissionType::READ, &keys)

@@ -1,7 +1,7 @@
 //! An index that finds the watchers of a key without scanning the others.
 
-use crate::KeyRange;
 use bytes::Bytes;
+use holdfast_kv_core::KeyRange;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A stream ID, and a watcher ID within that stream.

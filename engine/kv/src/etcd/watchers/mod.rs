@@ -6,16 +6,14 @@
 //! bounded, and no event is silently skipped.
 
 mod index;
-#[cfg(test)]
-mod tests;
 
 use super::{
     outbox::{Outbox, encoded},
     users::{Principal, Users},
 };
-use crate::{Change, EtcdMutant, KeyRange, Kv};
 use bytes::Bytes;
 use holdfast_etcd::{Error, messages::*};
+use holdfast_kv_core::{Change, KeyRange, Kv};
 use holdfast_planted::planted;
 use index::{Index, WatcherKey};
 use std::{
@@ -25,7 +23,7 @@ use std::{
 use tokio::sync::Notify;
 
 /// The watch ID of responses that are not for a specific watcher.
-const NO_WATCH_ID: i64 = -1;
+pub const NO_WATCH_ID: i64 = -1;
 /// The maximum number of changes scanned per catch-up round.
 const TURN_CHANGES: usize = 4096;
 /// A change counts once more for each multiple of this size, since it may have to be read from a file.
@@ -34,8 +32,11 @@ const CHANGE_BYTES: usize = 4096;
 /// Limits on a node's watchers.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
+    /// The maximum number of watchers.
     pub watchers: usize,
+    /// The size of a stream's buffer. Its watchers fall behind when it is full.
     pub stream_bytes: usize,
+    /// The size of a response to a watcher that requested fragments.
     pub fragment_bytes: usize,
 }
 
@@ -85,7 +86,8 @@ impl Stream {
     fn fall_behind(&mut self, id: i64, next: u64) {
         let watcher = self.watchers.get_mut(&id).expect("it is of this stream");
         if !watcher.is_behind && watcher.next <= next {
-            (watcher.is_behind, watcher.next) = (true, next);
+            watcher.is_behind = true;
+            watcher.next = next;
             self.behind.push_back(id);
             self.wake.notify_one();
         }
@@ -103,7 +105,6 @@ pub struct Watchers {
     /// The users against which the watchers' permissions were last checked.
     users: Arc<Users>,
     bounds: Bounds,
-    mutant: Option<EtcdMutant>,
     /// The number of events delivered to watchers.
     pub delivered: u64,
 }
@@ -114,7 +115,8 @@ pub fn reason(error: &Error) -> String {
 }
 
 impl Watchers {
-    pub fn new(bounds: Bounds, mutant: Option<EtcdMutant>) -> Watchers {
+    /// Creates the watchers of a node, without streams.
+    pub fn new(bounds: Bounds) -> Watchers {
         Watchers {
             revision: 0,
             streams: BTreeMap::new(),
@@ -123,7 +125,6 @@ impl Watchers {
             count: 0,
             users: Arc::default(),
             bounds,
-            mutant,
             delivered: 0,
         }
     }
@@ -155,6 +156,7 @@ impl Watchers {
         self.next_stream
     }
 
+    /// Closes a stream, and removes its watchers.
     pub fn close(&mut self, stream: u64) {
         let closed = self.streams.remove(&stream).expect("it is open");
         for (id, watcher) in closed.watchers {
@@ -182,17 +184,19 @@ impl Watchers {
     /// Creates a watcher of `keys`. `now` is the store's revision.
     pub fn create(&mut self, number: u64, keys: KeyRange, request: WatchCreateRequest, now: u64) {
         let is_taken = self.stream(number).watchers.contains_key(&request.watch_id);
-        let rejection = match request.start_revision {
-            ..0 => Some(reason(&Error::COMPACTED)),
-            _ if keys.is_empty() => Some("mvcc: watcher range is empty".to_owned()),
-            _ if request.watch_id != 0 && is_taken => {
-                Some("mvcc: duplicate watch ID provided on the WatchStream".to_owned())
-            }
-            _ if self.count >= self.bounds.watchers => Some(format!(
+        let rejection = if request.start_revision < 0 {
+            Some(reason(&Error::COMPACTED))
+        } else if keys.is_empty() {
+            Some("mvcc: watcher range is empty".to_owned())
+        } else if request.watch_id != 0 && is_taken {
+            Some("mvcc: duplicate watch ID provided on the WatchStream".to_owned())
+        } else if self.count >= self.bounds.watchers {
+            Some(format!(
                 "this node has reached its limit of {} watchers (etcd.watchers)",
                 self.count
-            )),
-            _ => None,
+            ))
+        } else {
+            None
         };
         if let Some(rejection) = rejection {
             return self.reject(number, rejection, now);
@@ -202,7 +206,7 @@ impl Watchers {
         }
         let next = match request.start_revision as u64 {
             0 => now + 1,
-            start if planted!(self.mutant, EtcdMutant::FutureWatchGetsPast) => start.min(now + 1),
+            start if planted!("future-watch-gets-past") => start.min(now + 1),
             start => start,
         };
         let stream = self.streams.get_mut(&number).expect("it is open");
@@ -261,7 +265,7 @@ impl Watchers {
         if self.count == 0 {
             self.revision = now;
         }
-        let is_hasty = planted!(self.mutant, EtcdMutant::ProgressAheadOfEvents);
+        let is_hasty = planted!("progress-ahead-of-events");
         let stream = self.stream(stream);
         if is_hasty || stream.watchers.is_empty() {
             stream.outbox.push_response(progress_of(NO_WATCH_ID), now)
@@ -281,6 +285,11 @@ impl Watchers {
                 stream.outbox.push_response(progress_of(*id), revision);
             }
         }
+    }
+
+    /// Returns the total size of a stream's queued responses.
+    pub fn queued_bytes(&self, stream: u64) -> usize {
+        self.streams[&stream].outbox.bytes()
     }
 
     /// Takes the queued responses. Also returns whether any watcher is behind.
@@ -344,7 +353,7 @@ impl Watchers {
         let mut denied = Vec::new();
         for (number, stream) in &self.streams {
             for (id, watcher) in &stream.watchers {
-                let keys = checked_keys(&watcher.keys, self.mutant);
+                let keys = checked_keys(&watcher.keys);
                 if !self.users.may_watch(&stream.principal, &keys) {
                     denied.push((*number, *id));
                 }
@@ -425,7 +434,7 @@ impl Watchers {
         let stream = self.streams.get_mut(&number).expect("it is open");
         let watcher = stream.watchers.get_mut(&id).expect("it is behind");
         let floor = store.compact_revision();
-        if watcher.next < floor && !planted!(self.mutant, EtcdMutant::SlowWatcherSkips) {
+        if watcher.next < floor && !planted!("slow-watcher-skips") {
             let response = WatchResponse {
                 compact_revision: floor as i64,
                 ..progress_of(id)
@@ -448,7 +457,7 @@ impl Watchers {
             let mut events = events.collect::<Vec<_>>();
             let fragment = watcher.fragment(self.bounds);
             self.delivered += events.len() as u64;
-            if events.len() > 1 && planted!(self.mutant, EtcdMutant::RevisionSplit) {
+            if events.len() > 1 && planted!("revision-split") {
                 stream
                     .outbox
                     .add((id, revision), events.drain(..1), fragment);
@@ -461,8 +470,7 @@ impl Watchers {
                 watcher.is_active = true;
             }
         }
-        let is_repeated =
-            planted!(self.mutant, EtcdMutant::CatchUpRepeats) && next > watcher.next + 1;
+        let is_repeated = planted!("catch-up-repeats") && next > watcher.next + 1;
         watcher.next = next - u64::from(is_repeated);
         watcher.is_behind = watcher.next <= self.revision;
         if watcher.is_behind {
@@ -488,8 +496,8 @@ fn describe(store: &Kv, watcher: &Watcher, change: &Change, revision: u64, floor
 }
 
 /// Returns the keys for which a watcher's user needs read permission.
-pub fn checked_keys(keys: &KeyRange, mutant: Option<EtcdMutant>) -> KeyRange {
-    if planted!(mutant, EtcdMutant::WatchChecksFirstKey) {
+pub fn checked_keys(keys: &KeyRange) -> KeyRange {
+    if planted!("watch-checks-first-key") {
         KeyRange::key(keys.start().clone())
     } else {
         keys.clone()

@@ -6,5 +6,8 @@
 )]
 
 mod commands;
+mod conditions;
+mod key_sets;
 mod leases;
+mod types;
 mod watches;

@@ -80,7 +80,7 @@ impl Demo {
             began: host.now(),
             cluster: &cluster,
         };
-        stage.tell(
+        stage.report(
             "cluster",
             &format!("starting three nodes at {}", endpoints.join(", ")),
         );
@@ -88,7 +88,7 @@ impl Demo {
             endpoints,
             site: format!("http://{site}"),
             currency: "EUR",
-            patience: TIMEOUT,
+            timeout: TIMEOUT,
         };
         let shop = Shop::new(host, settings);
         let script = async {
@@ -113,11 +113,11 @@ impl Demo {
         if self.once {
             return Ok(());
         }
-        stage.tell("peers", &format!("the nodes form a private DHT and Gnutella network, where node {NODES} shares `{SHARED_FILE}`"));
+        stage.report("peers", &format!("the nodes form a private DHT and Gnutella network, where node {NODES} shares `{SHARED_FILE}`"));
         self.print_next_steps(&cluster.borrow())?;
         loop {
             let node = casualty(host, &cluster).await.node;
-            stage.tell(
+            stage.report(
                 "cluster",
                 &format!(
                     "node {node} exited, and will restart in {} s",
@@ -127,7 +127,7 @@ impl Demo {
             host.sleep(RESTART).await;
             stage.start(node)?;
             let process = cluster.borrow().process(node).unwrap_or_default();
-            stage.tell(
+            stage.report(
                 "cluster",
                 &format!("node {node} restarted as process {process}"),
             );
@@ -185,7 +185,7 @@ struct Terminal<'a> {
 }
 
 impl Stage for Terminal<'_> {
-    fn tell(&mut self, topic: &str, line: &str) {
+    fn report(&mut self, topic: &str, line: &str) {
         let seconds = self.host.now().since(self.began).as_secs_f64();
         // The demo continues even if standard output is closed.
         let _ = writeln!(io::stdout(), "{seconds:5.1} s  {topic:<9} {line}");

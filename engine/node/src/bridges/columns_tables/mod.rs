@@ -7,17 +7,16 @@ use holdfast_api::{
     Backend, Consistency, Problem, ProblemKind, Scope, backend::unread, launch::StartContext,
     parse_rfc3339,
 };
-use holdfast_columns::{
-    OwnTable,
-    sql::{Field, Type, Value},
-};
-use holdfast_crawl::{CrawlHandle, CrawledPage, newest_jobs, pages_after};
+use holdfast_columns::OwnTable;
+use holdfast_crawl::CrawlHandle;
+use holdfast_crawl_state::page::{CrawledPage, pages_after};
 use holdfast_ledger::{MAX_RESULTS, QueryFilter, Transfer};
 use holdfast_ledger_service::LedgerHandle;
-use holdfast_links::{
-    JobId, LinkResult,
+use holdfast_links_state::{
+    job::{JobId, LinkResult},
     query::{self, Filter, MAX_PAGE},
 };
+use holdfast_sql::{Field, Type, Value};
 use holdfast_tables::{AuditEntry, MAX_RECORDS, Reader, SqlError, audit_entries};
 use std::sync::Arc;
 
@@ -205,10 +204,8 @@ fn links(reader: Reader<'_>, last: Option<Row>) -> Result<Vec<LinkResult>, SqlEr
             .transpose()?
             .flatten()
             .unwrap_or_default();
-        (job, after) = (
-            query::jobs(reader, job, 1)?.first().map(|older| older.id),
-            0,
-        );
+        job = query::jobs(reader, job, 1)?.first().map(|older| older.id);
+        after = 0;
         if !results.is_empty() || job.is_none() {
             return Ok(results);
         }
@@ -225,9 +222,12 @@ fn pages(reader: Reader<'_>, last: Option<Row>) -> Result<Vec<(String, CrawledPa
                 return Ok(pages.into_iter().map(|page| (job.clone(), page)).collect());
             }
         }
-        let Some(older) =
-            newest_jobs(reader, cursor.as_ref().map(|(job, _)| job.as_str()), 1)?.pop()
-        else {
+        let Some(older) = holdfast_crawl_state::job::newest(
+            reader,
+            cursor.as_ref().map(|(job, _)| job.as_str()),
+            1,
+        )?
+        .pop() else {
             return Ok(Vec::new());
         };
         cursor = Some((older.id, 0));

@@ -2,11 +2,9 @@
 
 use super::{Column, Row, number, of_tables, table};
 use holdfast_api::{Scope, launch::StartContext};
-use holdfast_columns::{
-    OwnTable,
-    sql::{Type, Value},
-};
+use holdfast_columns::OwnTable;
 use holdfast_money::{Currency, Date};
+use holdfast_sql::{Type, Value};
 use holdfast_tables::{Reader, SqlError};
 
 /// The largest number of decimals that a currency has.
@@ -54,12 +52,15 @@ mod bank {
         Column, MONEY, OwnTable, Reader, Scope, SqlError, StartContext, Type, day, money, number,
         paged,
     };
-    use holdfast_bank::{Account, Filter, Row};
+    use holdfast_bank_state::{
+        account::Account,
+        line::{Filter, Row},
+    };
 
     const PAGE_SIZE: usize = 500;
 
     const LINES: &[Column<(Row, Account)>] = &[
-        ("sequence", Type::Int64, |(row, _)| number(row.place)),
+        ("sequence", Type::Int64, |(row, _)| number(row.row_id)),
         ("id", Type::Text, |(row, _)| row.id.as_str().into()),
         ("account", Type::Text, |(_, account)| {
             account.id.as_str().into()
@@ -91,7 +92,8 @@ mod bank {
     ];
 
     fn read(tables: Reader<'_>, after: i64) -> Result<Vec<(Row, Account)>, SqlError> {
-        let rows = holdfast_bank::lines(tables, Filter::All, after, PAGE_SIZE)?.into_iter();
+        let rows =
+            holdfast_bank_state::line::lines(tables, Filter::All, after, PAGE_SIZE)?.into_iter();
         rows.map(|row| row.account(tables).map(|account| (row, account)))
             .collect()
     }
@@ -104,10 +106,8 @@ mod bank {
 #[cfg(feature = "invoices")]
 mod invoices {
     use super::{Column, MONEY, OwnTable, Scope, StartContext, Type, day, money, number, paged};
-    use holdfast_invoices::{
-        rows::{self, PaymentRow, word},
-        types::Summary,
-    };
+    use holdfast_invoices::rows::{self, PaymentRow, word};
+    use holdfast_invoices_state::types::Summary;
 
     const SCOPE: Scope = Scope::new("invoices:read");
 
@@ -206,10 +206,8 @@ mod invoices {
 #[cfg(feature = "payouts")]
 mod payouts {
     use super::{Column, MONEY, OwnTable, Scope, StartContext, Type, day, money, number, paged};
-    use holdfast_payouts::{
-        rows::{self, PayoutRow},
-        types::AttemptView,
-    };
+    use holdfast_payouts::rows::{self, PayoutRow};
+    use holdfast_payouts_state::types::AttemptView;
 
     fn attempt(row: &PayoutRow) -> &AttemptView {
         &row.payout.attempts[0]

@@ -5,9 +5,10 @@ use holdfast_api::parse_rfc3339;
 use holdfast_cli::os::files::{Draft, create_directory};
 use holdfast_host::Host;
 use holdfast_http::tls::{self_signed, valid_until};
+use holdfast_kv_cli::flags::Flags;
 use holdfast_node::{
     config::EngineConfig,
-    etcd_flags::{AUTO_CERT, AUTO_CLUSTER_KEY, AUTO_KEY, Flags},
+    etcd_flags::{AUTO_CERT, AUTO_CLUSTER_KEY, AUTO_KEY},
 };
 use std::{io, path::Path, time::Duration};
 

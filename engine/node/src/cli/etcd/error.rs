@@ -1,7 +1,8 @@
 //! The errors of `engine etcd` before its node starts.
 
-use holdfast_etcd_flags::FlagError;
-use holdfast_node::config::ConfigError;
+use holdfast_api::ConfigError;
+use holdfast_kv_cli::flags::FlagError;
+use holdfast_node::etcd_flags::members::ProbeError;
 use std::{ffi::OsString, io, path::PathBuf};
 
 /// The reason that `engine etcd` cannot start a node or reload its configuration.
@@ -11,9 +12,6 @@ pub(super) enum LaunchError {
     NotUtf8(OsString),
     #[error(transparent)]
     Flag(#[from] FlagError),
-    /// An error from the public functions of `etcd_flags`, which return messages.
-    #[error("{0}")]
-    Settings(String),
     #[error(transparent)]
     Config(#[from] ConfigError),
     #[error("{message}{}", .advice.as_ref().map(|advice| format!(". {advice}")).unwrap_or_default())]
@@ -29,8 +27,8 @@ pub(super) enum LaunchError {
     )]
     NativeDataDir(PathBuf),
     /// The cluster to join is unreachable, or has another token.
-    #[error("{0}")]
-    Join(String),
+    #[error(transparent)]
+    Join(ProbeError),
     #[error("{}: {source}", .path.display())]
     Write { path: PathBuf, source: io::Error },
 }

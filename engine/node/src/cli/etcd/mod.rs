@@ -10,13 +10,15 @@ use holdfast_cli::{
     LogFormat, finish,
     os::{self, LogOutput, exists, files::read_input},
 };
-use holdfast_etcd_flags::FlagError;
 use holdfast_host::Host;
-use holdfast_kv_cli::records::text_of;
+use holdfast_kv_cli::{
+    flags::{FlagError, Flags, Invocation, help, version},
+    records::text_of,
+};
 use holdfast_node::{
     Node,
     config::EngineConfig,
-    etcd_flags::{EtcdSettings, Flags, Invocation, help, members, version},
+    etcd_flags::{EtcdSettings, members},
     joining::Remembered,
 };
 use std::{
@@ -103,7 +105,7 @@ impl Etcd {
         let arguments = self.flags.into_iter().map(OsString::into_string);
         let arguments: Result<Vec<String>, _> = arguments.collect();
         let arguments = arguments.map_err(LaunchError::NotUtf8)?;
-        Invocation::read(&arguments, &os::variables()).map_err(LaunchError::Settings)
+        Invocation::read(&arguments, &os::variables()).map_err(LaunchError::Flag)
     }
 }
 
@@ -116,8 +118,8 @@ struct Launcher {
 impl Launcher {
     /// Creates the launcher and starts logging as configured by the flags.
     fn with_logs(parsed: &Flags) -> Result<Launcher, LaunchError> {
-        let flags = parsed.effective(read_file).map_err(LaunchError::Settings)?;
-        let is_joining = members::is_joining(&flags).map_err(LaunchError::Settings)?;
+        let flags = parsed.effective(read_file)?;
+        let is_joining = members::is_joining(&flags)?;
         let (level, log_format, output) = logs(&flags)?;
         os::start_logs_to(level, log_format, &output)
             .map_err(|error| flags.invalid("log-outputs", error))?;
@@ -182,7 +184,7 @@ async fn stored_membership(
     let found = Remembered::find(host, &config.node.data).await;
     found.map_err(|error| LaunchError::DataDir {
         message: error.to_string(),
-        advice: error.advice(),
+        advice: holdfast_node::advice(&error),
     })
 }
 
@@ -195,15 +197,13 @@ impl Launch for Launcher {
         let EtcdSettings {
             mut config,
             warnings,
-        } = EtcdSettings::of(flags, &variables).map_err(LaunchError::Settings)?;
+        } = EtcdSettings::of(flags, &variables)?;
         resolve_paths(&mut config)?;
         match stored_membership(host, &config).await? {
-            Some(existing) => members::configure_restart(flags, &mut config, existing)
-                .map_err(LaunchError::Settings)?,
+            Some(existing) => members::configure_restart(flags, &mut config, existing)?,
             None => {
                 reject_native_etcd_data(&config.node.data)?;
-                members::configure_first_start(flags, &mut config)
-                    .map_err(LaunchError::Settings)?;
+                members::configure_first_start(flags, &mut config)?;
             }
         }
         config.validate()?;

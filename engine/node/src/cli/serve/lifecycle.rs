@@ -10,13 +10,10 @@ use holdfast_cli::{
 };
 use holdfast_host::{
     Host,
+    race::{First, first},
     tokio_host::{available_cores, make_files_private, memory_limit, raise_open_files},
 };
-use holdfast_node::{
-    Node, advice_on_storage,
-    config::EngineConfig,
-    race::{First, first},
-};
+use holdfast_node::{Node, advice_on_storage, config::EngineConfig};
 use std::{convert::Infallible, process::ExitCode, time::Duration};
 use tokio::signal::unix::Signal;
 
@@ -133,7 +130,7 @@ async fn start(
     let prepared = Box::pin(launch.prepare(host, config)).await;
     prepared.map_err(|error| (error.to_string(), None))?;
     let started = Node::launch(holdfast_node::supervised(host), config.clone()).await;
-    started.map_err(|error| (error.to_string(), error.advice()))
+    started.map_err(|error| (error.to_string(), holdfast_node::advice(&error)))
 }
 
 /// Runs a node until a signal or a fatal error.
@@ -244,7 +241,7 @@ async fn reload(
                 }
             }
         }
-        node.reconfigure(running).await;
+        node.reconfigure(running.base()).await;
     }
 }
 
@@ -263,10 +260,10 @@ fn warn_of_weak_peer_tls(launch: &impl Launch, config: &EngineConfig) {
 
 async fn check(host: &Host, serve: &Serve, config: &EngineConfig) -> ExitCode {
     let data_dir = &config.node.data;
-    let warnings = match Node::preflight(host, config).await {
+    let warnings = match Node::preflight(host, &config.clone().into()).await {
         Ok(warnings) => warnings,
         Err(error) => {
-            serve.fail(&error.to_string(), error.advice());
+            serve.fail(&error.to_string(), holdfast_node::advice(&error));
             return ExitCode::from(2);
         }
     };

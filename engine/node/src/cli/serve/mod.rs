@@ -5,12 +5,13 @@ pub use lifecycle::{Launch, live, run};
 
 use crate::cli::process::settings;
 use clap::Args;
+use holdfast_api::ConfigError;
 use holdfast_cli::{
     LogFormat,
     os::{environment, exists, parse_log_filter, without_parents},
 };
 use holdfast_host::{Host, read_file};
-use holdfast_node::config::{ConfigError, EngineConfig, Setting};
+use holdfast_node::config::{EngineConfig, Setting};
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
@@ -59,7 +60,7 @@ pub struct Serve {
     /// `engine dht cluster`
     #[cfg(feature = "dht")]
     #[arg(long, value_name = "KEY")]
-    pub discover: Option<holdfast_node::discovery::ClusterKey>,
+    pub discover: Option<holdfast_peers::cluster::ClusterKey>,
     /// A DHT bootstrap node; can be repeated. Enables the DHT on this node
     #[cfg(feature = "dht")]
     #[arg(long = "dht-bootstrap", value_name = "HOST:PORT")]
@@ -83,7 +84,7 @@ pub struct Serve {
     pub tls_key: Option<PathBuf>,
     /// Time allowed for requests in flight to finish at shutdown
     #[arg(long, value_name = "DURATION", default_value = "10s",
-          value_parser = holdfast_node::config::parse_duration)]
+          value_parser = holdfast_units::parse_duration)]
     pub drain: Duration,
     /// The log level: error, warn, info, debug, trace, or a filter such as info,holdfast_replica=debug
     #[arg(long, value_name = "LEVEL", default_value = "info", value_parser = parse_log_filter)]
@@ -177,9 +178,7 @@ pub fn resolve_paths(config: &mut EngineConfig) -> Result<(), ConfigError> {
     // The variables may be meant for other programs, so they are not validated unless they are used.
     if config.uses_s3() {
         config.s3.fill_from(environment);
-        if let Some(message) = config.s3.validation_error() {
-            return Err(config_error(None, message));
-        }
+        config.s3.validate()?;
     }
     let directories = [
         &mut config.backup.directory,

@@ -1,13 +1,14 @@
 //! API keys that the cluster keeps: made, used, listed and revoked through the interface.
 
 use crate::api::node::TestNode;
-use holdfast_node::{
-    auth::ApiKey,
-    client::{Client, ClientConfig},
-    config::{AuthKey, AuthMode},
-    http::ProblemKind,
-    wire::keys::NewKeyRequest,
+use holdfast_api::{Consistency, ProblemKind, page::ListRequest};
+use holdfast_client::{Client, ClientConfig};
+use holdfast_keys::{
+    NewKeyRequest,
+    api::{Create, Get, GetRequest, List, Revoke, RevokeRequest},
 };
+use holdfast_node::config::{AuthKey, AuthMode};
+use holdfast_secrets::api_key::ApiKey;
 use holdfast_test_node::{Response, wait_for};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use serde_json::{Value, json};
@@ -326,7 +327,7 @@ fn invalid_key_requests_are_rejected() {
 fn key_is_rejected_after_it_expires() {
     let node = start(&[&["*"]], LONG);
     let now = node.host().unix_time().as_nanos();
-    let soon = holdfast_links::time::format(now + 3_000_000_000);
+    let soon = holdfast_units::time::format(now + 3_000_000_000);
     let created = create(
         &node,
         key(0).reveal(),
@@ -360,16 +361,27 @@ fn client_creates_and_revokes_keys() {
             name: "a name".to_owned(),
             expires_at: None,
         };
-        let created = client.create_key(&request).await.expect("made");
+        let created = client.ask::<Create>(&request).await.expect("made");
         let made_key: ApiKey = created.key.expect("told").parse().expect("a key");
         let id = made_key.id();
-        assert_eq!(client.key(id).await.expect("there"), created.info);
-        let page = client.keys(None).await.expect("a page");
+        let get = GetRequest {
+            id,
+            consistency: Consistency::default(),
+        };
+        assert_eq!(client.ask::<Get>(&get).await.expect("there"), created.info);
+        let page = client
+            .ask::<List>(&ListRequest::default())
+            .await
+            .expect("a page");
         assert_eq!((page.keys, page.next), (vec![created.info], None));
-        client.revoke_key(id).await.expect("revoked");
-        let fetched = client.key(id).await.expect("there");
+        client
+            .ask::<Revoke>(&RevokeRequest { id })
+            .await
+            .expect("revoked");
+        let fetched = client.ask::<Get>(&get).await.expect("there");
         assert!(fetched.revoked_at.is_some());
-        let unknown = client.revoke_key(key(9).id()).await.expect_err("unknown");
+        let unknown = RevokeRequest { id: key(9).id() };
+        let unknown = client.ask::<Revoke>(&unknown).await.expect_err("unknown");
         assert_eq!(unknown.problem_kind(), Some(ProblemKind::NotFound));
     });
 }

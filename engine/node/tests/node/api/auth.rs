@@ -2,15 +2,15 @@
 
 use crate::api::node::TestNode;
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
-use holdfast_host::UnixTime;
-use holdfast_node::{
-    TestHooks,
+use holdfast_api::{
+    ProblemKind,
     audit::{Audit, Record},
-    auth::ApiKey,
-    client::{Client, ClientConfig, Condition},
-    config::{AuthKey, AuthMode, EngineConfig},
-    http::ProblemKind,
 };
+use holdfast_client::{Client, ClientConfig, Condition};
+use holdfast_host::UnixTime;
+use holdfast_node::config::{AuthKey, AuthMode, EngineConfig};
+use holdfast_runtime::Hooks;
+use holdfast_secrets::api_key::ApiKey;
 use holdfast_test_node::{Response, Watch, wait_for};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::{
@@ -376,9 +376,9 @@ impl Audit for Recorder {
 #[test]
 fn every_change_is_audited_regardless_of_outcome() {
     let recorder = Arc::new(Recorder::default());
-    let hooks = TestHooks {
+    let hooks = Hooks {
         audit: Some(recorder.clone()),
-        ..TestHooks::default()
+        ..Hooks::default()
     };
     let node = TestNode::start_with_hooks(hooks, |config| {
         guarded(

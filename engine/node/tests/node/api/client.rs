@@ -1,16 +1,13 @@
 //! The client of this crate: what it retries, and that its watches outlive a node's restart.
 
 use crate::api::{node::TestNode, proxy::Proxy};
-use holdfast_kv::KvCommand;
-use holdfast_node::{
-    client::{
-        BackupQuery, Client, ClientConfig, ClientError, Condition, RangeQuery, Retry, Watch,
-        WatchItem,
-    },
-    http::{Problem, ProblemKind},
-    race::{First, first},
+use holdfast_api::{Problem, ProblemKind};
+use holdfast_client::{
+    BackupQuery, Client, ClientConfig, ClientError, Condition, RangeQuery, Retry, Watch, WatchItem,
     wire::{Consistency, Key, KeySet, TxnOp, TxnPut, TxnRequest, Value},
 };
+use holdfast_host::race::{First, first};
+use holdfast_kv_core::KvCommand;
 use holdfast_replica::{MAX_SESSIONS, Session};
 use std::{
     assert_matches,
@@ -362,4 +359,14 @@ fn concurrent_failures_at_one_endpoint_switch_only_once() {
         assert!(one == two && two == three);
         assert_ne!(failed_endpoint().await, one);
     });
+}
+
+#[test]
+fn after_prefix_returns_the_exclusive_upper_bound() {
+    use holdfast_client::after_prefix;
+
+    assert_eq!(after_prefix(b"ab"), Some(b"ac".to_vec()));
+    assert_eq!(after_prefix(b"a\xff\xff"), Some(b"b".to_vec()));
+    assert_eq!(after_prefix(b"\xff"), None);
+    assert_eq!(after_prefix(b""), None);
 }

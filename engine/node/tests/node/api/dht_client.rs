@@ -1,15 +1,14 @@
 //! The client's calls for the DHT.
 
+use holdfast_client::{Client, ClientConfig, wire::Value};
+use holdfast_cluster::Catalog;
 use holdfast_kademlia::item::SecretKey;
-use holdfast_node::{
-    client::{Client, ClientConfig},
-    wire::{
-        Value,
-        dht::{DhtPutRequest, DhtSigned},
-    },
+use holdfast_peers::{
+    NewItem,
+    api::types::{DhtPutRequest, DhtSigned},
 };
-use holdfast_peers::NewItem;
-use holdfast_runtime::{Catalog, ServiceList, catalog};
+use holdfast_peers_cli::client::DhtClient;
+use holdfast_runtime::{ServiceList, catalog};
 use holdfast_test_node::{
     TestNode,
     dht::{network, section},
@@ -52,7 +51,11 @@ fn mutable_item_is_signed_by_the_client() {
     assert_eq!(found.expect("found").text.as_deref(), Some("number 1"));
     let late = put(&request(2, Some(0)));
     assert_eq!(late.stored, 0);
-    assert!(late.refusals.iter().any(|rejection| rejection.code == 301));
+    assert!(
+        late.rejections
+            .iter()
+            .any(|rejection| rejection.code == 301)
+    );
     // A forged one is refused by the node that is asked.
     let mut forged = request(3, None);
     forged.text = forged.value.take().map(|_| "another".to_owned());

@@ -1,7 +1,7 @@
 //! Groups beside the first, as operators see them.
 
 use crate::api::node::TestNode;
-use holdfast_kv::{Kv, KvCommand, Put};
+use holdfast_kv_core::{Kv, KvCommand, Put};
 use holdfast_replica::{Consistency, ReplicaHandle};
 use holdfast_test_node::wait_for;
 use serde_json::Value;

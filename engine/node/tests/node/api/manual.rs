@@ -2,7 +2,8 @@
 //!
 //! The test fails if the page is outdated. With `HOLDFAST_UPDATE_DOCS=1` it rewrites the page.
 
-use holdfast_node::config::{EngineConfig, format_duration, parse_duration};
+use holdfast_node::config::EngineConfig;
+use holdfast_units::{format_duration, parse_duration};
 use std::{collections::BTreeSet, fmt::Write, fs, path::Path};
 
 const HEADER: &str = "\

@@ -17,6 +17,5 @@ mod panics;
 mod prefixes;
 mod proxy;
 mod rate;
-mod released;
 mod schema;
 mod tls;

@@ -1,9 +1,10 @@
 //! A node with all services, in the test's own process.
 
 use holdfast_host::{Host, tokio_host};
-use holdfast_kv::Kv;
-use holdfast_node::{Node, TestHooks, config::EngineConfig};
+use holdfast_kv_core::Kv;
+use holdfast_node::{Node, config::EngineConfig};
 use holdfast_replica::ReplicaHandle;
+use holdfast_runtime::Hooks;
 use holdfast_test_node::{Endpoint, TIMEOUT, base_config};
 use std::{net::SocketAddr, ops::Deref, path::Path, time::Duration};
 use tempfile::TempDir;
@@ -35,10 +36,7 @@ impl TestNode {
     }
 
     /// One that is rigged.
-    pub fn start_with_hooks(
-        hooks: TestHooks,
-        configure: impl FnOnce(&mut EngineConfig),
-    ) -> TestNode {
+    pub fn start_with_hooks(hooks: Hooks, configure: impl FnOnce(&mut EngineConfig)) -> TestNode {
         let this = TestNode::start_on(Host::clone, hooks, configure);
         this.wait_until_ready();
         this
@@ -46,11 +44,11 @@ impl TestNode {
 
     /// One that is not waited for.
     pub fn start_unready(configure: impl FnOnce(&mut EngineConfig)) -> TestNode {
-        TestNode::start_on(Host::clone, TestHooks::default(), configure)
+        TestNode::start_on(Host::clone, Hooks::default(), configure)
     }
 
     /// One that survives panics, as in production.
-    pub fn start_supervised(hooks: TestHooks) -> TestNode {
+    pub fn start_supervised(hooks: Hooks) -> TestNode {
         let this = TestNode::start_on(holdfast_node::supervised, hooks, |_| {});
         this.wait_until_ready();
         this
@@ -58,7 +56,7 @@ impl TestNode {
 
     fn start_on(
         adapt: fn(&Host) -> Host,
-        hooks: TestHooks,
+        hooks: Hooks,
         configure: impl FnOnce(&mut EngineConfig),
     ) -> TestNode {
         let directory = tempfile::tempdir().expect("a folder");

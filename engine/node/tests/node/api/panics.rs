@@ -1,10 +1,11 @@
 //! A panic fails one request or stops one service; the node keeps serving.
 
 use crate::api::node::TestNode;
+use holdfast_api::table::Access;
 use holdfast_host::TaskEnd;
 use holdfast_http::grpc::Channel;
-use holdfast_node::{TestHooks, http::table::Access};
 use holdfast_replica::Consistency;
+use holdfast_runtime::Hooks;
 use holdfast_test_node::wait_for;
 
 fn alarms(node: &TestNode) -> Vec<String> {
@@ -16,13 +17,13 @@ fn alarms(node: &TestNode) -> Vec<String> {
 
 #[test]
 fn a_panic_in_a_handler_fails_the_request_and_keeps_the_connection() {
-    let node = TestNode::start_supervised(TestHooks {
+    let node = TestNode::start_supervised(Hooks {
         grpc: Some(|services| {
             services.with_calls("test.Buggy", Access::Open, |_| {
                 Box::pin(async { panic!("secret") })
             })
         }),
-        ..TestHooks::default()
+        ..Hooks::default()
     });
     node.runtime.block_on(async {
         let channel = Channel::connect(node.host(), node.address).await;
@@ -40,7 +41,7 @@ fn a_panic_in_a_handler_fails_the_request_and_keeps_the_connection() {
 
 #[test]
 fn a_panic_in_a_read_fails_only_its_caller() {
-    let node = TestNode::start_supervised(TestHooks::default());
+    let node = TestNode::start_supervised(Hooks::default());
     let tables = node.node().tables().clone();
     let request = node.node_host.spawn("http-connection", async move {
         let read = tables.read(Consistency::Stale, |_| -> Result<(), _> {
@@ -57,7 +58,7 @@ fn a_panic_in_a_read_fails_only_its_caller() {
 
 #[test]
 fn a_panic_in_a_background_task_stops_its_service_with_an_alarm() {
-    let node = TestNode::start_supervised(TestHooks::default());
+    let node = TestNode::start_supervised(Hooks::default());
     let task = node
         .node_host
         .spawn("links-scheduler", async { panic!("bad job") });
@@ -79,7 +80,7 @@ fn a_panic_in_a_background_task_stops_its_service_with_an_alarm() {
 
 #[test]
 fn a_node_whose_key_value_service_is_stopped_serves_the_rest_and_shuts_down() {
-    let mut node = TestNode::start_supervised(TestHooks::default());
+    let mut node = TestNode::start_supervised(Hooks::default());
     let task = node
         .node_host
         .spawn("etcd-feed", async { panic!("bad event") });

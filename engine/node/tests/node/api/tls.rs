@@ -1,13 +1,10 @@
 //! Clients that connect by TLS.
 
 use crate::api::node::TestNode;
+use holdfast_api::TlsConnector;
+use holdfast_client::{Client, ClientConfig, ClientError, Condition, Retry};
 use holdfast_host::tokio_host;
-use holdfast_node::{
-    Node,
-    client::{Client, ClientConfig, ClientError, Condition, Retry},
-    config::EngineConfig,
-    http::TlsConnector,
-};
+use holdfast_node::{Node, config::EngineConfig};
 use holdfast_test_node::{connect, raw, read_head, wait_for};
 use rustls::{ClientConnection, RootCertStore, StreamOwned, pki_types::ServerName};
 use std::{

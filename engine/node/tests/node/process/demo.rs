@@ -2,7 +2,7 @@
 #![cfg(all(feature = "columns", feature = "search"))]
 
 use crate::process::engine::{ENGINE, Engine};
-use holdfast_demo::{Fault, Settings, Shop, serve_site};
+use holdfast_demo::{ApplyError, Settings, Shop, serve_site};
 use holdfast_fixtures::free_ports;
 use holdfast_host::tokio_host;
 use std::{
@@ -157,7 +157,7 @@ fn audit_detects_a_duplicate_sale() {
             endpoints: vec![engine.address.clone()],
             site: format!("http://{}", site.address()),
             currency: "EUR",
-            patience: Duration::from_secs(60),
+            timeout: Duration::from_secs(60),
         };
         let shop = Shop::new(&host, settings);
         shop.open().await.expect("it opens");
@@ -171,6 +171,6 @@ fn audit_detects_a_duplicate_sale() {
             directory.path(),
         );
         let fault = shop.audit().await;
-        assert_matches!(&fault, Err(Fault::Wrong(words)) if words.contains("sales"));
+        assert_matches!(&fault, Err(ApplyError::Wrong(words)) if words.contains("sales"));
     }));
 }

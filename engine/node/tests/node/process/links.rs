@@ -196,7 +196,7 @@ fn a_server_checks_a_site_for_the_command_line() {
     assert_eq!(links(&engine, &["show", id]).status.code(), Some(1));
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     let in_an_hour = now.expect("after the epoch") + Duration::from_secs(3600);
-    let at = holdfast_links::time::format(in_an_hour.as_nanos() as u64);
+    let at = holdfast_units::time::format(in_an_hour.as_nanos() as u64);
     let later = json(&engine, &["start", &root, "--at", &at, "--every", "24h"]);
     assert_eq!(later["status"], "queued");
     assert_eq!(later["every_ms"], 86_400_000);

@@ -95,7 +95,8 @@ fn run_quick_start(page: &Path) {
 fn the_quick_start_of_every_service_works_as_written() {
     let services = fs::read_dir(root().join("engine/services")).expect("a directory");
     let pages = services.map(|entry| entry.expect("an entry").path().join("README.md"));
-    let pages = Vec::from_iter(pages.filter(|page| page.exists()));
+    let mut pages = Vec::from_iter(pages.filter(|page| page.exists()));
+    pages.push(root().join("engine/kv/README.md"));
     assert!(pages.len() >= 16, "{pages:?}");
     pages.iter().for_each(|page| run_quick_start(page));
 }

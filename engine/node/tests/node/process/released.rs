@@ -1,9 +1,10 @@
-//! What earlier versions wrote and offered, as recorded beside the checkout: the data opens whole, and nothing that they had
-//! is gone.
+//! What earlier versions wrote and offered, as recorded beside the checkout: the data opens whole, and the changelog
+//! announces every change of their interface.
 
 use crate::process::engine::ENGINE;
 use std::process::Command;
 
+const CHANGELOG: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../CHANGELOG.md");
 const MAX_ATTEMPTS: u32 = 3;
 
 #[test]
@@ -17,7 +18,12 @@ fn compatibility_guarantees_of_released_versions_hold() {
     };
     let mut attempts = 0;
     let (status, report) = loop {
-        let Ok(output) = Command::new("python3").arg(&check).arg(ENGINE).output() else {
+        let mut command = Command::new("python3");
+        command
+            .arg(&check)
+            .arg(ENGINE)
+            .args(["--changelog", CHANGELOG]);
+        let Ok(output) = command.output() else {
             return holdfast_fixtures::skip("promises of released versions: there is no python3");
         };
         attempts += 1;

@@ -1,7 +1,6 @@
 //! The table of API keys, with its commands and queries.
 //!
 //! `holdfast-keys` has the handlers, and re-exports the stable items.
-#![doc(hidden)]
 
 pub mod command;
 pub mod query;

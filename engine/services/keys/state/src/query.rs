@@ -22,7 +22,8 @@ fn optional_u64(row: &Row<'_>, column: usize) -> Result<Option<u64>, SqlError> {
 }
 
 fn record(row: &Row<'_>) -> Result<KeyRecord, SqlError> {
-    let (id, scopes): (String, String) = (row.get(1)?, row.get(3)?);
+    let id: String = row.get(1)?;
+    let scopes: String = row.get(3)?;
     Ok(KeyRecord {
         number: row.get::<_, i64>(0)?.cast_unsigned(),
         id: id.parse().expect("written as an id"),

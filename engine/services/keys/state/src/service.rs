@@ -2,7 +2,7 @@ use crate::{
     Command, KeyId, KeysError, MAX_KEYS, MAX_NAME_BYTES, MAX_SCOPE_BYTES, MAX_SCOPES, NewKey,
     Outcome, query,
 };
-use holdfast_tables::{Change, Fault, Migration, Schema, Service, params};
+use holdfast_tables::{ApplyError, Change, Migration, Schema, TableService, params};
 
 /// The maximum number of revoked or expired keys retained; the oldest are purged first. A purged key is rejected as
 /// unknown.
@@ -11,10 +11,10 @@ pub const MAX_ENDED: u64 = 10_000;
 /// The state machine that applies commands to the API key table.
 pub struct Keys;
 
-impl Service for Keys {
+impl TableService for Keys {
     type Command = Command;
     type Outcome = Outcome;
-    type Refusal = KeysError;
+    type Rejection = KeysError;
 
     const SINCE: u32 = 1;
     const SCHEMA: Schema = Schema {
@@ -30,7 +30,7 @@ impl Service for Keys {
         &self,
         change: &mut Change<'_>,
         command: Command,
-    ) -> Result<Outcome, Fault<KeysError>> {
+    ) -> Result<Outcome, ApplyError<KeysError>> {
         match command {
             Command::Create(new) => create(change, &new),
             Command::Revoke { id } => revoke(change, id),
@@ -38,11 +38,11 @@ impl Service for Keys {
     }
 }
 
-fn create(change: &mut Change<'_>, new: &NewKey) -> Result<Outcome, Fault<KeysError>> {
+fn create(change: &mut Change<'_>, new: &NewKey) -> Result<Outcome, ApplyError<KeysError>> {
     let now = change.time().as_nanos();
     check(new, now)?;
     if query::find(**change, new.id)?.is_some() {
-        return Err(Fault::Refused(KeysError::Taken(new.id)));
+        return Err(ApplyError::Rejected(KeysError::Taken(new.id)));
     }
     make_room(change, now)?;
     let scopes: Vec<&str> = new.scopes.iter().map(String::as_str).collect();
@@ -62,7 +62,7 @@ fn create(change: &mut Change<'_>, new: &NewKey) -> Result<Outcome, Fault<KeysEr
     key_outcome(change, new.id)
 }
 
-fn revoke(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, Fault<KeysError>> {
+fn revoke(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, ApplyError<KeysError>> {
     let now = change.time().as_nanos().cast_signed();
     // Idempotent: the first revocation time is kept.
     let found = change.execute(
@@ -70,12 +70,12 @@ fn revoke(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, Fault<KeysError
         params![id.as_str(), now],
     )?;
     match found {
-        0 => Err(Fault::Refused(KeysError::NotFound(id))),
+        0 => Err(ApplyError::Rejected(KeysError::NotFound(id))),
         _ => key_outcome(change, id),
     }
 }
 
-fn key_outcome(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, Fault<KeysError>> {
+fn key_outcome(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, ApplyError<KeysError>> {
     change.concerns(format!("key {id}"));
     let record = query::find(**change, id)?.expect("it has just been written");
     Ok(Outcome::Key(Box::new(record)))
@@ -83,7 +83,7 @@ fn key_outcome(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, Fault<Keys
 
 /// Rejects a new key if the active-key limit is reached, and purges the oldest revoked or expired keys beyond their
 /// limit.
-fn make_room(change: &Change<'_>, now: u64) -> Result<(), Fault<KeysError>> {
+fn make_room(change: &Change<'_>, now: u64) -> Result<(), ApplyError<KeysError>> {
     let now = now.cast_signed();
     // Counting all rows is cheap, but counting active keys reads each row, so skip that when possible.
     let rows: i64 = change.one("SELECT count(*) FROM api_keys", [], |row| row.get(0))?;
@@ -96,7 +96,7 @@ fn make_room(change: &Change<'_>, now: u64) -> Result<(), Fault<KeysError>> {
             |row| row.get(0),
         )?;
         if in_use.cast_unsigned() >= MAX_KEYS {
-            return Err(Fault::Refused(KeysError::TooMany(MAX_KEYS)));
+            return Err(ApplyError::Rejected(KeysError::TooMany(MAX_KEYS)));
         }
     }
     if rows > MAX_ENDED {
@@ -111,14 +111,14 @@ fn make_room(change: &Change<'_>, now: u64) -> Result<(), Fault<KeysError>> {
     Ok(())
 }
 
-fn invalid(field: &str, reason: impl Into<String>) -> Fault<KeysError> {
-    Fault::Refused(KeysError::Invalid {
+fn invalid(field: &str, reason: impl Into<String>) -> ApplyError<KeysError> {
+    ApplyError::Rejected(KeysError::Invalid {
         field: field.to_owned(),
         reason: reason.into(),
     })
 }
 
-fn check(new: &NewKey, now: u64) -> Result<(), Fault<KeysError>> {
+fn check(new: &NewKey, now: u64) -> Result<(), ApplyError<KeysError>> {
     if new.name.len() > MAX_NAME_BYTES || new.name.chars().any(char::is_control) {
         let reason = format!("must be at most {MAX_NAME_BYTES} bytes, without control characters");
         return Err(invalid("name", reason));

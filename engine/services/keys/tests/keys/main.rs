@@ -1,11 +1,12 @@
 //! The service in tables, on the operating system's files, without a replica around them.
 
 use holdfast_host::{Disk, Host, UnixTime, tokio_host};
-use holdfast_keys::{
-    ApiKey, Command, KeyId, KeyRecord, Keys, KeysError, MAX_ENDED, MAX_KEYS, MAX_NAME_BYTES,
-    MAX_SCOPE_BYTES, MAX_SCOPES, NewKey, Outcome, query,
+use holdfast_keys_state::{
+    Command, KeyRecord, Keys, KeysError, MAX_ENDED, MAX_KEYS, MAX_NAME_BYTES, MAX_SCOPE_BYTES,
+    MAX_SCOPES, NewKey, Outcome, query,
 };
 use holdfast_replica::{DiskCommand, DiskMachine};
+use holdfast_secrets::api_key::{ApiKey, KeyId};
 use holdfast_tables::{
     AuditEntry, Caller, Idempotency, Reader, Services, SqlError, Tables, TablesOptions,
     audit_entries,
@@ -31,7 +32,7 @@ enum Call<'a> {
 enum Reply {
     Done(Vec<u8>),
     Replayed(Vec<u8>),
-    Refused(Vec<u8>),
+    Rejected(Vec<u8>),
 }
 
 /// Tables with nothing but keys in them, and the disk below.
@@ -68,7 +69,7 @@ impl World<'_> {
     fn propose(&mut self, command: Command) -> Result<KeyRecord, KeysError> {
         match self.propose_as(None, &[command]).remove(0) {
             Reply::Done(bytes) | Reply::Replayed(bytes) => Ok(record(&bytes)),
-            Reply::Refused(bytes) => Err(postcard::from_bytes(&bytes).expect("a refusal")),
+            Reply::Rejected(bytes) => Err(postcard::from_bytes(&bytes).expect("a refusal")),
         }
     }
 
@@ -95,7 +96,6 @@ fn run(test: impl FnOnce(&mut World<'_>) + Send + 'static) {
         let options = TablesOptions {
             path: PathBuf::from("tables.db"),
             cache_kib: 1024,
-            mutant: None,
             witness: None,
         };
         let services = Services::new().with(Keys);

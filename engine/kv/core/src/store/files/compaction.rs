@@ -7,7 +7,7 @@ use super::{
     read_all,
     run::{Draft, Kind, Name, Run, Span, Yielder, names_in, remove},
 };
-use crate::{EtcdMutant, Kv};
+use crate::Kv;
 use holdfast_host::Disk;
 use holdfast_planted::planted;
 use holdfast_sorted::Merged;
@@ -163,7 +163,8 @@ fn choose_history(older: &Older) -> Option<Range<usize>> {
         let mut all = 0;
         // Do not rewrite a large file just to absorb tiny ones.
         let ends = fitting(first).filter(|at| {
-            (largest, all) = (retained[*at].max(largest), all + retained[*at]);
+            largest = retained[*at].max(largest);
+            all += retained[*at];
             2 * largest <= all
         });
         let chosen = first..ends.last()? + 1;
@@ -190,26 +191,20 @@ fn merge_keys(
         &latest.memory_budget.cache,
     );
     let name = latest.name(Kind::Keys, span);
-    Draft::write(
-        disk,
-        (directory, name),
-        sizing,
-        store.etcd_mutant,
-        |draft| {
-            let mut yielder = Yielder::default();
-            while let Some(entry) = merged.entry() {
-                yielder.after(Yielder::ENTRY_BYTES + entry.key.len());
-                if stop.load(Ordering::Relaxed) {
-                    return Err(io::Error::other("the replica is stopping"));
-                }
-                if filter.keeps(entry.key, entries::describe(&entry)) {
-                    draft.add(entry.key, entry.number, &[entry.value])?;
-                }
-                merged.advance()?;
+    Draft::write(disk, (directory, name), sizing, |draft| {
+        let mut yielder = Yielder::default();
+        while let Some(entry) = merged.entry() {
+            yielder.after(Yielder::ENTRY_BYTES + entry.key.len());
+            if stop.load(Ordering::Relaxed) {
+                return Err(io::Error::other("the replica is stopping"));
             }
-            Ok(0)
-        },
-    )
+            if filter.keeps(entry.key, entries::describe(&entry)) {
+                draft.add(entry.key, entry.number, &[entry.value])?;
+            }
+            merged.advance()?;
+        }
+        Ok(0)
+    })
 }
 
 fn merge_history(
@@ -242,8 +237,7 @@ fn merge_history(
     });
     let changes = changes.filter(|(at, changes)| {
         let is_present = |change| store.is_shown(change, *at, store.revision);
-        !planted!(store.etcd_mutant, EtcdMutant::ReadableVersionMergedAway)
-            || changes.iter().any(is_present)
+        !planted!("readable-version-merged-away") || changes.iter().any(is_present)
     });
     write_history(
         store,

@@ -5,7 +5,7 @@ use super::{
     run::{Draft, Kind, Run, Span, Yielder, names_in},
 };
 use crate::{
-    EtcdMutant, Kv,
+    Kv,
     store::{
         Change,
         lookup::Revision,
@@ -38,8 +38,7 @@ impl VersionFilter {
     pub fn new(store: &Kv, span: Span) -> VersionFilter {
         VersionFilter {
             floor: store.compact_revision,
-            is_oldest: span.after == 0
-                || planted!(store.etcd_mutant, EtcdMutant::DeletionMergedAway),
+            is_oldest: span.after == 0 || planted!("deletion-merged-away"),
             done: None,
         }
     }
@@ -85,7 +84,7 @@ pub(super) fn flush(
         });
         let content = (marks, changes);
         let history = write_history(store, latest, sealed.span, content, disk, directory)?;
-        if !planted!(store.etcd_mutant, EtcdMutant::FolderUnsynced) {
+        if !planted!("store-folder-unsynced") {
             disk.sync_dir(directory)?;
         }
         let mut runs = latest.runs();
@@ -114,20 +113,14 @@ fn write_keys(
         &latest.memory_budget.cache,
     );
     let mut filter = VersionFilter::new(store, sealed.span);
-    Draft::write(
-        disk,
-        (directory, name),
-        sizing,
-        store.etcd_mutant,
-        |draft| {
-            for (key, Reverse(at), change) in versions {
-                if filter.keeps(key, (at, change.stored.is_none())) {
-                    draft.add_version(at, change)?;
-                }
+    Draft::write(disk, (directory, name), sizing, |draft| {
+        for (key, Reverse(at), change) in versions {
+            if filter.keeps(key, (at, change.stored.is_none())) {
+                draft.add_version(at, change)?;
             }
-            Ok(0)
-        },
-    )
+        }
+        Ok(0)
+    })
 }
 
 /// Writes a history file with these marks and changes.
@@ -144,26 +137,20 @@ pub(super) fn write_history(
 ) -> io::Result<Arc<Run>> {
     let name = latest.name(Kind::History, span);
     let sizing = (0, &latest.memory_budget.cache);
-    Draft::write(
-        disk,
-        (directory, name),
-        sizing,
-        store.etcd_mutant,
-        |draft| {
-            for (at, marks) in marks {
-                draft.add_marks(at, &marks)?;
-            }
-            let mut all = 0;
-            for (at, changes) in changes {
-                draft.add_changes(at, &changes)?;
-                all += changes
-                    .iter()
-                    .map(|change| weight(change.bytes()))
-                    .sum::<u64>();
-            }
-            Ok(all)
-        },
-    )
+    Draft::write(disk, (directory, name), sizing, |draft| {
+        for (at, marks) in marks {
+            draft.add_marks(at, &marks)?;
+        }
+        let mut all = 0;
+        for (at, changes) in changes {
+            draft.add_changes(at, &changes)?;
+            all += changes
+                .iter()
+                .map(|change| weight(change.bytes()))
+                .sum::<u64>();
+        }
+        Ok(all)
+    })
 }
 
 impl Kv {

@@ -331,7 +331,6 @@ impl Kv {
     }
 
     /// Whether a revision's changes must be read from a file.
-    #[doc(hidden)]
     pub fn is_in_file(&self, revision: u64) -> bool {
         let is_in = |older: &Older| revision <= older.layers.runs.end();
         self.older.as_ref().is_some_and(is_in)
@@ -423,7 +422,7 @@ impl StateFiles for Kv {
         self.older.iter_mut().for_each(Older::refresh);
     }
 
-    fn piece(&self, cursor: u64, bytes: usize) -> (Vec<u8>, Option<u64>) {
+    fn chunk(&self, cursor: u64, bytes: usize) -> (Vec<u8>, Option<u64>) {
         crate::snapshot::encode_chunk(self, cursor, bytes)
     }
 

@@ -1,7 +1,6 @@
 //! A store's files: naming, writing and opening.
 
 use super::entries::{self, KeyCursor};
-use crate::EtcdMutant;
 use holdfast_host::{Disk, FileId, OpenMode, write_all_at};
 use holdfast_planted::planted;
 use holdfast_sorted::{Cache, SortedFile, Writer};
@@ -219,7 +218,6 @@ impl Draft<'_> {
         disk: &mut dyn Disk,
         (directory, name): (&Path, Name),
         (keys, cache): (u64, &Cache),
-        mutant: Option<EtcdMutant>,
         fill: impl FnOnce(&mut Draft<'_>) -> io::Result<u64>,
     ) -> io::Result<Arc<Run>> {
         let path = directory.join(format!("{name}.tmp"));
@@ -234,7 +232,7 @@ impl Draft<'_> {
         let written = emptied.and_then(|()| fill(&mut draft)).and_then(|note| {
             let Draft { disk, writer, .. } = draft;
             writer.finish(note, |at, bytes| write_all_at(disk, file, at, bytes))?;
-            if planted!(mutant, EtcdMutant::FileUnsynced) {
+            if planted!("store-file-unsynced") {
                 Ok(())
             } else {
                 disk.sync(file)

@@ -5,7 +5,7 @@ use super::{
     run::{Family, Runs, names_in},
 };
 use crate::{
-    EtcdMutant, Kv, snapshot,
+    Kv, snapshot,
     store::{Counts, Metadata},
 };
 use bytes::Bytes;
@@ -22,7 +22,7 @@ struct Saved {
     compact_revision: u64,
     counts: Counts,
     family: Family,
-    kept: OrdMap<u64, u64>,
+    retained: OrdMap<u64, u64>,
     metadata: Metadata,
     /// The keys of each lease. Rebuilding them from the files would require a scan of all keys.
     leased: Vec<(i64, OrdSet<Bytes>)>,
@@ -30,7 +30,7 @@ struct Saved {
 
 pub(super) fn encode(store: &Kv, older: &Older) -> Vec<u8> {
     let mut leased = store.metadata.leases.all_keys();
-    if planted!(store.etcd_mutant, EtcdMutant::LeaseKeysNotSaved) {
+    if planted!("lease-keys-not-saved") {
         leased.clear();
     }
     snapshot::naming_files(&Saved {
@@ -38,7 +38,7 @@ pub(super) fn encode(store: &Kv, older: &Older) -> Vec<u8> {
         compact_revision: store.compact_revision,
         counts: store.counts,
         family: older.layers.latest.family,
-        kept: older.retained.clone(),
+        retained: older.retained.clone(),
         metadata: store.metadata.clone(),
         leased,
     })
@@ -69,7 +69,7 @@ impl Kv {
             opened => opened?,
         };
         let mut older = Older {
-            retained: saved.kept,
+            retained: saved.retained,
             ..Older::new(&memory_budget, saved.family, runs)
         };
         older.refresh();

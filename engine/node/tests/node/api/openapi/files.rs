@@ -135,11 +135,15 @@ pub(super) fn see_models(node: &TestNode, checker: &mut Checker<'_>) {
 pub(super) fn see_gnutella(node: &TestNode, checker: &mut Checker<'_>) {
     let directory = tempfile::tempdir().expect("a folder");
     std::fs::write(directory.path().join("x.txt"), "x").expect("written");
-    let address = node.node().gnutella().expect("it is on").address();
+    let address = node
+        .node()
+        .part::<holdfast_gnutella_service::Gnutella>()
+        .expect("it is on")
+        .address();
     let _other = TestNode::start_with(|config| {
         config.gnutella.listen = "127.0.0.1:0".parse().ok();
         config.gnutella.peers = vec![address.to_string()];
-        config.gnutella.folders = vec![directory.path().to_owned()];
+        config.gnutella.directories = vec![directory.path().to_owned()];
     });
     let hash = "11f6ad8ec52a2984abaafd7c3b516503785c2072";
     let file = format!("/v1/gnutella/downloads/{hash}/file");

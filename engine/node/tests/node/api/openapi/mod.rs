@@ -545,7 +545,7 @@ fn see_links(node: &TestNode, checker: &mut Checker<'_>) {
     checker.see("linksDeleteJob", &node.request("DELETE", &job, &[], b""));
     checker.see("linksDeleteJob", &node.request("DELETE", &job, &[], b""));
     let later = r#"{"target_domain": "a.invalid", "scheduled_for": "REPLACED", "options": {"max_depth": 1}}"#;
-    let time = holdfast_links::time::format(node.host().unix_time().as_nanos() + 3_600_000_000_000);
+    let time = holdfast_units::time::format(node.host().unix_time().as_nanos() + 3_600_000_000_000);
     let later = later.replace("REPLACED", &time);
     let created = node.post("/v1/links/jobs", &later);
     checker.see("linksCreateJob", &created);

@@ -1,7 +1,10 @@
-use super::*;
-use crate::{KvCommand, Put};
-use holdfast_etcd::Message;
+//! The watchers of a node.
+
+use holdfast_etcd::{Message, messages::*};
 use holdfast_http::grpc::Deframer;
+use holdfast_kv::etcd::watchers::{Bounds, NO_WATCH_ID, Watchers};
+use holdfast_kv_core::{KeyRange, Kv, KvCommand, Put, etcd::users::Principal};
+use std::sync::Arc;
 
 const BOUNDS: Bounds = Bounds {
     watchers: 8,
@@ -43,7 +46,7 @@ fn revisions(responses: &[WatchResponse], id: i64) -> Vec<i64> {
 }
 
 fn watching(ranges: &[KeyRange]) -> (Watchers, u64) {
-    let mut watchers = Watchers::new(BOUNDS, None);
+    let mut watchers = Watchers::new(BOUNDS);
     let stream = watchers.open(Principal::Anonymous, Arc::default());
     for keys in ranges {
         watchers.create(stream, keys.clone(), WatchCreateRequest::default(), 1);
@@ -64,7 +67,7 @@ fn full_stream_has_a_bounded_buffer_and_loses_no_events() {
         put(&mut store, key);
         watchers.advance(&store);
     }
-    assert!(watchers.stream(stream).outbox.bytes() < 2 * BOUNDS.stream_bytes);
+    assert!(watchers.queued_bytes(stream) < 2 * BOUNDS.stream_bytes);
     watchers.request_progress(stream, store.revision());
     let responses = drain(&mut watchers, stream, &store);
     for (id, key_indexes) in [(0, &[0][..]), (1, &[0, 1]), (2, &[1, 2])] {

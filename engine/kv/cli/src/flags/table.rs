@@ -19,7 +19,7 @@ pub enum Class {
     /// Accepted but ignored, for this reason.
     Idle(&'static str),
     /// Rejected for `reason`, unless the value is empty or equals `unless`.
-    Refused {
+    Rejected {
         unless: &'static str,
         reason: &'static str,
     },
@@ -72,7 +72,7 @@ const fn rejected(
     unless: &'static str,
     reason: &'static str,
 ) -> Flag {
-    let class = Class::Refused { unless, reason };
+    let class = Class::Rejected { unless, reason };
     Flag { name, kind, class }
 }
 

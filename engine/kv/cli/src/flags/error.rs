@@ -1,8 +1,9 @@
 //! Errors in etcd's flags, variables and configuration file.
 
+use holdfast_api::ConfigError;
+
 /// An invalid setting. The message names the flag, variable or line.
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 pub enum FlagError {
     /// A value is invalid. `origin` is the flag, variable or line that set it.
     #[error("{origin} is `{text}`: {reason}")]
@@ -29,11 +30,20 @@ pub enum FlagError {
         variable: String,
         suggestion: String,
     },
-}
-
-/// The released functions return only the message.
-impl From<FlagError> for String {
-    fn from(error: FlagError) -> String {
-        error.to_string()
-    }
+    #[error("flag provided but not defined: --{name}{hint}")]
+    UnknownFlag { name: String, hint: String },
+    #[error("flag needs an argument: --{0}")]
+    MissingArgument(String),
+    /// An argument is not a flag. The message says how to write it.
+    #[error("{0}")]
+    NotAFlag(String),
+    /// The configuration file cannot be read.
+    #[error("{path}: {reason}")]
+    UnreadableFile { path: String, reason: String },
+    /// One message for each flag that is not supported.
+    #[error("{}", .0.join("\n"))]
+    Unsupported(Vec<String>),
+    /// One of Holdfast's own variables, or a value derived from the flags, is not a valid setting.
+    #[error("{}", .0.message)]
+    Setting(ConfigError),
 }

@@ -48,7 +48,7 @@ pub fn help() -> String {
     });
     text += "\nRejected unless set to etcd's default:\n";
     text + &by_reason(|class| match class {
-        Class::Refused { reason, .. } => Some(reason),
+        Class::Rejected { reason, .. } => Some(reason),
         _ => None,
     })
 }

@@ -1,5 +1,10 @@
-use super::*;
-use std::time::Duration;
+//! Parsing and validation of the configuration.
+
+mod set;
+
+use holdfast_api::ConfigError;
+use holdfast_node::config::*;
+use std::{collections::BTreeMap, path::Path, time::Duration};
 
 fn parse(text: &str) -> Result<EngineConfig, ConfigError> {
     EngineConfig::parse(text, Path::new("holdfast.toml"))
@@ -235,7 +240,7 @@ fn api_keys_are_parsed_strictly() {
     assert_eq!(
         config.auth.keys[0]
             .expires
-            .map(crate::http::rfc3339)
+            .map(holdfast_api::rfc3339)
             .as_deref(),
         Some("2027-01-01T00:00:00Z")
     );

@@ -1,9 +1,11 @@
 //! A store with files against one in memory: whenever files are written, merged and opened again, both answer alike.
 
 use super::{apply, apply_etcd, everything, play, snapshot};
-use crate::{KeyRange, Kv, KvCommand, RangeLimits, budget::Budget, etcd::command::Action};
 use holdfast_etcd::messages::*;
 use holdfast_host::{Disk, OpenMode, tokio_host, write_all_at};
+use holdfast_kv_core::{
+    KeyRange, Kv, KvCommand, RangeLimits, budget::Budget, etcd::command::Action,
+};
 use holdfast_replica::{ReadError, SnapshotSource, StateFiles, StateMachine};
 use rand_chacha::{
     ChaCha8Rng,

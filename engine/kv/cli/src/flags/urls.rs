@@ -1,6 +1,6 @@
 //! The URLs in etcd's flags.
 
-use super::{error::FlagError, flags::Flags};
+use super::{error::FlagError, parse::Flags};
 use std::{
     net::{Ipv4Addr, SocketAddr},
     str::FromStr,

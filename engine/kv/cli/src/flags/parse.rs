@@ -6,8 +6,6 @@ use super::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-pub use crate::compat::flags_aliases::*;
-
 const PREFIX: &str = "ETCD_";
 /// Variables set by container images and wrappers that are not flags, without the prefix.
 const FOREIGN: [&str; 3] = ["VERSION", "UNSUPPORTED_ARCH", "CONF_FILE"];
@@ -28,7 +26,6 @@ pub enum Invocation {
 pub struct Flags {
     values: BTreeMap<&'static str, Value>,
     /// Warnings about input that has no effect.
-    #[doc(hidden)]
     pub warnings: Vec<String>,
 }
 
@@ -42,16 +39,18 @@ struct Value {
 
 impl Invocation {
     /// Parses the command's arguments and the environment variables.
-    pub fn read(words: &[String], variables: &[(String, String)]) -> Result<Invocation, String> {
+    pub fn read(words: &[String], variables: &[(String, String)]) -> Result<Invocation, FlagError> {
         let mut flags = Flags::default();
         let mut words = words.iter();
         while let Some(word) = words.next() {
             if word == "--" {
-                words.next().map_or(Ok(()), |word| Err(no_flag(word)))?;
+                if let Some(word) = words.next() {
+                    return Err(FlagError::NotAFlag(no_flag(word)));
+                }
                 break;
             }
             let bare = word.strip_prefix("--").or(word.strip_prefix('-'));
-            let bare = bare.ok_or_else(|| no_flag(word))?;
+            let bare = bare.ok_or_else(|| FlagError::NotAFlag(no_flag(word)))?;
             let (name, value) = match bare.split_once('=') {
                 Some((name, value)) => (name, Some(value)),
                 None => (bare, None),
@@ -60,11 +59,9 @@ impl Invocation {
                 "h" | "help" => return Ok(Invocation::Help),
                 "version" if value.and_then(switch) == Some(false) => continue,
                 "version" => return Ok(Invocation::Version),
-                _ => Flag::named(name).ok_or_else(|| {
-                    format!(
-                        "flag provided but not defined: --{name}{}",
-                        hint(name, "--")
-                    )
+                _ => Flag::named(name).ok_or_else(|| FlagError::UnknownFlag {
+                    name: name.to_owned(),
+                    hint: hint(name, "--"),
                 })?,
             };
             let value = match (value, flag.kind) {
@@ -72,7 +69,7 @@ impl Invocation {
                 (None, Kind::Switch) => "true",
                 (None, _) => words
                     .next()
-                    .ok_or_else(|| format!("flag needs an argument: --{name}"))?,
+                    .ok_or_else(|| FlagError::MissingArgument(name.to_owned()))?,
             };
             flags.insert(flag, value, format!("--{name}"))?;
         }
@@ -90,17 +87,19 @@ impl Flags {
         let others = others.filter(|(name, _)| **name != "config-file");
         let others: Vec<&str> = others.map(|(_, value)| &value.origin[..]).collect();
         self.warnings.extend_from_slice(&arguments.warnings);
-        self.warnings.extend((!others.is_empty()).then(|| {
+        if !others.is_empty() {
             let others = others.join(", ");
-            format!("as in etcd, these are ignored when a configuration file is used: {others}")
-        }));
+            self.warnings.push(format!(
+                "as in etcd, these are ignored when a configuration file is used: {others}"
+            ));
+        }
     }
 
     /// Returns a message for each given flag that is not supported.
     pub(crate) fn unsupported(&self) -> Vec<String> {
         self.specified()
             .filter_map(|(flag, value)| match flag.class {
-                Class::Refused { unless, reason } if !["", unless].contains(&&value.text[..]) => {
+                Class::Rejected { unless, reason } if !["", unless].contains(&&value.text[..]) => {
                     Some(format!("{} is not supported: {reason}", value.origin))
                 }
                 _ => None,
@@ -146,18 +145,15 @@ impl Flags {
         parts.filter(|part| !part.is_empty()).collect()
     }
 
-    #[doc(hidden)]
     pub fn switch(&self, name: &str) -> Option<bool> {
         self.text(name).and_then(switch)
     }
 
-    #[doc(hidden)]
     pub fn number(&self, name: &str) -> Option<i64> {
         self.text(name)?.parse().ok()
     }
 
     /// Returns a flag's number, which must be positive.
-    #[doc(hidden)]
     pub fn positive(&self, name: &str) -> Result<Option<u64>, FlagError> {
         match self.number(name) {
             Some(..=0) => Err(self.invalid(name, "must be greater than zero")),
@@ -165,18 +161,11 @@ impl Flags {
         }
     }
 
-    #[doc(hidden)]
     pub fn time(&self, name: &str) -> Option<Duration> {
         self.text(name).and_then(duration)
     }
 
-    /// Formats an error about a flag's value, including where it was set.
-    pub fn fault(&self, name: &str, reason: &str) -> String {
-        self.invalid(name, reason).to_string()
-    }
-
     /// Returns an error about a flag's value, including where it was set.
-    #[doc(hidden)]
     pub fn invalid(&self, name: &str, reason: impl ToString) -> FlagError {
         let reason = reason.to_string();
         match self.values.get(name).cloned() {
@@ -221,7 +210,6 @@ impl Flags {
         Ok(())
     }
 
-    #[doc(hidden)]
     pub fn has(&self, flag: &Flag) -> bool {
         self.values.contains_key(flag.name)
     }
@@ -271,14 +259,12 @@ fn is_kubernetes_variable(variable: &str) -> bool {
 }
 
 fn no_flag(word: &str) -> String {
-    match word {
-        "gateway" | "grpc-proxy" => {
-            format!("`etcd {word}` is not supported: connect clients directly to the members")
-        }
-        _ if switch(word).is_some() => {
-            format!("'{word}' is not a valid flag: set a boolean flag with --flag={word}")
-        }
-        _ => format!("'{word}' is not a valid flag"),
+    if word == "gateway" || word == "grpc-proxy" {
+        format!("`etcd {word}` is not supported: connect clients directly to the members")
+    } else if switch(word).is_some() {
+        format!("'{word}' is not a valid flag: set a boolean flag with --flag={word}")
+    } else {
+        format!("'{word}' is not a valid flag")
     }
 }
 

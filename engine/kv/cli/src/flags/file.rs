@@ -2,7 +2,7 @@
 
 use super::{
     error::FlagError,
-    flags::{Flags, hint},
+    parse::{Flags, hint},
     table::{Flag, Kind},
 };
 use saphyr_parser::{Event, Parser, ScalarStyle};
@@ -17,11 +17,14 @@ const SECTIONS: [(&str, &str); 2] = [
 impl Flags {
     /// Returns the effective flags: those of the configuration file if there is one, otherwise these. `read` returns a
     /// file's text. Fails if a flag is unsupported.
-    pub fn effective(&self, read: fn(&str) -> Result<String, String>) -> Result<Flags, String> {
+    pub fn effective(&self, read: fn(&str) -> Result<String, String>) -> Result<Flags, FlagError> {
         let mut flags = match self.text("config-file") {
             None => self.clone(),
             Some(path) => {
-                let text = read(path).map_err(|reason| format!("{path}: {reason}"))?;
+                let text = read(path).map_err(|reason| FlagError::UnreadableFile {
+                    path: path.to_owned(),
+                    reason,
+                })?;
                 let mut flags = parse(&text, path)?;
                 flags.supersede(self);
                 flags
@@ -32,15 +35,15 @@ impl Flags {
         if errors.is_empty() {
             Ok(flags)
         } else {
-            Err(errors.join("\n"))
+            Err(FlagError::Unsupported(errors))
         }
     }
 }
 
 /// Parses a configuration file. `file` is its name in error messages.
-pub fn parse(text: &str, file: &str) -> Result<Flags, String> {
+pub fn parse(text: &str, file: &str) -> Result<Flags, FlagError> {
     let mut events = Vec::new();
-    for event in Parser::new_from_str(text.trim_start_matches('\u{feff}')) {
+    for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(|error| FlagError::Syntax {
             file: file.to_owned(),
             line: error.marker().line(),
@@ -55,7 +58,7 @@ pub fn parse(text: &str, file: &str) -> Result<Flags, String> {
         anchors: BTreeMap::new(),
         flags: Flags::default(),
     };
-    Ok(reader.document()?)
+    reader.document()
 }
 
 struct Reader<'a> {

@@ -1,15 +1,16 @@
 //! etcd's commands on a store, and the deadlines of leases.
 
 mod files;
+mod watchers;
 
-use super::{
+use bytes::Bytes;
+use holdfast_etcd::{Error, Message, messages::*};
+use holdfast_kv_core::etcd::{
     command::{Action, Applied, EtcdCommand},
     lessor::Lessor,
     users::{Grant, Principal, UserChange, Users},
 };
-use crate::{KeyRange, Kv, KvCommand, budget::Budget};
-use bytes::Bytes;
-use holdfast_etcd::{Error, Message, messages::*};
+use holdfast_kv_core::{KeyRange, Kv, KvCommand, budget::Budget};
 use holdfast_replica::{Command, StateMachine};
 use proptest::prelude::*;
 use std::time::Duration;
@@ -116,7 +117,7 @@ proptest! {
 #[test]
 fn snapshot_format_stays_at_version_1_until_the_first_etcd_command() {
     let mut store = Kv::new();
-    let command = KvCommand::Put(crate::Put {
+    let command = KvCommand::Put(holdfast_kv_core::Put {
         key: "a".into(),
         value: "1".into(),
         return_previous: false,
