@@ -108,21 +108,17 @@ impl<N: Ord> PartialOrd for Clock<N> {
         let mut is_greater = false;
         while let ([(a, m), left_rest @ ..], [(b, n), right_rest @ ..]) = (left, right) {
             // The names are usually equal, and testing for equality is faster than ordering them.
-            match a == b {
-                true => {
-                    left = left_rest;
-                    right = right_rest;
-                    is_greater |= m > n;
-                    is_less |= m < n;
-                }
-                false if a < b => {
-                    left = left_rest;
-                    is_greater = true;
-                }
-                false => {
-                    right = right_rest;
-                    is_less = true;
-                }
+            if a == b {
+                left = left_rest;
+                right = right_rest;
+                is_greater |= m > n;
+                is_less |= m < n;
+            } else if a < b {
+                left = left_rest;
+                is_greater = true;
+            } else {
+                right = right_rest;
+                is_less = true;
             }
             if is_less && is_greater {
                 return None;

@@ -41,7 +41,8 @@ impl<N: Ord + Clone, V: Clone> Siblings<N, V> {
     /// Writes a value, replacing those covered by `context`. `dot` must be unique to this write.
     pub fn put(&mut self, dot: (N, u64), context: &Clock<N>, value: V) {
         self.delete(context);
-        self.clock.raise(dot.0.clone(), dot.1);
+        let (name, number) = &dot;
+        self.clock.raise(name.clone(), *number);
         self.values.push((dot, value));
     }
 

@@ -110,11 +110,13 @@ impl Document {
     fn merge_collected(&mut self, number: u32) {
         let item = self.items[number as usize];
         let client = &mut self.clients[item.first.client as usize];
-        let mut first = (number, item.first.clock);
+        let mut first = number;
+        let mut start = item.first.clock;
         if let Some(before) = item.first.clock.checked_sub(1) {
             let before = client.find(before);
             if self.items[before as usize].kind == Kind::Gone {
-                first = (before, self.items[before as usize].first.clock);
+                first = before;
+                start = self.items[before as usize].first.clock;
             }
         }
         let mut end = item.end();
@@ -125,11 +127,11 @@ impl Document {
             client.remove(item.end());
             self.items.remove(after as usize);
         }
-        if first.0 != number {
+        if first != number {
             client.remove(item.first.clock);
             self.items.remove(number as usize);
         }
-        self.items[first.0 as usize].length = end - first.1;
+        self.items[first as usize].length = end - start;
     }
 
     /// Appends garbage-collected units, of which only the IDs are known.

@@ -209,8 +209,10 @@ impl Document {
                 (Cow::Owned(head), other) => {
                     let other = other.into_owned();
                     self.garbage += left.bytes as usize;
-                    (left.begin, left.bytes) = self.store(&head);
-                    (right.begin, right.bytes) = self.store(&other);
+                    left.begin = self.store(&head);
+                    left.bytes = head.len() as u32;
+                    right.begin = self.store(&other);
+                    right.bytes = other.len() as u32;
                 }
             }
         }
@@ -241,11 +243,11 @@ impl Document {
         new
     }
 
-    /// Appends bytes to the content buffer. Returns their offset and length.
-    pub(crate) fn store(&mut self, bytes: &[u8]) -> (u32, u32) {
+    /// Appends bytes to the content buffer. Returns their offset.
+    pub(crate) fn store(&mut self, bytes: &[u8]) -> u32 {
         let begin = self.content.len() as u32;
         self.content.extend_from_slice(bytes);
-        (begin, bytes.len() as u32)
+        begin
     }
 
     /// Returns the bytes of an item.
@@ -272,10 +274,14 @@ impl Document {
         if left != NONE && self.join(left, &item, bytes) {
             return;
         }
-        (item.begin, item.bytes) = match item.kind {
-            Kind::Type => (self.create(bytes), 0),
-            _ => self.store(bytes),
-        };
+        if item.kind == Kind::Type {
+            item.begin = self.create(bytes);
+            item.bytes = 0;
+        } else {
+            item.begin = self.store(bytes);
+            item.bytes = bytes.len() as u32;
+        }
+
         let entry = &mut self.lists[list as usize];
         item.list = list;
         item.left = left;
@@ -308,10 +314,12 @@ impl Document {
         self.clients[item.first.client as usize].push(item.first.clock, number);
         if entry.key.is_some() {
             // Only the last value of a map entry stays visible.
-            let outdated = match item.right {
-                NONE => left,
-                _ if planted!("last-comer-wins") => self.lists[list as usize].last,
-                _ => number,
+            let outdated = if item.right == NONE {
+                left
+            } else if planted!("last-comer-wins") {
+                self.lists[list as usize].last
+            } else {
+                number
             };
             if outdated != NONE {
                 self.delete(outdated);
@@ -339,9 +347,10 @@ impl Document {
                 }
                 let existing = self.bytes_of(&grown).to_vec();
                 self.garbage += existing.len();
-                grown.begin = self.store(&existing).0;
+                grown.begin = self.store(&existing);
             }
-            grown.bytes += self.store(bytes).1;
+            self.store(bytes);
+            grown.bytes += bytes.len() as u32;
         }
         grown.length += item.length;
         self.items[left as usize] = grown;

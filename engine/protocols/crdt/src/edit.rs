@@ -152,10 +152,8 @@ impl Document {
             return item.length;
         }
         let is_whole = |units| {
-            matches!(
-                cut(item.kind, self.bytes_of(&item), units).0,
-                Cow::Borrowed(_)
-            )
+            let (head, _) = cut(item.kind, self.bytes_of(&item), units);
+            matches!(head, Cow::Borrowed(_))
         };
         let units = units + u32::from(!is_whole(units));
         if units < item.length {
@@ -580,11 +578,12 @@ impl Edit<'_> {
             cursor.pass(number, mark);
         }
         for mark in before {
+            let (name, value) = &mark;
             // Parsing may have approximated the value, so continue the mark with its original bytes.
             let document = &*self.document;
             let original = document
                 .items_of(cursor.list)
-                .take_while(|_| !mark.1.is_null())
+                .take_while(|_| !value.is_null())
                 .find(|item| item.kind == Kind::Format && document.mark_of(item) == mark)
                 .map(|item| document.bytes_of(item).to_vec());
             match original {
@@ -592,7 +591,7 @@ impl Edit<'_> {
                     let new = self.insert(cursor.list, cursor.left, Kind::Format, 1, &bytes);
                     cursor.pass(new, Some(mark));
                 }
-                None => self.put_mark(cursor, &mark.0, &mark.1),
+                None => self.put_mark(cursor, name, value),
             }
         }
     }

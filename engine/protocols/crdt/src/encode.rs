@@ -74,7 +74,7 @@ impl Document {
             match before {
                 0 => writer.run(&run),
                 before => {
-                    let rest = cut(run.kind, run.bytes, before).1;
+                    let (_, rest) = cut(run.kind, run.bytes, before);
                     writer.run(&run.behind(units.id, before, &rest));
                 }
             }

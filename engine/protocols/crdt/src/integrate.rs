@@ -20,7 +20,7 @@ impl Document {
             0 => self.insert(client, run),
             before if before >= run.length || planted!("overlap-skipped") => {}
             before => {
-                let rest = cut(run.kind, run.bytes, before).1;
+                let (_, rest) = cut(run.kind, run.bytes, before);
                 self.insert(client, &run.behind(id, before, &rest));
             }
         }

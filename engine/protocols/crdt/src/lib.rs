@@ -63,6 +63,7 @@ mod wire;
 pub use anchor::Anchor;
 pub use any::Any;
 pub use apply::{ApplyError, authors};
+pub use counts::Counts;
 pub use difference::Changed;
 pub use document::{Document, Order};
 pub use edit::{Edit, EditError, Marks, TypeRef};

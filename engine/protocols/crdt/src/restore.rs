@@ -193,13 +193,8 @@ impl Edit<'_> {
                 earlier.bytes_of(item),
                 clocks.start - item.first.clock,
             );
-            self.insert(
-                list,
-                left,
-                item.kind,
-                length,
-                &cut(item.kind, &rest, length).0,
-            );
+            let (part, _) = cut(item.kind, &rest, length);
+            self.insert(list, left, item.kind, length, &part);
         }
         None
     }

@@ -100,7 +100,7 @@ impl Document {
     fn author_values(&self, map: &str, path: &[Value]) -> Vec<Any> {
         let prefix = prefix(path);
         self.members_from(map, &prefix)
-            .map(|member| member.1)
+            .map(|(_, value)| value)
             .collect()
     }
 
@@ -200,7 +200,7 @@ impl Edit<'_> {
     pub fn count(&mut self, counter: &str, by: i64) -> Result<(), EditError> {
         let name = self.own_member(&[counter.into()]);
         let own: Vec<_> = self.document().members_from(COUNTERS, &name).collect();
-        let own = own.into_iter().map(|member| member.1).collect::<Vec<_>>();
+        let own = own.into_iter().map(|(_, value)| value).collect::<Vec<_>>();
         let sum = sum(&own).saturating_add(by);
         if sum.unsigned_abs() > MAX_EXACT as u64 {
             return Err(EditError::TooMuch);
@@ -246,7 +246,7 @@ impl Edit<'_> {
         let own = self.own_member(path);
         let prefix = prefix(path);
         let known = self.document().members_from(map, &prefix);
-        let known: Vec<_> = known.map(|member| member.0.to_owned()).collect();
+        let known: Vec<_> = known.map(|(name, _)| name.to_owned()).collect();
         for name in known.iter().filter(|name| value.is_none() || **name != own) {
             self.remove_member(map, name);
         }
@@ -262,7 +262,10 @@ impl Edit<'_> {
         let stored = name
             .contains(char::REPLACEMENT_CHARACTER)
             .then(|| members.next());
-        stored.flatten().map_or(name, |member| member.0).to_owned()
+        stored
+            .flatten()
+            .map_or(name, |(stored, _)| stored)
+            .to_owned()
     }
 
     pub(crate) fn write_member(&mut self, map: &str, name: &str, value: &Any) {

@@ -9,9 +9,16 @@ use crate::{
 /// The data needed to undo an edit. Undoing preserves later edits by other authors.
 #[derive(Clone, Debug, Default)]
 pub struct Undo {
-    /// The inserted units: the first ID, and the clock after the last unit.
-    inserted: Option<(Id, u32)>,
+    inserted: Option<Inserted>,
     removed: Vec<Removed>,
+}
+
+/// The consecutive units that an edit inserted.
+#[derive(Clone, Copy, Debug)]
+struct Inserted {
+    first: Id,
+    /// The clock after the last unit.
+    end: u32,
 }
 
 /// A deleted run.
@@ -63,13 +70,16 @@ impl Edit<'_> {
             clock: self.begin,
             ..end
         };
-        let inserted = (first != end).then_some((first, end.clock));
+        let inserted = (first != end).then_some(Inserted {
+            first,
+            end: end.clock,
+        });
         Some((self.finish()?, Undo { inserted, removed }))
     }
 
     /// Undoes an earlier edit. Undoing the undo redoes the edit.
     pub fn undo(&mut self, undo: &Undo) {
-        if let Some((first, end)) = undo.inserted {
+        if let Some(Inserted { first, end }) = undo.inserted {
             let client = self.document.client(first.client);
             let mut clock = first.clock;
             while clock < end {

@@ -10,8 +10,15 @@ pub(crate) struct Units {
     pub id: u64,
     /// The number of known units.
     pub known: u32,
-    /// The first clock and index of each item, sorted and split into chunks so that an insertion moves few entries.
-    chunks: Vec<Vec<(u32, u32)>>,
+    /// The items in clock order, split into chunks so that an insertion moves few entries.
+    chunks: Vec<Vec<Entry>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Entry {
+    /// The clock of the item's first unit.
+    clock: u32,
+    item: u32,
 }
 
 impl Units {
@@ -25,8 +32,8 @@ impl Units {
 
     /// Returns the chunk and offset of the item that holds the unit.
     fn locate(&self, clock: u32) -> (usize, usize) {
-        let chunk = self.chunks.partition_point(|chunk| chunk[0].0 <= clock) - 1;
-        let within = self.chunks[chunk].partition_point(|entry| entry.0 <= clock) - 1;
+        let chunk = self.chunks.partition_point(|chunk| chunk[0].clock <= clock) - 1;
+        let within = self.chunks[chunk].partition_point(|entry| entry.clock <= clock) - 1;
         (chunk, within)
     }
 
@@ -34,26 +41,26 @@ impl Units {
     pub fn find(&self, clock: u32) -> u32 {
         debug_assert!(clock < self.known, "the unit must be known");
         // Fast path: it is usually the last item.
-        if let Some((first, item)) = self.chunks.last().and_then(|chunk| chunk.last())
-            && *first <= clock
+        if let Some(last) = self.chunks.last().and_then(|chunk| chunk.last())
+            && last.clock <= clock
         {
-            return *item;
+            return last.item;
         }
         let (chunk, within) = self.locate(clock);
-        self.chunks[chunk][within].1
+        self.chunks[chunk][within].item
     }
 
     /// Returns the item that holds the last unit.
     pub fn last(&self) -> u32 {
         let last = self.chunks.last().and_then(|chunk| chunk.last());
-        last.map_or(NONE, |entry| entry.1)
+        last.map_or(NONE, |entry| entry.item)
     }
 
     /// Appends an item whose units follow the last known unit.
     pub fn push(&mut self, clock: u32, item: u32) {
         match self.chunks.last_mut() {
-            Some(last) if last.len() < CHUNK_LEN => last.push((clock, item)),
-            _ => self.chunks.push(vec![(clock, item)]),
+            Some(last) if last.len() < CHUNK_LEN => last.push(Entry { clock, item }),
+            _ => self.chunks.push(vec![Entry { clock, item }]),
         }
     }
 
@@ -61,7 +68,7 @@ impl Units {
     pub fn insert(&mut self, clock: u32, item: u32) {
         let (chunk, within) = self.locate(clock);
         let full = &mut self.chunks[chunk];
-        full.insert(within + 1, (clock, item));
+        full.insert(within + 1, Entry { clock, item });
         if full.len() > CHUNK_LEN {
             let rest = full.split_off(CHUNK_LEN / 2);
             self.chunks.insert(chunk + 1, rest);
@@ -71,7 +78,7 @@ impl Units {
     /// Removes an item that was merged into another.
     pub fn remove(&mut self, clock: u32) {
         let (chunk, within) = self.locate(clock);
-        debug_assert_eq!(self.chunks[chunk][within].0, clock);
+        debug_assert_eq!(self.chunks[chunk][within].clock, clock);
         self.chunks[chunk].remove(within);
         if self.chunks[chunk].is_empty() {
             self.chunks.remove(chunk);
@@ -90,6 +97,6 @@ impl Units {
             .get(chunk)
             .map_or(&[][..], |chunk| &chunk[within..]);
         let rest = self.chunks.iter().skip(chunk + 1).flatten();
-        first.iter().chain(rest).map(|entry| entry.1)
+        first.iter().chain(rest).map(|entry| entry.item)
     }
 }

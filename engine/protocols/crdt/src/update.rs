@@ -174,7 +174,7 @@ impl<'a> Update<'a> {
                 if run.clock >= next {
                     writer.run(run);
                 } else if end > next {
-                    let rest = cut(run.kind, run.bytes, next - run.clock).1;
+                    let (_, rest) = cut(run.kind, run.bytes, next - run.clock);
                     writer.run(&run.behind(*client, next - run.clock, &rest));
                 }
                 next = next.max(end);
@@ -497,16 +497,15 @@ impl Writer {
         let number = KINDS.iter().position(|kind| *kind == run.kind);
         let mut info = number.expect("KINDS lists every kind") as u8;
         if !matches!(run.kind, Kind::Gone | Kind::Skip) {
-            let flags = [
-                (run.origin.is_some(), ORIGIN),
-                (run.right_origin.is_some(), RIGHT_ORIGIN),
-                (run.key.is_some(), KEY),
-            ];
-            info |= flags
-                .iter()
-                .filter(|flag| flag.0)
-                .map(|flag| flag.1)
-                .sum::<u8>();
+            if run.origin.is_some() {
+                info |= ORIGIN;
+            }
+            if run.right_origin.is_some() {
+                info |= RIGHT_ORIGIN;
+            }
+            if run.key.is_some() {
+                info |= KEY;
+            }
             head.push(info);
             for id in [run.origin, run.right_origin].into_iter().flatten() {
                 put_number(&mut head, id.client);

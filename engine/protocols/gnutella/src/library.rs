@@ -52,12 +52,14 @@ fn partition_near(sorted: &[u32], guess: usize, is_before: impl Fn(u32) -> bool)
     let mut end = guess;
     let mut step = 8;
     while start > 0 && !is_before(sorted[start - 1]) {
-        (start, end, step) = (start.saturating_sub(step), start, step * 4);
+        end = start;
+        start = start.saturating_sub(step);
+        step *= 4;
     }
     while end < sorted.len() && is_before(sorted[end]) {
         start = end;
         end = sorted.len().min(end + step);
-        step = step * 4;
+        step *= 4;
     }
     start + sorted[start..end].partition_point(|posting| is_before(*posting))
 }

@@ -174,8 +174,11 @@ impl Outbox {
         let start = self.bytes.len();
         write(&mut self.bytes);
         let end = self.bytes.len();
+        if start == end {
+            return 0;
+        }
+
         match self.actions.last_mut() {
-            _ if start == end => {}
             Some(Action::Send { link: last, range }) if *last == link && range.end == start => {
                 range.end = end
             }

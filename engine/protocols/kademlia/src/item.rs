@@ -75,11 +75,14 @@ pub fn write_signed(out: &mut Vec<u8>, salt: &[u8], sequence: i64, value: Raw<'_
 
 /// Checks that a value is canonical bencode of at most [`VALUE_LIMIT_BYTES`].
 pub fn check_value(value: Raw<'_>) -> Result<(), ItemError> {
-    match value.bytes().len() {
-        length if length > VALUE_LIMIT_BYTES => Err(ItemError::ValueTooLong(length)),
-        _ if !value.is_canonical() => Err(ItemError::NotCanonical),
-        _ => Ok(()),
+    let length = value.bytes().len();
+    if length > VALUE_LIMIT_BYTES {
+        return Err(ItemError::ValueTooLong(length));
     }
+    if !value.is_canonical() {
+        return Err(ItemError::NotCanonical);
+    }
+    Ok(())
 }
 
 /// A mutable item.

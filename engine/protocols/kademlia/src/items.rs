@@ -306,8 +306,11 @@ impl Stored {
         if !put.cas.is_none_or(is_expected) {
             return Err(ErrorCode::CasMismatch);
         }
+        if planted!("last-put-wins") {
+            return Ok(Effect::Replace);
+        }
+
         match put.sequence.cmp(&signed.sequence) {
-            _ if planted!("last-put-wins") => Ok(Effect::Replace),
             std::cmp::Ordering::Greater => Ok(Effect::Replace),
             std::cmp::Ordering::Equal if is_same_value => Ok(Effect::Refresh),
             // For two values with the same sequence number, the first wins. Otherwise the result would depend on

@@ -157,10 +157,10 @@ impl Limiter {
         let burst = limits.query_burst;
         let source = Source::of(ip);
         let found = |sources: &[(Source, SourceState)]| {
-            sources.binary_search_by_key(&source, |seen| seen.0)
+            sources.binary_search_by_key(&source, |(known, _)| *known)
         };
         if let Ok(index) = found(&self.sources) {
-            let seen = &mut self.sources[index].1;
+            let (_, seen) = &mut self.sources[index];
             let Some(mut bucket) = seen.bucket(now) else {
                 return false;
             };

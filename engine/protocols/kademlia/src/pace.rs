@@ -103,10 +103,10 @@ impl<A: Endpoint> Pacer<A> {
 
     /// Records whether `from` runs the same client and version.
     pub fn meet(&mut self, from: A, is_same_client: bool) {
-        match is_same_client {
-            true if self.same_client.len() < MAX_KNOWN => drop(self.same_client.insert(from)),
-            true => {}
-            false => drop(self.same_client.remove(&from)),
+        if !is_same_client {
+            self.same_client.remove(&from);
+        } else if self.same_client.len() < MAX_KNOWN {
+            self.same_client.insert(from);
         }
     }
 

@@ -5,7 +5,7 @@ use crate::{
     config::Config,
     krpc::Endpoint,
     output::LookupId,
-    table::{RoundTrips, SOFT_TIMEOUT_RANGE},
+    table::{MAX_SOFT_TIMEOUT, RoundTrips},
     time::{MILLISECOND, Nanos, SECOND},
 };
 use holdfast_planted::planted;
@@ -16,9 +16,12 @@ pub const MAX_UNDER_WAY: usize = 4_096;
 const INITIAL_TIMEOUT: Nanos = SECOND;
 /// The multiple of the soft timeout for which a slow node can delay the end of a lookup.
 const GRACE: Nanos = 2;
-/// The multiple of the soft timeout within which a response is still accepted, and the bounds on that time.
+/// The multiple of the soft timeout within which a response is still accepted.
 const LATE: Nanos = 4;
-const LATE_BOUNDS: (Nanos, Nanos) = (1_500 * MILLISECOND, 8 * SECOND);
+/// The minimum time within which a response is accepted.
+const MIN_LATE: Nanos = 1_500 * MILLISECOND;
+/// The maximum time within which a response is accepted.
+const MAX_LATE: Nanos = 8 * SECOND;
 
 /// The purpose of a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,7 +125,7 @@ impl<A: Endpoint> Rpcs<A> {
             .soft_timeout(deviations)
             .or(self.trips.soft_timeout(deviations));
         let soft_timeout = if planted!("fixed-timeout") {
-            SOFT_TIMEOUT_RANGE.1
+            MAX_SOFT_TIMEOUT
         } else {
             soft_timeout.unwrap_or(INITIAL_TIMEOUT)
         };
@@ -175,7 +178,7 @@ impl<A: Endpoint> Rpcs<A> {
         let (overdue, after) = match rpc.overdue {
             None => (Overdue::Slow, rpc.soft_timeout * GRACE),
             Some(Overdue::Slow) => {
-                let last = (rpc.soft_timeout * LATE).clamp(LATE_BOUNDS.0, LATE_BOUNDS.1);
+                let last = (rpc.soft_timeout * LATE).clamp(MIN_LATE, MAX_LATE);
                 (Overdue::Late, last.max(rpc.soft_timeout * GRACE + 1))
             }
             Some(_) => return Some((self.rpcs.swap_remove(index), Overdue::Lost)),

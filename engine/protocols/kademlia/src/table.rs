@@ -24,8 +24,10 @@ pub const BAD_AFTER: u8 = 2;
 const GROWS_BY: usize = 8;
 /// The maximum size of a table's replacement cache.
 pub const MAX_REPLACEMENTS: usize = 64;
-/// The minimum and maximum soft timeout, after which another node is queried, in nanoseconds.
-pub const SOFT_TIMEOUT_RANGE: (Nanos, Nanos) = (50_000_000, 2 * SECOND);
+/// The minimum soft timeout, after which another node is queried.
+pub const MIN_SOFT_TIMEOUT: Nanos = 50_000_000;
+/// The maximum soft timeout.
+pub const MAX_SOFT_TIMEOUT: Nanos = 2 * SECOND;
 
 /// A compact timestamp for contacts, with a resolution of about a quarter of a second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -74,7 +76,7 @@ impl RoundTrips {
         }
         let millis =
             u64::from(self.mean) / 8 + u64::from(self.deviation) * u64::from(deviations) / 4;
-        Some((millis * 1_000_000).clamp(SOFT_TIMEOUT_RANGE.0, SOFT_TIMEOUT_RANGE.1))
+        Some((millis * 1_000_000).clamp(MIN_SOFT_TIMEOUT, MAX_SOFT_TIMEOUT))
     }
 
     /// Returns the mean, or `None` if there are no samples.

@@ -62,50 +62,55 @@ impl Config {
         }
     }
 
-    pub(crate) fn check(&self) -> Result<(), ConfigError> {
+    pub(crate) fn validate(&self) -> Result<(), ConfigError> {
         let membership = &self.membership;
         let ids = || membership.voters.iter().chain(&membership.learners);
         if self.id == 0 || ids().any(|id| *id == 0) {
             return Err(ConfigError::ZeroId);
         }
         let ascending = |ids: &[NodeId]| ids.windows(2).all(|pair| pair[0] < pair[1]);
-        let checks = [
-            (
-                ascending(&membership.voters) && ascending(&membership.learners),
+        if !ascending(&membership.voters) || !ascending(&membership.learners) {
+            return Err(ConfigError::Invalid(
                 "voters and learners must be in ascending order, without duplicates",
-            ),
-            (
-                !membership
-                    .voters
-                    .iter()
-                    .any(|id| membership.learners.contains(id)),
-                "a node cannot be both a voter and a learner",
-            ),
-            (
-                self.heartbeat_interval > 0,
-                "the heartbeat interval must not be zero",
-            ),
-            (
-                self.election_timeout > self.heartbeat_interval,
-                "the election timeout must be longer than the heartbeat interval",
-            ),
-            (
-                self.max_inflight_messages > 0,
-                "max_inflight_messages must be at least 1",
-            ),
-            (
-                !self.lease_reads || self.check_quorum,
-                "lease reads require check_quorum, which stops followers from voting during a lease",
-            ),
-            (
-                self.max_clock_drift_ppm < 1_000_000,
-                "max_clock_drift_ppm must be less than 1000000",
-            ),
-        ];
-        match checks.into_iter().find(|(holds, _)| !holds) {
-            Some((_, reason)) => Err(ConfigError::Invalid(reason)),
-            None => Ok(()),
+            ));
         }
+        if membership
+            .voters
+            .iter()
+            .any(|id| membership.learners.contains(id))
+        {
+            return Err(ConfigError::Invalid(
+                "a node cannot be both a voter and a learner",
+            ));
+        }
+
+        if self.heartbeat_interval == 0 {
+            return Err(ConfigError::Invalid(
+                "the heartbeat interval must not be zero",
+            ));
+        }
+        if self.election_timeout <= self.heartbeat_interval {
+            return Err(ConfigError::Invalid(
+                "the election timeout must be longer than the heartbeat interval",
+            ));
+        }
+        if self.max_inflight_messages == 0 {
+            return Err(ConfigError::Invalid(
+                "max_inflight_messages must be at least 1",
+            ));
+        }
+
+        if self.lease_reads && !self.check_quorum {
+            return Err(ConfigError::Invalid(
+                "lease reads require check_quorum, which stops followers from voting during a lease",
+            ));
+        }
+        if self.max_clock_drift_ppm >= 1_000_000 {
+            return Err(ConfigError::Invalid(
+                "max_clock_drift_ppm must be less than 1000000",
+            ));
+        }
+        Ok(())
     }
 }
 

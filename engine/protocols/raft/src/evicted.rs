@@ -1,6 +1,6 @@
 //! Entries that a leader has removed from memory, but that a lagging follower can still get from the host's storage.
 
-use crate::{Entry, Index, NodeId, Term};
+use crate::{Entry, Index, NodeId, Term, log::EntryId};
 use std::collections::VecDeque;
 
 /// A request to read evicted entries. See [`Raft::poll_log_read`](crate::Raft::poll_log_read).
@@ -19,8 +19,8 @@ pub struct LogRead {
 /// The terms and sizes of the evicted entries. They are committed, and end where the log in memory begins.
 #[derive(Clone, Debug)]
 pub(crate) struct Evicted {
-    /// Index and term of the entry before the first one.
-    base: (Index, Term),
+    /// The entry before the first one.
+    base: EntryId,
     runs: VecDeque<Run>,
 }
 
@@ -34,7 +34,7 @@ struct Run {
 
 impl Evicted {
     /// Creates an empty range that follows this entry.
-    pub fn after(base: (Index, Term)) -> Evicted {
+    pub fn after(base: EntryId) -> Evicted {
         Evicted {
             base,
             runs: VecDeque::new(),
@@ -42,7 +42,7 @@ impl Evicted {
     }
 
     pub fn first_index(&self) -> Index {
-        self.base.0 + 1
+        self.base.index + 1
     }
 
     pub fn bytes(&self) -> u64 {
@@ -51,8 +51,8 @@ impl Evicted {
 
     /// Returns the term of an evicted entry, or of the entry before the first one.
     pub fn term_at(&self, index: Index) -> Option<Term> {
-        if index <= self.base.0 {
-            return (index == self.base.0).then_some(self.base.1);
+        if index <= self.base.index {
+            return (index == self.base.index).then_some(self.base.term);
         }
         let at = self.runs.partition_point(|run| run.last < index);
         self.runs.get(at).map(|run| run.term)
@@ -82,7 +82,10 @@ impl Evicted {
     /// Forgets the runs that end at or before `index`.
     pub fn release(&mut self, index: Index) {
         while let Some(run) = self.runs.pop_front_if(|run| run.last <= index) {
-            self.base = (run.last, run.term);
+            self.base = EntryId {
+                index: run.last,
+                term: run.term,
+            };
         }
     }
 }

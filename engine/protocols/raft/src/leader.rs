@@ -2,7 +2,7 @@
 
 use crate::{
     Body, Entry, Event, GroupChange, Index, LogRead, Message, Nanos, NodeId, Output, Progress,
-    Raft, ReadError, Role, SnapshotMeta, Term, log::RaftLog, progress::Mode, quorum, reads::Read,
+    Raft, ReadError, Role, SnapshotMeta, Term, progress::Mode, quorum, reads::Read,
 };
 use holdfast_planted::planted;
 
@@ -19,11 +19,14 @@ impl Raft {
             }
         }
         // Abort a leadership transfer that has not completed within an election timeout.
-        if self.transfer_until().is_some_and(|until| now >= until) {
-            self.set_transfer(None);
+        if self
+            .transfer
+            .is_some_and(|transfer| now >= transfer.deadline)
+        {
+            self.transfer = None;
             self.auto_leave(now);
         }
-        if now >= *self.next_heartbeat() {
+        if now >= self.next_heartbeat {
             self.broadcast_heartbeat(now);
         }
     }
@@ -40,7 +43,7 @@ impl Raft {
         for progress in &mut self.progress {
             let node = progress.id;
             let is_silent = !progress.has_new_ack() && progress.id != own;
-            progress.checked = (progress.round, progress.matched);
+            progress.mark_checked();
             progress.is_receiving = false;
             if std::mem::replace(&mut progress.is_silent, is_silent) != is_silent {
                 events.push(if is_silent {
@@ -313,7 +316,7 @@ impl Raft {
         // The follower's terms up to `hint_index` are at most `hint_term`, so entries here with a higher term cannot
         // match. Skipping them saves a probe for each.
         let hint = if hint_term > 0 {
-            find_hint(&self.log, hint_index, hint_term)
+            self.log.find_conflict_by_term(hint_index, hint_term).index
         } else {
             hint_index
         };
@@ -379,7 +382,7 @@ impl Raft {
     // ---- Heartbeats and reads ----
 
     pub(crate) fn broadcast_heartbeat(&mut self, now: Nanos) {
-        *self.next_heartbeat() = now.saturating_add(self.config.heartbeat_interval);
+        self.next_heartbeat = now.saturating_add(self.config.heartbeat_interval);
         let round = self.reads.begin_round(now);
         let is_quiesce = self.can_quiesce(now);
         self.record_quiesce_round(round, is_quiesce);
@@ -528,8 +531,8 @@ impl Raft {
         if to == self.config.id || self.progress[at].is_learner || self.transferee() == Some(to) {
             return;
         }
-        let until = now.saturating_add(self.config.election_timeout);
-        self.set_transfer(Some((to, until)));
+        let deadline = now.saturating_add(self.config.election_timeout);
+        self.transfer = Some(Transfer { to, deadline });
         self.push(Output::Event(Event::Transfer { to }));
         if self.progress[at].matched == self.log.last_index() {
             self.send_timeout_now(to);
@@ -547,8 +550,12 @@ impl Raft {
     }
 }
 
-fn find_hint(log: &RaftLog, index: Index, term: u64) -> Index {
-    log.find_conflict_by_term(index, term).0
+/// A leadership transfer in progress.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Transfer {
+    pub to: NodeId,
+    /// The time at which the transfer is aborted.
+    pub deadline: Nanos,
 }
 
 /// Whether to send an append message that has no entries.

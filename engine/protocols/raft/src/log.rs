@@ -1,6 +1,31 @@
 use crate::{Entry, Index, SnapshotMeta, Term, evicted::Evicted};
 use std::collections::VecDeque;
 
+/// The index and term of an entry. Together they identify it in every log (section 5.3).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct EntryId {
+    pub index: Index,
+    pub term: Term,
+}
+
+impl From<&Entry> for EntryId {
+    fn from(entry: &Entry) -> Self {
+        EntryId {
+            index: entry.index,
+            term: entry.term,
+        }
+    }
+}
+
+impl From<&SnapshotMeta> for EntryId {
+    fn from(snapshot: &SnapshotMeta) -> Self {
+        EntryId {
+            index: snapshot.index,
+            term: snapshot.term,
+        }
+    }
+}
+
 /// The in-memory log: all entries since the last compaction, and the durable, commit and applied indexes.
 ///
 /// ```text
@@ -9,8 +34,8 @@ use std::collections::VecDeque;
 /// ```
 #[derive(Clone, Debug)]
 pub(crate) struct RaftLog {
-    /// Index and term of the entry before the first one in memory.
-    base: (Index, Term),
+    /// The entry before the first one in memory.
+    base: EntryId,
     entries: VecDeque<Entry>,
     /// Payload bytes of `entries`.
     bytes: u64,
@@ -31,23 +56,24 @@ pub(crate) struct RaftLog {
 
 impl RaftLog {
     pub fn new(snapshot: SnapshotMeta, entries: Vec<Entry>, commit: Index, applied: Index) -> Self {
-        let base = match entries.first() {
-            Some(first) if first.index <= snapshot.index => (snapshot.index, snapshot.term),
-            Some(first) => {
-                assert_eq!(
-                    first.index,
-                    snapshot.index + 1,
-                    "the log must continue from the snapshot without a gap"
-                );
-                (snapshot.index, snapshot.term)
-            }
-            None => (snapshot.index, snapshot.term),
-        };
-        let entries: VecDeque<Entry> = entries.into_iter().filter(|e| e.index > base.0).collect();
-        let last = entries.back().map_or(base.0, |e| e.index);
+        let base = EntryId::from(&snapshot);
+        if let Some(first) = entries.first() {
+            assert!(
+                first.index <= base.index + 1,
+                "the log must continue from the snapshot without a gap: {} follows {}",
+                first.index,
+                base.index
+            );
+        }
+
+        let entries: VecDeque<Entry> = entries
+            .into_iter()
+            .filter(|e| e.index > base.index)
+            .collect();
+        let last = entries.back().map_or(base.index, |e| e.index);
         // The stored commit index is only a lower bound. Whatever is in the snapshot or applied was committed too.
-        let commit = commit.clamp(base.0, last);
-        assert!(applied >= base.0 && applied <= last);
+        let commit = commit.clamp(base.index, last);
+        assert!(applied >= base.index && applied <= last);
         RaftLog {
             base,
             bytes: bytes_of(&entries),
@@ -64,15 +90,15 @@ impl RaftLog {
     }
 
     pub fn first_index(&self) -> Index {
-        self.base.0 + 1
+        self.base.index + 1
     }
 
     pub fn last_index(&self) -> Index {
-        self.base.0 + self.entries.len() as Index
+        self.base.index + self.entries.len() as Index
     }
 
     pub fn last_term(&self) -> Term {
-        self.entries.back().map_or(self.base.1, |e| e.term)
+        self.entries.back().map_or(self.base.term, |e| e.term)
     }
 
     /// Returns the total payload bytes of the entries in memory.
@@ -84,24 +110,24 @@ impl RaftLog {
     /// if all entries up to `to` fit.
     pub fn within(&self, to: Index, bytes: u64) -> Index {
         let mut left = bytes;
-        let count = self.range(self.first_index(), to).rev();
-        let count = count.take_while(|entry| {
-            let rest = left.checked_sub(entry.payload.len() as u64);
-            left = rest.unwrap_or(0);
-            rest.is_some()
-        });
-        match to - count.count() as Index {
-            all if all <= self.base.0 => 0,
-            first => first,
+        let mut lowest = to;
+        for entry in self.range(self.first_index(), to).rev() {
+            let Some(rest) = left.checked_sub(entry.payload.len() as u64) else {
+                break;
+            };
+            left = rest;
+            lowest -= 1;
         }
+
+        if lowest <= self.base.index { 0 } else { lowest }
     }
 
     /// Returns the term at `index`, or `None` outside `base..=last`.
     pub fn term_at(&self, index: Index) -> Option<Term> {
-        if index == self.base.0 {
-            return Some(self.base.1);
+        if index == self.base.index {
+            return Some(self.base.term);
         }
-        let at = index.checked_sub(self.base.0 + 1)?;
+        let at = index.checked_sub(self.base.index + 1)?;
         self.entries.get(at as usize).map(|e| e.term)
     }
 
@@ -172,17 +198,16 @@ impl RaftLog {
         self.entries.extend(entries);
     }
 
-    /// Returns the largest index at or below `index` whose term is at most `term` (etcd's findConflictByTerm).
-    pub fn find_conflict_by_term(&self, index: Index, term: Term) -> (Index, Term) {
-        let mut index = index;
-        while index > self.base.0 {
-            match self.term_at(index) {
-                Some(ours) if ours <= term => return (index, ours),
-                None => return (index, 0),
-                Some(_) => index -= 1,
-            }
+    /// Returns the last entry at or below `index` whose term is at most `term` (etcd's findConflictByTerm). If its term
+    /// is unknown, it is given as 0.
+    pub fn find_conflict_by_term(&self, mut index: Index, term: Term) -> EntryId {
+        while index > self.base.index && self.term_at(index).is_some_and(|ours| ours > term) {
+            index -= 1;
         }
-        (index, self.term_at(index).unwrap_or(0))
+        EntryId {
+            index,
+            term: self.term_at(index).unwrap_or(0),
+        }
     }
 
     pub fn compact(&mut self, to: Index) {
@@ -193,13 +218,13 @@ impl RaftLog {
     pub fn evict(&mut self, to: Index) {
         // A follower that needs a removed entry gets the snapshot instead, so the snapshot must cover it.
         let to = to.min(self.snapshot.index).min(self.applied);
-        if to <= self.base.0 {
+        if to <= self.base.index {
             return;
         }
         let term = self.term_at(to).expect("the entry is in memory");
-        let dropped = self.entries.drain(..(to - self.base.0) as usize);
+        let dropped = self.entries.drain(..(to - self.base.index) as usize);
         self.bytes -= self.evicted.extend(dropped);
-        self.base = (to, term);
+        self.base = EntryId { index: to, term };
     }
 
     pub fn restore(&mut self, meta: SnapshotMeta) {
@@ -207,7 +232,7 @@ impl RaftLog {
             meta.index > self.commit,
             "a snapshot must advance the commit index"
         );
-        self.base = (meta.index, meta.term);
+        self.base = EntryId::from(&meta);
         self.evicted = Evicted::after(self.base);
         self.entries.clear();
         self.bytes = 0;

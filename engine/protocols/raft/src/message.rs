@@ -58,9 +58,9 @@ pub struct SnapshotMeta {
     pub joint: Option<Arc<Joint>>,
 }
 
-/// The serialized form of [`SnapshotMeta`]. Unless the configuration is joint, it is byte-compatible with versions that
-/// do not support membership changes. For a joint configuration, `learners` is followed by: a zero (never a valid node
-/// id), 2 if `auto_leave` is set or 1 if not, the number of outgoing voters, the outgoing voters, and `learners_next`.
+/// The serialized form of [`SnapshotMeta`]. For a joint configuration, `learners` is followed by: a zero (never a valid
+/// node id), 2 if `auto_leave` is set or 1 if not, the number of outgoing voters, the outgoing voters, and
+/// `learners_next`.
 #[derive(Clone, Serialize, Deserialize)]
 struct WrittenMeta {
     index: Index,

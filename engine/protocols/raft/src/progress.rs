@@ -15,10 +15,18 @@ pub enum Mode {
 /// Minimum size of the in-flight window, unless the configured maximum is smaller.
 const MIN_WINDOW: usize = 8;
 
-/// The appends in flight to one follower, each with its last index and payload size.
+/// An unacknowledged append.
+#[derive(Clone, Copy, Debug)]
+struct Inflight {
+    last: Index,
+    /// The size of its payloads.
+    bytes: u64,
+}
+
+/// The appends in flight to one follower.
 #[derive(Clone, Debug)]
 struct Inflights {
-    sent: VecDeque<(Index, u64)>,
+    sent: VecDeque<Inflight>,
     bytes: u64,
     /// The number of appends allowed in flight. It is halved on a rejection and grows by one with each acknowledged
     /// append.
@@ -34,8 +42,8 @@ impl Inflights {
     }
 
     fn free_to(&mut self, index: Index) {
-        while let Some((_, bytes)) = self.sent.pop_front_if(|(last, _)| *last <= index) {
-            self.bytes -= bytes;
+        while let Some(append) = self.sent.pop_front_if(|append| append.last <= index) {
+            self.bytes -= append.bytes;
             self.window = (self.window + 1).min(self.max_messages);
         }
     }
@@ -60,8 +68,10 @@ pub struct Progress {
     pub(crate) active: bool,
     /// Whether the replica has received part of a large message since the last quorum check.
     pub(crate) is_receiving: bool,
-    /// The acknowledged heartbeat round and match index as of the last quorum check.
-    pub(crate) checked: (u64, Index),
+    /// `round` as of the last quorum check.
+    checked_round: u64,
+    /// `matched` as of the last quorum check.
+    checked_match: Index,
     /// Whether the replica has already been reported as unresponsive.
     pub(crate) is_silent: bool,
     /// Whether the host is reading evicted entries for the replica.
@@ -100,7 +110,8 @@ impl Progress {
             paused: false,
             active: false,
             is_receiving: false,
-            checked: (0, 0),
+            checked_round: 0,
+            checked_match: 0,
             is_silent: false,
             is_reading: false,
             sent_commit: 0,
@@ -181,7 +192,13 @@ impl Progress {
     /// Returns whether the replica has acknowledged anything new since the last quorum check. Any other response may
     /// have been delayed, and does not prove that the replica still receives this leader's messages.
     pub(crate) fn has_new_ack(&self) -> bool {
-        self.is_receiving || (self.round, self.matched) != self.checked
+        self.is_receiving || self.round != self.checked_round || self.matched != self.checked_match
+    }
+
+    /// Records the acknowledgements that a quorum check has seen.
+    pub(crate) fn mark_checked(&mut self) {
+        self.checked_round = self.round;
+        self.checked_match = self.matched;
     }
 
     /// Resets the progress of a replica that has lost its log.
@@ -194,7 +211,8 @@ impl Progress {
         self.sent_commit = 0;
         self.round = 0;
         // Otherwise the reset itself would count as a response at the next quorum check.
-        self.checked = (0, 0);
+        self.checked_round = 0;
+        self.checked_match = 0;
         self.inflights.clear();
     }
 
@@ -232,7 +250,8 @@ impl Progress {
                 // `next` advances before the acknowledgement, which is what pipelines appends (dissertation, 10.2.2).
                 if entries > 0 {
                     self.next += entries as Index;
-                    self.inflights.sent.push_back((self.next - 1, bytes));
+                    let last = self.next - 1;
+                    self.inflights.sent.push_back(Inflight { last, bytes });
                     self.inflights.bytes += bytes;
                 }
                 self.paused = self.inflights.is_full();
@@ -318,7 +337,7 @@ mod tests {
     fn a_replica_that_has_lost_its_log_does_not_count_as_responding() {
         let mut progress = Progress::new(2, false, 1, 8, 0);
         progress.acknowledge(5);
-        progress.checked = (progress.round, progress.matched);
+        progress.mark_checked();
 
         progress.reset_for_empty_log(6);
         assert!(!progress.has_new_ack());

@@ -20,12 +20,24 @@ pub(crate) struct Reads {
     round: u64,
     /// The last round that a quorum acknowledged.
     confirmed: u64,
-    /// The send time of each unconfirmed round.
-    sent: VecDeque<(u64, Nanos)>,
+    /// The unconfirmed rounds.
+    sent: VecDeque<SentRound>,
     lease_start: Option<Nanos>,
     lease_void: bool,
-    /// The pending reads, each with the round that must confirm it.
-    waiting: VecDeque<(u64, Read)>,
+    waiting: VecDeque<WaitingRead>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct SentRound {
+    round: u64,
+    at: Nanos,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct WaitingRead {
+    /// The round that must confirm the read.
+    round: u64,
+    read: Read,
 }
 
 impl Reads {
@@ -42,7 +54,10 @@ impl Reads {
         if self.sent.len() == MAX_ROUNDS {
             self.sent.pop_front();
         }
-        self.sent.push_back((self.round, now));
+        self.sent.push_back(SentRound {
+            round: self.round,
+            at: now,
+        });
         self.round
     }
 
@@ -50,23 +65,24 @@ impl Reads {
     pub fn add(&mut self, read: Read) -> bool {
         let idle = self.waiting.is_empty();
         // A round in flight was sent before this read began, so only the next round can confirm it.
-        self.waiting.push_back((self.round + 1, read));
+        let round = self.round + 1;
+        self.waiting.push_back(WaitingRead { round, read });
         idle
     }
 
     /// Makes all reads wait for the first read's round. Used only by a planted bug.
     pub fn join_first_round(&mut self) {
-        let first = self.waiting.front().map_or(0, |(round, _)| *round);
-        self.waiting
-            .iter_mut()
-            .for_each(|(round, _)| *round = first);
+        let first = self.waiting.front().map_or(0, |waiting| waiting.round);
+        for waiting in &mut self.waiting {
+            waiting.round = first;
+        }
     }
 
     /// Returns whether the oldest pending read is waiting for a round that has not been started.
     pub fn wants_round(&self) -> bool {
         self.waiting
             .front()
-            .is_some_and(|(round, _)| *round > self.round)
+            .is_some_and(|waiting| waiting.round > self.round)
     }
 
     /// Records that a quorum has acknowledged `round`.
@@ -76,22 +92,22 @@ impl Reads {
             return;
         }
         self.confirmed = round;
-        while let Some((sent, at)) = self.sent.pop_front_if(|(sent, _)| *sent <= round) {
+        while let Some(sent) = self.sent.pop_front_if(|sent| sent.round <= round) {
             // The lease starts when the round was sent, because no voter's promise can have begun earlier. Only this
             // round is known to have reached a quorum.
-            if sent == round {
-                self.lease_start = Some(at);
+            if sent.round == round {
+                self.lease_start = Some(sent.at);
             }
         }
     }
 
     pub fn take_confirmed(&mut self) -> Vec<Read> {
         let mut ready = Vec::new();
-        while let Some((_, read)) = self
+        while let Some(waiting) = self
             .waiting
-            .pop_front_if(|(round, _)| *round <= self.confirmed)
+            .pop_front_if(|waiting| waiting.round <= self.confirmed)
         {
-            ready.push(read);
+            ready.push(waiting.read);
         }
         ready
     }

@@ -20,8 +20,10 @@ use std::{
 
 /// Maximum size of the secret key file.
 const MAX_SECRET_BYTES: u64 = 1 << 10;
-/// Initial and maximum backoff after an unsuccessful lookup.
-const LOOK_AGAIN: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(15));
+/// Initial backoff after an unsuccessful lookup.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(500);
+/// Maximum backoff after an unsuccessful lookup.
+const MAX_BACKOFF: Duration = Duration::from_secs(15);
 
 /// An error from discovering the members to join.
 #[derive(Debug, thiserror::Error)]
@@ -143,11 +145,15 @@ pub async fn find_members(
         seen: saved.as_ref().map(SignedRoster::sequence),
     };
     let known = saved.and_then(|saved| validator.validate(&saved).ok());
-    let peers = match known {
-        Some(peers) if validator.has_data => peers,
+    let peers = if let Some(peers) = known
+        && validator.has_data
+    {
+        peers
+    } else if members.is_some_and(|members| members == [config.base.node.id]) {
         // The cluster was bootstrapped as a single node: the replicated log has the addresses of later members.
-        _ if members.is_some_and(|members| members == [config.base.node.id]) => return Ok(None),
-        _ => find(host, config, &name, &validator).await?,
+        return Ok(None);
+    } else {
+        find(host, config, &name, &validator).await?
     };
     tracing::info!(members = ?peers, "members found through the DHT");
     Ok(Some(peers))
@@ -231,7 +237,7 @@ async fn poll_members(
     validator: &RosterValidator,
     last: &mut ResolveError,
 ) -> BTreeMap<u64, String> {
-    let mut pause = LOOK_AGAIN.0;
+    let mut pause = INITIAL_BACKOFF;
     loop {
         let found = look(dht, name).await.map_err(ResolveError::Look);
         match found.and_then(|found| validator.validate(&found)) {
@@ -248,7 +254,7 @@ async fn poll_members(
             }
         }
         host.sleep(pause).await;
-        pause = (pause * 2).min(LOOK_AGAIN.1);
+        pause = (pause * 2).min(MAX_BACKOFF);
     }
 }
 
@@ -273,17 +279,17 @@ impl RosterValidator {
     }
 
     fn members_of(&self, roster: &Roster) -> Result<BTreeMap<u64, String>, ResolveError> {
-        let listed = || roster.members().keys().copied().collect();
-        match self.has_data {
-            _ if !roster.members().contains_key(&self.node) => {
-                let found = listed();
-                let node = self.node;
-                return Err(ResolveError::NotListed { found, node });
-            }
-            // An existing single-node cluster may continue, but discovery never creates one.
-            false if roster.members().len() == 1 => return Err(ResolveError::Alone),
-            _ => {}
+        if !roster.members().contains_key(&self.node) {
+            return Err(ResolveError::NotListed {
+                found: roster.members().keys().copied().collect(),
+                node: self.node,
+            });
         }
+        // An existing single-node cluster may continue, but discovery never creates one.
+        if !self.has_data && roster.members().len() == 1 {
+            return Err(ResolveError::Alone);
+        }
+
         let address = |(&member, addresses): (&u64, &Addresses)| {
             let peer = addresses.peer.clone();
             Ok((member, peer.ok_or(ResolveError::NoAddress { member })?))

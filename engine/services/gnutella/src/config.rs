@@ -11,8 +11,10 @@ use std::{
     time::Duration,
 };
 
-/// Maximum number of connections other than links, in total and per address.
-pub(crate) const MAX_CALLERS: (usize, usize) = (512, 32);
+/// Maximum number of connections other than links.
+pub(crate) const MAX_CALLERS: usize = 512;
+/// Maximum number of such connections from one address.
+pub(crate) const MAX_CALLERS_PER_ADDRESS: usize = 32;
 
 /// Maximum number of peers that can be configured, or added at runtime.
 pub(crate) const MAX_PEERS: usize = 64;
@@ -125,7 +127,7 @@ impl GnutellaSection {
     /// Returns the maximum number of sockets that the service needs, or 0 if it is disabled.
     pub fn sockets_needed(&self) -> usize {
         self.listen
-            .map_or(0, |_| self.leaves + MAX_ULTRAPEERS + MAX_CALLERS.0)
+            .map_or(0, |_| self.leaves + MAX_ULTRAPEERS + MAX_CALLERS)
     }
 
     /// Validates the section.

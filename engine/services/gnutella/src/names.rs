@@ -31,26 +31,3 @@ pub fn file_name(remote: &str) -> Option<String> {
     let stem = &name[..name.floor_char_boundary(MAX_NAME_BYTES - extension.len())];
     Some(format!("{stem}{extension}"))
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn remote_file_names_are_sanitized_against_path_traversal() {
-        for (remote, expected) in [
-            ("song.ogg", Some("song.ogg")),
-            ("../../etc/passwd", Some("passwd")),
-            ("..\\..\\boot.ini", Some("boot.ini")),
-            (" .bashrc", Some("bashrc")),
-            ("-rf", Some("rf")),
-            ("a\u{1b}[2J\0", Some("a_[2J_")),
-            ("..", None),
-            ("a/", None),
-        ] {
-            assert_eq!(file_name(remote).as_deref(), expected, "{remote}");
-        }
-        let long = file_name(&format!("{}.ogg", "ü".repeat(300))).expect("a name");
-        assert!(long.len() <= MAX_NAME_BYTES && long.ends_with("ü.ogg"));
-    }
-}

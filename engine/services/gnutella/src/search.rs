@@ -156,7 +156,8 @@ impl Searches {
             .iter_mut()
             .filter(|search| search.id == id)
             .for_each(|search| {
-                (search.is_over, search.is_unserved) = (true, ending == Ending::Unserved)
+                search.is_over = true;
+                search.is_unserved = ending == Ending::Unserved;
             });
         self.changed.notify_waiters();
     }
@@ -246,36 +247,5 @@ impl Gnutella {
                 .transpose()
         };
         until(&searches.changed, ended).await
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_magnet_link_gives_hash_and_name() {
-        let hash = Sha1([7; 20]);
-        let link = format!(
-            "magnet:?xt.1=urn:btih:{}&xt.2=urn%3Asha1%3A{hash}&dn=quiet+river%2B.ogg&xl=9",
-            "0".repeat(40)
-        );
-        assert_eq!(
-            link.parse(),
-            Ok(Magnet {
-                hash,
-                name: Some("quiet river+.ogg".to_owned())
-            })
-        );
-        assert_eq!(
-            format!("MAGNET:?xl=9&amp;XT=URN:SHA1:{hash}").parse(),
-            Ok(Magnet { hash, name: None })
-        );
-        assert_eq!(hash.urn().parse(), Ok(Magnet { hash, name: None }));
-        assert!(
-            format!("magnet:?xt=urn:btih:{}", "0".repeat(40))
-                .parse::<Magnet>()
-                .is_err()
-        );
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     BlobStore, Error, GnutellaSection, Settings, StartError,
-    config::MAX_CALLERS,
+    config::{MAX_CALLERS, MAX_CALLERS_PER_ADDRESS},
     connection_limits::Slots,
     download::{self, Downloads},
     listener,
@@ -96,7 +96,7 @@ impl Gnutella {
             host: host.clone(),
             overlay: Overlay::new(host, shared.clone(), &section, address, saved),
             slots: Slots::new(section.upload_slots, section.upload_slots.div_ceil(2)),
-            callers: Slots::new(MAX_CALLERS.0, MAX_CALLERS.1),
+            callers: Slots::new(MAX_CALLERS, MAX_CALLERS_PER_ADDRESS),
             section,
             directory,
             address,

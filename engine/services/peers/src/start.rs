@@ -23,8 +23,10 @@ use std::{
 use thiserror::Error;
 use tokio::sync::mpsc;
 
-/// Initial and maximum backoff after a failed name resolution.
-const RESOLVE_AGAIN: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
+/// Initial backoff after a failed name resolution.
+const INITIAL_RESOLVE_BACKOFF: Duration = Duration::from_secs(10);
+/// Maximum backoff after a failed name resolution.
+const MAX_RESOLVE_BACKOFF: Duration = Duration::from_secs(600);
 
 /// An error from starting the nodes.
 #[derive(Debug, Error)]
@@ -244,7 +246,7 @@ impl Start<'_> {
 /// Resolves the bootstrap addresses and sends them to the task, retrying until every name has resolved.
 async fn resolve(host: Host, addresses: Vec<String>, commands: mpsc::WeakSender<Command>) {
     let mut left = addresses;
-    let mut pause = RESOLVE_AGAIN.0;
+    let mut pause = INITIAL_RESOLVE_BACKOFF;
     loop {
         let mut again = Vec::new();
         let mut found = Vec::new();
@@ -273,7 +275,7 @@ async fn resolve(host: Host, addresses: Vec<String>, commands: mpsc::WeakSender<
         }
         left = again;
         host.sleep(pause).await;
-        pause = (pause * 2).min(RESOLVE_AGAIN.1);
+        pause = (pause * 2).min(MAX_RESOLVE_BACKOFF);
     }
 }
 

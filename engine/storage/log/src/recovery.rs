@@ -225,6 +225,12 @@ struct Hole {
     reason: Option<CorruptionReason>,
 }
 
+/// The [`Hole`] at which the reading of one segment stopped.
+struct EarlyEnd {
+    offset: u64,
+    reason: Option<CorruptionReason>,
+}
+
 struct Scan {
     /// The segments read so far.
     layout: Layout,
@@ -280,7 +286,7 @@ impl Scan {
             let mut reader = self.layout.reader(disk, *first)?;
             let read = self.read_segment(disk, &mut reader, *first, limit, visitor);
             reader.close(disk);
-            if let Some((offset, reason)) = read? {
+            if let Some(EarlyEnd { offset, reason }) = read? {
                 return Ok(Hole {
                     file,
                     offset,
@@ -291,7 +297,7 @@ impl Scan {
         unreachable!("reading the last segment always ends at a hole")
     }
 
-    /// Reads records up to `limit`. Returns the offset and reason if it stops early.
+    /// Reads records up to `limit`. Returns `None` if it reaches the limit.
     fn read_segment(
         &mut self,
         disk: &mut dyn Disk,
@@ -299,13 +305,18 @@ impl Scan {
         first: u64,
         limit: u64,
         visitor: &mut dyn FnMut(Record<'_>),
-    ) -> Result<Option<(u64, Option<CorruptionReason>)>, LogError> {
+    ) -> Result<Option<EarlyEnd>, LogError> {
         let path = self.layout.path(first);
         let io = |error| io_error("read", &path)(error);
         let header = reader.header(disk).map_err(io)?;
         let header = match self.check_header(first, header)? {
             Ok(header) => header,
-            Err(reason) => return Ok(Some((0, Some(reason)))),
+            Err(reason) => {
+                return Ok(Some(EarlyEnd {
+                    offset: 0,
+                    reason: Some(reason),
+                }));
+            }
         };
         self.durable_next = self.durable_next.max(header.durable_next);
         let mut segment = Segment::new(first, header.chain);
@@ -334,8 +345,18 @@ impl Scan {
                 Step::TooLarge { length } => {
                     return Err(self.layout.too_large(self.cursor.position, length));
                 }
-                Step::End => break Some((self.cursor.offset, None)),
-                Step::Hole { offset, reason } => break Some((offset, Some(reason))),
+                Step::End => {
+                    break Some(EarlyEnd {
+                        offset: self.cursor.offset,
+                        reason: None,
+                    });
+                }
+                Step::Hole { offset, reason } => {
+                    break Some(EarlyEnd {
+                        offset,
+                        reason: Some(reason),
+                    });
+                }
             }
         };
         *self.layout.segments.last_mut().expect("pushed above") = segment;

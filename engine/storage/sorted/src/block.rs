@@ -81,8 +81,8 @@ impl Block {
 pub(crate) struct BlockBuilder {
     entries: Vec<u8>,
     ends: Vec<u32>,
-    /// The key and number of the last entry added. They are kept after the block is written.
-    pub last: (Vec<u8>, u64),
+    last_key: Vec<u8>,
+    last_number: u64,
 }
 
 impl BlockBuilder {
@@ -95,8 +95,13 @@ impl BlockBuilder {
         }
         let end = u32::try_from(self.entries.len()).expect("an entry is far below 4 GiB");
         self.ends.push(end);
-        key.clone_into(&mut self.last.0);
-        self.last.1 = number;
+        key.clone_into(&mut self.last_key);
+        self.last_number = number;
+    }
+
+    /// Returns the sort key of the last entry added, even after the block is written.
+    pub fn last(&self) -> (&[u8], u64) {
+        (&self.last_key, self.last_number)
     }
 
     pub fn count(&self) -> usize {

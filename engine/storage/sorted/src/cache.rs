@@ -10,8 +10,19 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-/// A file ID and an offset in that file.
-type BlockId = (u64, u64);
+/// The location of a block on disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct BlockId {
+    pub file: u64,
+    pub offset: u64,
+}
+
+/// The location of a block in the ring.
+#[derive(Clone, Copy, Debug)]
+struct Slot {
+    at: u64,
+    length: usize,
+}
 
 /// A block cache for many files, with a size limit in bytes. Clones share the cache.
 #[derive(Clone, Debug)]
@@ -24,8 +35,7 @@ struct Ring {
     bytes: Vec<u8>,
     bound: u64,
     next: u64,
-    /// The position and the length of each block.
-    blocks: FnvHashMap<BlockId, (u64, usize)>,
+    blocks: FnvHashMap<BlockId, Slot>,
     /// The blocks in position order, including stale copies of blocks that were rewritten.
     order: VecDeque<(u64, BlockId)>,
     files: u64,
@@ -58,7 +68,7 @@ impl Ring {
             if self
                 .blocks
                 .get(&evicted)
-                .is_some_and(|(at, _)| *at == oldest)
+                .is_some_and(|slot| slot.at == oldest)
             {
                 self.blocks.remove(&evicted);
             }
@@ -67,7 +77,13 @@ impl Ring {
         let end = start + block.len();
         self.bytes.resize(end.max(self.bytes.len()), 0);
         self.bytes[start..end].copy_from_slice(block);
-        self.blocks.insert(block_id, (at, block.len()));
+        self.blocks.insert(
+            block_id,
+            Slot {
+                at,
+                length: block.len(),
+            },
+        );
         self.order.push_back((at, block_id));
     }
 }
@@ -112,7 +128,7 @@ impl Cache {
     /// use stay cached.
     pub(crate) fn get(&self, block_id: BlockId) -> Option<Bytes> {
         let mut ring = self.ring();
-        let (at, length) = *ring.blocks.get(&block_id)?;
+        let Slot { at, length } = *ring.blocks.get(&block_id)?;
         let block = Bytes::copy_from_slice(&ring.bytes[(at % ring.bound) as usize..][..length]);
         if ring.next - at > ring.bound / 4 * 3 {
             ring.put(block_id, &block);
@@ -132,20 +148,21 @@ mod tests {
     #[test]
     fn cache_retains_hot_blocks_and_never_returns_wrong_data() {
         let cache = Cache::new(1_000);
+        let id = |file, offset| BlockId { file, offset };
         let block = |n: u64| vec![n as u8; 1 + n as usize * 37 % 120];
-        cache.put((1, 0), b"in use");
+        cache.put(id(1, 0), b"in use");
         for number in 0..500 {
-            cache.put((2, number), &block(number));
-            assert_eq!(cache.get((1, 0)).as_deref(), Some(&b"in use"[..]));
-            assert_eq!(cache.get((2, number)), Some(block(number).into()));
+            cache.put(id(2, number), &block(number));
+            assert_eq!(cache.get(id(1, 0)).as_deref(), Some(&b"in use"[..]));
+            assert_eq!(cache.get(id(2, number)), Some(block(number).into()));
             let older = number.saturating_sub(number % 23);
             assert!(
                 cache
-                    .get((2, older))
+                    .get(id(2, older))
                     .is_none_or(|found| found == block(older))
             );
         }
-        assert_eq!(cache.get((2, 100)), None);
+        assert_eq!(cache.get(id(2, 100)), None);
         assert!(cache.ring().order.len() < 60);
     }
 }

@@ -1,6 +1,6 @@
 //! Lookup and iteration in a file.
 
-use crate::{Cache, Entry, FOOTER_BYTES, KeyHash, MAGIC, block::Block, checksum};
+use crate::{Cache, Entry, FOOTER_BYTES, KeyHash, MAGIC, block::Block, cache::BlockId, checksum};
 use bytes::Bytes;
 use holdfast_host::FrozenFile;
 use std::{fmt, io, ops::Range, sync::Arc};
@@ -216,7 +216,10 @@ impl Cursor<'_> {
         });
         let range = range.filter(|_| self.path.len() < MAX_DEPTH);
         let range = file.source.or_malformed(range)?;
-        let block_id = (file.id, range.start);
+        let block_id = BlockId {
+            file: file.id,
+            offset: range.start,
+        };
         if let Some(bytes) = file.source.cache.get(block_id) {
             return file.source.or_malformed(Block::decode(bytes));
         }

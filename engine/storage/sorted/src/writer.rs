@@ -36,9 +36,8 @@ impl Writer {
     /// # Panics
     /// Panics if the entry does not sort after the previous one.
     pub fn add(&mut self, key: &[u8], number: u64, value: &[&[u8]]) {
-        let last = &self.levels[0].last;
         assert!(
-            self.entries == 0 || (&last.0[..], last.1) < (key, number),
+            self.entries == 0 || self.levels[0].last() < (key, number),
             "entries must be added in order"
         );
         if !self.filter.is_empty() {
@@ -95,9 +94,8 @@ impl Writer {
             self.levels.push(BlockBuilder::default());
         }
         let (below, above) = self.levels.split_at_mut(level + 1);
-        let (key, number) = &below[level].last;
         let child = [&at.to_le_bytes()[..], &(bytes as u32).to_le_bytes()];
-        above[0].add((key, *number), &child);
+        above[0].add(below[level].last(), &child);
     }
 
     /// Appends a checksum to the bytes that `write` produces. Returns their offset, and their length including the

@@ -2,6 +2,7 @@
 
 mod compactness;
 mod converge;
+mod counts;
 mod difference;
 mod edits;
 mod foreign;

@@ -216,11 +216,12 @@ fn inflate(data: &[u8], length: usize) -> Option<Vec<u8>> {
 /// drops one.
 fn add_differences(bitmap: &mut [u8], plain: &[u8], infinity: u8) {
     let has_nibbles = plain.len() == bitmap.len() * 4;
-    let mut add = |slot: u32, difference: i8| match difference {
-        ..=-1 => set(bitmap, slot),
-        0 => {}
-        _ if difference as u8 >= infinity - 1 => bitmap[slot as usize / 8] &= !(0x80 >> (slot % 8)),
-        _ => {}
+    let mut add = |slot: u32, difference: i8| {
+        if difference < 0 {
+            set(bitmap, slot);
+        } else if difference > 0 && difference as u8 >= infinity - 1 {
+            bitmap[slot as usize / 8] &= !(0x80 >> (slot % 8));
+        }
     };
     let swapped = u32::from(planted!("nibbles-swapped"));
     for (position, byte) in (0..).zip(plain).filter(|(_, byte)| **byte != 0) {

@@ -191,23 +191,22 @@ impl Table {
         let bits = self.bits;
         let mut bitmap = self.into_bitmap();
         for other in others {
-            match &other.slots {
-                Slots::Dense(same) if other.bits == bits => {
-                    bitmap
-                        .iter_mut()
-                        .zip(same)
-                        .for_each(|(byte, other)| *byte |= other);
+            if let Slots::Dense(same) = &other.slots
+                && other.bits == bits
+            {
+                for (byte, other) in bitmap.iter_mut().zip(same) {
+                    *byte |= other;
                 }
-                _ if other.bits >= bits => other
+            } else if other.bits >= bits {
+                other
                     .slots()
-                    .for_each(|slot| set(&mut bitmap, slot >> (other.bits - bits))),
-                _ => {
-                    let more = bits - other.bits;
-                    let wide = other
-                        .slots()
-                        .flat_map(|slot| slot << more..(slot + 1) << more);
-                    wide.for_each(|slot| set(&mut bitmap, slot));
-                }
+                    .for_each(|slot| set(&mut bitmap, slot >> (other.bits - bits)));
+            } else {
+                let more = bits - other.bits;
+                let wide = other
+                    .slots()
+                    .flat_map(|slot| slot << more..(slot + 1) << more);
+                wide.for_each(|slot| set(&mut bitmap, slot));
             }
         }
         Table::of_bitmap(bitmap)

@@ -303,13 +303,16 @@ impl Servent {
         }
         search.working.clear();
         search.finished += u8::from(progress != Progress::Rejected);
-        match progress {
-            _ if search.counter.is_enough() => self.end_at(turn, index, Ending::Enough),
-            // An ultrapeer that returns no results may not have searched at all, so try a second one.
-            Progress::Done if !search.seen.is_empty() || search.finished > 1 => {
-                self.end_at(turn, index, Ending::Exhausted)
-            }
-            _ => self.query_next(turn, index),
+
+        // An ultrapeer that returns no results may not have searched at all, so try a second one.
+        let is_exhausted =
+            progress == Progress::Done && (!search.seen.is_empty() || search.finished > 1);
+        if search.counter.is_enough() {
+            self.end_at(turn, index, Ending::Enough);
+        } else if is_exhausted {
+            self.end_at(turn, index, Ending::Exhausted);
+        } else {
+            self.query_next(turn, index);
         }
     }
 

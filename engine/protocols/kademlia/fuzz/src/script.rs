@@ -235,7 +235,8 @@ pub fn change(input: &mut Vec<u8>, rng: &mut ChaCha8Rng) {
                 let from = rng.random_range(0..64);
                 let target = rng.random_range(0..16);
                 let (get, store) = [(2, 3), (4, 5)][rng.random_range(0..2)];
-                let (flags, bad): (u8, bool) = (rng.random(), rng.random_ratio(1, 8));
+                let flags: u8 = rng.random();
+                let bad = rng.random_ratio(1, 8);
                 let store = store | u8::from(bad) << 7;
                 let steps = [
                     [10 | family, from, from, get, target, flags & !4],

@@ -12,10 +12,12 @@ use crate::{
 use holdfast_planted::planted;
 use rand::Rng;
 
-/// The initial and maximum backoff before a node with fewer than k live contacts bootstraps again. When many nodes join
-/// at once, the first ones find few contacts and not all are recorded by their neighbours, so every node performs a
-/// second self-lookup regardless.
-pub(super) const REJOIN: (Nanos, Nanos) = (5 * SECOND, 5 * MINUTE);
+/// The initial backoff before a node with fewer than k live contacts bootstraps again. When many nodes join at once, the
+/// first ones find few contacts and not all are recorded by their neighbours, so every node performs a second
+/// self-lookup regardless.
+pub(super) const INITIAL_REJOIN_BACKOFF: Nanos = 5 * SECOND;
+/// The maximum backoff before a node bootstraps again.
+const MAX_REJOIN_BACKOFF: Nanos = 5 * MINUTE;
 /// The maximum backoff for a node with no contacts, for example because its bootstrap nodes start later.
 const MAX_ISOLATED_BACKOFF: Nanos = 15 * SECOND;
 /// The interval between self-lookups, shortened by a random jitter of at most a tenth. Self-lookups announce a node
@@ -34,10 +36,10 @@ impl<A: Endpoint> Node<A> {
         let longest = if self.table.is_empty() {
             MAX_ISOLATED_BACKOFF
         } else {
-            REJOIN.1
+            MAX_REJOIN_BACKOFF
         };
         self.rejoin_at = now + self.rejoin_backoff.min(longest);
-        self.rejoin_backoff = (self.rejoin_backoff * 2).min(REJOIN.1);
+        self.rejoin_backoff = (self.rejoin_backoff * 2).min(MAX_REJOIN_BACKOFF);
         for seed in self.seeds.clone() {
             if !self.rpcs.has_query_to(seed) {
                 let call = Call::FindNode {
@@ -116,7 +118,6 @@ impl<A: Endpoint> Node<A> {
 
     /// Refreshes stale buckets. Refreshes over the concurrency limit wait until a lookup ends.
     pub(super) fn refresh(&mut self, now: Nanos, rng: &mut dyn Rng, out: &mut Outbox<A>) {
-        let config = self.config.clone();
         while !self.is_at_refresh_limit()
             && let Some(depth) = self.table.take_stale(now)
         {

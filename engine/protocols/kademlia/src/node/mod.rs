@@ -119,7 +119,7 @@ impl<A: Endpoint> Node<A> {
             seeds: Vec::new(),
             joining: None,
             rejoin_at: Nanos::MAX,
-            rejoin_backoff: maintenance::REJOIN.0,
+            rejoin_backoff: maintenance::INITIAL_REJOIN_BACKOFF,
             own_at: now + maintenance::SELF_LOOKUP_INTERVAL,
             is_new: false,
         }
@@ -583,7 +583,7 @@ impl<A: Endpoint> Node<A> {
         let was_deserted = self.table.is_deserted();
         let outcome = self.table.record_response(now, contact, rtt, &config);
         if was_deserted || outcome == ContactOutcome::Entered {
-            self.rejoin_backoff = maintenance::REJOIN.0;
+            self.rejoin_backoff = maintenance::INITIAL_REJOIN_BACKOFF;
             self.schedule_rejoin(now);
         }
         if let ContactOutcome::Spare(Some(silent)) = outcome {

@@ -24,21 +24,18 @@ impl Raft {
         let pre = self.config.pre_vote && kind == Campaign::Timeout;
         // A pre-vote changes neither term nor vote, so a partitioned node does not return with a higher term and depose
         // the leader.
-        let (term, role) = if pre {
-            (self.term + 1, Role::PreCandidate)
-        } else {
-            self.reset(now, self.term + 1);
-            (self.term, Role::Candidate)
-        };
+        let term = self.term + 1;
         if pre {
             self.votes.clear();
             self.leader = None;
             self.reset_election_clock(now);
         } else {
+            self.reset(now, term);
             assert!(self.vote.is_none(), "a node votes at most once per term");
             self.vote = Some(self.config.id);
         }
-        self.role = role;
+        self.role = campaign_role(pre);
+
         let last_index = self.log.last_index();
         let last_term = self.log.last_term();
         let configuration = self.configuration.clone();
@@ -68,13 +65,10 @@ impl Raft {
 
     pub(super) fn count_vote(&mut self, now: Nanos, from: NodeId, granted: bool) {
         // The network may duplicate a reply, and each voter counts once.
-        if !self.votes.iter().any(|(id, _)| *id == from) {
-            self.votes.push((from, granted));
-        }
-        let votes = &self.votes;
-        let result = quorum::joint_vote_result(self.configuration.halves(), |id| {
-            votes.iter().find(|(v, _)| *v == id).map(|(_, yes)| *yes)
-        });
+        self.votes.entry(from).or_insert(granted);
+
+        let vote_of = |id| self.votes.get(&id).copied();
+        let result = quorum::joint_vote_result(self.configuration.halves(), vote_of);
         match result {
             VoteResult::Pending => {}
             VoteResult::Won if self.role == Role::PreCandidate => {
@@ -82,11 +76,16 @@ impl Raft {
             }
             // The other voters can form a quorum before this node's term is durable. If it led now, it could crash,
             // win the same term again with their repeated votes, and write other entries at the same indexes.
-            VoteResult::Won if !self.votes.contains(&(self.config.id, true)) => {}
+            VoteResult::Won if !self.has_own_vote() => {}
             VoteResult::Won => self.become_leader(now),
             // The term stays the same, so the node keeps any vote that it has cast in it.
             VoteResult::Lost => self.become_follower(now, self.term, None),
         }
+    }
+
+    /// Returns whether this node's vote for itself is durable, and so has been counted.
+    pub(super) fn has_own_vote(&self) -> bool {
+        self.votes.get(&self.config.id) == Some(&true)
     }
 
     /// Advances to a candidate's term. A candidate whose log is behind does not reset the election timer (figure 2).
@@ -94,11 +93,14 @@ impl Raft {
     pub(super) fn enter_term_of_candidate(&mut self, now: Nanos, message: &Message) {
         let is_behind = matches!(message.body, Body::Vote { last_index, last_term, .. }
             if !self.log.is_up_to_date(last_index, last_term));
-        let saved_timer = (is_behind && self.role != Role::Leader)
-            .then_some((self.contact, self.randomized_timeout));
+        let keeps_timer = is_behind && self.role != Role::Leader;
+        let contact = self.contact;
+        let timeout = self.randomized_timeout;
+
         self.become_follower(now, message.term, None);
-        if let Some(clock) = saved_timer {
-            (self.contact, self.randomized_timeout) = clock;
+        if keeps_timer {
+            self.contact = contact;
+            self.randomized_timeout = timeout;
         }
     }
 

@@ -3,6 +3,7 @@
 use super::{Raft, Role, election::Campaign};
 use crate::{
     Body, Configuration, Entry, Event, Index, Message, Nanos, NodeId, Output, SnapshotMeta, Term,
+    log::EntryId,
 };
 use holdfast_planted::planted;
 
@@ -24,7 +25,15 @@ impl Raft {
                 last,
                 last_term,
                 round,
-            } => self.handle_quiesce(now, from, (last, last_term), round),
+            } => self.handle_quiesce(
+                now,
+                from,
+                EntryId {
+                    index: last,
+                    term: last_term,
+                },
+                round,
+            ),
             Body::Heartbeat { commit, round } => {
                 self.unquiesce();
                 self.record_leader_contact(now, from);
@@ -116,14 +125,14 @@ impl Raft {
         if !self.log.matches(prev_index, prev_term) {
             // Entries with a term above `prev_term` cannot match the leader's at or before `prev_index`. The hint skips
             // them all, which saves a round trip for each.
-            let hint = prev_index.min(self.log.last_index());
-            let (hint_index, hint_term) = self.log.find_conflict_by_term(hint, prev_term);
+            let highest = prev_index.min(self.log.last_index());
+            let hint = self.log.find_conflict_by_term(highest, prev_term);
             return self.send_when_durable(
                 from,
                 Body::AppendRejected {
                     prev_index,
-                    hint_index,
-                    hint_term,
+                    hint_index: hint.index,
+                    hint_term: hint.term,
                 },
             );
         }

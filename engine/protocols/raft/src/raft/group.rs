@@ -162,7 +162,8 @@ impl Raft {
     }
 
     pub(super) fn adopt(&mut self, configuration: Configuration) {
-        (self.membership, _) = configuration.split();
+        let (membership, _) = configuration.split();
+        self.membership = membership;
         self.configuration = Arc::new(configuration);
     }
 
@@ -212,7 +213,7 @@ impl Raft {
         if let Some(to) = self.transferee()
             && !configuration.voters.contains(&to)
         {
-            self.set_transfer(None);
+            self.transfer = None;
         }
     }
 }

@@ -41,7 +41,8 @@ impl Raft {
     }
 
     fn assert_vote(&self) {
-        let (term, vote) = self.persisted_state;
+        let term = self.persisted_term;
+        let vote = self.persisted_vote;
         assert!(
             self.term > term || vote.is_none() || self.vote == vote,
             "a vote never changes within its term: {vote:?} -> {:?} in term {term}",

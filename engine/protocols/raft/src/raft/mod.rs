@@ -9,6 +9,7 @@ mod joining;
 mod outcome;
 mod propose;
 mod quiescence;
+mod step;
 mod validation;
 
 pub use joining::Waiting;
@@ -17,7 +18,8 @@ use crate::{
     Body, Config, ConfigError, Configuration, Entry, Event, HardState, Index, LogRead, Membership,
     Message, Nanos, NodeId, Output, Progress, SnapshotMeta, Term,
     dedup::SeenProposals,
-    log::RaftLog,
+    leader::Transfer,
+    log::{EntryId, RaftLog},
     progress::Mode,
     reads::{Read, Reads},
 };
@@ -29,7 +31,10 @@ use joining::{Admission, DISMISSED, JoinResponse, Joining};
 use quiescence::Quiescence;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use std::{collections::VecDeque, sync::Arc};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 use validation::is_well_formed;
 
 /// The role of a replica in its current term.
@@ -152,22 +157,24 @@ pub struct Raft {
     pub(crate) leader: Option<NodeId>,
     pub(crate) log: RaftLog,
     pub(crate) progress: Vec<Progress>,
-    votes: Vec<(NodeId, bool)>,
+    /// The voters that have replied in the current campaign, and whether each granted its vote.
+    votes: BTreeMap<NodeId, bool>,
     /// The time at which the election timer was last reset, by a leader's message, a granted vote or a new campaign.
     pub(crate) contact: Nanos,
     /// The current randomized election timeout.
     randomized_timeout: Nanos,
-    next_heartbeat: Nanos,
+    pub(crate) next_heartbeat: Nanos,
     /// The time until which this node does not vote, because a leader's lease may depend on it.
     promised_until: Nanos,
-    /// The target and the deadline of the leadership transfer in progress.
-    transfer: Option<(NodeId, Nanos)>,
+    pub(crate) transfer: Option<Transfer>,
     uncommitted_bytes: u64,
     pub(crate) reads: Reads,
     outputs: VecDeque<Output>,
     pub(crate) log_reads: VecDeque<LogRead>,
-    /// The term and vote most recently submitted to storage.
-    persisted_state: (Term, Option<NodeId>),
+    /// The term most recently submitted to storage.
+    persisted_term: Term,
+    /// The vote most recently submitted to storage.
+    persisted_vote: Option<NodeId>,
     /// The index of the last applied membership change. `persisted_change` is the last one that was submitted to
     /// storage as committed.
     applied_change: Index,
@@ -183,8 +190,16 @@ pub struct Raft {
 #[derive(Clone, Debug)]
 struct PersistMark {
     id: u64,
-    last: Option<(Index, Term)>,
-    votes_for_self: Option<(Term, bool)>,
+    last: Option<EntryId>,
+    own_vote: Option<OwnVote>,
+}
+
+/// A node's vote for itself, which counts once it is durable.
+#[derive(Clone, Copy, Debug)]
+struct OwnVote {
+    term: Term,
+    /// Whether it is a pre-vote.
+    pre: bool,
 }
 
 /// The state as last reported in events.
@@ -204,14 +219,20 @@ impl Raft {
         mut rng: ChaCha8Rng,
         now: Nanos,
     ) -> Result<Raft, ConfigError> {
-        config.check()?;
-        let configuration = match &recovered.snapshot {
-            none if none.index == 0 => Configuration::from(&config.membership),
-            snapshot => Configuration::join(&snapshot.membership, snapshot.joint.as_deref()),
+        config.validate()?;
+        let configuration = if recovered.snapshot.index == 0 {
+            Configuration::from(&config.membership)
+        } else {
+            let snapshot = &recovered.snapshot;
+            Configuration::join(&snapshot.membership, snapshot.joint.as_deref())
         };
-        let HardState { term, vote, commit } = recovered.hard_state;
-        let forgets = planted!("change-forgotten");
-        let commit = if forgets {
+
+        let HardState {
+            mut term,
+            mut vote,
+            commit,
+        } = recovered.hard_state;
+        let commit = if planted!("change-forgotten") {
             0
         } else {
             commit.max(group::committed_by_changes(&recovered.entries))
@@ -224,13 +245,11 @@ impl Raft {
         );
         // A snapshot can become durable before the term in which it was received. The node has cast no vote in that
         // term.
-        let raised = log.last_term() > term;
-        let (term, vote) = if raised {
-            (log.last_term(), None)
-        } else {
-            (term, vote)
-        };
-        let persisted_state = (recovered.hard_state.term, recovered.hard_state.vote);
+        if log.last_term() > term {
+            term = log.last_term();
+            vote = None;
+        }
+
         let promised_until = if config.lease_reads {
             // The node may have acknowledged a leader's heartbeat just before it crashed.
             now.saturating_add(config.election_timeout)
@@ -265,7 +284,7 @@ impl Raft {
             leader: None,
             log,
             progress: Vec::new(),
-            votes: Vec::new(),
+            votes: BTreeMap::new(),
             contact: now,
             randomized_timeout: 0,
             next_heartbeat: 0,
@@ -274,7 +293,8 @@ impl Raft {
             uncommitted_bytes: 0,
             outputs: VecDeque::new(),
             log_reads: VecDeque::new(),
-            persisted_state,
+            persisted_term: recovered.hard_state.term,
+            persisted_vote: recovered.hard_state.vote,
             applied_change: 0,
             persisted_change: 0,
             install: None,
@@ -325,9 +345,12 @@ impl Raft {
                     self.handle_join_response(now, response);
                 }
                 Body::Admit { until, .. } => self.handle_admission(now, from, term, until),
-                // A blank replica may have forgotten a vote or an acknowledgement, so it must not give new ones.
-                _ if self.is_blank() || self.is_sole_voter_without(from) => {}
-                _ => self.step(now, message),
+                _ => {
+                    // A blank replica may have forgotten a vote or an acknowledgement, so it must not give new ones.
+                    if !self.is_blank() && !self.is_sole_voter_without(from) {
+                        self.step(now, message);
+                    }
+                }
             }
             self.finish_joining(now);
         }
@@ -370,7 +393,7 @@ impl Raft {
             mark.id, id,
             "writes must complete in the order in which they were submitted"
         );
-        if let Some((index, term)) = mark.last {
+        if let Some(EntryId { index, term }) = mark.last {
             // Ignore the acknowledgement if an entry of another term has since replaced the one at this index (ABA).
             if self.log.matches(index, term) && index > self.log.stable {
                 self.log.stable = index;
@@ -378,7 +401,7 @@ impl Raft {
             }
         }
         // The write may have outlasted the campaign, and a vote counts only in the one that cast it.
-        if let Some((term, pre)) = mark.votes_for_self
+        if let Some(OwnVote { term, pre }) = mark.own_vote
             && term == self.term
             && self.role == campaign_role(pre)
         {
@@ -433,7 +456,7 @@ impl Raft {
     }
 
     /// Reports the result of sending a snapshot to `to`.
-    pub fn report_snapshot(&mut self, now: Nanos, to: NodeId, status: SnapshotStatus) {
+    pub fn report_snapshot(&mut self, _now: Nanos, to: NodeId, status: SnapshotStatus) {
         if self.role == Role::Leader
             && let Some(progress) = self.progress.iter_mut().find(|p| p.id == to)
             && matches!(progress.mode, Mode::Snapshot(_))
@@ -446,7 +469,6 @@ impl Raft {
             // The probe is sent after the follower's next append or heartbeat response.
             progress.paused = true;
         }
-        let _ = now;
         self.finish();
     }
 
@@ -568,7 +590,9 @@ impl Raft {
         }
         if self.role == Role::Leader {
             let check = self.contact.saturating_add(self.config.election_timeout);
-            let transfer = self.transfer.map_or(Nanos::MAX, |(_, until)| until);
+            let transfer = self
+                .transfer
+                .map_or(Nanos::MAX, |transfer| transfer.deadline);
             return Some(self.next_heartbeat.min(check).min(transfer));
         }
         if let Some(at) = self.next_query() {
@@ -637,7 +661,7 @@ impl Raft {
     fn become_leader(&mut self, now: Nanos) {
         assert_eq!(self.role, Role::Candidate);
         assert!(
-            self.votes.contains(&(self.config.id, true)),
+            self.has_own_vote(),
             "a node leads only once its own vote is durable: term {}",
             self.term
         );
@@ -673,83 +697,6 @@ impl Raft {
         self.broadcast_append(now);
     }
 
-    // ---- Messages ----
-
-    fn step(&mut self, now: Nanos, message: Message) {
-        if message.term > self.term {
-            if let Body::Vote { pre, transfer, .. } = message.body {
-                if self.dismisses(&message) {
-                    return;
-                }
-                // Not even the term is adopted, or a node that is cut off could depose a working leader (dissertation,
-                // 4.2.3). A transfer is exempt, because the leader itself has requested it.
-                if !transfer && self.is_bound_to_leader(now) {
-                    return;
-                }
-                // A pre-vote and its grant carry a term that the candidate has not entered (dissertation, 9.6).
-                if !pre {
-                    self.enter_term_of_candidate(now, &message);
-                }
-            } else if !matches!(
-                message.body,
-                Body::VoteReply {
-                    pre: true,
-                    granted: true
-                }
-            ) {
-                let leads = matches!(
-                    message.body,
-                    Body::Append { .. }
-                        | Body::Heartbeat { .. }
-                        | Body::Rest { .. }
-                        | Body::Snapshot { .. }
-                );
-                self.become_follower(now, message.term, leads.then_some(message.from));
-            }
-        } else if message.term < self.term {
-            self.respond_to_stale(&message);
-            return;
-        }
-        match &message.body {
-            Body::Vote { .. } => self.consider_vote(now, &message),
-            Body::VoteReply { pre, granted } => {
-                // A granted pre-vote has the next term. Counting a stale one is safe: it only starts an election.
-                let current = *pre || message.term == self.term;
-                if self.role == campaign_role(*pre) && current {
-                    self.count_vote(now, message.from, *granted);
-                }
-            }
-            _ if self.role == Role::Leader => self.step_leader(now, message),
-            _ => self.step_follower(now, message),
-        }
-    }
-
-    fn respond_to_stale(&mut self, message: &Message) {
-        match message.body {
-            // Send the current term to a stale leader. Otherwise a node whose term rose in a failed election, or a node
-            // that cannot campaign but voted in that election, could never rejoin.
-            Body::Append { .. } | Body::Heartbeat { .. } | Body::Rest { .. }
-                if self.config.check_quorum || self.config.pre_vote || !self.is_promotable() =>
-            {
-                self.send_when_durable_in_term(
-                    message.from,
-                    self.term,
-                    Body::Appended { matched: 0 },
-                );
-            }
-            // Also respond to a candidate whose configuration differs from this node's, because it may have no other
-            // way to learn of newer terms.
-            Body::Vote { pre, .. } => {
-                let body = Body::VoteReply {
-                    pre,
-                    granted: false,
-                };
-                self.send_when_durable_in_term(message.from, self.term, body);
-            }
-            _ => {}
-        }
-    }
-
     // ---- Sending ----
 
     pub(crate) fn send(&mut self, to: NodeId, body: Body) {
@@ -776,19 +723,7 @@ impl Raft {
     }
 
     pub(crate) fn transferee(&self) -> Option<NodeId> {
-        self.transfer.map(|(to, _)| to)
-    }
-
-    pub(crate) fn transfer_until(&self) -> Option<Nanos> {
-        self.transfer.map(|(_, until)| until)
-    }
-
-    pub(crate) fn set_transfer(&mut self, transfer: Option<(NodeId, Nanos)>) {
-        self.transfer = transfer;
-    }
-
-    pub(crate) fn next_heartbeat(&mut self) -> &mut Nanos {
-        &mut self.next_heartbeat
+        self.transfer.map(|transfer| transfer.to)
     }
 
     pub(crate) fn push(&mut self, output: Output) {

@@ -1,7 +1,7 @@
 //! The outputs produced after every step: events, writes and the messages that wait for them, and entries to apply.
 
-use super::{PersistMark, Raft, ReportedState, election::campaign_role};
-use crate::{Body, Entry, Event, HardState, Index, Message, Output, Persist};
+use super::{OwnVote, PersistMark, Raft, ReportedState, election::campaign_role};
+use crate::{Body, Entry, Event, HardState, Index, Message, Output, Persist, log::EntryId};
 use holdfast_planted::planted;
 
 /// Maximum number of entries passed to the host but not yet reported as applied.
@@ -10,7 +10,7 @@ const MAX_UNAPPLIED: u64 = 4096;
 impl Raft {
     /// Converts state changes into outputs.
     pub(super) fn finish(&mut self) {
-        // This comes first: it compares with `reported` and `persisted_state`, which the next two calls update.
+        // This comes first: it compares with `reported` and `persisted_vote`, which the next two calls update.
         self.assert_invariants();
         self.emit_events();
         self.persist();
@@ -46,9 +46,9 @@ impl Raft {
     }
 
     pub(super) fn persist(&mut self) {
-        let state = (self.term, self.vote);
+        let has_new_state = self.term != self.persisted_term || self.vote != self.persisted_vote;
         // Most steps change no persistent state and have no messages waiting for a write.
-        if state == self.persisted_state
+        if !has_new_state
             && self.applied_change == self.persisted_change
             && self.log.submitted >= self.log.last_index()
             && self.install.is_none()
@@ -67,7 +67,7 @@ impl Raft {
         // that it knows, and the old members may no longer exist.
         let persists_change = self.applied_change > self.persisted_change;
         self.persisted_change = self.applied_change;
-        let hard_state = (state != self.persisted_state || persists_change).then(|| HardState {
+        let hard_state = (has_new_state || persists_change).then(|| HardState {
             commit: self.log.commit.min(durable),
             ..self.hard_state()
         });
@@ -91,17 +91,21 @@ impl Raft {
             }
             return;
         }
-        self.persisted_state = state;
+        self.persisted_term = self.term;
+        self.persisted_vote = self.vote;
         self.log.submitted = self.log.last_index();
         let mut after = std::mem::take(&mut self.after);
-        let mut votes_for_self = None;
+        let mut own_vote = None;
         // The node's own vote never goes to the network. `handle_persisted` counts it.
         after.retain(|message| {
             if message.to != message.from {
                 return true;
             }
             if let Body::VoteReply { pre, .. } = message.body {
-                votes_for_self = Some((message.term, pre));
+                own_vote = Some(OwnVote {
+                    term: message.term,
+                    pre,
+                });
             }
             false
         });
@@ -109,13 +113,10 @@ impl Raft {
         self.next_persist += 1;
         let last = entries
             .last()
-            .map(|e| (e.index, e.term))
-            .or(snapshot.as_ref().map(|s| (s.index, s.term)));
-        self.inflight_persists.push_back(PersistMark {
-            id,
-            last,
-            votes_for_self,
-        });
+            .map(EntryId::from)
+            .or(snapshot.as_ref().map(EntryId::from));
+        self.inflight_persists
+            .push_back(PersistMark { id, last, own_vote });
         self.push(Output::Persist(Persist {
             id,
             hard_state,
@@ -130,7 +131,7 @@ impl Raft {
     /// pending (ABA).
     pub(super) fn forget_persists_from(&mut self, from: Index) {
         for mark in &mut self.inflight_persists {
-            mark.last = mark.last.filter(|(index, _)| *index < from);
+            mark.last = mark.last.filter(|last| last.index < from);
         }
     }
 

@@ -8,7 +8,7 @@
 //! Quiescence is safe because it only omits messages. Leases expire on time whether or not a replica is quiesced.
 
 use super::{Raft, Role};
-use crate::{Body, Event, Index, Message, Nanos, NodeId, Output, progress::Mode};
+use crate::{Body, Event, Index, Message, Nanos, NodeId, Output, log::EntryId, progress::Mode};
 
 /// The quiescence state of a replica.
 #[derive(Clone, Copy, Debug)]
@@ -84,8 +84,11 @@ impl Raft {
                 | Body::HeartbeatReply { .. }
                 | Body::Appended { .. }
         );
+        if is_quiet {
+            return;
+        }
+
         match message.body {
-            _ if is_quiet => {}
             Body::Vote { .. } => self.wake_for_candidate(now),
             _ => self.wake(now),
         }
@@ -157,20 +160,14 @@ impl Raft {
     }
 
     /// Handles the leader's quiesce request. The follower quiesces only if it is up to date.
-    pub(super) fn handle_quiesce(
-        &mut self,
-        now: Nanos,
-        from: NodeId,
-        last: (Index, u64),
-        round: u64,
-    ) {
+    pub(super) fn handle_quiesce(&mut self, now: Nanos, from: NodeId, last: EntryId, round: u64) {
         self.record_leader_contact(now, from);
         // A quiesce request is sent only once the leader has applied its whole log, so `last` is committed.
-        if self.log.matches(last.0, last.1) {
-            self.commit_to(last.0);
+        if self.log.matches(last.index, last.term) {
+            self.commit_to(last.index);
         }
         self.send(from, Body::HeartbeatReply { round });
-        let is_whole = self.log.commit == self.log.last_index() && self.log.commit == last.0;
+        let is_whole = self.log.commit == self.log.last_index() && self.log.commit == last.index;
         if is_whole
             && self
                 .quiescence

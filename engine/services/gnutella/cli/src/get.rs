@@ -114,14 +114,15 @@ impl Get {
     }
 
     fn check(&self, file: &Path) -> Result<(), Failure> {
-        let message = match is_taken(file) {
-            true if real_path(file).is_none() => {
-                "is not a regular file: choose another path with -o"
-            }
-            true if !self.force => {
-                "already exists: choose another path with -o, or overwrite it with --force"
-            }
-            _ => return Ok(()),
+        if !is_taken(file) {
+            return Ok(());
+        }
+        let message = if real_path(file).is_none() {
+            "is not a regular file: choose another path with -o"
+        } else if !self.force {
+            "already exists: choose another path with -o, or overwrite it with --force"
+        } else {
+            return Ok(());
         };
         Err(Failure::Incomplete(format!("{} {message}", file.display())))
     }
@@ -177,18 +178,15 @@ impl Get {
             Some(format!("\n  {}: {}", source.address, source.note.as_ref()?))
         });
         let notes = String::from_iter(notes.take(10));
-        let reason = match status.sources.is_empty() {
-            true if node
-                .client
-                .ask::<api::Peers>(&api::Nothing {})
-                .await?
-                .links
-                .is_empty() =>
-            {
+        let reason = if !status.sources.is_empty() {
+            "no source sent any data"
+        } else {
+            let peers = node.client.ask::<api::Peers>(&api::Nothing {}).await?;
+            if peers.links.is_empty() {
                 "the node has no peers, so no source was found"
+            } else {
+                "no source was found"
             }
-            true => "no source was found",
-            false => "no source sent any data",
         };
         Err(Failure::Incomplete(status.error.clone().unwrap_or_else(|| {
             let wait = format_duration(self.wait);
@@ -244,19 +242,17 @@ fn progress(status: &DownloadStatus) -> String {
         Some(size) => format!("{} of {}", format_bytes(status.bytes), format_bytes(size)),
         None => "size unknown".to_owned(),
     };
-    match status
-        .sources
-        .iter()
-        .filter(|source| source.state == SourceState::Ready)
-        .count()
-    {
-        _ if status.state.is_over() => format!("{}\t{amount}", word(status.state)),
-        ready => format!(
-            "{}\t{amount}, {}",
-            word(status.state),
-            counted(ready as u64, "source")
-        ),
+    let state = word(status.state);
+    if status.state.is_over() {
+        return format!("{state}\t{amount}");
     }
+
+    let sources = status.sources.iter();
+    let ready = sources.filter(|source| source.state == SourceState::Ready);
+    format!(
+        "{state}\t{amount}, {}",
+        counted(ready.count() as u64, "source")
+    )
 }
 
 /// List the node's downloads, or remove one

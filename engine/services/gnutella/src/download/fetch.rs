@@ -25,8 +25,12 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 const SILENCE: Duration = Duration::from_secs(20);
 /// Minimum transfer rate of a source, in bytes per second.
 const MIN_RATE: u64 = 1024;
-/// Minimum, default and maximum retry delay for a busy source, in seconds.
-const BUSY_SECONDS: (u64, u64, u64) = (1, 10, 60);
+/// Minimum retry delay for a busy source.
+const MIN_BUSY_SECONDS: u64 = 1;
+/// Retry delay for a busy source that names none.
+const DEFAULT_BUSY_SECONDS: u64 = 10;
+/// Maximum retry delay for a busy source.
+const MAX_BUSY_SECONDS: u64 = 60;
 const MAX_BUFFER_BYTES: usize = 128 << 10;
 
 fn failed(reason: impl Display) -> SourceError {
@@ -78,7 +82,8 @@ impl Fetcher {
     ) -> Result<Bytes, SourceError> {
         let host = self.shared.host.clone();
         let mut chunk = Vec::with_capacity((end - start) as usize);
-        let (mut began, mut received): (Option<Moment>, u64) = (None, 0);
+        let mut began: Option<Moment> = None;
+        let mut received: u64 = 0;
         while (chunk.len() as u64) < end - start {
             let next = start + chunk.len() as u64;
             let mut flow = match self.flow.take() {
@@ -181,9 +186,10 @@ impl Fetcher {
                 range
             }
             StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS => {
-                let (min, usual, max) = BUSY_SECONDS;
                 return Err(SourceError::Busy(Duration::from_secs(
-                    number("retry-after").unwrap_or(usual).clamp(min, max),
+                    number("retry-after")
+                        .unwrap_or(DEFAULT_BUSY_SECONDS)
+                        .clamp(MIN_BUSY_SECONDS, MAX_BUSY_SECONDS),
                 )));
             }
             status if status.is_server_error() => {

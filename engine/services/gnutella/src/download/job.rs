@@ -22,8 +22,10 @@ use tokio::sync::mpsc;
 
 /// Interval between saves of the record.
 const SAVE_EVERY: Duration = Duration::from_secs(2);
-/// Initial and maximum backoff between searches for sources.
-const SEARCH_PAUSE: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(120));
+/// Initial backoff between searches for sources.
+const INITIAL_SEARCH_BACKOFF: Duration = Duration::from_secs(3);
+/// Maximum backoff between searches for sources.
+const MAX_SEARCH_BACKOFF: Duration = Duration::from_secs(120);
 /// Delay before the next search when the node has no peers.
 const PEER_PAUSE: Duration = Duration::from_millis(500);
 /// Maximum number of failed verifications, whether from a wrong hash or from chunks lost on disk.
@@ -107,7 +109,7 @@ impl Job {
             idle: BTreeMap::new(),
             fetching: Vec::new(),
             search_at: now,
-            search_pause: SEARCH_PAUSE.0,
+            search_pause: INITIAL_SEARCH_BACKOFF,
             has_searched: false,
             progressed_at: now,
             saved_at: Moment::ORIGIN,
@@ -149,10 +151,8 @@ impl Job {
                     entry.error = Some(error);
                 }
                 Err(StopReason::Cancelled) => {
-                    (entry.state, entry.error) = (
-                        DownloadState::Failed,
-                        Some("the download was cancelled".to_owned()),
-                    )
+                    entry.state = DownloadState::Failed;
+                    entry.error = Some("the download was cancelled".to_owned());
                 }
             }
         });
@@ -207,7 +207,7 @@ impl Job {
                 .into_iter()
                 .filter(|_| self.fetching.is_empty());
             let wake_at = idle.chain(self.plan.wake_at(now)).min();
-            self.wait(wake_at.unwrap_or(now.saturating_add(SEARCH_PAUSE.1)))
+            self.wait(wake_at.unwrap_or(now.saturating_add(MAX_SEARCH_BACKOFF)))
                 .await?;
         }
         Err(StopReason::Failed(format!(
@@ -245,7 +245,7 @@ impl Job {
         if self.shared.overlay.search_hash(self.hash, attempt) {
             self.has_searched = true;
             pause = self.search_pause;
-            self.search_pause = (pause * 2).min(SEARCH_PAUSE.1);
+            self.search_pause = (pause * 2).min(MAX_SEARCH_BACKOFF);
         }
         self.search_at = now.saturating_add(pause);
     }
@@ -335,7 +335,7 @@ impl Job {
         add(&shared.counters.downloaded_bytes, bytes.len() as u64);
         self.idle.insert(chunk_request.source, fetcher);
         self.progressed_at = now;
-        self.search_pause = SEARCH_PAUSE.0;
+        self.search_pause = INITIAL_SEARCH_BACKOFF;
         if !self
             .plan
             .arrived(chunk_request, crc32c::crc32c(&bytes), elapsed)

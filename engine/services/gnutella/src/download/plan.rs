@@ -230,16 +230,18 @@ impl Plan {
         let fit = || ready().filter(|(_, known)| known.size == size);
         let present =
             fit().find(|(id, _)| self.target.is_some_and(|target| target.only == Some(**id)));
-        let only = match present {
-            _ if !self.is_wary => None,
-            Some((_, current))
-                if current.pace >= SLOW
-                    && fit().any(|(_, other)| other.pace * 4 < current.pace) =>
-            {
+        let only = if !self.is_wary {
+            None
+        } else if let Some((_, current)) = present {
+            let has_faster =
+                current.pace >= SLOW && fit().any(|(_, other)| other.pace * 4 < current.pace);
+            if has_faster {
                 fit().min_by_key(|(_, known)| known.pace)
+            } else {
+                present
             }
-            Some(present) => Some(present),
-            None => fit().min_by_key(|(_, known)| (known.failures, std::cmp::Reverse(known.bytes))),
+        } else {
+            fit().min_by_key(|(_, known)| (known.failures, std::cmp::Reverse(known.bytes)))
         };
         let target = Some(Target {
             size,

@@ -22,8 +22,10 @@ use std::{
 const HOSTS: &str = "hosts";
 const PEERS: &str = "peers";
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Interval before a name is resolved again, after success and after failure.
-const RESOLVE_EVERY: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(5));
+/// Interval before a name is resolved again after success.
+const RESOLVE_INTERVAL: Duration = Duration::from_secs(60);
+/// Interval before a name is resolved again after a failure.
+const RESOLVE_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 const MAX_ADDRESSES_OF_NAME: usize = 8;
 const SAVE_EVERY: Duration = Duration::from_secs(60);
 
@@ -61,7 +63,7 @@ pub(super) fn follow(shared: &Arc<Shared>, peer: String) {
                         task_shared
                             .overlay
                             .turn(|core, turn| core.point(turn, &peer, addresses));
-                        RESOLVE_EVERY.0
+                        RESOLVE_INTERVAL
                     }
                     Err(error) => {
                         lock(&task_shared.overlay.core).note_end(
@@ -69,7 +71,7 @@ pub(super) fn follow(shared: &Arc<Shared>, peer: String) {
                             peer.clone(),
                             error.to_string(),
                         );
-                        RESOLVE_EVERY.1
+                        RESOLVE_RETRY_INTERVAL
                     }
                 };
                 task_shared.host.sleep(pause).await;

@@ -242,7 +242,7 @@ async fn edit(
     for share in &edited {
         state.all.entry(share.clone()).or_default();
     }
-    state.requested = state.requested + 1;
+    state.requested += 1;
     state.lost = None;
     *added = edited;
     shares.changed.notify_waiters();

@@ -4,6 +4,7 @@
 
 mod downloads;
 mod foreign;
+mod names;
 mod network;
 mod shares;
 mod support;

@@ -26,9 +26,12 @@ use std::{
 
 /// Default timeout for a blob transfer.
 const TIMEOUT: Duration = Duration::from_secs(600);
-/// Timeout for `blob put` to see the announcement, and its initial and maximum polling interval.
+/// Timeout for `blob put` to see the announcement.
 const ANNOUNCED_WITHIN: Duration = Duration::from_secs(30);
-const POLL_INTERVALS: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
+/// Initial interval between polls for the announcement.
+const INITIAL_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Maximum interval between polls for the announcement.
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Store and fetch content-addressed blobs
 #[derive(Debug, Subcommand)]
@@ -147,7 +150,7 @@ impl Put {
 /// Waits until a DHT node has accepted the blob's announcement.
 async fn announced(host: &Host, client: &Client, id: BlobId) -> Result<(), Failure> {
     let until = host.now().saturating_add(ANNOUNCED_WITHIN);
-    let mut pause = POLL_INTERVALS.0;
+    let mut pause = INITIAL_POLL_INTERVAL;
     while host.now() < until {
         let republished = match client.dht_republished().await {
             Ok(reply) => reply.republished,
@@ -171,7 +174,7 @@ async fn announced(host: &Host, client: &Client, id: BlobId) -> Result<(), Failu
         }
         host.sleep(pause).await;
         // Back off: each poll lists all republished entries, possibly thousands.
-        pause = (pause * 2).min(POLL_INTERVALS.1);
+        pause = (pause * 2).min(MAX_POLL_INTERVAL);
     }
     Err(not_announced())
 }
@@ -194,7 +197,7 @@ impl Get {
         let http = http.map_err(|error| Failure::Invalid(error.to_string()))?;
         let settings = FetchSettings {
             blob_bytes: self.max_bytes,
-            patience: timeout,
+            timeout,
             ..FetchSettings::default()
         };
         let scratch = os::scratch_dir()?;
