@@ -1,7 +1,7 @@
 //! The async interface to the store.
 
 use crate::{
-    BlobId, BlobInfo, BlobStore, Draft, Mutant, StoreError, StoreLimits, checksums::corrupt,
+    BlobId, BlobInfo, BlobStore, Draft, StoreError, StoreLimits, checksums::corrupt,
     store::verified_checksums,
 };
 use bytes::Bytes;
@@ -26,17 +26,7 @@ impl Blobs {
         directory: PathBuf,
         limits: StoreLimits,
     ) -> Result<Blobs, StoreError> {
-        Blobs::open_with_mutant(host, directory, limits, None).await
-    }
-
-    /// Opens a directory, optionally with a planted bug.
-    pub async fn open_with_mutant(
-        host: &Host,
-        directory: PathBuf,
-        limits: StoreLimits,
-        mutant: Option<Mutant>,
-    ) -> Result<Blobs, StoreError> {
-        let opened = host.blocking(move |disk| BlobStore::open(disk, &directory, limits, mutant));
+        let opened = host.blocking(move |disk| BlobStore::open(disk, &directory, limits));
         Ok(Blobs {
             store: Arc::new(Mutex::new(opened.await?)),
             host: host.clone(),
@@ -74,7 +64,7 @@ impl Blobs {
     /// verified against its ID.
     ///
     /// # Errors
-    /// [`StoreError::NotFound`]; [`StoreError::Damaged`], only once, if the contents do not match the ID.
+    /// [`StoreError::NotFound`]; [`StoreError::Corrupt`], only once, if the contents do not match the ID.
     pub async fn find(&self, id: BlobId) -> Result<BlobInfo, StoreError> {
         let (info, is_checked) = self.lock().find(id).ok_or(StoreError::NotFound(id))?;
         if is_checked {
@@ -103,7 +93,7 @@ impl Blobs {
                 if let Err(error) = store.remove(disk, id) {
                     tracing::error!(%id, %error, "failed to remove corrupt blob");
                 }
-                Err(StoreError::Damaged(id))
+                Err(StoreError::Corrupt(id))
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => Err(StoreError::NotFound(id)),
             Err(error) => Err(StoreError::Disk { path, error }),

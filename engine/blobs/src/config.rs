@@ -1,7 +1,7 @@
 //! The `[blobs]` section of a node's configuration.
 
 use crate::StoreLimits;
-use holdfast_api::units;
+use holdfast_api::ConfigError;
 use serde::Deserialize;
 use std::num::NonZeroU16;
 
@@ -18,10 +18,10 @@ pub struct BlobsSection {
     /// also served without TLS, so this cannot be combined with `[tls]`.
     pub enabled: bool,
     /// The maximum size of a blob.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub blob_bytes: u64,
     /// The maximum total size of all blobs.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub store_bytes: u64,
     /// The maximum number of blobs.
     pub blobs: usize,
@@ -43,17 +43,16 @@ impl Default for BlobsSection {
 }
 
 impl BlobsSection {
-    /// Validates the section, returning an error message if it is invalid.
-    pub fn fault(&self, has_tls: bool) -> Option<String> {
+    /// Validates the section. An error names its key.
+    pub fn validate(&self, has_tls: bool) -> Result<(), ConfigError> {
         if !self.enabled {
-            return None;
+            return Ok(());
         }
         if has_tls {
-            return Some(
+            return Err(ConfigError::new(
                 "blobs.enabled requires a client port without TLS: the DHT gives clients only a provider's address, so \
-                 they cannot verify a certificate. Fetched blobs are verified against their ID"
-                    .to_owned(),
-            );
+                 they cannot verify a certificate. Fetched blobs are verified against their ID",
+            ));
         }
         let ranges = [
             ("blobs.blob_bytes", self.blob_bytes, 1, 4 << 30),
@@ -65,11 +64,14 @@ impl BlobsSection {
             ),
             ("blobs.blobs", self.blobs as u64, 1, MAX_BLOBS as u64),
         ];
-        let mut ranges = ranges.into_iter();
-        ranges.find_map(|(key, value, min, max)| {
-            (!(min..=max).contains(&value))
-                .then(|| format!("{key} is {value}; it must be between {min} and {max}"))
-        })
+        for (key, value, min, max) in ranges {
+            if !(min..=max).contains(&value) {
+                return Err(ConfigError::new(format!(
+                    "{key} is {value}; it must be between {min} and {max}"
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the limits for the store.

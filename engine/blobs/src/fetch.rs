@@ -6,7 +6,7 @@
 //! sole source of wrong data is not tried again. The file is renamed to the target only after it has been verified and
 //! synced.
 
-use crate::{BlobId, Mutant, store::hash};
+use crate::{BlobId, store::hash};
 use bytes::Bytes;
 use holdfast_host::{BoxFuture, Disk, FileId, Host, OpenMode, write_all_at};
 use holdfast_http::{BodyPolicy, Client, Head, Request};
@@ -30,11 +30,9 @@ pub struct FetchSettings {
     /// Maximum number of providers to try.
     pub providers: usize,
     /// Size of each range request, in bytes. One range is buffered in memory.
-    pub piece_bytes: u64,
+    pub chunk_bytes: u64,
     /// Timeout for the whole download.
-    pub patience: Duration,
-    /// A bug to plant; has an effect only where debug assertions are on.
-    pub mutant: Option<Mutant>,
+    pub timeout: Duration,
 }
 
 impl Default for FetchSettings {
@@ -42,9 +40,8 @@ impl Default for FetchSettings {
         FetchSettings {
             blob_bytes: 64 << 20,
             providers: 16,
-            piece_bytes: 1 << 20,
-            patience: Duration::from_secs(600),
-            mutant: None,
+            chunk_bytes: 1 << 20,
+            timeout: Duration::from_secs(600),
         }
     }
 }
@@ -148,7 +145,7 @@ async fn fetch_here(
     let resumed = part.bytes;
     let mut failed = Vec::new();
     let pulling = part.pull_from(client, providers, &mut failed);
-    let pulled = host.timeout(settings.patience, pulling).await;
+    let pulled = host.timeout(settings.timeout, pulling).await;
     let pulled = pulled.unwrap_or_else(|_| {
         let part = part.path.clone();
         Err(FetchError::TimedOut { part })
@@ -303,7 +300,7 @@ impl Part {
                     }
                 }
                 let found = self.found();
-                if found == self.id || planted!(self.settings.mutant, HashUnchecked) {
+                if found == self.id || planted!("blob-hash-unchecked") {
                     return Ok(true);
                 }
                 let is_his = self.sources.iter().all(|source| *source == Some(provider));
@@ -322,7 +319,7 @@ impl Part {
     async fn pull(&mut self, client: &Client, provider: SocketAddr) -> Result<(), Failed> {
         let url = format!("http://{provider}/v1/blobs/{}", self.id);
         let url = Url::parse(&url).map_err(|error| provider_failed(error.to_string()))?;
-        let max_bytes = self.settings.piece_bytes;
+        let max_bytes = self.settings.chunk_bytes;
         let mut total = None;
         while total.is_none_or(|total| self.bytes < total) {
             let last = self.bytes + max_bytes - 1;

@@ -12,18 +12,15 @@
 
 mod blobs;
 mod checksums;
-mod compat;
 mod config;
 mod fetch;
 mod id;
-mod mutant;
 mod store;
 
 pub use blobs::{Blobs, Upload};
 pub use config::BlobsSection;
 pub use fetch::{FetchError, FetchSettings, Fetched, ProviderError, fetch};
 pub use id::{BlobId, MalformedBlobId};
-pub use mutant::Mutant;
 pub use store::{
     BlobInfo, BlobStore, Draft, MAX_DRAFTS, Sealed, StoreError, StoreLimits, measure, verify,
 };

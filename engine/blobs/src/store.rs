@@ -8,7 +8,7 @@
 //! absent, even after a power failure. Because disks can corrupt data silently, each blob is also verified against its
 //! ID after startup, before it is first served. From then on, each read is verified against block checksums in memory.
 
-use crate::{BlobId, Mutant, checksums::Checksums};
+use crate::{BlobId, checksums::Checksums};
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
 use holdfast_planted::planted;
 use sha2::{Digest, Sha256};
@@ -76,7 +76,7 @@ pub enum StoreError {
     NotFound(BlobId),
     /// The stored data did not match its ID and was removed.
     #[error("blob {0} was corrupt on disk and has been removed")]
-    Damaged(BlobId),
+    Corrupt(BlobId),
     /// A disk operation failed.
     #[error("{}: {error}", path.display())]
     Disk {
@@ -102,7 +102,6 @@ pub struct BlobStore {
     /// Blobs whose removal is not durable yet, with their sizes. They still count toward the limits, since a power
     /// failure may bring them back.
     revenants: BTreeMap<BlobId, u64>,
-    mutant: Option<Mutant>,
 }
 
 /// An abandoned draft. It counts toward the limits until it is closed and removed.
@@ -131,7 +130,6 @@ pub struct Draft {
     bytes: u64,
     hasher: Sha256,
     checksums: Checksums,
-    mutant: Option<Mutant>,
 }
 
 /// A blob that has been written and synced, but not yet renamed.
@@ -162,7 +160,6 @@ impl BlobStore {
         disk: &mut dyn Disk,
         directory: &Path,
         limits: StoreLimits,
-        mutant: Option<Mutant>,
     ) -> Result<BlobStore, StoreError> {
         disk.create_dir(directory).map_err(failed(directory))?;
         let mut store = BlobStore {
@@ -174,12 +171,11 @@ impl BlobStore {
             next_draft: 0,
             orphans: Vec::new(),
             revenants: BTreeMap::new(),
-            mutant,
         };
         for name in disk.list(directory).map_err(failed(directory))? {
             let path = directory.join(&name);
             if name.starts_with(DRAFT) {
-                if planted!(mutant, DraftsLeft) {
+                if planted!("blob-drafts-left") {
                     continue;
                 }
                 disk.remove(&path).map_err(failed(&path))?;
@@ -325,7 +321,6 @@ impl BlobStore {
             bytes: 0,
             hasher: Sha256::new(),
             checksums: Checksums::default(),
-            mutant: self.mutant,
         })
     }
 
@@ -351,7 +346,7 @@ impl BlobStore {
 
     /// Returns the bytes used by other drafts, abandoned drafts and removals that are not durable yet.
     fn unfinished_beside(&self, draft: &Draft) -> u64 {
-        if planted!(self.mutant, DraftsUncounted) {
+        if planted!("blob-drafts-uncounted") {
             return 0;
         }
         let others = self.drafts.iter().filter(|(n, _)| **n != draft.number);
@@ -456,7 +451,7 @@ impl Draft {
     /// Syncs and closes the draft, which must not be used afterwards. On error it must be abandoned, because the
     /// contents are unknown after a failed fsync.
     pub fn seal(&self, disk: &mut dyn Disk) -> Result<Sealed, StoreError> {
-        if !planted!(self.mutant, AcknowledgedUnsynced) {
+        if !planted!("blob-acknowledged-unsynced") {
             disk.sync(self.file).map_err(failed(&self.path))?;
         }
         disk.close(self.file);

@@ -8,8 +8,8 @@ use crate::{config::Config, replica::VERSION_TIMEOUT, summary::Summary, wire::Al
 use futures_util::future::join_all;
 use holdfast_api::budget::Budgets;
 use holdfast_host::{Disk, OpenMode, write_durably};
-use holdfast_kv::Kv;
-use holdfast_planted::{minority::Mutant, planted};
+use holdfast_kv_core::Kv;
+use holdfast_planted::planted;
 use holdfast_replica::{MemberStatus, ReplicaHandle, query_report};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -262,7 +262,7 @@ impl Agreement {
         let has_space = |node: &&u64| **node == self.0.node || full_disks.get(node) == Some(&false);
         let has_majority =
             2 * cluster.members.keys().filter(has_space).count() > cluster.members.len();
-        if has_majority && !planted!(replica.disk().planted(), OneFullDiskStopsAll) {
+        if has_majority && !planted!("one-full-disk-stops-all") {
             return None;
         }
 

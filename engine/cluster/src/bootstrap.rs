@@ -8,7 +8,7 @@ use crate::{
     lineage::{confirm, lineage},
 };
 use holdfast_host::Host;
-use holdfast_replica::{Mutant, RecoveryId};
+use holdfast_replica::RecoveryId;
 use rand_chacha::rand_core::Rng;
 use std::time::Duration;
 
@@ -21,9 +21,8 @@ pub async fn open(
     host: &Host,
     among_peers: &Host,
     config: &Config,
-    mutant: Option<Mutant>,
 ) -> Result<(DataDir, Start), JoinError> {
-    let start = lineage(among_peers, config, mutant).await?;
+    let start = lineage(among_peers, config).await?;
     let path = config.node.data.clone();
     let identity = identity(config, start.lineage.clone());
     let id = host.rng("folder").next_u64();
@@ -50,7 +49,7 @@ pub async fn open(
             opened => break opened?,
         }
     };
-    let data_dir = match confirm(among_peers, config, data_dir, mutant).await {
+    let data_dir = match confirm(among_peers, config, data_dir).await {
         Ok(data_dir) => data_dir,
         Err((data_dir, error)) => {
             host.blocking(move |disk| data_dir.close(disk)).await;

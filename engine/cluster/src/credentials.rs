@@ -1,13 +1,12 @@
 //! The node's certificates and cluster key. The files are reloaded at run time. Unusable files are ignored on reload,
 //! because a renewal writes two files and may be observed between the writes.
 
-use crate::{Mutant, config::Config};
-use holdfast_api::{
-    Acceptor, PeerNetwork, PlainPeers, TlsAcceptor, TlsError, parse_rfc3339, rfc3339,
-};
+use crate::config::Config;
+use holdfast_api::{Acceptor, PeerNetwork, PlainPeers, TlsAcceptor, parse_rfc3339, rfc3339};
 use holdfast_host::{Host, UnixTime, read_file};
 use holdfast_http::tls::{
-    self, CertificateFilter, Mutual, Protocols, REVOCATION_LIST, all_valid_until, valid_until,
+    self, CertificateFilter, Mutual, Protocols, REVOCATION_LIST, TlsError, all_valid_until,
+    valid_until,
 };
 use holdfast_planted::planted;
 use std::{
@@ -25,7 +24,9 @@ const EXPIRES_SOON: Duration = Duration::from_secs(7 * 86_400);
 #[derive(Debug, thiserror::Error)]
 #[error("{}: {detail}", file.display())]
 pub struct CredentialError {
+    /// The file that cannot be used.
     pub file: PathBuf,
+    /// The reason.
     pub detail: String,
 }
 
@@ -122,7 +123,8 @@ impl Source {
                 file: file.clone(),
                 detail: error.to_string(),
             })?;
-            // PEM is ASCII (RFC 7468), but the surrounding text may be in any encoding.
+            // PEM is ASCII (RFC 7468), but the surrounding text may be in any encoding. Concatenated files
+            // may each begin with a byte order mark.
             let text = || String::from_utf8_lossy(&bytes).replace('\u{feff}', "");
             texts.push(tls::crl_to_pem(&bytes).unwrap_or_else(text));
         }
@@ -231,19 +233,17 @@ impl LoadedFiles {
 
 impl Credentials {
     /// Loads the files named in the configuration.
-    pub async fn load(
-        host: &Host,
-        config: &Config,
-        mutant: Option<Mutant>,
-    ) -> Result<Credentials, CredentialError> {
+    pub async fn load(host: &Host, config: &Config) -> Result<Credentials, CredentialError> {
         let mut loaded = Credentials {
             host: host.clone(),
             clients: None,
             peers: None,
             known: Arc::default(),
         };
-        let plain = if config.peer_tls.required && !planted!(mutant, PlainPeerLetIn) {
-            PlainPeers::Refused
+        let plain = if config.peer_tls.required
+            && !(planted!("plaintext-fallback") || planted!("plain-peer-let-in"))
+        {
+            PlainPeers::Rejected
         } else {
             PlainPeers::Allowed
         };

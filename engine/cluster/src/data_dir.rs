@@ -27,8 +27,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-pub use crate::compat::data_dir_aliases::*;
-
 /// The version of the directory layout. Format 1 did not record the members.
 const FORMAT: u32 = 2;
 /// The same layout, once the store holds data of version 14. Older programs would skip its commands, so they must
@@ -79,11 +77,11 @@ pub struct Identity {
     #[serde(default, skip_serializing_if = "Recovered::is_accepted")]
     recovered: Recovered,
     /// The data ID in hexadecimal. Empty while unknown.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    birth: String,
+    #[serde(default, skip_serializing_if = "String::is_empty", rename = "birth")]
+    data_id: String,
     /// The random ID of this directory in hexadecimal. Empty if only versions without directory IDs have used it.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    folder: String,
+    #[serde(default, skip_serializing_if = "String::is_empty", rename = "folder")]
+    directory_id: String,
 }
 
 /// The state of the last recovery.
@@ -96,7 +94,8 @@ pub(crate) enum Recovered {
     /// The node has not started since the recovery.
     New,
     /// The other members were still active when the node started. The node will not start again.
-    Refused,
+    #[serde(rename = "refused")]
+    Rejected,
 }
 
 impl Recovered {
@@ -123,8 +122,8 @@ impl Identity {
             format: FORMAT,
             recovery: String::new(),
             recovered: Recovered::Accepted,
-            birth: String::new(),
-            folder: String::new(),
+            data_id: String::new(),
+            directory_id: String::new(),
         }
     }
 
@@ -146,7 +145,7 @@ impl Identity {
 
     /// Returns this identity with the given data ID, where zero means unknown.
     pub(crate) fn with_data_id(mut self, data_id: u64) -> Self {
-        self.birth = match data_id {
+        self.data_id = match data_id {
             0 => String::new(),
             data_id => format!("{data_id:016x}"),
         };
@@ -155,22 +154,20 @@ impl Identity {
 
     /// Returns this identity with a directory ID, unless it already has one.
     fn with_directory_id(mut self, id: u64) -> Self {
-        if self.folder.is_empty() {
-            self.folder = format!("{:016x}", id.max(1));
+        if self.directory_id.is_empty() {
+            self.directory_id = format!("{:016x}", id.max(1));
         }
         self
     }
 
     /// Returns the random ID of the directory, or zero if it has none.
-    #[doc(hidden)]
     pub fn directory_id(&self) -> u64 {
-        u64::from_str_radix(&self.folder, 16).unwrap_or(0)
+        u64::from_str_radix(&self.directory_id, 16).unwrap_or(0)
     }
 
     /// Returns the [data ID](holdfast_replica::Members::data_id), or zero if it is unknown.
-    #[doc(hidden)]
     pub fn data_id(&self) -> u64 {
-        u64::from_str_radix(&self.birth, 16).unwrap_or(0)
+        u64::from_str_radix(&self.data_id, 16).unwrap_or(0)
     }
 
     /// Returns the state of the last recovery.
@@ -187,13 +184,12 @@ impl Identity {
     }
 
     /// Reads the identity file of `data_dir`. Returns `None` if there is none.
-    #[doc(hidden)]
     pub fn find(disk: &mut dyn Disk, data_dir: &Path) -> Result<Option<Identity>, DataDirError> {
         let path = data_dir.join("identity");
         match read_file(disk, &path, MAX_IDENTITY_BYTES) {
             Ok(text) => match Identity::decode(&text) {
                 Some(identity) => Ok(Some(identity)),
-                None => Err(DataDirError::Damaged { file: path }),
+                None => Err(DataDirError::Corrupt { file: path }),
             },
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(DataDirError::Disk { path, error }),
@@ -227,7 +223,6 @@ impl Identity {
     }
 
     /// Makes programs older than data version 14 reject `data_dir`.
-    #[doc(hidden)]
     pub fn seal(disk: &mut dyn Disk, data_dir: &Path) {
         Identity::raise_format(disk, data_dir, SEALED);
     }
@@ -250,7 +245,6 @@ impl Identity {
     }
 
     /// Returns the cluster ID.
-    #[doc(hidden)]
     pub fn cluster_number(&self) -> u64 {
         u64::from_str_radix(&self.cluster_id, 16).unwrap_or(0)
     }
@@ -289,19 +283,19 @@ impl Identity {
 pub enum DataDirError {
     /// Another process holds the lock.
     #[error(
-        "the data directory {folder} is in use by another process: each node needs its own directory"
+        "the data directory {data_dir} is in use by another process: each node needs its own directory"
     )]
     InUse {
         /// The data directory.
-        folder: PathBuf,
+        data_dir: PathBuf,
     },
     /// The directory holds the data of another cluster.
     #[error(
-        "the data directory {folder} belongs to cluster `{found}` ({found_id}), not to cluster `{expected}` ({expected_id})"
+        "the data directory {data_dir} belongs to cluster `{found}` ({found_id}), not to cluster `{expected}` ({expected_id})"
     )]
     OtherCluster {
         /// The data directory.
-        folder: PathBuf,
+        data_dir: PathBuf,
         /// The name of the cluster it belongs to.
         found: String,
         /// That cluster's ID.
@@ -312,10 +306,10 @@ pub enum DataDirError {
         expected_id: String,
     },
     /// The directory holds the data of another node.
-    #[error("the data directory {folder} belongs to node {found}, not to node {expected}")]
+    #[error("the data directory {data_dir} belongs to node {found}, not to node {expected}")]
     OtherNode {
         /// The data directory.
-        folder: PathBuf,
+        data_dir: PathBuf,
         /// The node it belongs to.
         found: u64,
         /// The configured node.
@@ -323,33 +317,33 @@ pub enum DataDirError {
     },
     /// The directory was written by an incompatible version of this program.
     #[error(
-        "the data directory {folder} has format {found}; this program supports formats {FORMAT} to {CHECKSUMMED}"
+        "the data directory {data_dir} has format {found}; this program supports formats {FORMAT} to {CHECKSUMMED}"
     )]
     OtherFormat {
         /// The data directory.
-        folder: PathBuf,
+        data_dir: PathBuf,
         /// Its format.
         found: u32,
     },
     /// The identity file is corrupt.
     #[error("{file} is corrupt: checksum mismatch")]
-    Damaged {
+    Corrupt {
         /// The file.
         file: PathBuf,
     },
     /// A restore into the directory started but did not finish.
-    #[error("`engine restore` did not finish writing the data directory {folder}: run it again")]
+    #[error("`engine restore` did not finish writing the data directory {data_dir}: run it again")]
     HalfRestored {
         /// The data directory.
-        folder: PathBuf,
+        data_dir: PathBuf,
     },
     /// The directory has been used before, but part of it is missing.
     #[error(
-        "the data directory {folder} has been used before, but its `{part}` is missing or empty"
+        "the data directory {data_dir} has been used before, but its `{part}` is missing or empty"
     )]
     PartLost {
         /// The data directory.
-        folder: PathBuf,
+        data_dir: PathBuf,
         /// The name of the missing part.
         part: &'static str,
     },
@@ -395,7 +389,7 @@ impl DataDir {
         let lock_path = path.join("lock");
         let lock = disk.lock(&lock_path).map_err(|error| match error.kind() {
             io::ErrorKind::WouldBlock => DataDirError::InUse {
-                folder: path.to_owned(),
+                data_dir: path.to_owned(),
             },
             _ => failed(&lock_path)(error),
         })?;
@@ -438,7 +432,6 @@ impl DataDir {
 
     /// Checks that the directory is missing, is new, or belongs to `identity` and has all files needed to start.
     /// Changes nothing and takes no lock.
-    #[doc(hidden)]
     pub fn check(
         disk: &mut dyn Disk,
         path: &Path,
@@ -492,7 +485,6 @@ impl DataDir {
     }
 
     /// Returns the directory's identity: its cluster, its node and the initial members.
-    #[doc(hidden)]
     pub fn identity(&self) -> &Identity {
         &self.identity
     }
@@ -504,13 +496,11 @@ impl DataDir {
     }
 
     /// Returns the ID of the last recovery.
-    #[doc(hidden)]
     pub fn recovery(&self) -> RecoveryId {
         self.identity.lineage().recovery
     }
 
     /// Returns the directory's path.
-    #[doc(hidden)]
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -541,7 +531,6 @@ impl DataDir {
     }
 
     /// Returns the directory that has a subdirectory for each group except the first.
-    #[doc(hidden)]
     pub fn groups(&self) -> PathBuf {
         self.path.join("groups")
     }
@@ -561,19 +550,19 @@ impl DataDir {
 fn compare(data_dir: &Path, text: &[u8], expected: &Identity) -> Result<Identity, DataDirError> {
     let data_dir = data_dir.to_owned();
     let Some(found) = Identity::decode(text) else {
-        return Err(DataDirError::Damaged {
+        return Err(DataDirError::Corrupt {
             file: data_dir.join("identity"),
         });
     };
     if !(FORMAT..=CHECKSUMMED).contains(&found.format) {
         return Err(DataDirError::OtherFormat {
-            folder: data_dir,
+            data_dir,
             found: found.format,
         });
     }
     if found.cluster_id != expected.cluster_id {
         return Err(DataDirError::OtherCluster {
-            folder: data_dir,
+            data_dir,
             found: found.cluster,
             found_id: found.cluster_id,
             expected: expected.cluster.clone(),
@@ -582,7 +571,7 @@ fn compare(data_dir: &Path, text: &[u8], expected: &Identity) -> Result<Identity
     }
     if found.node != expected.node {
         return Err(DataDirError::OtherNode {
-            folder: data_dir,
+            data_dir,
             found: found.node,
             expected: expected.node,
         });
@@ -604,7 +593,7 @@ pub(crate) fn check_parts(
         .map_err(|error| DataDirError::Replica { directory, error })?;
     if needs_tables && !has_tables(disk, data_dir)? {
         Err(DataDirError::PartLost {
-            folder: data_dir.to_owned(),
+            data_dir: data_dir.to_owned(),
             part: TABLES,
         })
     } else {
@@ -620,7 +609,7 @@ fn ensure_unused(
 ) -> Result<(), DataDirError> {
     if identity.data_id() != 0 || has_tables(disk, data_dir)? {
         Err(DataDirError::PartLost {
-            folder: data_dir.to_owned(),
+            data_dir: data_dir.to_owned(),
             part: "replica",
         })
     } else {
@@ -654,7 +643,7 @@ fn reject_partial_restore(disk: &mut dyn Disk, data_dir: &Path) -> Result<(), Da
         .is_ok_and(|names| names.iter().any(|name| name == RESTORING))
     {
         Err(DataDirError::HalfRestored {
-            folder: data_dir.to_owned(),
+            data_dir: data_dir.to_owned(),
         })
     } else {
         Ok(())
@@ -662,7 +651,6 @@ fn reject_partial_restore(disk: &mut dyn Disk, data_dir: &Path) -> Result<(), Da
 }
 
 /// Returns the path of the file with the last discovered member addresses in a data directory.
-#[doc(hidden)]
 pub fn roster_file(data_dir: &Path) -> PathBuf {
     data_dir.join("roster")
 }
@@ -672,7 +660,6 @@ pub fn roster_file(data_dir: &Path) -> PathBuf {
 ///
 /// # Errors
 /// If the identity file exists but cannot be read. Its cluster and node are checked only when the directory is opened.
-#[doc(hidden)]
 pub fn members_of(disk: &mut dyn Disk, data_dir: &Path) -> Result<Option<Vec<u64>>, DataDirError> {
     Ok(Identity::find(disk, data_dir)?.map(|identity| identity.members))
 }

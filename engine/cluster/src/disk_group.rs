@@ -37,7 +37,10 @@ impl ClusterHandle for Starter {
 
     fn supports(&self, version: u32) -> BoxFuture<'static, bool> {
         let first = self.first.clone();
-        Box::pin(async move { cluster_version(first).await >= version })
+        Box::pin(async move {
+            version <= holdfast_replica::OLDEST_PEER_VERSION
+                || cluster_version(first).await >= version
+        })
     }
 
     fn directory(&self, spec: &GroupSpec) -> PathBuf {
@@ -67,7 +70,7 @@ impl ClusterHandle for Starter {
         let (handle_sender, group) = watch::channel(None);
         let group = LateGroup {
             group: DiskGroup::new(group),
-            founder: Arc::new(bootstrap.clone()),
+            creator: Arc::new(bootstrap.clone()),
         };
         let start = DiskStart {
             spec,

@@ -105,7 +105,8 @@ impl DiskStart {
         // A sole initial member bootstraps a group without asking, which is wrong if others have joined since.
         let own_id = starter.settings.raft.id;
         let record = starter.first.cluster().borrow().groups.get(name).cloned();
-        let may_bootstrap = !had_data && record.is_some_and(|record| record.founders == [own_id]);
+        let may_bootstrap =
+            !had_data && record.is_some_and(|record| record.initial_members == [own_id]);
         let extras = Extras {
             disk_machine: Some(machine),
             has_begun: may_bootstrap && has_other_members(starter).await?,
@@ -126,7 +127,7 @@ impl DiskStart {
             Err(error) => {
                 return Err(match &error {
                     StartError::Store {
-                        error: StoreError::Refused(reason),
+                        error: StoreError::Rejected(reason),
                         ..
                     } => StartFailure::NeedsOperator(reason.clone()),
                     StartError::Store { error: cause, .. } if cause.is_corruption() => {
@@ -173,7 +174,7 @@ impl DiskStart {
             let repairs = corruption.is_none();
             let (file, reason) = match host.blocking(move |disk| open(disk, repairs)).await {
                 Ok(machine) => return Ok((machine, corruption)),
-                Err(SegmentsError::Damaged { file, why: reason })
+                Err(SegmentsError::Corrupt { file, reason })
                     if repairs && Segment::of_file(&file, 0).is_some() =>
                 {
                     (file, reason)
@@ -243,7 +244,7 @@ impl Starter {
     ) -> Result<ReplicaHandle<S>, StartError> {
         let to_error = |failure| StartError::Store {
             directory: self.directory.join(name).display().to_string(),
-            error: StoreError::Refused(match failure {
+            error: StoreError::Rejected(match failure {
                 StartFailure::Corrupt(reason)
                 | StartFailure::NeedsOperator(reason)
                 | StartFailure::Fatal(reason) => reason,

@@ -68,7 +68,7 @@ impl GroupBootstrap {
         }
         let status = *first.disk().standing().borrow();
         if initial_members.len() * 2 > members.len()
-            && (status.is_upgraded || initial_members.len() == members.len())
+            && (status.accepts_changes || initial_members.len() == members.len())
         {
             Ok(initial_members)
         } else {
@@ -101,7 +101,7 @@ impl GroupCreator for GroupBootstrap {
             }
             let command = GroupCommand::Found {
                 name: self.name.to_owned(),
-                founders: self.initial_members().await?,
+                initial_members: self.initial_members().await?,
             };
             self.starter
                 .first

@@ -7,7 +7,7 @@ use crate::{
 };
 use holdfast_api::{Problem, ProblemKind, backend::unread, rfc3339};
 use holdfast_host::{BoxFuture, Host};
-use holdfast_kv::Kv;
+use holdfast_kv_core::Kv;
 use holdfast_replica::{
     Cluster, Consistency, DiskHandle, Extras, GroupConfig, MemberRole, ReplicaHandle, RequestError,
     Settings, StartError, StateMachine, Status, tasks::TaskStatus,
@@ -49,7 +49,9 @@ pub struct Groups {
 /// The condition under which a node should run a group.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum StartCondition {
+    /// The node creates the group if the cluster lacks it.
     Always,
+    /// The node waits until the first use of the service has created the group.
     OnceCreated,
 }
 
@@ -150,7 +152,6 @@ impl Groups {
     }
 
     /// Records that this node's copy of a group has just been moved to `quarantine`.
-    #[doc(hidden)]
     pub fn record_repair(&self, host: &Host, group: &str) {
         *self.last_repair.lock().expect("no panic under this lock") = Some(Repair {
             time: rfc3339(host.unix_time()),
@@ -415,6 +416,7 @@ impl Groups {
         });
     }
 
+    /// Stops all groups.
     pub async fn shutdown(&self) {
         let groups = std::mem::take(&mut *self.lock());
         for group in groups.into_values() {
@@ -440,9 +442,11 @@ fn has_vote(status: &Status) -> bool {
 /// Starts this node's group replicas. Clones are equivalent.
 #[derive(Clone)]
 pub struct Starter {
+    /// The node's host.
     pub host: Host,
     /// The replica of the first group.
     pub first: ReplicaHandle<Kv>,
+    /// The running groups.
     pub groups: Groups,
     /// The node's data directory.
     pub data: PathBuf,
@@ -450,7 +454,9 @@ pub struct Starter {
     pub repairs: bool,
     /// The directory that has a subdirectory for each group.
     pub directory: PathBuf,
+    /// The size of a log segment.
     pub segment_bytes: u64,
+    /// The chunk size for sending snapshots.
     pub snapshot_chunk_bytes: usize,
     /// The first group's settings.
     pub settings: Settings,
@@ -460,6 +466,7 @@ pub struct Starter {
 }
 
 impl Starter {
+    /// Starts this node's replica of a group whose state is in memory.
     pub async fn start<S: StateMachine>(
         &self,
         name: &str,

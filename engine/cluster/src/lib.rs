@@ -3,69 +3,47 @@
 //!
 //! This crate accesses the services through a [`Catalog`] and [`Lifecycle`](holdfast_api::lifecycle::Lifecycle). It
 //! depends directly only on the key-value store, which is the first group's state machine, and on blobs, for backups.
-//! Hidden modules are internal to the node and may change.
 
-#[doc(hidden)]
 pub mod agreement;
-#[doc(hidden)]
 pub mod api;
 pub mod backup;
-#[doc(hidden)]
 pub mod bootstrap;
-#[doc(hidden)]
 pub mod budgets;
-mod compat;
 pub mod config;
-#[doc(hidden)]
 pub mod credentials;
 pub mod data_dir;
-#[doc(hidden)]
 pub mod disk_group;
 mod disk_start;
 mod group_bootstrap;
-#[doc(hidden)]
 pub mod groups;
-#[doc(hidden)]
 mod join_error;
-#[doc(hidden)]
 pub mod known_peers;
 mod lineage;
-#[doc(hidden)]
 pub mod maintenance;
-mod mutant;
 mod process;
 mod quarantine;
 pub mod recover;
-#[doc(hidden)]
 pub mod repair;
-#[doc(hidden)]
 pub mod replica;
 mod summary;
-#[doc(hidden)]
 pub mod supervision;
-#[doc(hidden)]
 pub mod verify;
 pub mod wire;
 
-pub use compat::*;
-pub use mutant::Mutant;
-
 use holdfast_api::{
-    Planted,
     launch::{Manifest, StateKind},
-    table::Service,
+    table::Routes,
 };
 use holdfast_tables::Services;
 
 /// The services compiled into a program, whether or not they are running.
-#[doc(hidden)]
 pub struct Catalog {
     /// The services' routes and console pages.
-    pub services: &'static [&'static Service],
+    pub services: &'static [&'static Routes],
     /// The services' groups, alarms and tasks.
     pub manifests: &'static [Manifest],
     /// Returns the services that keep tables in the first group.
-    pub tables: fn(&Planted) -> Services,
+    pub tables: fn() -> Services,
 }
 
 impl Catalog {

@@ -14,8 +14,7 @@ use holdfast_host::{
 };
 use holdfast_planted::planted;
 use holdfast_replica::{
-    Met, Mutant, RecoveryId, SameClusterCheck, Standing, StartError, await_members, mark_unusable,
-    meet,
+    Met, RecoveryId, SameClusterCheck, Standing, StartError, await_members, mark_unusable, meet,
 };
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
@@ -67,11 +66,7 @@ impl PeerResponse {
 ///
 /// # Errors
 /// If a recovery has separated the directory's data from the running cluster.
-pub(crate) async fn lineage(
-    host: &Host,
-    config: &Config,
-    mutant: Option<Mutant>,
-) -> Result<Start, JoinError> {
+pub(crate) async fn lineage(host: &Host, config: &Config) -> Result<Start, JoinError> {
     let configured = Lineage {
         initial_members: config.members().into_keys().collect(),
         recovery: RecoveryId::default(),
@@ -87,7 +82,7 @@ pub(crate) async fn lineage(
         .await;
     let identity = match known {
         Ok(None) => {
-            wait_before_bootstrap(host, config, &configured, mutant).await?;
+            wait_before_bootstrap(host, config, &configured).await?;
             let responses = query_peers(host, config, None).await;
             let has_begun = responses.iter().any(|response| {
                 response.lineage != configured
@@ -108,7 +103,7 @@ pub(crate) async fn lineage(
         Recovered::Accepted => {}
         // A recovered node contacts the other members in `confirm`.
         Recovered::New => return Ok(start(local)),
-        Recovered::Refused => return Err(JoinError::RecoveryRefused),
+        Recovered::Rejected => return Err(JoinError::RecoveryRejected),
     }
     let mut responses = query_peers(host, config, Some(&local)).await;
     reject_other_data_id(&identity, &responses)?;
@@ -147,13 +142,13 @@ pub(crate) async fn lineage(
 /// Returns a predicate that checks whether a group belongs to this node's cluster.
 pub fn same_cluster_check(config: &Config) -> SameClusterCheck {
     let cluster = config.cluster.identity();
-    Arc::new(move |info| group_of(cluster, &info.founders) ^ info.recovery.0 == info.group)
+    Arc::new(move |info| group_of(cluster, &info.initial_members) ^ info.recovery.0 == info.group)
 }
 
 /// Rejects a start if active members have a different data ID.
 fn reject_other_data_id(local: &Identity, responses: &[PeerResponse]) -> Result<(), JoinError> {
     let is_foreign = |response: &&PeerResponse| {
-        let data_ids = (local.data_id(), response.info.birth);
+        let data_ids = (local.data_id(), response.info.data_id);
         response.info.has_leader && data_ids.0 != 0 && data_ids.1 != 0 && data_ids.0 != data_ids.1
     };
     let others: Vec<u64> = responses
@@ -199,8 +194,8 @@ pub fn persist_data_id(
     let identity = data_dir.identity().clone();
     let inner = host.clone();
     host.spawn("birth", async move {
-        let known = status.wait_for(|status| status.birth != 0).await;
-        let Ok(data_id) = known.map(|status| status.birth) else {
+        let known = status.wait_for(|status| status.data_id != 0).await;
+        let Ok(data_id) = known.map(|status| status.data_id) else {
             return;
         };
         if data_id != identity.data_id() {
@@ -270,7 +265,6 @@ pub(crate) async fn confirm(
     host: &Host,
     config: &Config,
     data_dir: DataDir,
-    mutant: Option<Mutant>,
 ) -> Result<DataDir, (DataDir, JoinError)> {
     if data_dir.identity().recovery_state() != Recovered::New {
         return Ok(data_dir);
@@ -280,7 +274,7 @@ pub(crate) async fn confirm(
         (data_dir, last)
     });
     let (mut data_dir, last) = inspected.await;
-    let verdict = if planted!(mutant, RecoveryUnconfirmed) {
+    let verdict = if planted!("recovery-unconfirmed") {
         Ok(())
     } else {
         wait(host, config, &data_dir.identity().lineage(), last).await
@@ -288,7 +282,7 @@ pub(crate) async fn confirm(
     let recovered = match &verdict {
         Ok(()) => Recovered::Accepted,
         Err(JoinError::Replica(_)) => Recovered::New,
-        Err(_) => Recovered::Refused,
+        Err(_) => Recovered::Rejected,
     };
     let decided = host.blocking(move |disk| {
         let identity = data_dir.identity().clone().recovered(recovered);
@@ -312,13 +306,11 @@ async fn wait_before_bootstrap(
     host: &Host,
     config: &Config,
     configured: &Lineage,
-    mutant: Option<Mutant>,
 ) -> Result<(), JoinError> {
     let id = config.node.id;
     let address = config.node.peer_listen;
     let is_known = address.port() != 0 && !address.ip().is_loopback();
-    let is_planted = planted!(mutant, BegunAtOnce);
-    if !config.cluster.peers.is_empty() || !is_known || is_planted {
+    if !config.cluster.peers.is_empty() || !is_known || planted!("begun-at-once") {
         return Ok(());
     }
     let timeout = config.raft.election_timeout * BOOTSTRAP_WAIT_TIMEOUTS;
@@ -328,7 +320,7 @@ async fn wait_before_bootstrap(
     );
     let local = Met {
         group: configured.group(config),
-        founders: configured.initial_members.clone(),
+        initial_members: configured.initial_members.clone(),
         ..Met::default()
     };
     match await_members(host, address, id, &local, timeout).await {
@@ -362,7 +354,7 @@ async fn wait(
     );
     let handshake = Met {
         group: local.group(config),
-        founders: local.initial_members.clone(),
+        initial_members: local.initial_members.clone(),
         recovery: local.recovery,
         last,
         ..Met::default()
@@ -413,7 +405,7 @@ async fn query_peers(host: &Host, config: &Config, local: Option<&Lineage>) -> V
     let mut known = Vec::new();
     while let Some((peer, info)) = responses.recv().await {
         let lineage = Lineage {
-            initial_members: info.founders.clone(),
+            initial_members: info.initial_members.clone(),
             recovery: info.recovery,
         };
         // The peer belongs to another cluster.

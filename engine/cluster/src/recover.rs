@@ -2,8 +2,8 @@
 
 use crate::data_dir::{DataDir, DataDirError, Identity, Recovered};
 use holdfast_host::{BoxFuture, Disk, Host, read_file, write_durably};
-use holdfast_kv::Kv;
-use holdfast_planted::{minority::Mutant, planted};
+use holdfast_kv_core::Kv;
+use holdfast_planted::planted;
 use holdfast_replica::{
     GroupReaches, Reach, ReplicaHandle, StoreError, StoreOptions, reach, reach_of_groups,
     recover_with_commands,
@@ -38,15 +38,15 @@ pub struct Alone {
 pub enum RecoverError {
     /// The data directory cannot be used.
     #[error(transparent)]
-    Folder(#[from] DataDirError),
+    DataDir(#[from] DataDirError),
     /// The directory contains no node data.
     #[error("{0}: not a node's data directory")]
     Nothing(String),
     /// The replica's files cannot be read.
-    #[error("{folder}: {error}")]
+    #[error("{data_dir}: {error}")]
     Store {
         /// The replica's directory.
-        folder: String,
+        data_dir: String,
         /// The storage error.
         error: StoreError,
     },
@@ -65,20 +65,8 @@ pub fn recover_alone(
     random: u64,
     may_be_removed: bool,
 ) -> Result<Alone, RecoverError> {
-    recover_with_mutant(disk, data_dir, random, may_be_removed, None)
-}
-
-/// Like [`recover_alone`], with a planted bug.
-#[doc(hidden)]
-pub fn recover_with_mutant(
-    disk: &mut dyn Disk,
-    data_dir: &Path,
-    random: u64,
-    may_be_removed: bool,
-    mutant: Option<Mutant>,
-) -> Result<Alone, RecoverError> {
     let skip: fn(&Kv) -> _ = |store| store.skip_commands(SKIPPED_REVISIONS);
-    let commands = (!planted!(mutant, RecoveryRepeatsRevisions)).then_some(skip);
+    let commands = (!planted!("recovery-repeats-revisions")).then_some(skip);
     let Some(identity) = Identity::find(disk, data_dir)? else {
         return Err(RecoverError::Nothing(data_dir.display().to_string()));
     };
@@ -95,7 +83,7 @@ pub fn recover_with_mutant(
             error,
         })
         .and_then(|()| locked.set_identity(disk, recovered))
-        .map_err(RecoverError::Folder)
+        .map_err(RecoverError::DataDir)
         .and_then(|()| {
             in_store(&locked, |directory, options| {
                 let initial_members = &identity.members;
@@ -113,7 +101,7 @@ pub fn recover_with_mutant(
     let result = match result {
         Err(error) => locked
             .set_identity(disk, identity.clone())
-            .map_err(RecoverError::Folder)
+            .map_err(RecoverError::DataDir)
             .and(Err(error)),
         done => done,
     };
@@ -131,7 +119,6 @@ pub fn recover_with_mutant(
 }
 
 /// Pauses invoices and payouts whenever the replica finds evidence of lost writes. Runs until it is aborted.
-#[doc(hidden)]
 pub async fn pause_on_lost_writes<'a>(
     first: &ReplicaHandle<Kv>,
     data_dir: &Path,
@@ -166,7 +153,6 @@ fn is_unpaused(disk: &mut dyn Disk, data_dir: &Path) -> bool {
 /// Pauses invoices and payouts if the directory was recovered, because the lost members may have issued numbers and
 /// sent money that this node has no record of. The pause is replicated through the log, so members that join later
 /// pause too.
-#[doc(hidden)]
 pub async fn pause_if_recovered<'a>(
     host: &Host,
     data_dir: &Path,
@@ -261,7 +247,7 @@ fn in_store<T>(
 ) -> Result<T, RecoverError> {
     let directory = data_dir.replica();
     work(&directory, data_dir.identity().store_options()).map_err(|error| RecoverError::Store {
-        folder: directory.display().to_string(),
+        data_dir: directory.display().to_string(),
         error,
     })
 }

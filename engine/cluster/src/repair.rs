@@ -10,7 +10,7 @@ use crate::{
     replica::VERSION_TIMEOUT,
 };
 use holdfast_host::{Disk, Host};
-use holdfast_kv::Kv;
+use holdfast_kv_core::Kv;
 use holdfast_replica::{Mark, Met, ReplicaHandle, meet_group};
 use std::{collections::BTreeMap, io, path::Path, time::Duration};
 
@@ -61,7 +61,7 @@ pub(crate) async fn has_quorum_elsewhere(first: &ReplicaHandle<Kv>, name: Option
     let Some(number) = number else {
         return false;
     };
-    let has_same_data = |info: &Met| info.birth == local.birth;
+    let has_same_data = |info: &Met| info.data_id == local.data_id;
     let holders = Holders::query(
         first.host(),
         (local.id, &cluster.members),
@@ -84,7 +84,6 @@ pub async fn before_start(host: &Host, config: &Config) -> Result<(), DataDirErr
 }
 
 /// Like [`before_start`], but returns whether it has moved the group's data.
-#[doc(hidden)]
 pub async fn quarantine_before_start(host: &Host, config: &Config) -> Result<bool, DataDirError> {
     let data = config.node.data.clone();
     let found = host.blocking(move |disk| -> io::Result<_> {
@@ -143,7 +142,7 @@ async fn await_holders(host: &Host, config: &Config, reason: &str) {
     let has_same_data = |info: &Met| {
         let is_same = |stored: &Identity| {
             stored.lineage().recovery == info.recovery
-                && [0, info.birth].contains(&stored.data_id())
+                && [0, info.data_id].contains(&stored.data_id())
         };
         is_same_cluster(info) && identity.as_ref().is_none_or(is_same)
     };
@@ -201,7 +200,9 @@ async fn with_lock(
             changed
         });
         changed.map_err(|error| match error.kind() {
-            io::ErrorKind::WouldBlock => DataDirError::InUse { folder: directory },
+            io::ErrorKind::WouldBlock => DataDirError::InUse {
+                data_dir: directory,
+            },
             _ => DataDirError::Disk {
                 path: directory,
                 error,

@@ -2,8 +2,7 @@
 
 use crate::config::RaftSection;
 use holdfast_host::Host;
-use holdfast_kv::Kv;
-use holdfast_planted::{minority::Mutant, planted};
+use holdfast_kv_core::Kv;
 use holdfast_replica::{
     DATA_VERSION, ENVELOPE_BYTES, ReplicaHandle, SNAPSHOT_CHUNK_BYTES, StoreOptions, lowest_version,
 };
@@ -50,9 +49,6 @@ pub(crate) async fn cluster_version(replica: ReplicaHandle<Kv>) -> u32 {
 /// single member needs no record, because it has no other member to query. After a recovery it does: the record keeps out
 /// versions that would ignore the recovery's commands.
 pub async fn record_cluster_version(host: &Host, tables: &TablesHandle) {
-    if planted!(tables.replica().planted(), VersionNotRecorded) {
-        return;
-    }
     let mut status = tables.standing();
     let mut delay = MIN_RECORD_DELAY;
     loop {
@@ -76,6 +72,5 @@ pub(crate) fn store_options(group: u64, node: u64) -> StoreOptions {
         group,
         node,
         snapshot_chunk_bytes: SNAPSHOT_CHUNK_BYTES,
-        mutant: None,
     }
 }

@@ -8,7 +8,7 @@ use crate::{
 use holdfast_api::launch::{JOURNALS, StateKind};
 use holdfast_blobs::BlobId;
 use holdfast_host::{Disk, OpenMode};
-use holdfast_kv::Kv;
+use holdfast_kv_core::Kv;
 use holdfast_replica::verify_replica;
 use holdfast_segments::verify_store;
 use holdfast_tables::verify_database;
@@ -18,7 +18,6 @@ use std::{fmt::Display, io, path::Path};
 
 /// The result of a verification.
 #[derive(Debug, Default, Serialize)]
-#[non_exhaustive]
 pub struct Report {
     /// The parts that were verified, such as `replica` and `groups/ledger`.
     pub parts: Vec<String>,
@@ -67,7 +66,7 @@ pub fn verify(disk: &mut dyn Disk, data: &Path, catalog: &Catalog) -> Result<Rep
     let lock = match disk.lock(&data.join("lock")) {
         Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
             return Err(DataDirError::InUse {
-                folder: data.to_owned(),
+                data_dir: data.to_owned(),
             });
         }
         lock => lock.ok(),

@@ -1,9 +1,8 @@
 //! The services that every node has, and the parts from which a [`Catalog`] is built.
 
 pub use crate::supervision::owner;
-pub use holdfast_api::{launch::Manifest, table::Service};
 
-use holdfast_api::{Planted, records};
+use holdfast_api::{launch::Manifest, records, table::Routes};
 use holdfast_cluster::Catalog;
 use holdfast_tables::Services;
 
@@ -28,21 +27,22 @@ pub static MINIMAL: Catalog = crate::catalog![];
 #[macro_export]
 macro_rules! catalog {
     ($($manifest:expr),* $(,)?) => {{
-        use $crate::catalog::{KEYS, KV, Manifest, RECORDS, SYSTEM, Service, tables};
+        use $crate::catalog::{KEYS, KV, RECORDS, SYSTEM, tables};
+        use ::holdfast_api::{launch::Manifest, table::Routes};
 
         static MANIFESTS: &[Manifest] = &[KV, KEYS, $($manifest,)* RECORDS, SYSTEM];
-        static SERVICES: &[&Service] =
+        static SERVICES: &[&Routes] =
             &[KV.service, KEYS.service, $($manifest.service,)* RECORDS.service, SYSTEM.service];
-        $crate::Catalog {
+        ::holdfast_cluster::Catalog {
             services: SERVICES,
             manifests: MANIFESTS,
-            tables: |planted| tables(SERVICES, planted).partial(),
+            tables: || tables(SERVICES).partial(),
         }
     }};
 }
 
 /// Returns the state machines that `services` keep in the first group's tables.
-pub fn tables(services: &[&Service], planted: &Planted) -> Services {
+pub fn tables(services: &[&Routes]) -> Services {
     let adders = services.iter().filter_map(|service| service.tables);
-    adders.fold(Services::new(), |all, add| add(all, planted))
+    adders.fold(Services::new(), |all, add| add(all))
 }

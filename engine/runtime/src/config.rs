@@ -1,20 +1,19 @@
 //! A node's configuration: validation, default sizes and shared settings.
 
-use crate::{ApiKeys, BaseConfig, ServiceList, Services, catalog};
-use holdfast_api::budget::Capacity;
+use crate::{ApiKeys, ServiceList, Services, catalog};
+use holdfast_api::{ConfigError, budget::Capacity};
 use holdfast_cluster::{
     agreement::{AUTH_MODE, Settings},
-    config::ConfigError,
+    config::Config,
 };
 use std::ops::{Deref, DerefMut};
 
 /// A node's configuration. It dereferences to the sections that belong to no service.
 ///
 /// The default is a single-node cluster that listens on loopback, with only the key-value store and API keys.
-#[non_exhaustive]
 pub struct NodeConfig {
     /// The sections that belong to no service.
-    pub base: BaseConfig,
+    pub base: Config,
     /// The API keys that the node accepts.
     pub keys: ApiKeys,
     /// The services and their sections.
@@ -24,7 +23,7 @@ pub struct NodeConfig {
 impl Default for NodeConfig {
     fn default() -> Self {
         NodeConfig {
-            base: BaseConfig::default(),
+            base: Config::default(),
             keys: ApiKeys::default(),
             services: Box::new(ServiceList::new(&catalog::MINIMAL)),
         }
@@ -32,15 +31,15 @@ impl Default for NodeConfig {
 }
 
 impl Deref for NodeConfig {
-    type Target = BaseConfig;
+    type Target = Config;
 
-    fn deref(&self) -> &BaseConfig {
+    fn deref(&self) -> &Config {
         &self.base
     }
 }
 
 impl DerefMut for NodeConfig {
-    fn deref_mut(&mut self) -> &mut BaseConfig {
+    fn deref_mut(&mut self) -> &mut Config {
         &mut self.base
     }
 }
@@ -68,46 +67,36 @@ impl NodeConfig {
     /// # Errors
     /// The first error, which names its key.
     pub fn validate(&self) -> Result<(), ConfigError> {
-        match self.first_error() {
-            None => Ok(()),
-            Some(message) => Err(ConfigError {
-                file: None,
-                line: None,
-                message,
-            }),
-        }
-    }
-
-    fn first_error(&self) -> Option<String> {
         if self.node.data.as_os_str().is_empty() {
-            return Some("node.data is empty: specify a directory, or omit the key".to_owned());
+            return Err(ConfigError::new(
+                "node.data is empty: specify a directory, or omit the key",
+            ));
         }
-        self.check_members()
-            .or_else(|| self.check_exposure())
-            .or_else(|| self.http.validation_error(self.has_auth))
-            .or_else(|| self.etcd.fault())
-            .or_else(|| {
-                let node = self.settings();
-                let launchers = self.services.launchers(self);
-                launchers
-                    .iter()
-                    .find_map(|launcher| launcher.validate(&node))
-            })
-            .or_else(|| self.scrub.validation_error())
-            .or_else(|| self.backup.validation_error())
-            .or_else(|| self.s3.validation_error())
-            .or_else(|| self.telemetry.validation_error())
-            .or_else(|| self.tls.validation_error())
-            .or_else(|| self.peer_tls.validation_error())
-            .or_else(|| self.tls.peer_error(&self.peer_tls))
-            .or_else(|| self.check_times())
-            .or_else(|| self.check_sizes())
+        self.validate_members()?;
+        self.validate_exposure()?;
+        self.http.validate(self.has_auth)?;
+        self.etcd.validate()?;
+
+        let node = self.settings();
+        for launcher in self.services.launchers(self) {
+            launcher.validate(&node)?;
+        }
+
+        self.scrub.validate()?;
+        self.backup.validate()?;
+        self.s3.validate()?;
+        self.telemetry.validate()?;
+        self.tls.validate()?;
+        self.peer_tls.validate()?;
+        self.tls.validate_peers(&self.peer_tls)?;
+        self.validate_times()?;
+        self.validate_sizes()
     }
 
     /// Lowers default sizes on a small machine. Together with the services' fractions, these keep caches and buffers
     /// within a quarter of the memory, and the Raft logs and one merge within the disk reserve.
     pub(crate) fn fit(&mut self, capacity: Capacity) {
-        let BaseConfig { raft, kv, .. } = BaseConfig::default();
+        let Config { raft, kv, .. } = Config::default();
         // Each size with its divisors of the memory and the disk.
         capacity.fit(
             &mut self.raft.snapshot_bytes,
@@ -139,6 +128,6 @@ impl NodeConfig {
 }
 
 /// Returns the shared settings that a running node can change.
-pub(crate) fn reloadable_settings(config: &BaseConfig) -> Settings {
+pub(crate) fn reloadable_settings(config: &Config) -> Settings {
     settings!(config: kv.quota_bytes, kv.history_versions, kv.history_bytes, kv.history_age,)
 }

@@ -1,14 +1,12 @@
-use holdfast_api::launch::LaunchError;
+use holdfast_api::{ConfigError, launch::LaunchError};
 use holdfast_cluster::{
-    bootstrap::JoinError, config::ConfigError, credentials::CredentialError, data_dir::DataDirError,
+    bootstrap::JoinError, credentials::CredentialError, data_dir::DataDirError,
 };
 use holdfast_replica::StartError;
 use holdfast_tables::DatabaseError;
 use std::{io, net::SocketAddr};
 
 /// The reason a node failed to start. The data directory is unchanged, and no listener is open.
-///
-/// `holdfast-node` converts it to an error with advice for the operator.
 #[derive(Debug, thiserror::Error)]
 pub enum LaunchFailure {
     /// The configuration is invalid.
@@ -59,11 +57,11 @@ impl LaunchFailure {
         let is_corrupt = |error: &DataDirError| {
             matches!(
                 error,
-                DataDirError::Damaged { .. } | DataDirError::PartLost { .. }
+                DataDirError::Corrupt { .. } | DataDirError::PartLost { .. }
             )
         };
         match self {
-            LaunchFailure::Join(JoinError::Folder(error)) => is_corrupt(error),
+            LaunchFailure::Join(JoinError::DataDir(error)) => is_corrupt(error),
             LaunchFailure::Join(JoinError::Replica(StartError::Store { error, .. })) => {
                 error.is_corruption()
             }

@@ -1,7 +1,6 @@
-use holdfast_api::{Planted, audit::Audit, grpc::GrpcServices};
-use holdfast_cluster::Mutant as NodeMutant;
-use holdfast_kv::Kv;
-use holdfast_replica::{Mutant, Observer, SNAPSHOT_CHUNK_BYTES};
+use holdfast_api::{audit::Audit, grpc::GrpcServices, launch::Overrides};
+use holdfast_kv_core::Kv;
+use holdfast_replica::{Observer, SNAPSHOT_CHUNK_BYTES};
 use std::sync::Arc;
 
 /// Maximum number of snapshot bytes in flight to one follower: 80 Mb/s over a tenth of a second. It is no larger
@@ -10,18 +9,9 @@ const SNAPSHOT_WINDOW: u64 = 1 << 20;
 
 /// Test hooks and overrides for simulators. Production uses [`Hooks::default`].
 #[derive(Clone)]
-#[non_exhaustive]
 pub struct Hooks {
-    /// A planted bug in replication. Takes effect only when debug assertions are enabled.
-    pub mutant: Option<Mutant>,
-    /// A planted bug in the key-value store.
-    pub kv_mutant: Option<holdfast_kv::Mutant>,
-    /// A planted bug in the tables.
-    pub tables_mutant: Option<holdfast_tables::Mutant>,
-    /// Planted bugs and overrides in the services, which look them up by type.
-    pub planted: Planted,
-    /// A planted bug in the node itself.
-    pub node_mutant: Option<NodeMutant>,
+    /// Values that replace the defaults of services, which look them up by type.
+    pub overrides: Overrides,
     /// An observer of the key-value store's replica.
     pub observer: Option<Arc<dyn Observer<Kv>>>,
     /// An observer of the tables.
@@ -38,22 +28,10 @@ pub struct Hooks {
     pub trusts_own_clock: bool,
 }
 
-impl Hooks {
-    /// Returns all planted bugs and overrides that services may look up.
-    pub(crate) fn for_services(&self) -> Planted {
-        let planted = self.planted.clone();
-        planted.with(self.tables_mutant).with(self.node_mutant)
-    }
-}
-
 impl Default for Hooks {
     fn default() -> Self {
         Hooks {
-            mutant: None,
-            kv_mutant: None,
-            tables_mutant: None,
-            planted: Planted::default(),
-            node_mutant: None,
+            overrides: Overrides::default(),
             observer: None,
             witness: None,
             audit: None,

@@ -1,27 +1,20 @@
 //! The API keys that a node accepts.
 
 use holdfast_api::{
-    ApiKey, Grant, KeyId, Scope,
+    Grant, Scope,
     auth::{Authenticator, CachedKeys, ConfiguredKeys, KeyStore, StoredKey},
 };
 use holdfast_host::Host;
-use holdfast_keys::{LookupMutant, ReplicatedKeys};
+use holdfast_keys::ReplicatedKeys;
+use holdfast_secrets::api_key::{ApiKey, KeyId};
 use holdfast_tables::TablesHandle;
 use std::{sync::Arc, time::Duration};
 
 /// Maximum number of the cluster's API keys that a node caches.
 const CACHED_KEYS: usize = 10_000;
 
-/// A planted bug in the checking of API keys.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum KeyMutant {
-    /// Keys are cached for the default time instead of the configured one.
-    CacheTtlIgnored,
-}
-
 /// The keys of a node's configuration. The node also accepts those that are stored in the cluster.
 #[derive(Clone)]
-#[non_exhaustive]
 pub struct ApiKeys {
     /// The configured keys.
     pub configured: Vec<(KeyId, StoredKey)>,
@@ -52,17 +45,8 @@ impl ApiKeys {
 
     /// Returns an authenticator that accepts these keys and those in the cluster's tables.
     pub fn authenticator(&self, host: &Host, tables: &TablesHandle) -> Authenticator {
-        self.authenticator_with_mutant(host, tables, None)
-    }
-
-    pub(crate) fn authenticator_with_mutant(
-        &self,
-        host: &Host,
-        tables: &TablesHandle,
-        mutant: Option<LookupMutant>,
-    ) -> Authenticator {
         let configured: ConfiguredKeys = self.configured.iter().cloned().collect();
-        let replicated = ReplicatedKeys::new(tables.clone()).with_mutant(host, mutant);
+        let replicated = ReplicatedKeys::new(host, tables.clone());
         let cached = CachedKeys::new(host, replicated, self.cache_ttl, CACHED_KEYS);
         let stores: [Arc<dyn KeyStore>; 2] = [Arc::new(configured), Arc::new(cached)];
         Authenticator::with_stores(host, stores.into())

@@ -2,21 +2,20 @@
 //! services that it lists. `holdfast-node` lists them all; a scenario lists those that it tests.
 //!
 //! A [`NodeConfig`] has the sections that every node has, and its [`Services`]. [`Node`] runs it on a
-//! [`Host`](holdfast_host::Host). This crate is the engine's wiring, not a stable interface: other programs use
-//! `holdfast-node`.
+//! [`Host`](holdfast_host::Host). Programs that embed a whole node use `holdfast-node`.
 //!
 //! # Examples
 //!
 //! Start a single node with only the key-value store, and write a key through its replica:
 //!
 //! ```no_run
-//! use holdfast_kv::{KvCommand, Put};
+//! use holdfast_kv_core::{KvCommand, Put};
 //! use holdfast_replica::Consistency;
-//! use holdfast_runtime::{Hooks, Node, NodeConfig};
+//! use holdfast_runtime::{Node, NodeConfig};
 //! use std::{error::Error, time::Duration};
 //!
 //! async fn store_greeting(host: holdfast_host::Host) -> Result<(), Box<dyn Error>> {
-//!     let node = Node::launch(host, NodeConfig::default(), Hooks::default()).await?;
+//!     let node = Node::launch(host, NodeConfig::default()).await?;
 //!
 //!     let put = Put { key: "greeting".into(), value: "hello".into(), return_previous: false };
 //!     node.replica().propose(None, KvCommand::Put(put).encode()).await?;
@@ -27,7 +26,6 @@
 //!     Ok(())
 //! }
 //! ```
-#![doc(hidden)]
 
 mod api;
 pub mod catalog;
@@ -43,9 +41,8 @@ mod supervision;
 pub use api::Api;
 pub use config::NodeConfig;
 pub use error::LaunchFailure;
-pub use holdfast_cluster::{Catalog, config::Config as BaseConfig};
 pub use hooks::Hooks;
-pub use keys::{ApiKeys, KeyMutant};
+pub use keys::ApiKeys;
 pub use node::Node;
 pub use services::{Launchers, Members, ServiceList, Services};
 pub use supervision::supervised;

@@ -1,12 +1,10 @@
 //! The services of a node, as the runtime sees them.
 
-use crate::BaseConfig;
 use holdfast_api::{
-    Planted,
     budget::Capacity,
     launch::{LaunchError, Launcher},
 };
-use holdfast_cluster::{Catalog, agreement::Settings};
+use holdfast_cluster::{Catalog, agreement::Settings, config::Config};
 use holdfast_host::{BoxFuture, Host};
 use std::{collections::BTreeMap, future::ready, sync::Arc};
 
@@ -22,7 +20,7 @@ pub trait Services: Send + Sync {
     fn catalog(&self) -> &'static Catalog;
 
     /// Returns their launchers, in start order.
-    fn launchers(&self, base: &BaseConfig) -> Launchers<'_>;
+    fn launchers(&self, base: &Config) -> Launchers<'_>;
 
     /// Lowers their default sizes on a small machine.
     fn fit(&mut self, _capacity: Capacity) {}
@@ -41,8 +39,7 @@ pub trait Services: Send + Sync {
     fn find_members<'a>(
         &'a self,
         _host: &'a Host,
-        _base: &'a BaseConfig,
-        _planted: &'a Planted,
+        _base: &'a Config,
     ) -> BoxFuture<'a, Result<Option<Members>, LaunchError>> {
         Box::pin(ready(Ok(None)))
     }
@@ -77,7 +74,7 @@ impl Services for ServiceList {
         self.catalog
     }
 
-    fn launchers(&self, _base: &BaseConfig) -> Launchers<'_> {
+    fn launchers(&self, _base: &Config) -> Launchers<'_> {
         self.launchers.clone()
     }
 }

@@ -1,10 +1,9 @@
 //! Converts the configuration to the settings of the first group and its tables.
 
-use crate::{BaseConfig, Hooks, LaunchFailure};
-use holdfast_cluster::{Catalog, data_dir::DataDir, replica::MAX_COMMAND_BYTES};
+use crate::{Hooks, LaunchFailure};
+use holdfast_cluster::{Catalog, config::Config, data_dir::DataDir, replica::MAX_COMMAND_BYTES};
 use holdfast_host::Host;
-use holdfast_raft::Config;
-use holdfast_replica::{Mutant, ReplicaConfig, Settings};
+use holdfast_replica::{ReplicaConfig, Settings};
 use holdfast_tables::{Tables, TablesOptions};
 use std::time::Duration;
 
@@ -28,13 +27,12 @@ pub async fn open_tables(
     let options = TablesOptions {
         path: data_dir.tables(),
         cache_kib: TABLES_CACHE_KIB,
-        mutant: hooks.tables_mutant,
         witness: hooks.witness.clone(),
     };
     let path = options.path.display().to_string();
     let now = host.unix_time();
     let rng = host.rng("tables");
-    let services = (catalog.tables)(&hooks.planted)
+    let services = (catalog.tables)()
         .supervised_by(host.supervisor())
         .probed_by(host);
     let opened = host.blocking(move |disk| Tables::open(disk, now, services, options, rng));
@@ -44,7 +42,7 @@ pub async fn open_tables(
 }
 
 /// Returns the configuration of the first group's replica.
-pub fn replica_config(config: &BaseConfig, data_dir: &DataDir, hooks: &Hooks) -> ReplicaConfig {
+pub fn replica_config(config: &Config, data_dir: &DataDir, hooks: &Hooks) -> ReplicaConfig {
     ReplicaConfig {
         cluster: config.group_of(data_dir.members()),
         listen: config.node.peer_listen,
@@ -57,16 +55,12 @@ pub fn replica_config(config: &BaseConfig, data_dir: &DataDir, hooks: &Hooks) ->
 }
 
 /// Returns the timeouts and limits of a node's replica, for a cluster with these initial members.
-pub fn first_group_settings(
-    config: &BaseConfig,
-    initial_members: &[u64],
-    hooks: &Hooks,
-) -> Settings {
+pub fn first_group_settings(config: &Config, initial_members: &[u64], hooks: &Hooks) -> Settings {
     let nanos = |duration: Duration| duration.as_nanos() as u64;
     let raft = &config.raft;
     let limits = &config.limits;
     Settings {
-        raft: Config {
+        raft: holdfast_raft::Config {
             election_timeout: nanos(raft.election_timeout),
             heartbeat_interval: nanos(raft.heartbeat_interval),
             max_pending_reads: limits.pending_requests,
@@ -74,8 +68,7 @@ pub fn first_group_settings(
             check_quorum: raft.check_quorum,
             lease_reads: raft.lease_reads,
             max_clock_drift_ppm: raft.max_clock_drift_ppm,
-            mutant: hooks.mutant.and_then(Mutant::raft),
-            ..Config::new(config.node.id, initial_members.to_vec())
+            ..holdfast_raft::Config::new(config.node.id, initial_members.to_vec())
         },
         max_command_bytes: MAX_COMMAND_BYTES,
         max_pending: limits.pending_requests,
@@ -86,6 +79,5 @@ pub fn first_group_settings(
         hold_bytes: raft.snapshot_bytes.saturating_mul(SNAPSHOTS_RETAINED),
         snapshot_retry: nanos(SNAPSHOT_RETRY),
         snapshot_window: hooks.snapshot_window,
-        mutant: hooks.mutant,
     }
 }

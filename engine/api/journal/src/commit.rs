@@ -1,10 +1,9 @@
 //! Proposes pending entries whenever there is a leader.
 
-use crate::{Entry, Journal, Merge, Merger, journal::Support};
-use holdfast_api::{Consistency, Problem, ProblemKind, budget::Budgets};
+use crate::{Journal, Merge, Merger, journal::Activation};
+use holdfast_api::{Consistency, Problem, budget::Budgets};
 use holdfast_host::race::both;
-use holdfast_merge::{Batch, is_active};
-use holdfast_tables::CallError;
+use holdfast_tables::merge::{Batch, Entry, is_active};
 use std::time::Duration;
 
 /// The maximum payload of one command. All nodes must cut a larger entry at the same offsets.
@@ -12,18 +11,16 @@ const COMMAND_BYTES: usize = 1 << 20;
 /// The minimum time between two commands, unless a request is waiting.
 const COMMAND_INTERVAL: Duration = Duration::from_millis(20);
 const RETRY_DELAY: Duration = Duration::from_millis(250);
-/// The interval between two queries of the members' versions.
-const UPGRADE_POLL_INTERVAL: Duration = Duration::from_secs(3);
 
 pub(crate) async fn run<M: Merge>(journal: &Journal) {
     both(activate::<M>(journal), commit::<M>(journal)).await;
 }
 
-/// Once the service is used, finds out whether all members support journals, and records that in the tables.
+/// Once the service is used, proposes an empty batch. The service's other commands then follow the rules for
+/// [active](is_active) journals.
 async fn activate<M: Merge>(journal: &Journal) {
     let backend = &journal.0.backend;
-    let support = &journal.0.support;
-    await_support(journal, |support| support != Support::Unused).await;
+    await_activation(journal, Activation::Requested).await;
     loop {
         let read = backend.read_tables(Consistency::Stale, |reader| is_active(reader, M::SERVICE));
         if read.await == Ok(true) {
@@ -33,27 +30,24 @@ async fn activate<M: Merge>(journal: &Journal) {
             backend.host.sleep(RETRY_DELAY).await;
             continue;
         }
-        // The empty batch is a probe: it fails with `NotUpgraded` unless all members support journals.
-        match backend
+        let batch = Batch::default();
+        if backend
             .tables
-            .propose::<Merger<M>>(None, &Batch::default())
+            .propose::<Merger<M>>(None, &batch)
             .await
+            .is_ok()
         {
-            Ok(_) => break,
-            Err(CallError::NotUpgraded) => {
-                support.send_replace(Support::Missing);
-                backend.host.sleep(UPGRADE_POLL_INTERVAL).await;
-            }
-            Err(_) => backend.host.sleep(RETRY_DELAY).await,
+            break;
         }
+        backend.host.sleep(RETRY_DELAY).await;
     }
-    support.send_replace(Support::Active);
+    journal.0.activation.send_replace(Activation::Active);
 }
 
-async fn await_support(journal: &Journal, predicate: fn(Support) -> bool) -> Support {
-    let mut support = journal.0.support.subscribe();
-    let found = support.wait_for(|support| predicate(*support)).await;
-    *found.expect("the sender is in the journal")
+async fn await_activation(journal: &Journal, step: Activation) {
+    let mut activation = journal.0.activation.subscribe();
+    let reached = activation.wait_for(|current| *current >= step).await;
+    drop(reached.expect("the sender is in the journal"));
 }
 
 async fn commit<M: Merge>(journal: &Journal) {
@@ -63,10 +57,7 @@ async fn commit<M: Merge>(journal: &Journal) {
         journal
             .wait_for(|progress| progress.committed < progress.last)
             .await;
-        let support = await_support(journal, |support| {
-            matches!(support, Support::Missing | Support::Active)
-        })
-        .await;
+        await_activation(journal, Activation::Active).await;
         if status
             .wait_for(|status| status.leader.is_some())
             .await
@@ -79,7 +70,7 @@ async fn commit<M: Merge>(journal: &Journal) {
         journal.0.is_urgent.send_replace(false);
         let entries = next_batch(journal);
         let is_all = journal.queue().len() == entries.len();
-        match propose::<M>(journal, support, &entries).await {
+        match propose::<M>(journal, &entries).await {
             // Waiting helps only to fill the next batch. A backlog is proposed at once.
             Ok(()) if is_all => journal.batch_for(COMMAND_INTERVAL).await,
             Ok(()) => {}
@@ -110,30 +101,13 @@ fn next_batch(journal: &Journal) -> Vec<Entry> {
     fitting.cloned().collect()
 }
 
-async fn propose<M: Merge>(
-    journal: &Journal,
-    support: Support,
-    entries: &[Entry],
-) -> Result<(), Problem> {
+async fn propose<M: Merge>(journal: &Journal, entries: &[Entry]) -> Result<(), Problem> {
     let backend = &journal.0.backend;
     let bytes: usize = entries.iter().map(Entry::bytes).sum();
     // The quota was checked when the writes were accepted. Holding them back would also hold back the deletes behind them.
     if !entries.iter().all(M::only_deletes) {
         let disk = &Budgets::of(&backend.host).disk;
         disk.reserve(&backend.host, bytes as u64).await?;
-    }
-
-    if support == Support::Missing {
-        let waits = || Problem::new(ProblemKind::Unavailable, CallError::NotUpgraded.to_string());
-        M::commit_legacy(backend, entries)
-            .ok_or_else(waits)?
-            .await?;
-        journal.change(|queue| {
-            entries
-                .iter()
-                .for_each(|entry| queue.commit(entry.actor, entry.sequence))
-        });
-        return Ok(());
     }
 
     let longest = entries

@@ -9,7 +9,7 @@ use crate::{
 use bytes::Bytes;
 use holdfast_api::{Problem, ProblemKind};
 use holdfast_host::race::{First, first};
-use holdfast_merge::Fragment;
+use holdfast_tables::merge::Fragment;
 use std::{collections::BTreeMap, sync::atomic::Ordering, time::Duration};
 use tokio::sync::broadcast::{self, error::RecvError};
 
@@ -56,7 +56,7 @@ impl Journal {
         Status {
             reply_to: 0,
             merged: 0,
-            held: actors
+            stored: actors
                 // Only stored writes are reported, because the peer counts this status towards a write quorum.
                 .map(|actor| (actor, queue.last_sequence_up_to(actor, stored)))
                 .collect(),
@@ -118,13 +118,13 @@ impl Journal {
             }
         };
 
-        let actors = Vec::from_iter(status.held.keys().copied());
+        let actors = Vec::from_iter(status.stored.keys().copied());
         // Refresh before comparing, so that writes that this node's tables already have are not pulled.
         let Ok(merged) = self.refresh(actors.clone()).await else {
             return;
         };
         partials.retain(|actor, (sequence, _)| *sequence > self.queue().last_sequence(*actor));
-        for (actor, sequence) in &status.held {
+        for (actor, sequence) in &status.stored {
             if self.queue().last_sequence(*actor) < *sequence {
                 self.pull(peer, *actor, partials);
             }
@@ -249,7 +249,7 @@ impl Journal {
     /// Waits until this many peers have stored a write.
     pub(crate) async fn replicated(&self, ticket: Ticket, peers: usize) {
         let has_write =
-            move |status: &&Status| status.held.get(&ticket.actor) >= Some(&ticket.sequence);
+            move |status: &&Status| status.stored.get(&ticket.actor) >= Some(&ticket.sequence);
         self.query_until(Some(ticket.actor), async move |responses| {
             responses.values().filter(has_write).count() >= peers
         })
@@ -279,7 +279,7 @@ impl Journal {
             let is_covered = |status: &&Status| {
                 status.merged <= merged
                     && status
-                        .held
+                        .stored
                         .iter()
                         .all(|(actor, last)| queue.last_sequence(*actor) >= *last)
             };

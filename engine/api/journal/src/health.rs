@@ -32,7 +32,7 @@ impl Journal {
             format!(
                 "{count} writes are only in journals, and would be lost with their disks. They are committed once this node has a \
                  quorum and disk space, and all members have been reachable with data version {}",
-                crate::SINCE
+                holdfast_tables::merge::SINCE
             )
         });
         let corrupt = health.corruption.as_ref().map(|corruption| {

@@ -1,12 +1,12 @@
 //! A service's journal on one node.
 
-use crate::{Entry, Merge, Mutant, Pending, message::Status, queue::Queue, store::Store};
+use crate::{Merge, Pending, message::Status, queue::Queue, store::Store};
 use bytes::Bytes;
-use holdfast_api::{
-    Backend, Consistency, Problem, ProblemKind, budget::Budgets, units::format_bytes,
-};
+use holdfast_api::{Backend, Consistency, Problem, ProblemKind, budget::Budgets};
 use holdfast_host::Moment;
 use holdfast_replica::{Cluster, Gossip, Standing};
+use holdfast_tables::merge::Entry;
+use holdfast_units::format_bytes;
 use rand_chacha::rand_core::Rng;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -36,7 +36,7 @@ pub(crate) struct Shared {
     pub progress: watch::Sender<Progress>,
     /// The last position of an entry that was not appended on this node.
     received: watch::Sender<u64>,
-    pub support: watch::Sender<Support>,
+    pub activation: watch::Sender<Activation>,
     /// Whether a request waits for the latest writes, so that they should not be batched any longer.
     pub is_urgent: watch::Sender<bool>,
     /// The latest status of each peer.
@@ -52,7 +52,6 @@ pub(crate) struct Shared {
 pub(crate) struct Settings {
     pub members: watch::Receiver<Arc<Cluster>>,
     pub max_bytes: usize,
-    pub mutant: Option<Mutant>,
 }
 
 /// The state behind a journal's alarms.
@@ -66,7 +65,6 @@ pub(crate) struct Health {
 
 /// Positions in a journal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Progress {
     /// The last entry.
     pub last: u64,
@@ -78,7 +76,6 @@ pub struct Progress {
 
 /// Identifies a write in this node's journal.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Ticket {
     /// Its position.
     pub position: u64,
@@ -88,13 +85,12 @@ pub struct Ticket {
     pub sequence: u64,
 }
 
-/// Whether all members can merge entries.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Support {
+/// The progress towards the service's first merge command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Activation {
     /// The service has not been used yet.
     Unused,
-    Unknown,
-    Missing,
+    Requested,
     Active,
 }
 
@@ -112,7 +108,7 @@ impl Journal {
             queue: Mutex::default(),
             progress: watch::Sender::default(),
             received: watch::Sender::default(),
-            support: watch::Sender::new(Support::Unused),
+            activation: watch::Sender::new(Activation::Unused),
             is_urgent: watch::Sender::default(),
             peers: watch::Sender::default(),
             store: Mutex::default(),
@@ -203,33 +199,41 @@ impl Journal {
             .await;
     }
 
-    /// Starts to find out whether all members support journals, which needs all of them to be reachable once. Call it whenever the
-    /// service is used, so that the answer is known before a partition.
+    /// Starts to record in the tables that the service has a journal, which needs a quorum once. Call it whenever the service
+    /// is used, so that this happens before a partition.
     pub fn activate(&self) {
-        self.0.support.send_if_modified(|support| {
-            let is_first = *support == Support::Unused;
+        self.0.activation.send_if_modified(|activation| {
+            let is_first = *activation == Activation::Unused;
             if is_first {
-                *support = Support::Unknown;
+                *activation = Activation::Requested;
             }
             is_first
         });
     }
 
-    /// Returns whether the service may use commands of [this data version](crate::SINCE).
+    /// Activates the journal, and returns whether the tables have [recorded](holdfast_tables::merge::is_active) that. If there
+    /// is a leader, it waits for the record.
     pub async fn is_active(&self) -> bool {
-        self.support().await == Support::Active
+        self.activate();
+        let mut activation = self.0.activation.subscribe();
+        if *activation.borrow() != Activation::Active && self.has_leader() {
+            let active = activation.wait_for(|activation| *activation == Activation::Active);
+            // After a timeout it is still inactive.
+            let _ = self.0.backend.host.timeout(TIMEOUT, active).await;
+        }
+        *activation.borrow() == Activation::Active
     }
 
-    /// Returns whether all members support journals. If there is a leader, it waits for the first attempt to find out.
-    pub(crate) async fn support(&self) -> Support {
-        self.activate();
-        let mut support = self.0.support.subscribe();
-        if *support.borrow() == Support::Unknown && self.has_leader() {
-            let is_known = support.wait_for(|support| *support != Support::Unknown);
-            // After a timeout it is still unknown.
-            let _ = self.0.backend.host.timeout(TIMEOUT, is_known).await;
+    /// Like [`is_active`](Self::is_active), for a request that needs the record.
+    ///
+    /// # Errors
+    /// `unavailable` if the service has not had a quorum since its first use.
+    pub async fn require_active(&self) -> Result<(), Problem> {
+        if self.is_active().await {
+            return Ok(());
         }
-        *support.borrow()
+        let detail = "the first use of this service needs a quorum: try again";
+        Err(Problem::new(ProblemKind::Unavailable, detail))
     }
 
     /// Returns whether this node knows a leader.
@@ -329,11 +333,14 @@ impl Journal {
             .backend
             // A stale read needs no leader, and is safe: it can only understate what is committed.
             .read_tables(Consistency::Stale, move |reader| {
-                let merged = actors
-                    .into_iter()
-                    .map(|actor| Ok((actor, holdfast_merge::merged(reader, service, actor)?)));
+                let merged = actors.into_iter().map(|actor| {
+                    Ok((
+                        actor,
+                        holdfast_tables::merge::merged(reader, service, actor)?,
+                    ))
+                });
                 let merged: Result<Vec<_>, holdfast_tables::SqlError> = merged.collect();
-                Ok((merged?, holdfast_merge::total(reader, service)?))
+                Ok((merged?, holdfast_tables::merge::total(reader, service)?))
             });
 
         let (merged, total) = read.await?;

@@ -18,7 +18,6 @@ mod start;
 mod store;
 mod writer;
 
-pub use holdfast_merge::{Entry, MIGRATION, Mutant, SINCE, is_active, merged};
 pub use journal::{Journal, Progress, Ticket};
 pub use merge::{Merge, Merger};
 pub use queue::Pending;

@@ -1,6 +1,6 @@
 //! The messages that journals exchange by gossip.
 
-use holdfast_merge::Fragment;
+use holdfast_tables::merge::Fragment;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -39,5 +39,5 @@ pub(crate) struct Status {
     /// The number of writes that the node's tables have merged. It is set only in a response.
     pub merged: u64,
     /// The last write of each actor that is pending, is the node's own, or was named in the query.
-    pub held: BTreeMap<u64, u64>,
+    pub stored: BTreeMap<u64, u64>,
 }

@@ -1,11 +1,10 @@
 //! The writes that a node holds and does not know to be committed.
 
-use crate::Entry;
+use holdfast_tables::merge::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An entry in a node's journal.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Pending {
     /// The write.
     pub entry: Entry,
@@ -23,7 +22,6 @@ impl Pending {
     }
 
     /// Creates an entry outside a journal. `previous` is the actor's preceding write, if the node holds it.
-    #[doc(hidden)]
     pub fn new(entry: Entry, position: u64, previous: Option<&Pending>) -> Pending {
         Pending {
             run_start: previous.map_or(entry.sequence, |previous| previous.run_start),

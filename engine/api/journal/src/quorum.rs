@@ -1,9 +1,6 @@
 //! Write and read quorums: the number of nodes that a request needs.
 
-use crate::{
-    Journal, Ticket,
-    journal::{Support, TIMEOUT},
-};
+use crate::{Journal, Ticket, journal::TIMEOUT};
 use holdfast_api::{
     Problem, ProblemKind, Query,
     table::{Kind, Parameter},
@@ -19,7 +16,6 @@ const DEFAULT_MEMBERS: usize = 3;
 
 /// A number of nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Quorum {
     /// More than half of the members.
     #[default]
@@ -66,10 +62,13 @@ impl Quorum {
 impl Journal {
     /// Returns the number of nodes in a quorum.
     pub fn count(&self, quorum: Quorum) -> usize {
-        let members = match self.members() {
-            _ if self.role_status().is_alone => 1,
-            0 => DEFAULT_MEMBERS,
-            members => members,
+        let members = if self.role_status().is_alone {
+            1
+        } else {
+            match self.members() {
+                0 => DEFAULT_MEMBERS,
+                members => members,
+            }
         };
         match quorum {
             Quorum::Majority => members / 2 + 1,
@@ -78,14 +77,15 @@ impl Journal {
         }
     }
 
-    /// Returns whether a request for this quorum uses the journal. It goes only through the log if it asks for exactly a majority, or
-    /// if the cluster has a leader and some member may not support journals.
+    /// Returns whether a request for this quorum uses the journal. It goes only through the log if it asks for exactly a majority.
     pub async fn serves(&self, quorum: Quorum) -> bool {
         self.activate();
         if self.count(quorum) == self.count(Quorum::Majority) {
             return false;
         }
-        !self.has_leader() || self.support().await != Support::Missing
+        // The first write waits for the activation, so that its commit does not.
+        self.is_active().await;
+        true
     }
 
     /// Waits until this many nodes have stored a write.

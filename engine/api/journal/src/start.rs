@@ -16,7 +16,6 @@ impl Journal {
         self.0.settings.get_or_init(|| Settings {
             members: context.cluster.members(),
             max_bytes: (memory / 8).min(MAX_BYTES as u64) as usize,
-            mutant: context.setup.planted.get(),
         });
         let directory = context.setup.node.data.join(JOURNALS).join(M::SERVICE);
         *lock(&self.0.store) = Some(Store::new(directory));

@@ -1,9 +1,10 @@
 //! The journal's files: a [`Log`] with one record per entry.
 
-use crate::{Entry, Pending, encode};
+use crate::{Pending, encode};
 use holdfast_api::launch::RESTORED_WRITES;
 use holdfast_host::{Disk, read_file};
 use holdfast_log::{Log, LogError, Options, Verifier};
+use holdfast_tables::merge::Entry;
 use std::{
     collections::VecDeque,
     io,
@@ -17,7 +18,6 @@ const OPTIONS: Options = Options {
     segment_bytes: 1 << 20,
     max_record_bytes: 48 << 20,
     identity: u64::from_be_bytes(*b"HFJOURNL"),
-    mutant: None,
 };
 /// The bytes after which a batch is flushed, which keeps the log's buffer small.
 const FLUSH_BYTES: usize = 1 << 20;

@@ -1,6 +1,6 @@
 //! Keeps the pending entries on the disk.
 
-use crate::{Journal, Mutant, journal::lock, store::Store};
+use crate::{Journal, journal::lock, store::Store};
 use holdfast_host::Disk;
 use holdfast_planted::planted;
 use std::{io, time::Duration};
@@ -97,14 +97,13 @@ impl Journal {
                 queue.committed_position(),
             )
         };
-        let mutant = self.0.settings.get().and_then(|settings| settings.mutant);
         let synced = self.with_store(move |store, disk| {
             if !store.is_open() {
                 store.open(disk)?;
             }
             store.append(
                 disk,
-                if planted!(mutant, NotWritten) {
+                if planted!("journal-not-written") || planted!("saved-in-memory") {
                     &[]
                 } else {
                     &batch

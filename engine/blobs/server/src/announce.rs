@@ -1,7 +1,6 @@
 //! The node's blobs: a store on disk, and DHT announcements of its contents.
 
 use holdfast_blobs::{BlobId, BlobInfo, Blobs, StoreError, StoreLimits};
-use holdfast_cluster::Mutant;
 use holdfast_host::Host;
 use holdfast_kademlia::Request;
 use holdfast_peers::{DhtError, DhtHandle, RepublishKind, Via};
@@ -12,7 +11,6 @@ use std::{num::NonZeroU16, path::PathBuf, time::Duration};
 const AGAIN: Duration = Duration::from_secs(10);
 
 /// The dependencies and settings of a node's blob service.
-#[doc(hidden)]
 pub struct BlobsParts {
     /// The directory of the store.
     pub directory: PathBuf,
@@ -22,10 +20,6 @@ pub struct BlobsParts {
     pub dht: Option<DhtHandle>,
     /// The port on which blobs are served.
     pub port: u16,
-    /// A bug to plant in the store.
-    pub store_mutant: Option<holdfast_blobs::Mutant>,
-    /// A bug to plant in the announcer.
-    pub mutant: Option<Mutant>,
 }
 
 /// A blob store whose contents are announced in the DHT. Clones share the store.
@@ -39,30 +33,25 @@ pub struct NodeBlobs {
     dht: Option<DhtHandle>,
     /// The port on which blobs are served.
     port: Option<NonZeroU16>,
-    mutant: Option<Mutant>,
 }
 
 impl NodeBlobs {
     /// Opens the store and announces its blobs, if there is a DHT.
-    #[doc(hidden)]
     pub async fn start(host: &Host, parts: BlobsParts) -> Result<NodeBlobs, StoreError> {
         let BlobsParts {
             directory,
             limits,
             dht,
             port,
-            store_mutant,
-            mutant,
         } = parts;
         let this = NodeBlobs {
             host: host.clone(),
-            blobs: Blobs::open_with_mutant(host, directory, limits, store_mutant).await?,
+            blobs: Blobs::open(host, directory, limits).await?,
             dht,
             port: NonZeroU16::new(port),
-            mutant,
         };
         let mut all = this.blobs.list(None, usize::MAX);
-        if planted!(mutant, StoredNotAnnounced) {
+        if planted!("stored-blobs-not-announced") {
             all.clear();
         }
         let announcer = this.clone();
@@ -83,9 +72,7 @@ impl NodeBlobs {
     /// Looks up a blob to serve; see [`Blobs::find`]. Stops announcing the blob if it is corrupt.
     pub async fn find(&self, id: BlobId) -> Result<BlobInfo, StoreError> {
         let found = self.blobs.find(id).await;
-        if matches!(found, Err(StoreError::Damaged(_)))
-            && !planted!(self.mutant, DamagedStaysAnnounced)
-        {
+        if matches!(found, Err(StoreError::Corrupt(_))) && !planted!("damaged-blob-announced") {
             self.withdraw(id).await;
         }
         found
@@ -118,7 +105,7 @@ impl NodeBlobs {
             is_seed: true,
         };
         while self.blobs.contains(id) {
-            let result = if planted!(self.mutant, AnnouncedOnce) {
+            let result = if planted!("blob-announced-once") {
                 dht.run_via(Via::Each, request()).await
             } else {
                 dht.keep_via(Via::Each, request()).await

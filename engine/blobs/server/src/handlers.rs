@@ -220,7 +220,7 @@ fn blob_id(call: &Call<'_>) -> Result<BlobId, Problem> {
 
 fn to_problem(error: StoreError) -> Problem {
     let kind = match &error {
-        StoreError::NotFound(_) | StoreError::Damaged(_) => ProblemKind::NotFound,
+        StoreError::NotFound(_) | StoreError::Corrupt(_) => ProblemKind::NotFound,
         StoreError::TooLarge(_) => ProblemKind::TooLarge,
         StoreError::Full(_) | StoreError::TooMany(_) => ProblemKind::QuotaReached,
         StoreError::Busy => ProblemKind::Overloaded,

@@ -1,23 +1,26 @@
 //! Opens the node's blobs, and includes them in backups.
 
 use crate::{BlobsParts, NodeBlobs, SERVICE};
-use holdfast_api::launch::{LaunchError, Launcher, Manifest, NodeSettings, StartContext, Step};
+use holdfast_api::{
+    ConfigError,
+    launch::{LaunchError, Launcher, Manifest, NodeSettings, StartContext, Step},
+};
 use holdfast_blobs::BlobsSection;
 use holdfast_cluster::backup::BlobSource;
 use std::{num::NonZeroU16, sync::Arc};
 
-#[doc(hidden)]
+/// The routes and tasks of the blob server.
 pub const MANIFEST: Manifest = Manifest {
     request_tasks: &["blob-announce", "blob-close", "blob-send"],
     ..Manifest::new(&SERVICE)
 };
 
-#[doc(hidden)]
+/// Starts the blob server of this section.
 pub struct BlobsLauncher<'a>(pub &'a BlobsSection);
 
 impl Launcher for BlobsLauncher<'_> {
-    fn validate(&self, node: &NodeSettings) -> Option<String> {
-        self.0.fault(node.has_tls)
+    fn validate(&self, node: &NodeSettings) -> Result<(), ConfigError> {
+        self.0.validate(node.has_tls)
     }
 
     fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
@@ -34,8 +37,6 @@ impl Launcher for BlobsLauncher<'_> {
                 limits: section.limits(),
                 dht: context.part().cloned(),
                 port: port.unwrap_or(context.address.port()),
-                store_mutant: setup.planted.get(),
-                mutant: setup.planted.get(),
             };
             let started = NodeBlobs::start(&setup.host, parts).await;
             let blobs = started.map_err(LaunchError::service)?;

@@ -8,13 +8,13 @@ use holdfast_api::{
     ProblemKind as P, Scope,
     table::{
         Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter,
-        ParameterLocation, Path, Reply, RequestBody, Service,
+        ParameterLocation, Path, Reply, RequestBody, Routes,
     },
 };
 use http::Method;
 
 /// The routes.
-pub static SERVICE: Service = Service {
+pub static SERVICE: Routes = Routes {
     name: "blobs",
     about: "Content-addressed blobs on this node, if enabled under `[blobs]` in its configuration. A blob's ID is the SHA-256 \
      of its contents. The node announces each blob in the DHT under the first 20 bytes of its ID, and serves it to any \
@@ -31,14 +31,14 @@ pub static SERVICE: Service = Service {
             label: "blob",
             parameters: &[Parameter {
                 name: "id",
-                place: ParameterLocation::Path,
+                location: ParameterLocation::Path,
                 kind: Kind::Digits(64),
                 about: "The blob ID: 64 hexadecimal digits.",
             }],
             operations: &[GET, DELETE],
         },
     ],
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 const LIST: Operation = Operation {
@@ -52,7 +52,7 @@ const LIST: Operation = Operation {
     parameters: &[Parameter::LIMIT, Parameter::CURSOR],
     request: None,
     reply: Reply::json::<BlobsReply>("A page of blobs."),
-    refusals: &[&[P::NotFound, P::InvalidCursor]],
+    errors: &[&[P::NotFound, P::InvalidCursor]],
     run: |call| Box::pin(handlers::list_blobs(call)),
 };
 
@@ -71,7 +71,7 @@ const PUT: Operation = Operation {
         about: "The blob's contents.",
     }),
     reply: Reply::json::<BlobReply>("The blob was stored, or already existed."),
-    refusals: &[&[P::NotFound, P::QuotaReached, P::Overloaded, P::Internal]],
+    errors: &[&[P::NotFound, P::QuotaReached, P::Overloaded, P::Internal]],
     run: |call| Box::pin(handlers::put_blob(call)),
 };
 
@@ -99,7 +99,7 @@ const GET: Operation = Operation {
         headers: &[("ETag", "The blob ID, in quotes.")],
         caching: Caching::ByTag,
     },
-    refusals: &[&[
+    errors: &[&[
         P::NotFound,
         P::PreconditionFailed,
         P::RangeNotSatisfiable,
@@ -123,6 +123,6 @@ const DELETE: Operation = Operation {
     reply: Reply::nothing(
         "The blob was deleted. Other DHT nodes keep its announcement for 30 minutes.",
     ),
-    refusals: &[&[P::NotFound, P::Internal]],
+    errors: &[&[P::NotFound, P::Internal]],
     run: |call| Box::pin(handlers::delete_blob(call)),
 };

@@ -7,7 +7,8 @@
 
 use holdfast_blobs::{BlobId, BlobsSection};
 use holdfast_blobs_server::{BlobsLauncher, MANIFEST};
-use holdfast_runtime::{BaseConfig, Catalog, Launchers, Services, catalog};
+use holdfast_cluster::{Catalog, config::Config};
+use holdfast_runtime::{Launchers, Services, catalog};
 use holdfast_test_node::{
     TestNode,
     dht::{self, network},
@@ -26,7 +27,7 @@ impl Services for Blobs {
         &CATALOG
     }
 
-    fn launchers(&self, _base: &BaseConfig) -> Launchers<'_> {
+    fn launchers(&self, _base: &Config) -> Launchers<'_> {
         vec![Arc::new(dht::section()), Arc::new(BlobsLauncher(&self.0))]
     }
 }

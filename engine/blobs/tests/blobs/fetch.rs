@@ -156,8 +156,8 @@ impl World {
     fn fetch(&self, id: BlobId, providers: &[&Provider]) -> Result<Fetched, FetchError> {
         let settings = FetchSettings {
             blob_bytes: 100_000,
-            piece_bytes: CHUNK as u64,
-            patience: Duration::from_secs(10),
+            chunk_bytes: CHUNK as u64,
+            timeout: Duration::from_secs(10),
             ..FetchSettings::default()
         };
         self.fetch_with(id, providers, &settings)
@@ -299,7 +299,7 @@ fn fetch_terminates_with_hanging_or_no_providers() {
     let id = BlobId::of(&blob);
     let hanging = provider(&blob, Manner::Hangs);
     let settings = FetchSettings {
-        patience: Duration::from_millis(300),
+        timeout: Duration::from_millis(300),
         ..FetchSettings::default()
     };
     let late = world.fetch_with(id, &[&hanging], &settings);

@@ -137,7 +137,7 @@ fn corrupt_blob_is_deleted_instead_of_served() {
     std::fs::write(file(ids[0]), corrupted).expect("written");
     let blobs = world.open();
     let first = world.runtime.block_on(blobs.find(ids[0]));
-    assert!(matches!(first, Err(StoreError::Damaged(id)) if id == ids[0]));
+    assert!(matches!(first, Err(StoreError::Corrupt(id)) if id == ids[0]));
     let again = world.runtime.block_on(blobs.find(ids[0]));
     assert!(matches!(again, Err(StoreError::NotFound(_))));
     assert!(!file(ids[0]).exists());
@@ -196,7 +196,7 @@ fn a_read_detects_corruption_after_the_blob_was_verified() {
                 .contains("corrupt")
         );
         let found = world.runtime.block_on(blobs.find(id));
-        assert!(matches!(found, Err(StoreError::Damaged(_))));
+        assert!(matches!(found, Err(StoreError::Corrupt(_))));
         assert!(!blobs.contains(id));
     }
 }

@@ -4,7 +4,7 @@ use crate::{
     wire::{DigestReply, GroupReply, NodeStatus, StatusReply, TaskReply, TransferRequest},
 };
 use holdfast_api::{Query, ReplyBody, backend::unread, openapi};
-use holdfast_kv::Kv;
+use holdfast_kv_core::Kv;
 use holdfast_raft::Role;
 use holdfast_replica::{Consistency, RequestError, tasks::TaskState};
 use http::{HeaderValue, Response, StatusCode, header};
@@ -44,7 +44,7 @@ impl State {
         } else {
             BTreeMap::new()
         };
-        let data_id = self.replica.disk().standing().borrow().birth;
+        let data_id = self.replica.disk().standing().borrow().data_id;
         let status = StatusReply {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             cluster: self.about.cluster.clone(),

@@ -55,7 +55,7 @@ impl State {
         }
         let moves = |member: &&MemberStatus| {
             let is_known = member.id == node && member.id != status.id;
-            is_known && member.address != address && member.answers == Some(true)
+            is_known && member.address != address && member.is_responsive == Some(true)
         };
         if let Some(member) = status.members.iter().find(moves) {
             let call = meet(self.replica.host(), status.id, node, &address);
@@ -179,7 +179,7 @@ fn reply(status: &Status) -> ClusterReply {
             MemberRole::Leaving => "leaving",
         }
         .to_owned(),
-        answers: member.answers,
+        is_responsive: member.is_responsive,
         behind: status.behind(member),
     });
     ClusterReply {
@@ -205,7 +205,7 @@ fn explain(waiting: &Waiting) -> String {
     };
     let reason = match waiting {
         Waiting {
-            is_stranger: true, ..
+            is_unknown: true, ..
         } => "it has no data and is not a member of the cluster",
         Waiting { has_log: true, .. } => "it has no data and is waiting for the leader to admit it",
         _ => "it has no data; a new cluster is bootstrapped once all its members have responded",

@@ -4,7 +4,7 @@ use super::state;
 use bytes::Bytes;
 use holdfast_api::{
     Problem, ProblemKind, ReplyBody,
-    table::{Access, Effect, Head, Operation, Path, Reply, Run, Service},
+    table::{Access, Effect, Head, Operation, Path, Reply, Routes, Run},
 };
 use http::{HeaderValue, Method, Response, header};
 use serde_json::{Value, json};
@@ -34,8 +34,9 @@ const FILES: &[(&str, &str)] = files![
     "text.js",
     "ui.js",
 ];
-/// The path by which a service's page imports the shell's modules in the source tree, where `tsc` checks it.
-const SHELL_IN_SOURCE: &str = "\"../../../cluster/src/console/";
+/// The path by which a service's page imports the shell's modules in the source tree, where `tsc` checks it. Any number of
+/// `../` precede it.
+const SHELL_IN_SOURCE: &str = "cluster/src/console/";
 /// The response to `/` for non-browser clients: an index of API paths. Riak clients discover their paths here.
 const INDEX: &str = r#"{"openapi":"/openapi.json","riak_kv_wm_buckets":"/buckets","riak_kv_wm_bucket_type":"/types","riak_kv_wm_counter":"/buckets","riak_kv_wm_ping":"/ping","riak_kv_wm_stats":"/stats"}"#;
 /// The console's Content-Security-Policy: scripts and styles come only from the node, and no string is parsed as HTML.
@@ -99,13 +100,13 @@ const fn operation(run: Run) -> Operation {
         parameters: &[],
         request: None,
         reply: Reply::text("text/html", "The console page or one of its assets."),
-        refusals: &[&[ProblemKind::NotFound]],
+        errors: &[&[ProblemKind::NotFound]],
         run,
     }
 }
 
 /// Finds a console file by name.
-fn find_file(services: &[&Service], name: &str) -> Option<Bytes> {
+fn find_file(services: &[&Routes], name: &str) -> Option<Bytes> {
     if name == "pages.js" {
         return Some(pages(services).into());
     }
@@ -114,11 +115,30 @@ fn find_file(services: &[&Service], name: &str) -> Option<Bytes> {
     }
     let name = name.strip_suffix(".js")?;
     let page = services.iter().find(|service| service.name == name)?.page?;
-    Some(page.replace(SHELL_IN_SOURCE, "\"./").into())
+    Some(rewrite_imports(page).into())
+}
+
+/// Replaces a page's paths to the shell's modules with those at which the node serves them.
+fn rewrite_imports(page: &str) -> String {
+    let mut rewritten = String::with_capacity(page.len());
+    let mut rest = page;
+    while let Some((before, after)) = rest.split_once(SHELL_IN_SOURCE) {
+        let before_path = before.trim_end_matches("../");
+        if before_path.ends_with('"') {
+            rewritten.push_str(before_path);
+            rewritten.push_str("./");
+        } else {
+            rewritten.push_str(before);
+            rewritten.push_str(SHELL_IN_SOURCE);
+        }
+        rest = after;
+    }
+    rewritten.push_str(rest);
+    rewritten
 }
 
 /// Generates the script that lists the services' pages. The first line of a page names its group and title.
-fn pages(services: &[&Service]) -> String {
+fn pages(services: &[&Routes]) -> String {
     let pages = services.iter().filter_map(|service| {
         let first_line = service.page?.lines().next().unwrap_or_default();
         let location = first_line

@@ -1,7 +1,7 @@
 //! Connects the etcd API to the node's components.
 
 use crate::{backup::Backups, config::Config};
-use holdfast_api::{Backend, Planted, auth::Actor};
+use holdfast_api::{Backend, auth::Actor};
 use holdfast_kv::etcd::{Etcd, EtcdParts, Pulse};
 use std::{net::SocketAddr, sync::Arc};
 
@@ -10,7 +10,6 @@ pub(super) fn start(
     backend: &Arc<Backend>,
     backups: &Backups,
     (pulse, address): (Arc<Pulse>, SocketAddr),
-    planted: &Planted,
 ) -> Etcd {
     let mut section = config.etcd.clone();
     let node = config.node.id;
@@ -37,9 +36,8 @@ pub(super) fn start(
             let backups = backups.clone();
             Box::pin(async move { backups.start(Actor::Anonymous, consistency, None).await })
         }),
-        mutant: planted.get(),
     };
-    Etcd::with_mutant(parts, planted.get())
+    Etcd::new(parts)
 }
 
 /// Returns the URL at which clients reach the node. If it listens on all interfaces, the host is taken from its peer

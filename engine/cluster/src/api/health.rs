@@ -10,7 +10,7 @@ use holdfast_api::{
     table::Access,
 };
 use holdfast_host::race::{First, first};
-use holdfast_kv::Kv;
+use holdfast_kv_core::Kv;
 use holdfast_replica::{Rejection, ReplicaHandle, RequestError};
 use http::{Request, Response};
 use std::{
@@ -48,6 +48,7 @@ pub struct Readiness {
 }
 
 impl Readiness {
+    /// Creates the readiness check of a node.
     pub fn new(backend: &Arc<Backend>, node: &Maintenance) -> Readiness {
         Readiness {
             backend: backend.clone(),

@@ -15,7 +15,7 @@ use holdfast_api::{
     telemetry::SYSTEM,
 };
 use holdfast_host::Supervisor;
-use holdfast_kv::Kv;
+use holdfast_kv_core::Kv;
 use holdfast_replica::{MemberStatus, Status};
 use http::Response;
 use std::sync::atomic::Ordering;
@@ -430,7 +430,7 @@ fn write_members(page: &mut Page, status: &Status) {
     write(
         "holdfast_member_answers",
         "1 if a member responds to the leader, otherwise 0. Reported only by the leader.",
-        &|member| member.answers.map(u64::from),
+        &|member| member.is_responsive.map(u64::from),
     );
     write(
         "holdfast_member_behind",

@@ -14,7 +14,7 @@ pub use table::{MANIFEST, SERVICE};
 
 use crate::{
     backup::Backups,
-    config::{BackupSection, Config, S3Section},
+    config::{BackupSection, Config},
     data_dir::PENDING_AUDIT,
     groups::Groups,
     maintenance::Maintenance,
@@ -22,23 +22,21 @@ use crate::{
 use bytes::Bytes;
 use health::Readiness;
 use holdfast_api::{
-    Backend, Begin, Dispatcher, Limits, Listeners, Parts, Planted, Problem, ProblemKind,
-    ServerStats,
+    Backend, Begin, Dispatcher, Limits, Listeners, Parts, Problem, ProblemKind, ServerStats,
     admin_trail::{AdminTrail, Outcome},
     audit::LogAudit,
-    auth::Actor,
-    auth::Authenticator,
+    auth::{Actor, Authenticator},
     backend::to_problem,
     call::{json_reply, json_response},
-    table::Operation,
-    table::{Call, scopes},
+    table::{Call, Operation, scopes},
 };
 use holdfast_host::{BoxFuture, Host, race::both};
 use holdfast_kv::{
-    Kv,
     api::{KvApi, KvLimits},
     etcd::{Etcd, Pulse},
 };
+use holdfast_kv_core::Kv;
+use holdfast_objects::S3Section;
 use holdfast_replica::ReplicaHandle;
 use holdfast_tables::TablesHandle;
 use std::{
@@ -85,7 +83,6 @@ pub fn start(
     tables: TablesHandle,
     authenticator: Authenticator,
     http: Arc<ServerStats>,
-    planted: &Planted,
     (pulse, address): (Arc<Pulse>, SocketAddr),
 ) -> Dispatcher {
     let host = &maintenance.host;
@@ -118,11 +115,11 @@ pub fn start(
         range_keys: limits.range_keys,
         range_bytes: limits.range_bytes,
     };
-    let kv = KvApi::new(backend.clone(), replica.clone(), kv).with_mutant(planted.get());
+    let kv = KvApi::new(backend.clone(), replica.clone(), kv);
     parts.insert(kv.with_keeper(maintenance.keeper.clone()));
     let readiness = Readiness::new(&backend, maintenance);
     let backups = Backups::new(config, maintenance);
-    let etcd = etcd::start(config, &backend, &backups, (pulse, address), planted);
+    let etcd = etcd::start(config, &backend, &backups, (pulse, address));
     let mut grpc = etcd.add_to(health::grpc_services(
         readiness.clone(),
         maintenance.catalog.manifests,
@@ -132,7 +129,6 @@ pub fn start(
         begin(Begin {
             backend: &backend,
             gossip: replica.gossip(),
-            planted,
             parts: &mut parts,
             grpc: &mut grpc,
         });

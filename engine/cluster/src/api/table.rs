@@ -15,7 +15,7 @@ use holdfast_api::{
     openapi::OpenApi,
     table::{
         Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter,
-        ParameterLocation, Path, Reply, RequestBody, Service, schema_of,
+        ParameterLocation, Path, Reply, RequestBody, Routes, schema_of,
     },
 };
 use http::Method;
@@ -37,7 +37,7 @@ pub const MANIFEST: Manifest = Manifest {
 };
 
 /// The routes.
-pub static SERVICE: Service = Service {
+pub static SERVICE: Routes = Routes {
     name: "system",
     about: "The node and its cluster.",
     paths: &[
@@ -70,7 +70,7 @@ pub static SERVICE: Service = Service {
             label: "member",
             parameters: &[Parameter {
                 name: "node",
-                place: ParameterLocation::Path,
+                location: ParameterLocation::Path,
                 kind: Kind::Number,
                 about: "The node ID.",
             }],
@@ -114,7 +114,7 @@ pub static SERVICE: Service = Service {
         },
     ],
     foreign: console::PATHS,
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 /// The errors that any request to the replica can return.
@@ -142,7 +142,7 @@ const STATUS: Operation = Operation {
     )],
     request: None,
     reply: Reply::json::<NodeStatus>("The node's status."),
-    refusals: &[REPLICA_ERRORS],
+    errors: &[REPLICA_ERRORS],
     run: |call| Box::pin(state(&call).status(call)),
 };
 
@@ -159,7 +159,7 @@ const CLUSTER: Operation = Operation {
     reply: Reply::json::<ClusterReply>(
         "The members known to this node. Only the leader reports replication progress.",
     ),
-    refusals: &[REPLICA_ERRORS],
+    errors: &[REPLICA_ERRORS],
     run: |call| Box::pin(state(&call).cluster(call)),
 };
 
@@ -202,7 +202,7 @@ const ADD_MEMBER: Operation = Operation {
         about: "The node ID and its peer address.",
     }),
     reply: ACCEPTED,
-    refusals: &[
+    errors: &[
         REPLICA_ERRORS,
         &[P::NotFound, P::WrongStatus, P::QuotaReached],
     ],
@@ -220,7 +220,7 @@ const REMOVE_MEMBER: Operation = Operation {
     parameters: &[],
     request: None,
     reply: ACCEPTED,
-    refusals: &[REPLICA_ERRORS, &[P::NotFound, P::WrongStatus]],
+    errors: &[REPLICA_ERRORS, &[P::NotFound, P::WrongStatus]],
     run: |call| Box::pin(state(&call).remove_member(call)),
 };
 
@@ -245,7 +245,7 @@ const TRANSFER: Operation = Operation {
         headers: &[],
         caching: Caching::No,
     },
-    refusals: &[REPLICA_ERRORS],
+    errors: &[REPLICA_ERRORS],
     run: |call| Box::pin(state(&call).transfer(call)),
 };
 
@@ -263,7 +263,7 @@ const BACKUP: Operation = Operation {
     ],
     request: None,
     reply: Reply::text("application/octet-stream", "The file for `engine restore`."),
-    refusals: &[REPLICA_ERRORS, &[P::NotFound]],
+    errors: &[REPLICA_ERRORS, &[P::NotFound]],
     run: |call| Box::pin(state(&call).backup(call)),
 };
 
@@ -278,7 +278,7 @@ const HEALTH: Operation = Operation {
     parameters: &[],
     request: None,
     reply: Reply::text("text/plain", "The node is healthy."),
-    refusals: &[&[P::Unavailable]],
+    errors: &[&[P::Unavailable]],
     run: |call| Box::pin(std::future::ready(state(&call).health())),
 };
 
@@ -304,7 +304,7 @@ const READY: Operation = Operation {
     ],
     request: None,
     reply: Reply::text("text/plain", "The node is ready."),
-    refusals: &[REPLICA_ERRORS],
+    errors: &[REPLICA_ERRORS],
     run: |call| Box::pin(state(&call).ready(call.head.uri.query())),
 };
 
@@ -319,7 +319,7 @@ const METRICS: Operation = Operation {
     parameters: &[],
     request: None,
     reply: Reply::text("text/plain", "The metrics."),
-    refusals: &[],
+    errors: &[],
     run: |call| Box::pin(state(&call).metrics_page()),
 };
 
@@ -334,6 +334,6 @@ const OPENAPI: Operation = Operation {
     parameters: &[],
     request: None,
     reply: Reply::json::<OpenApi>("An OpenAPI 3.1 document."),
-    refusals: &[],
+    errors: &[],
     run: |call| Box::pin(std::future::ready(Ok(state(&call).openapi_document()))),
 };

@@ -5,19 +5,18 @@ use super::{
     cut::{Captured, Cut},
     format::{Encoder, FRAME_BYTES},
 };
-use crate::{Mutant, maintenance::Maintenance};
+use crate::maintenance::Maintenance;
 use bytes::Bytes;
 use holdfast_api::{BrokenOff, Problem, ProblemKind, backend::unread, rfc3339};
 use holdfast_blobs::{BlobId, BlobInfo, Blobs, StoreError};
 use holdfast_host::{BoxFuture, Host, OpenMode, read_exact_at};
-use holdfast_kv::Kv;
+use holdfast_kv_core::Kv;
 use holdfast_planted::planted;
 use holdfast_replica::{Consistency, DATA_VERSION, PinnedFile, PinnedPart, StateFiles};
 use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 use tokio::sync::mpsc;
 
 /// Access to a node's blobs for a backup.
-#[doc(hidden)]
 pub trait BlobSource: Send + Sync {
     /// Returns the store.
     fn blobs(&self) -> &Blobs;
@@ -53,7 +52,7 @@ impl Backup {
         mut consistency: Consistency,
         blobs: Option<Arc<dyn BlobSource>>,
     ) -> Result<Backup, Problem> {
-        if planted!(node.mutant, BackupStale) {
+        if planted!("backup-stale") {
             consistency = Consistency::Stale;
         }
         // A write leaves its journal only once the tables have it, so the journals are read first.
@@ -74,7 +73,7 @@ impl Backup {
         }
         // A state machine that is restored ahead of its log would skip new entries up to its own index.
         for position in groups.values_mut().chain([&mut main.position]) {
-            position.index = if planted!(node.mutant, RestoredLogBehind) && position.on_disk > 1 {
+            position.index = if planted!("restored-log-behind") && position.on_disk > 1 {
                 position.on_disk - 1
             } else {
                 position.index.max(position.on_disk)

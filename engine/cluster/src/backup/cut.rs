@@ -8,11 +8,11 @@ use super::{
     GroupPosition, TABLES,
     temp_files::{clean_up, temp_path_of},
 };
-use crate::{groups::Group, maintenance::Maintenance, replica::VERSION_TIMEOUT};
+use crate::{groups::Group, maintenance::Maintenance};
 use holdfast_api::{Problem, ProblemKind, backend::unread};
 use holdfast_host::BoxFuture;
-use holdfast_kv::Kv;
-use holdfast_replica::{Consistency, PendingCapture, PinnedFile, StateMachine, meet};
+use holdfast_kv_core::Kv;
+use holdfast_replica::{Consistency, PendingCapture, PinnedFile, StateMachine};
 use std::{sync::Arc, time::Duration};
 
 /// The maximum time for which one attempt delays the cluster's writes.
@@ -20,8 +20,6 @@ const PAUSE: Duration = Duration::from_secs(2);
 const ATTEMPTS: u32 = 3;
 /// The delay between two looks at whether the writes in flight have ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
-/// The data version from which members can pause their proposals.
-const PAUSES_SINCE: u32 = 18;
 
 /// One group's on-disk data, pinned until this value is dropped.
 pub(crate) struct Captured {
@@ -76,13 +74,9 @@ impl Cut {
                 }
                 clean_up(node).await;
             }
-            if !has_old_member(node).await {
-                let detail = "the cluster's writes did not pause long enough for a consistent backup: try again";
-                return Err(Problem::new(ProblemKind::Unavailable, detail));
-            }
-            tracing::warn!(
-                "a member runs an older version, so the groups in this backup are from different moments"
-            );
+            let detail =
+                "the cluster's writes did not pause long enough for a consistent backup: try again";
+            return Err(Problem::new(ProblemKind::Unavailable, detail));
         }
 
         let mut captures = Captures::default();
@@ -112,21 +106,6 @@ impl Cut {
         let cut = captures.finish().await;
         begun.and(cut)
     }
-}
-
-async fn has_old_member(node: &Maintenance) -> bool {
-    let host = node.replica.host();
-    let own_id = node.replica.disk().standing().borrow().id;
-    let members = node.replica.cluster().borrow().members.clone();
-    for (peer, address) in members.iter().filter(|(peer, _)| **peer != own_id) {
-        let info = host
-            .timeout(VERSION_TIMEOUT, meet(host, own_id, *peer, address))
-            .await;
-        if matches!(info, Ok(Ok(info)) if info.version < PAUSES_SINCE) {
-            return true;
-        }
-    }
-    false
 }
 
 /// The groups to capture, and the index at which to capture each.

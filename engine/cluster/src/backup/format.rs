@@ -145,9 +145,9 @@ impl Decoder {
 
     /// Returns a corruption error at the current frame.
     pub(super) fn corrupt(&self, reason: impl ToString) -> BackupError {
-        BackupError::Damaged {
+        BackupError::Corrupt {
             at: self.at,
-            why: reason.to_string(),
+            reason: reason.to_string(),
         }
     }
 

@@ -28,18 +28,13 @@ pub(crate) mod schedule;
 mod stream;
 mod temp_files;
 
-pub use crate::compat::backup_aliases::*;
-#[doc(hidden)]
 pub use age_format::{AGE_MAGIC, InvalidKey};
 pub use create::BlobSource;
 pub(crate) use create::{Backup, Origin};
 pub(crate) use cut::{Captured, GroupCapture};
-#[doc(hidden)]
 pub use encryption::{Encryption, Identities, Recipients};
 pub use format::{Decoder, Frame, MAGIC};
-#[doc(hidden)]
 pub use name::BackupName;
-#[doc(hidden)]
 pub use reset_time::{Redated, ResetError, future_time};
 pub use restore::{Target, check, check_with, restore, restore_and_reset_time};
 pub(crate) use stream::Backups;
@@ -122,12 +117,12 @@ pub enum BackupError {
     )]
     Later(String),
     /// The backup is corrupt.
-    #[error("the backup is corrupt at byte {at}: {why}. Use another copy or an earlier backup")]
-    Damaged {
+    #[error("the backup is corrupt at byte {at}: {reason}. Use another copy or an earlier backup")]
+    Corrupt {
         /// The offset of the corrupt frame.
         at: u64,
         /// A description of the corruption.
-        why: String,
+        reason: String,
     },
     /// The backup is truncated.
     #[error(
@@ -141,11 +136,11 @@ pub enum BackupError {
     #[error("{0}")]
     Read(io::Error),
     /// The target directory cannot be written.
-    #[error("cannot write to the directory {folder}: {why}")]
+    #[error("cannot write to the directory {data_dir}: {reason}")]
     Write {
         /// The target directory.
-        folder: PathBuf,
+        data_dir: PathBuf,
         /// The cause.
-        why: String,
+        reason: String,
     },
 }

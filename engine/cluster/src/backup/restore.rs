@@ -5,7 +5,7 @@ use super::{
     KEYS, Redated, ResetError, TABLES, format::FRAME_BYTES,
 };
 use crate::{
-    Catalog, Mutant,
+    Catalog,
     config::group_of,
     data_dir::{DataDirError, Identity, RESTORING, clear, replica_of},
     replica::store_options,
@@ -14,7 +14,7 @@ use bytes::Bytes;
 use holdfast_api::launch::{GroupResets, JOURNALS, RESTORED_WRITES};
 use holdfast_blobs::BlobId;
 use holdfast_host::{Disk, FrozenFile, OpenMode, UnixTime, write_all_at, write_durably};
-use holdfast_kv::{DEFAULT_MEMORY_BYTES, Kv};
+use holdfast_kv_core::{DEFAULT_MEMORY_BYTES, Kv};
 use holdfast_planted::planted;
 use holdfast_replica::{
     DiskMachine, GroupRecord, Restored, SegmentFiles, SnapshotSource, StateMachine, state_directory,
@@ -39,7 +39,7 @@ const SECTOR: u64 = 512;
 #[derive(Clone, Debug)]
 pub struct Target {
     /// The data directory, which must be empty or not exist.
-    pub folder: PathBuf,
+    pub data_dir: PathBuf,
     /// The node ID.
     pub node: u64,
     /// The cluster's name and ID; defaults to those in the backup.
@@ -47,9 +47,7 @@ pub struct Target {
     /// The amount added to the revision of the key-value store, whose history is then compacted.
     pub skipped_revisions: u64,
     /// A random data ID that excludes members of other clusters, including the one that was backed up.
-    pub birth: u64,
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
+    pub data_id: u64,
 }
 
 /// Reads and verifies a whole backup.
@@ -62,7 +60,6 @@ pub fn check(disk: &mut dyn Disk, backup: &Path) -> Result<Head, BackupError> {
 }
 
 /// Like [`check`], for a backup that may be encrypted, and need not be on the disk.
-#[doc(hidden)]
 pub fn check_with(
     disk: &mut dyn Disk,
     backup: &Arc<dyn FrozenFile>,
@@ -75,20 +72,18 @@ pub fn check_with(
 }
 
 /// Verifies a backup and restores it into a data directory.
-#[doc(hidden)]
 pub fn restore(
     disk: &mut dyn Disk,
     (backup, keys): (&Arc<dyn FrozenFile>, &Identities),
     target: &Target,
     catalog: &Catalog,
 ) -> Result<Head, BackupError> {
-    ensure_unused(disk, &target.folder)?;
+    ensure_unused(disk, &target.data_dir)?;
     check_with(disk, backup, keys)?;
     write(disk, (backup, keys), target, catalog, None)
 }
 
 /// Like [`restore`], and moves the cluster's time back to `now`.
-#[doc(hidden)]
 pub fn restore_and_reset_time(
     disk: &mut dyn Disk,
     (backup, keys): (&Arc<dyn FrozenFile>, &Identities),
@@ -97,7 +92,7 @@ pub fn restore_and_reset_time(
     now: UnixTime,
     groups: GroupResets,
 ) -> Result<(Head, Redated), ResetError> {
-    ensure_unused(disk, &target.folder)?;
+    ensure_unused(disk, &target.data_dir)?;
     let mut reset = Redated::plan(&check_with(disk, backup, keys)?, now, catalog)?;
     reset.groups = groups;
     let head = write(disk, (backup, keys), target, catalog, Some(&mut reset))?;
@@ -112,10 +107,10 @@ fn write(
     catalog: &Catalog,
     reset: Option<&mut Redated>,
 ) -> Result<Head, BackupError> {
-    let data_dir = &target.folder;
+    let data_dir = &target.data_dir;
     let write_error = |reason: &dyn Error| BackupError::Write {
-        folder: data_dir.clone(),
-        why: reason.to_string(),
+        data_dir: data_dir.clone(),
+        reason: reason.to_string(),
     };
     disk.create_dir(data_dir)
         .map_err(|error| write_error(&error))?;
@@ -150,8 +145,8 @@ fn ensure_unused(disk: &mut dyn Disk, data_dir: &Path) -> Result<(), BackupError
     let names = match disk.list(data_dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         listed => listed.map_err(|error| BackupError::Write {
-            folder: data_dir.to_owned(),
-            why: error.to_string(),
+            data_dir: data_dir.to_owned(),
+            reason: error.to_string(),
         })?,
     };
     let has = |expected: &str| names.iter().any(|name| name == expected);
@@ -171,7 +166,7 @@ fn fill(
     catalog: &Catalog,
     mut reset: Option<&mut Redated>,
 ) -> Result<(), Box<dyn Error>> {
-    let data_dir = &target.folder;
+    let data_dir = &target.data_dir;
     let node = target.node;
     write_durably(reader.disk, data_dir, RESTORING, b"")?;
     clear_parts(reader.disk, data_dir)?;
@@ -183,7 +178,7 @@ fn fill(
     let mut keys = copy_parts(reader, head, target, catalog, (before, cluster))?;
     keys.skip(target.skipped_revisions);
     // SQLite would fsync the tables and so hide the planted bug.
-    if !planted!(target.mutant, RestoreUnsynced) {
+    if !planted!("restore-unsynced") {
         let tables = replica_of(data_dir).join(STAGING_FILE);
         notify_services(reader.disk, &tables, head, catalog, reset.as_deref_mut())?;
     }
@@ -197,7 +192,7 @@ fn fill(
     for (name, position) in &head.groups {
         let record = GroupRecord {
             number: position.number,
-            founders: vec![node],
+            initial_members: vec![node],
         };
         let directory = data_dir.join(GROUP).join(name);
         let options = store_options(record.identity(first), node);
@@ -209,7 +204,7 @@ fn fill(
         )?;
         groups.insert(name.clone(), record);
     }
-    let data_id = target.birth.max(1);
+    let data_id = target.data_id.max(1);
     let directory = replica_of(data_dir);
     let main = Restored {
         groups,
@@ -258,7 +253,6 @@ fn notify_services(
     let options = TablesOptions {
         path: path.to_owned(),
         cache_kib: 1 << 10,
-        mutant: None,
         witness: None,
     };
     let now = holdfast_api::parse_rfc3339(&head.taken_at).unwrap_or(UnixTime::from_nanos(0));
@@ -285,7 +279,7 @@ fn restored<S>(machine: S, position: &GroupPosition, data_id: u64) -> Restored<S
         term: position.term,
         time: position.time,
         on_disk: position.on_disk,
-        birth: data_id,
+        data_id,
         groups: BTreeMap::new(),
     }
 }
@@ -314,14 +308,14 @@ fn copy_parts(
             .is_some_and(|service| catalog.writes_without_quorum(service));
         let (directory, file) = match (&name[..], group, blob) {
             (KEYS, ..) => {
-                let files = state_directory(&replica_of(&target.folder));
+                let files = state_directory(&replica_of(&target.data_dir));
                 let store = Kv::new().with_memory(DEFAULT_MEMORY_BYTES);
                 return Ok(store.read_with_files(reader, &files, 0)?);
             }
-            (TABLES, ..) => (replica_of(&target.folder), STAGING_FILE.to_owned()),
-            (_, Some(_), _) => (target.folder.join(&name), STAGING_FILE.to_owned()),
-            _ if is_journal => (target.folder.join(&name), RESTORED_WRITES.to_owned()),
-            (_, _, Some(id)) => (target.folder.join(BLOB), id.to_string()),
+            (TABLES, ..) => (replica_of(&target.data_dir), STAGING_FILE.to_owned()),
+            (_, Some(_), _) => (target.data_dir.join(&name), STAGING_FILE.to_owned()),
+            _ if is_journal => (target.data_dir.join(&name), RESTORED_WRITES.to_owned()),
+            (_, _, Some(id)) => (target.data_dir.join(BLOB), id.to_string()),
             _ => {
                 return Err(reader
                     .decoder
@@ -342,7 +336,7 @@ fn copy_parts(
             if group.is_some_and(|group| !catalog.table_groups().contains(&group)) {
                 SegmentFiles::reassign(reader.disk, file, from, to)?;
             }
-            if !planted!(target.mutant, RestoreUnsynced) {
+            if !planted!("restore-unsynced") {
                 reader.disk.sync(file)?;
             }
             Ok(reader.disk.sync_dir(&directory)?)

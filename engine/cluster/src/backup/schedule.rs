@@ -7,7 +7,7 @@ use super::{BackupName, Backups, Recipients, name};
 use crate::config::BackupSection;
 use holdfast_api::auth::Actor;
 use holdfast_objects::{S3Section, Store, Upload};
-use holdfast_planted::{minority::Mutant, planted};
+use holdfast_planted::planted;
 use holdfast_replica::{Consistency, GroupCommand};
 use rand_chacha::rand_core::Rng;
 use std::{error::Error, time::Duration};
@@ -97,9 +97,9 @@ async fn history_id(backups: &Backups) -> Result<u64, AnyError> {
     let is_sole_member = status.borrow().is_alone;
     if is_sole_member && replica.disk().history_id().is_none() {
         let data_id = replica.host().rng("data-id").next_u64().max(1);
-        let command = GroupCommand::Mark { birth: data_id };
+        let command = GroupCommand::Mark { data_id };
         replica.change_group(command).await??;
-        status.wait_for(|status| status.birth != 0).await?;
+        status.wait_for(|status| status.data_id != 0).await?;
     }
     let history = replica.disk().history_id();
     Ok(history.ok_or("not all members have been reachable yet")?)
@@ -113,7 +113,7 @@ async fn take_if_due(
     history: u64,
     names: &[String],
 ) -> Result<Duration, AnyError> {
-    let owns_all = planted!(backups.node.replica.disk().planted(), ForeignBackupsDeleted);
+    let owns_all = planted!("foreign-backups-deleted");
     let is_own = |name: &BackupName| {
         name.history
             .is_some_and(|owner| owner == history || owns_all)

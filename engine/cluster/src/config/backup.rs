@@ -1,5 +1,5 @@
 use crate::backup::Recipients;
-use holdfast_api::units;
+use holdfast_api::ConfigError;
 use holdfast_objects::S3Url;
 use serde::Deserialize;
 use std::{path::PathBuf, time::Duration};
@@ -12,7 +12,7 @@ pub struct BackupSection {
     /// The directory for the backups, preferably on another disk, or `s3://BUCKET/PREFIX`. If unset, none are taken. Give each node its own.
     pub directory: Option<PathBuf>,
     /// The time between two backups.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub interval: Duration,
     /// The number of backups to keep. Older ones are removed after each new one.
     pub keep: u32,
@@ -32,25 +32,31 @@ impl Default for BackupSection {
 }
 
 impl BackupSection {
-    /// Returns the first error, naming its key.
-    #[doc(hidden)]
-    pub fn validation_error(&self) -> Option<String> {
-        let message = match &self.directory {
-            None if *self == BackupSection::default() => return None,
-            None => "backup.directory must be set for the other keys of [backup] to have an effect",
-            Some(directory) if directory.as_os_str().is_empty() => "backup.directory is empty",
-            Some(_) if self.interval < Duration::from_secs(1) => {
-                "backup.interval must be at least 1s"
+    /// Validates the section. An error names its key.
+    pub fn validate(&self) -> Result<(), ConfigError> {
+        let Some(directory) = &self.directory else {
+            if *self == BackupSection::default() {
+                return Ok(());
             }
-            Some(_) if self.keep == 0 => "backup.keep must be at least 1",
-            Some(directory) if let Err(error) = S3Url::parse(directory) => {
-                return Some(format!("backup.directory: {error}"));
-            }
-            Some(_) => {
-                let error = Recipients::parse(&self.encrypt_to).err()?;
-                return Some(format!("backup.encrypt_to: {error}"));
-            }
+            return Err(ConfigError::new(
+                "backup.directory must be set for the other keys of [backup] to have an effect",
+            ));
         };
-        Some(message.to_owned())
+        if directory.as_os_str().is_empty() {
+            return Err(ConfigError::new("backup.directory is empty"));
+        }
+        if self.interval < Duration::from_secs(1) {
+            return Err(ConfigError::new("backup.interval must be at least 1s"));
+        }
+        if self.keep == 0 {
+            return Err(ConfigError::new("backup.keep must be at least 1"));
+        }
+        if let Err(error) = S3Url::parse(directory) {
+            return Err(ConfigError::new(format!("backup.directory: {error}")));
+        }
+        if let Err(error) = Recipients::parse(&self.encrypt_to) {
+            return Err(ConfigError::new(format!("backup.encrypt_to: {error}")));
+        }
+        Ok(())
     }
 }

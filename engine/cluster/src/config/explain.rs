@@ -4,7 +4,6 @@ use super::ConfigError;
 use std::path::Path;
 
 /// Adds the file, line and key to a TOML parser error, and suggests the key that was probably intended.
-#[doc(hidden)]
 pub fn explain(text: &str, file: &Path, error: &toml::de::Error) -> ConfigError {
     let start = error.span().map(|span| span.start.min(text.len()));
     let before = start.and_then(|start| text.get(..start));

@@ -1,3 +1,4 @@
+use holdfast_api::ConfigError;
 use serde::Deserialize;
 
 /// `[http]`
@@ -15,28 +16,30 @@ pub struct HttpConfig {
 }
 
 impl HttpConfig {
-    /// Returns the first error, naming its key.
-    #[doc(hidden)]
-    pub fn validation_error(&self, has_keys: bool) -> Option<String> {
+    /// Validates the section. An error names its key.
+    pub fn validate(&self, has_keys: bool) -> Result<(), ConfigError> {
         let is_origin = |text: &String| {
             let rest = text.split_once("://").map(|(_, rest)| rest);
             text == "*" || rest.is_some_and(|rest| !rest.is_empty() && !rest.contains(['/', '*']))
         };
         if let Some(bad) = self.origins.iter().find(|entry| !is_origin(entry)) {
-            return Some(format!(
+            return Err(ConfigError::new(format!(
                 "http.origins: `{bad}` is not a valid origin; expected a scheme, a host and an optional port, such as \
                  https://app.example.com"
-            ));
+            )));
         }
         let is_name =
             |text: &String| text == "*" || !text.is_empty() && !text.contains([':', '/', '*', ' ']);
         if let Some(bad) = self.hosts.iter().find(|entry| !is_name(entry)) {
-            return Some(format!(
+            return Err(ConfigError::new(format!(
                 "http.hosts: `{bad}` is not a host name; expected one without a port, such as db.example.com"
+            )));
+        }
+        if !has_keys && self.origins.iter().any(|entry| entry == "*") {
+            return Err(ConfigError::new(
+                "http.origins = [\"*\"] gives every web page full access to this node: list the sites, or set auth.mode = \"keys\"",
             ));
         }
-        (!has_keys && self.origins.iter().any(|entry| entry == "*")).then(|| {
-            "http.origins = [\"*\"] gives every web page full access to this node: list the sites, or set auth.mode = \"keys\"".into()
-        })
+        Ok(())
     }
 }

@@ -12,7 +12,7 @@ mod tls;
 
 pub use backup::BackupSection;
 pub use explain::explain;
-pub use holdfast_objects::S3Section;
+use holdfast_objects::S3Section;
 pub use http::HttpConfig;
 pub use peer_tls::PeerTlsSection;
 pub use quotas::QuotasSection;
@@ -21,12 +21,11 @@ pub use telemetry::TelemetrySection;
 pub use tls::TlsConfig;
 
 use fnv::FnvHasher;
-use holdfast_api::{AllowedHosts, HttpLimits, launch::NodeSettings, units};
+use holdfast_api::{AllowedHosts, HttpLimits, launch::NodeSettings};
 use holdfast_kv::{EtcdSection, KvSection};
 use serde::{Deserialize, Deserializer, de};
 use std::{
     collections::BTreeMap,
-    fmt,
     hash::Hasher,
     net::{Ipv4Addr, SocketAddr},
     path::PathBuf,
@@ -36,23 +35,38 @@ use std::{
 /// The sections that this crate reads. They include the key-value store's, because it is the first Raft group's state
 /// machine.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Config {
+    /// `[node]`
     pub node: NodeSection,
+    /// `[cluster]`
     pub cluster: ClusterSection,
+    /// `[raft]`
     pub raft: RaftSection,
+    /// `[limits]`
     pub limits: LimitsConfig,
+    /// `[quotas]`
     pub quotas: QuotasSection,
+    /// `[http]`
     pub http: HttpConfig,
+    /// `[tls]`
     pub tls: TlsConfig,
+    /// `[peer_tls]`
     pub peer_tls: PeerTlsSection,
+    /// `[scrub]`
     pub scrub: ScrubSection,
+    /// `[backup]`
     pub backup: BackupSection,
+    /// `[s3]`
     pub s3: S3Section,
+    /// `[telemetry]`
     pub telemetry: TelemetrySection,
+    /// `[kv]`
     pub kv: KvSection,
+    /// `[etcd]`
     pub etcd: EtcdSection,
+    /// Whether clients need API keys.
     pub has_auth: bool,
+    /// Whether every requested change is also written to the node's log.
     pub logs_audit: bool,
 }
 
@@ -141,7 +155,7 @@ pub struct NodeSection {
     pub insecure_peers: bool,
     /// Time for which a stopping node still accepts new connections while `/readyz` reports not ready, so that load
     /// balancers can react.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub lame_duck: Duration,
 }
 
@@ -218,10 +232,10 @@ fn peers_by_number<'de, D: Deserializer<'de>>(de: D) -> Result<BTreeMap<u64, Str
 #[serde(default, deny_unknown_fields)]
 pub struct RaftSection {
     /// Minimum time without a leader before a node starts an election; the maximum is twice this.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub election_timeout: Duration,
     /// Interval between a leader's heartbeats; at most half of `election_timeout`.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub heartbeat_interval: Duration,
     /// Check that an election could be won before starting one that would disrupt the leader.
     pub pre_vote: bool,
@@ -235,13 +249,13 @@ pub struct RaftSection {
     /// Number of log entries that triggers a snapshot.
     pub snapshot_entries: u64,
     /// Log size that triggers a snapshot. The size of the last snapshot applies instead if it is larger.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub snapshot_bytes: u64,
     /// Number of entries kept in the log after a snapshot, for followers that lag slightly. Their total size is limited
     /// to 16 MiB or the snapshot's size, whichever is larger, and never exceeds `snapshot_bytes`.
     pub keep_entries: u64,
     /// Size of a log segment.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub segment_bytes: u64,
 }
 
@@ -279,24 +293,24 @@ pub struct LimitsConfig {
     #[serde(deserialize_with = "optional_bytes")]
     pub disk_reserve_bytes: Option<u64>,
     /// Maximum key size.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub key_bytes: u64,
     /// Maximum value size, at most 4 MiB. `command_bytes` must be large enough to hold it.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub value_bytes: u64,
     /// Maximum size of a command as encoded in the log (a transaction can hold many keys and values).
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub command_bytes: u64,
     /// Maximum size of a request body other than a value.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub body_bytes: u64,
     /// Maximum size of a request head: path, query and headers.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub head_bytes: u64,
     /// Maximum number of key-value pairs in one range response.
     pub range_keys: usize,
     /// Maximum total size of the keys and values in one range response.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub range_bytes: u64,
     /// Maximum number of concurrent client connections. The node accepts fewer if its open file limit is low. Probes and
     /// status requests are served beyond it.
@@ -311,24 +325,24 @@ pub struct LimitsConfig {
     /// Maximum burst of requests from a client that has been idle. Defaults to `requests_per_second`.
     pub burst: Option<u64>,
     /// Timeout for a request's outcome.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub request_timeout: Duration,
     /// Timeout for receiving a request's head; also the idle timeout of a connection.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub head_timeout: Duration,
     /// Timeout for receiving a request's body.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub body_timeout: Duration,
     /// Timeout for a client that reads none of the data sent to it.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub write_timeout: Duration,
     /// Interval between progress notifications on an idle watch.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub watch_progress: Duration,
 }
 
 fn optional_bytes<'de, D: Deserializer<'de>>(de: D) -> Result<Option<u64>, D::Error> {
-    units::bytes(de).map(Some)
+    holdfast_units::bytes(de).map(Some)
 }
 
 impl Default for LimitsConfig {
@@ -357,32 +371,6 @@ impl Default for LimitsConfig {
         }
     }
 }
-
-/// A configuration error and its location.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConfigError {
-    /// The configuration file, if the error came from one.
-    pub file: Option<PathBuf>,
-    /// The line number, starting at 1.
-    pub line: Option<usize>,
-    /// The error message, which names the key.
-    pub message: String,
-}
-
-impl fmt::Display for ConfigError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(file) = &self.file {
-            write!(f, "{}:", file.display())?;
-            if let Some(line) = self.line {
-                write!(f, "{line}:")?;
-            }
-            f.write_str(" ")?;
-        }
-        f.write_str(&self.message)
-    }
-}
-
-impl std::error::Error for ConfigError {}
 
 /// See [`Config::group_of`].
 pub(crate) fn group_of(cluster: u64, initial_members: &[u64]) -> u64 {

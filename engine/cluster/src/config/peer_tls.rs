@@ -1,3 +1,4 @@
+use holdfast_api::ConfigError;
 use serde::Deserialize;
 use std::path::PathBuf;
 
@@ -39,21 +40,21 @@ impl PeerTlsSection {
         self.cluster_key.is_some() || self.cert.is_some()
     }
 
-    /// Returns the first error, naming its key.
-    #[doc(hidden)]
-    pub fn validation_error(&self) -> Option<String> {
+    /// Validates the section. An error names its key.
+    pub fn validate(&self) -> Result<(), ConfigError> {
         let present = [&self.cert, &self.key, &self.ca].map(Option::is_some);
         let has_any = present.contains(&true) || self.name.is_some();
         if self.cluster_key.is_some() && has_any {
-            return Some(
-                "peer_tls has both a cluster_key and certificate settings: use only one of them"
-                    .into(),
-            );
+            return Err(ConfigError::new(
+                "peer_tls has both a cluster_key and certificate settings: use only one of them",
+            ));
         }
-        (has_any && present.contains(&false)).then(|| {
-            "peer certificates require peer_tls.cert, peer_tls.key and peer_tls.ca. If all members share one \
-             self-signed certificate, use it as the ca too"
-                .into()
-        })
+        if has_any && present.contains(&false) {
+            return Err(ConfigError::new(
+                "peer certificates require peer_tls.cert, peer_tls.key and peer_tls.ca. If all members share one \
+             self-signed certificate, use it as the ca too",
+            ));
+        }
+        Ok(())
     }
 }

@@ -1,4 +1,4 @@
-use holdfast_api::{budget::SHARED_TABLES, units};
+use holdfast_api::budget::SHARED_TABLES;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -9,22 +9,22 @@ use std::collections::BTreeMap;
 #[non_exhaustive]
 pub struct QuotasSection {
     /// The quota of the shared tables, which hold documents, flags, invoices, payouts, clocks and link checks.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub tables: u64,
     /// The quota of the ledger.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub ledger: u64,
     /// The quota of all search indexes.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub search: u64,
     /// The quota of the column store, including the events of experiments.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub columns: u64,
     /// The quota of the crawler's frontier.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub crawl: u64,
     /// The quota of the models and their prediction logs.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub models: u64,
 }
 

@@ -1,4 +1,4 @@
-use holdfast_api::units;
+use holdfast_api::ConfigError;
 use serde::Deserialize;
 use std::time::Duration;
 
@@ -9,14 +9,14 @@ use std::time::Duration;
 pub struct ScrubSection {
     /// The time between two passes over all replicated files. The first pass starts within a minute. Zero disables the
     /// scrub; reads are always verified.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub interval: Duration,
     /// The average read rate of a pass.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub bytes_per_second: u64,
     /// The size up to which the members compare a group's state after each pass of its leader. The group applies no
     /// commands while its state is hashed. Zero disables the comparison.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub compare_bytes: u64,
     /// Move corrupt data to `quarantine/`, and receive a new copy from the other members.
     pub repair: bool,
@@ -34,10 +34,13 @@ impl Default for ScrubSection {
 }
 
 impl ScrubSection {
-    /// Returns the first error, naming its key.
-    #[doc(hidden)]
-    pub fn validation_error(&self) -> Option<String> {
-        let message = "scrub.bytes_per_second must be positive; to disable the scrub, set scrub.interval = \"0s\"";
-        (self.bytes_per_second == 0).then(|| message.to_owned())
+    /// Validates the section. An error names its key.
+    pub fn validate(&self) -> Result<(), ConfigError> {
+        if self.bytes_per_second == 0 {
+            return Err(ConfigError::new(
+                "scrub.bytes_per_second must be positive; to disable the scrub, set scrub.interval = \"0s\"",
+            ));
+        }
+        Ok(())
     }
 }

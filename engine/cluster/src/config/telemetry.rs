@@ -1,4 +1,5 @@
-use holdfast_api::{telemetry::Exporter, units};
+use holdfast_api::ConfigError;
+use holdfast_api::telemetry::Exporter;
 use serde::Deserialize;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use std::time::Duration;
 pub struct TelemetrySection {
     /// Log a line with the target `slow_request` for a request that takes at least this long, up to ten per second. Zero
     /// disables this.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub slow_request: Duration,
     /// The URL of an OpenTelemetry collector that accepts OTLP over HTTP, such as `http://127.0.0.1:4318`. Without it, no
     /// spans are exported.
@@ -29,17 +30,25 @@ impl Default for TelemetrySection {
 }
 
 impl TelemetrySection {
-    /// Returns the first error, naming its key.
-    #[doc(hidden)]
-    pub fn validation_error(&self) -> Option<String> {
+    /// Validates the section. An error names its key.
+    pub fn validate(&self) -> Result<(), ConfigError> {
         if self.sample_percent > 100 {
-            return Some("telemetry.sample_percent must be at most 100".to_owned());
+            return Err(ConfigError::new(
+                "telemetry.sample_percent must be at most 100",
+            ));
         }
         let Some(endpoint) = &self.otlp_endpoint else {
             let message = "telemetry.sample_percent has no effect without telemetry.otlp_endpoint";
-            return (self.sample_percent > 0).then(|| message.to_owned());
+            if self.sample_percent > 0 {
+                return Err(ConfigError::new(message));
+            }
+            return Ok(());
         };
-        let error = Exporter::request(endpoint).err()?;
-        Some(format!("telemetry.otlp_endpoint: {error}"))
+        if let Err(error) = Exporter::request(endpoint) {
+            return Err(ConfigError::new(format!(
+                "telemetry.otlp_endpoint: {error}"
+            )));
+        }
+        Ok(())
     }
 }

@@ -1,3 +1,4 @@
+use holdfast_api::ConfigError;
 use holdfast_http::tls::Protocols;
 use serde::Deserialize;
 use std::path::PathBuf;
@@ -42,7 +43,6 @@ impl TlsConfig {
     }
 
     /// Returns the versions and cipher suites of the client port.
-    #[doc(hidden)]
     pub fn protocols(&self) -> Protocols {
         Protocols {
             min_version: self.min_version.clone(),
@@ -52,37 +52,43 @@ impl TlsConfig {
     }
 
     /// Returns an error if there are conditions on members' certificates, but members have none.
-    #[doc(hidden)]
-    pub fn peer_error(&self, peers: &super::PeerTlsSection) -> Option<String> {
+    pub fn validate_peers(&self, peers: &super::PeerTlsSection) -> Result<(), ConfigError> {
         let has_conditions = self.peer_crl.is_some() || !self.peer_common_names.is_empty();
-        (has_conditions && peers.cert.is_none())
-            .then(|| "tls.peer_crl and tls.peer_common_names require peer_tls.cert".into())
+        if has_conditions && peers.cert.is_none() {
+            return Err(ConfigError::new(
+                "tls.peer_crl and tls.peer_common_names require peer_tls.cert",
+            ));
+        }
+        Ok(())
     }
 
-    /// Returns the first error, naming its key.
-    #[doc(hidden)]
-    pub fn validation_error(&self) -> Option<String> {
+    /// Validates the section. An error names its key.
+    pub fn validate(&self) -> Result<(), ConfigError> {
         if let Err(error) = self.protocols().validate() {
-            return Some(format!(
+            return Err(ConfigError::new(format!(
                 "tls.min_version, tls.max_version, tls.cipher_suites: {error}"
-            ));
+            )));
         }
         if self.client_ca.is_none() && (self.client_crl.is_some() || !self.client_names.is_empty())
         {
-            return Some("tls.client_crl and tls.client_names require tls.client_ca".into());
+            return Err(ConfigError::new(
+                "tls.client_crl and tls.client_names require tls.client_ca",
+            ));
         }
         if self.client_ca.is_none() && self.client_users {
-            return Some("tls.client_users requires tls.client_ca".into());
+            return Err(ConfigError::new("tls.client_users requires tls.client_ca"));
         }
         match (&self.cert, &self.key) {
-            (Some(_), None) => {
-                Some("tls.cert requires tls.key, the certificate's private key".into())
-            }
-            (None, Some(_)) => Some("tls.key requires tls.cert, the key's certificate".into()),
-            (None, None) if self.client_ca.is_some() => {
-                Some("tls.client_ca requires tls.cert and tls.key".into())
-            }
-            _ => None,
+            (Some(_), None) => Err(ConfigError::new(
+                "tls.cert requires tls.key, the certificate's private key",
+            )),
+            (None, Some(_)) => Err(ConfigError::new(
+                "tls.key requires tls.cert, the key's certificate",
+            )),
+            (None, None) if self.client_ca.is_some() => Err(ConfigError::new(
+                "tls.client_ca requires tls.cert and tls.key",
+            )),
+            _ => Ok(()),
         }
     }
 }

@@ -1,10 +1,11 @@
 //! Computes a node's alarms from one reading of its state.
 
 use crate::wire::Alarm;
-use holdfast_api::units::format_bytes;
 use holdfast_host::Moment;
-use holdfast_kv::{Size, api::full};
+use holdfast_kv::api::full;
+use holdfast_kv_core::Size;
 use holdfast_replica::{MemberStatus, Status};
+use holdfast_units::format_bytes;
 use std::{collections::BTreeMap, time::Duration};
 
 /// A member counts as lagging if it is missing more than this many entries of a log.
@@ -132,7 +133,7 @@ impl Reading {
             alarms.push(alarm("slow-disk", detail));
         }
         for member in &status.members {
-            if let (Some(true), Some(behind)) = (member.answers, status.behind(member))
+            if let (Some(true), Some(behind)) = (member.is_responsive, status.behind(member))
                 && behind > BEHIND_ENTRIES
             {
                 let node = member.id;
@@ -203,7 +204,7 @@ fn silent(status: &Status) -> impl Iterator<Item = &MemberStatus> {
     status
         .members
         .iter()
-        .filter(|member| member.answers == Some(false))
+        .filter(|member| member.is_responsive == Some(false))
 }
 
 fn members_down(status: &Status) -> impl Iterator<Item = Alarm> {
@@ -252,7 +253,7 @@ mod tests {
                 address: "b:7481".to_owned(),
                 role: MemberRole::Voter,
                 matched: Some(LAST - behind),
-                answers: is_reachable,
+                is_responsive: is_reachable,
             }],
             is_changing: false,
             waiting: None,

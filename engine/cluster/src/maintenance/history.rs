@@ -4,7 +4,7 @@ use crate::{
     summary::Summary,
     wire::overview::{LoadSample, ServiceLoad},
 };
-use holdfast_api::metrics::Latencies;
+use holdfast_replica::Latencies;
 use std::collections::{BTreeMap, VecDeque};
 
 const MAX_SAMPLES: usize = 60;

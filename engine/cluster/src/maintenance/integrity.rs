@@ -5,7 +5,6 @@ use crate::{
     data_dir::{Identity, replica_of},
     groups::{Group, RESTORE_ADVICE},
     repair::has_quorum_elsewhere,
-    replica::cluster_version,
     wire::Alarm,
 };
 use holdfast_kv::etcd::Etcd;
@@ -17,10 +16,8 @@ use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration}
 const FIRST_SCRUB_DELAY: Duration = Duration::from_secs(60);
 /// The data version that introduced the commands of the etcd API.
 const ETCD_VERSION: u32 = 14;
-/// The data version that introduced the checksums of the tables.
-const CHECKSUM_VERSION: u32 = 18;
-/// The interval between two queries of the members' versions, during an upgrade.
-const UPGRADE_POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// The interval between two attempts to seal the data directory.
+const SEAL_RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 impl Maintenance {
     /// Returns the running groups with their names. The first has none.
@@ -153,10 +150,10 @@ impl Maintenance {
     }
 
     /// Keeps programs that are too old for the cluster's data from being admitted, and from opening this node's data
-    /// directory once all members have been upgraded.
+    /// directory once the cluster has had a leader.
     pub async fn fence_old_versions(&self, tables: &TablesHandle, etcd: &Etcd) -> Infallible {
         let mut changed = tables.changed();
-        let mut query_at = Some(self.host.now());
+        let mut seal_at = Some(self.host.now());
         changed.mark_changed();
         loop {
             if changed.has_changed().is_ok_and(|has_changed| has_changed) {
@@ -170,21 +167,18 @@ impl Maintenance {
                 self.replica.require_version(ETCD_VERSION);
             }
             let has_leader = self.replica.disk().standing().borrow().leader.is_some();
-            if query_at.is_some_and(|at| at <= self.host.now()) && has_leader {
-                let is_sealed = self.seal_if_upgraded().await;
-                query_at =
-                    (!is_sealed).then(|| self.host.now().saturating_add(UPGRADE_POLL_INTERVAL));
+            if seal_at.is_some_and(|at| at <= self.host.now()) && has_leader {
+                let is_sealed = self.seal().await;
+                seal_at = (!is_sealed).then(|| self.host.now().saturating_add(SEAL_RETRY_INTERVAL));
             }
             self.host.sleep(POLL_INTERVAL).await;
         }
     }
 
-    async fn seal_if_upgraded(&self) -> bool {
+    async fn seal(&self) -> bool {
         let data = self.data.clone();
-        cluster_version(self.replica.clone()).await >= CHECKSUM_VERSION
-            && self
-                .host
-                .blocking(move |disk| Identity::seal_checksums(disk, &data))
-                .await
+        self.host
+            .blocking(move |disk| Identity::seal_checksums(disk, &data))
+            .await
     }
 }

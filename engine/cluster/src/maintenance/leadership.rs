@@ -22,7 +22,7 @@ impl Maintenance {
         let full_disks = self.agreement.full_disks();
         let is_healthy = |member: &&MemberStatus| {
             member.role == MemberRole::Voter
-                && member.answers == Some(true)
+                && member.is_responsive == Some(true)
                 && full_disks.get(&member.id) == Some(&false)
                 && !wrong_clocks.contains_key(&member.id)
         };

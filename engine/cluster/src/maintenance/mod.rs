@@ -16,7 +16,7 @@ pub(crate) use alarms::Reading;
 pub(crate) use history::Period;
 
 use crate::{
-    Catalog, Mutant,
+    Catalog,
     agreement::Agreement,
     config::{Config, ScrubSection},
     credentials::Credentials,
@@ -32,8 +32,9 @@ use holdfast_api::{
     telemetry::{Exporter, Telemetry},
 };
 use holdfast_host::{Host, Moment, Supervisor, UnixTime, race::both};
-use holdfast_kv::{Kv, api::Keeper};
-use holdfast_planted::{minority, planted};
+use holdfast_kv::api::Keeper;
+use holdfast_kv_core::Kv;
+use holdfast_planted::planted;
 use holdfast_replica::{Consistency, ReplicaHandle};
 use overview::{Findings, Observations};
 use split_brain::SplitBrainDetector;
@@ -77,15 +78,21 @@ const DISK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The parts of a node that need background maintenance. Clones share state.
 #[derive(Clone)]
 pub struct Maintenance {
+    /// The node's host.
     pub host: Host,
+    /// The replica of the first group.
     pub replica: ReplicaHandle<Kv>,
+    /// The additional groups.
     pub groups: Groups,
+    /// Enforces the quota and the retention of the key-value store.
     pub keeper: Keeper,
+    /// The certificates and keys.
     pub credentials: Credentials,
     /// The data directory.
     pub data: PathBuf,
-    pub mutant: Option<Mutant>,
+    /// The program's services.
     pub catalog: &'static Catalog,
+    /// The settings that all members must share.
     pub agreement: Agreement,
     /// The running services, in start order.
     services: Arc<Mutex<Vec<Arc<dyn Lifecycle>>>>,
@@ -102,13 +109,13 @@ pub struct Maintenance {
 }
 
 impl Maintenance {
+    /// Creates the maintenance of a node. It does nothing before [`run`](Self::run).
     pub fn new(
         starter: &Starter,
         config: &Config,
         catalog: &'static Catalog,
         credentials: Credentials,
         agreement: Agreement,
-        mutant: Option<Mutant>,
     ) -> Maintenance {
         starter.first.set_build(catalog.build());
         Maintenance {
@@ -118,7 +125,6 @@ impl Maintenance {
             keeper: Keeper::new(&starter.host, starter.first.clone(), config.kv),
             credentials,
             data: config.node.data.clone(),
-            mutant,
             catalog,
             agreement,
             services: Arc::default(),
@@ -176,6 +182,7 @@ impl Maintenance {
         }
     }
 
+    /// Runs the background work. The future never completes.
     pub async fn run(self) -> Infallible {
         let compaction = Box::pin(async {
             self.keeper.run().await;
@@ -198,7 +205,7 @@ impl Maintenance {
             if hangs && !hung {
                 tracing::warn!(alarm = "slow-disk", "{}", alarms::stalled(writing_for));
             }
-            if hangs && !planted!(self.mutant, HungLeaderStays) {
+            if hangs && !planted!("hung-leader-stays") {
                 self.replica.give_way();
             }
             hung = hangs;
@@ -210,15 +217,12 @@ impl Maintenance {
         let mut peer_keys = 0;
         loop {
             self.host.sleep(POLL_INTERVAL).await;
-            if !planted!(self.mutant, FilesReadOnce) {
+            if !planted!("files-read-once") {
                 self.credentials.renew().await;
             }
             // The next step of a rotation would cut the connections that use the previous keys, and lose their messages.
             let previous = std::mem::replace(&mut peer_keys, self.credentials.peer_generation());
-            let keeps_connections = planted!(
-                self.replica.disk().planted(),
-                minority::Mutant::OldKeyCutsConnections
-            );
+            let keeps_connections = planted!("old-key-cuts-connections");
             if peer_keys != previous && !keeps_connections {
                 self.replica.reconnect();
             }

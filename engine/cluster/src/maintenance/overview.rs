@@ -151,7 +151,7 @@ fn group(name: &str, status: &Status) -> GroupOverview {
         .filter(|_| status.leader == Some(status.id));
     let replicas = members.map(|member| ReplicaOverview {
         node: member.id,
-        is_reachable: member.answers,
+        is_reachable: member.is_responsive,
         behind: status
             .behind(member)
             .or((member.id == status.id).then_some(0)),

@@ -1,7 +1,7 @@
 //! Detects peers that run as another cluster of the same name, for example after a restore on each of them.
 
 use crate::{config::Config, lineage::same_cluster_check, replica::VERSION_TIMEOUT};
-use holdfast_kv::Kv;
+use holdfast_kv_core::Kv;
 use holdfast_replica::{Met, ReplicaHandle, SameClusterCheck, meet};
 use std::{
     collections::BTreeMap,
@@ -32,7 +32,8 @@ impl SplitBrainDetector {
         let host = replica.host();
         let local = *replica.disk().standing().borrow();
         let is_conflicting = |info: &Met| {
-            let has_other_data = info.is_alone || info.birth != 0 && info.birth != local.birth;
+            let has_other_data =
+                info.is_alone || info.data_id != 0 && info.data_id != local.data_id;
             (self.same_cluster_check)(info) && info.has_leader && has_other_data
         };
         let mut found = Vec::new();

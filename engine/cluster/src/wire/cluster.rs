@@ -42,8 +42,8 @@ pub struct ClusterMember {
     /// `voter`, `learner` (receives data but does not vote yet), `coming` or `leaving`.
     pub role: String,
     /// Whether the member has responded recently. Only the leader reports this for other members.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub answers: Option<bool>,
+    #[serde(default, skip_serializing_if = "Option::is_none", rename = "answers")]
+    pub is_responsive: Option<bool>,
     /// The number of log entries by which the member lags. Only the leader reports this for other members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub behind: Option<u64>,

@@ -72,7 +72,6 @@ pub struct StatusReply {
 /// The whole response of `/v1/status`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[schemars(rename = "StatusReply")]
-#[non_exhaustive]
 pub struct NodeStatus {
     /// The node and its replicas.
     #[serde(flatten)]
@@ -87,7 +86,6 @@ pub struct NodeStatus {
 
 /// A digest of one state machine. It matches on nodes that have the same index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct DigestReply {
     /// The index of the last command that the state machine has applied.
     pub index: u64,
@@ -111,7 +109,6 @@ impl<'de> Deserialize<'de> for NodeStatus {
 
 /// The state and last result of a background task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct TaskReply {
     /// The task's name, such as `invoices-scheduler`.
     pub name: String,

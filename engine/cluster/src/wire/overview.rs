@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 /// The state of a whole cluster, as collected by one node.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Overview {
     /// The cluster's name.
     pub cluster: String,
@@ -28,7 +27,6 @@ pub struct Overview {
 /// A change in the state of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct ClusterEvent {
     /// The time at which the responding node observed it, in milliseconds since the Unix epoch.
     pub time_ms: u64,
@@ -43,7 +41,6 @@ pub struct ClusterEvent {
 /// The kind of a [`ClusterEvent`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum EventKind {
     /// A member became the leader of one or more groups.
     Election,
@@ -70,7 +67,6 @@ pub enum EventKind {
 /// The replacement of a member's corrupt copy of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Repair {
     /// The time at which the copy was moved to `quarantine`.
     pub time: String,
@@ -81,7 +77,6 @@ pub struct Repair {
 /// One member of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct MemberOverview {
     /// The node ID.
     pub node: u64,
@@ -100,7 +95,6 @@ pub struct MemberOverview {
 /// A member's report of its own state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct MemberHealth {
     /// The program's version.
     pub version: String,
@@ -133,7 +127,6 @@ pub struct MemberHealth {
 /// A Raft group, as its leader reports it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct GroupOverview {
     /// The group's name.
     pub name: String,
@@ -152,7 +145,6 @@ pub struct GroupOverview {
 /// The progress of one member of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct ReplicaOverview {
     /// The node ID.
     pub node: u64,
@@ -165,7 +157,6 @@ pub struct ReplicaOverview {
 /// The load of a cluster during about five seconds, or a minute.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct LoadSample {
     /// The end of the interval, in milliseconds since the Unix epoch.
     pub time_ms: u64,
@@ -182,7 +173,6 @@ pub struct LoadSample {
 /// The requests to one service.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct ServiceLoad {
     /// Requests per second.
     pub rate: f32,

@@ -33,7 +33,7 @@ pub enum StoreError {
     /// The cluster has continued without this data. It is [marked](crate::mark_unusable) as unusable, and the replica does not
     /// start with it.
     #[error("{0}")]
-    Refused(String),
+    Rejected(String),
 }
 
 impl StoreError {
@@ -44,7 +44,7 @@ impl StoreError {
             StoreError::Register(error) => error.is_corruption(),
             StoreError::Disk(error) => holdfast_host::is_corruption(error),
             StoreError::Snapshot { .. } | StoreError::Inconsistent(_) => true,
-            StoreError::DiskMachine(_) | StoreError::Refused(_) => false,
+            StoreError::DiskMachine(_) | StoreError::Rejected(_) => false,
         }
     }
 }

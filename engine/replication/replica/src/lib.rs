@@ -26,13 +26,11 @@
 //! | `membership` | Members, groups and recovery ids |
 //! | `machine` | The traits that a service implements |
 
-mod compat;
 mod core;
 mod driver;
 mod error;
 mod machine;
 mod membership;
-mod mutant;
 mod node;
 mod snapshot;
 mod state;
@@ -44,7 +42,6 @@ mod transport;
 pub use crate::core::{
     Consistency, DiskApplied, Event, Message, Output, Rejection, Replica, Settings,
 };
-pub use compat::*;
 pub use driver::{
     Captured, DiskHandle, Extras, GroupConfig, GroupReaches, Observer, PendingCapture,
     ReplicaConfig, ReplicaHandle, StartError, reach_of_groups, verify_replica,
@@ -59,9 +56,7 @@ pub use membership::{
     Cluster, GroupCommand, GroupRecord, Members, MembershipError, RecoveryId,
     advises_empty_directory, left_behind,
 };
-pub use mutant::Mutant;
 pub use node::EPOCHS_FILE;
-#[doc(hidden)]
 pub use node::{ClusterClock, MAX_CLOCK_OFFSET};
 pub use snapshot::{MAX_SNAPSHOT_BYTES, SnapshotFile};
 pub use state::{
@@ -75,9 +70,8 @@ pub use storage::{
     Mark, Reach, Recovered, SNAPSHOT_CHUNK_BYTES, Store, StoreCommand, StoreDone, StoreOptions,
     check_files, force_new_cluster, mark_unusable, reach, recover_with_commands,
 };
-#[doc(hidden)]
 pub use transport::wire;
 pub use transport::{
-    DATA_VERSION, Fetched, Gossip, MAX_GOSSIP_BYTES, Met, SameClusterCheck, await_members,
-    lowest_version, meet, meet_group, query_report,
+    DATA_VERSION, Fetched, Gossip, MAX_GOSSIP_BYTES, Met, OLDEST_PEER_VERSION, SameClusterCheck,
+    await_members, lowest_version, meet, meet_group, query_report,
 };

@@ -1,7 +1,7 @@
 //! Applies one command of the log to the tables, with its idempotency key and audit entry.
 
 use crate::{
-    Change, Fault, Reader, Services, SqlError,
+    ApplyError, Change, Reader, Services, SqlError,
     call::{Batch, Call, Caller, Reply, ServiceCall},
     deferred,
     monitor::{Monitor, is_local},
@@ -11,6 +11,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_host::{Probe, UnixTime, contained};
+use holdfast_planted::planted;
 use holdfast_replica::DiskCommand;
 use holdfast_sqlite::rusqlite::params;
 use std::{cell::Cell, collections::BTreeMap};
@@ -21,8 +22,9 @@ const IDEMPOTENCY_NANOS: u64 = 24 * 3600 * 1_000_000_000;
 const FORGOTTEN_AT_ONCE: u32 = 8;
 /// The number of entries that the audit log retains.
 const AUDIT_ENTRIES: i64 = 1_000_000;
-/// The last data version that nodes do not report to their peers.
-pub(crate) const LAST_UNREPORTED_VERSION: u32 = 3;
+/// The last data version whose commands are not recorded in the tables' version.
+const LAST_UNRECORDED_VERSION: u32 = 3;
+
 /// Applies the deferred commands in order. Commands of a service that panics again stay deferred.
 pub(crate) fn replay(services: &mut Services, reader: Reader<'_>) -> Result<(), SqlError> {
     let revoked = Cell::new(0);
@@ -31,7 +33,7 @@ pub(crate) fn replay(services: &mut Services, reader: Reader<'_>) -> Result<(), 
     services.is_replaying = true;
     while let Some(command) = deferred::next(reader, index)? {
         index = command.index;
-        if apply_one(services, reader, &command, false, &revoked)? != Reply::Deferred {
+        if apply_one(services, reader, &command, &revoked)? != Reply::Deferred {
             deferred::remove(reader, index)?;
             first_applied.get_or_insert(index);
         }
@@ -45,7 +47,6 @@ pub(crate) fn apply_one(
     services: &mut Services,
     reader: Reader<'_>,
     command: &DiskCommand,
-    unfenced: bool,
     revoked: &Cell<u64>,
 ) -> Result<Reply, SqlError> {
     let Ok(call) = postcard::from_bytes::<Call>(&command.payload) else {
@@ -66,7 +67,7 @@ pub(crate) fn apply_one(
     let run = || {
         run_monitored(reader, services.probe(), |reader| {
             let call = call.clone();
-            dispatch(&services.by_name, reader, call, command, unfenced, revoked)
+            dispatch(&services.by_name, reader, call, command, revoked)
         })
     };
     // Offline commands such as `restore` have no supervisor, and must still open a database with deferred commands.
@@ -142,7 +143,6 @@ fn dispatch(
     reader: Reader<'_>,
     call: Call,
     command: &DiskCommand,
-    unfenced: bool,
     revoked: &Cell<u64>,
 ) -> Result<ApplyResult, SqlError> {
     let time = UnixTime::from_nanos(command.time);
@@ -185,7 +185,7 @@ fn dispatch(
             let Some((&name, service)) = services.get_key_value(service.as_str()) else {
                 return Ok(ApplyResult::Undone(Reply::Unknown));
             };
-            if !unfenced && !outbox::is_current(reader, name, epoch)? {
+            if !planted!("unfenced") && !outbox::is_current(reader, name, epoch)? {
                 return Ok(ApplyResult::Done(Reply::Fenced));
             }
             let mut change = change(name);
@@ -234,7 +234,7 @@ fn serve(
     match service.apply(&mut change, command) {
         Ok(None) => Ok(ApplyResult::Undone(Reply::Unknown)),
         Ok(Some(outcome)) => {
-            if service.since() > LAST_UNREPORTED_VERSION {
+            if service.since() > LAST_UNRECORDED_VERSION {
                 change.need_version(service.since())?;
             }
             if let Some(caller) = &caller {
@@ -250,8 +250,10 @@ fn serve(
             );
             Ok(ApplyResult::Done(Reply::Done(outcome.into())))
         }
-        Err(Fault::Refused(rejection)) => Ok(ApplyResult::Undone(Reply::Refused(rejection.into()))),
-        Err(Fault::Sql(error)) => Err(error),
+        Err(ApplyError::Rejected(rejection)) => {
+            Ok(ApplyResult::Undone(Reply::Rejected(rejection.into())))
+        }
+        Err(ApplyError::Sql(error)) => Err(error),
     }
 }
 

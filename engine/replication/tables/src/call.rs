@@ -1,6 +1,6 @@
 //! The log commands for the tables and their responses, encoded with postcard.
 
-use crate::{Service, service::encode};
+use crate::{TableService, service::encode};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -77,7 +77,7 @@ pub(crate) struct ServiceCall {
 }
 
 impl ServiceCall {
-    pub fn new<V: Service>(caller: Option<Caller>, command: &V::Command) -> ServiceCall {
+    pub fn new<V: TableService>(caller: Option<Caller>, command: &V::Command) -> ServiceCall {
         ServiceCall {
             service: V::SCHEMA.name.to_owned(),
             caller,
@@ -103,7 +103,7 @@ impl Batch {
     pub const SINCE: u32 = 28;
 
     /// Appends a command.
-    pub fn push<V: Service>(&mut self, caller: Caller, command: &V::Command) {
+    pub fn push<V: TableService>(&mut self, caller: Caller, command: &V::Command) {
         self.1 = self.1.max(V::SINCE);
         self.0.push(ServiceCall::new::<V>(Some(caller), command));
     }
@@ -153,7 +153,7 @@ pub(crate) enum Reply {
     /// An earlier request with the same idempotency key was applied, with this outcome.
     Replayed(Bytes),
     /// Rejected by the service.
-    Refused(Bytes),
+    Rejected(Bytes),
     /// Rejected: the idempotency key was already used for a different request.
     KeyReused,
     /// Rejected: the service is unknown, or its command does not decode.

@@ -1,13 +1,15 @@
 use crate::{
-    Reader, Service, ServiceWatches, SqlError, Tables,
-    apply::{LAST_UNREPORTED_VERSION, remembered},
+    Reader, ServiceWatches, SqlError, TableService, Tables,
+    apply::remembered,
     call::{Batch, Call, Caller, Reply, ServiceCall},
     service::encode,
 };
 use bytes::Bytes;
 use holdfast_host::{BoxFuture, Execution};
 use holdfast_raft::Index;
-use holdfast_replica::{Consistency, DATA_VERSION, DiskHandle, Rejection, RequestError, Standing};
+use holdfast_replica::{
+    Consistency, DATA_VERSION, DiskHandle, OLDEST_PEER_VERSION, RequestError, Standing,
+};
 use holdfast_sqlite::Error;
 use std::{
     any::Any,
@@ -104,14 +106,8 @@ impl TablesHandle {
         &self.disk
     }
 
-    /// Returns whether [`require`](Self::require) would succeed at once.
-    pub fn is_supported(&self, version: u32) -> bool {
-        self.query_version.is_none()
-            || version <= LAST_UNREPORTED_VERSION.max(self.version.load(Ordering::Relaxed))
-    }
-
-    /// Checks that all members support a data version. Once a command has required a version, it is recorded in the
-    /// tables.
+    /// Checks that all members support a data version. They always support [`OLDEST_PEER_VERSION`]. Once a command has
+    /// required a version, it is recorded in the tables.
     ///
     /// # Errors
     /// Returns [`CallError::NotUpgraded`] while any member may be older.
@@ -119,7 +115,7 @@ impl TablesHandle {
         let Some(query_version) = &self.query_version else {
             return Ok(());
         };
-        if self.is_supported(version) {
+        if version <= OLDEST_PEER_VERSION.max(self.version.load(Ordering::Relaxed)) {
             return Ok(());
         }
         let mut known = self.required_version().await?;
@@ -134,11 +130,11 @@ impl TablesHandle {
         }
     }
 
-    /// Records that all members have this program's data version, so that no feature needs to query them later.
+    /// Records that all members have this program's data version, so that no feature needs to query them later, and
+    /// commands are applied by the rules of that version.
     ///
     /// # Errors
     /// Returns [`CallError::NotUpgraded`] while any member may be older.
-    #[doc(hidden)]
     pub async fn record_version(&self) -> Result<(), CallError> {
         self.require(DATA_VERSION).await?;
         if self.required_version().await? < DATA_VERSION {
@@ -155,19 +151,11 @@ impl TablesHandle {
 
     /// Replicates a service's command and waits until this replica has applied it. If `caller` is set, the command is
     /// recorded in the audit log.
-    pub async fn propose<V: Service>(
+    pub async fn propose<V: TableService>(
         &self,
         caller: Option<Caller>,
         command: &V::Command,
-    ) -> Result<Proposed<Result<V::Outcome, V::Refusal>>, CallError> {
-        let standing = *self.disk.standing().borrow();
-        if V::SINCE > 1 && !standing.is_upgraded {
-            // Without a leader, the other members' versions are unknown.
-            return Err(match standing.leader {
-                Some(_) => CallError::NotUpgraded,
-                None => RequestError::Rejected(Rejection::NoLeader).into(),
-            });
-        }
+    ) -> Result<Proposed<Result<V::Outcome, V::Rejection>>, CallError> {
         self.require(V::SINCE).await?;
         let call = Call::Service(ServiceCall::new::<V>(caller, command));
         let (index, reply) = self.call(&call).await?;
@@ -175,7 +163,7 @@ impl TablesHandle {
         let (replayed, outcome) = match &reply {
             Reply::Done(bytes) => (false, decoded(bytes).map(Ok)),
             Reply::Replayed(bytes) => (true, decoded(bytes).map(Ok)),
-            Reply::Refused(bytes) => (false, postcard::from_bytes(bytes).ok().map(Err)),
+            Reply::Rejected(bytes) => (false, postcard::from_bytes(bytes).ok().map(Err)),
             _ => (false, None),
         };
         let outcome = match (outcome, reply) {
@@ -197,13 +185,13 @@ impl TablesHandle {
         if calls.is_empty() {
             return Ok(true);
         }
-        self.require(version.max(Batch::SINCE)).await?;
+        self.require(version).await?;
         let (_, reply) = self.call(&Call::Batch(calls)).await?;
         Ok(matches!(reply, Reply::Done(_)))
     }
 
     /// Returns the stored outcome of an earlier request with the caller's idempotency key, if there is one.
-    pub async fn stored_outcome<V: Service>(
+    pub async fn stored_outcome<V: TableService>(
         &self,
         caller: Caller,
     ) -> Result<Option<V::Outcome>, CallError> {

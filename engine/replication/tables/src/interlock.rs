@@ -3,7 +3,9 @@
 /// The clock readings that are plausible, relative to the last time that a leader recorded. The unit is the caller's.
 #[derive(Clone, Copy, Debug)]
 pub struct ClockWindow {
+    /// How far the clock may be behind.
     pub behind: i64,
+    /// How far it may be ahead.
     pub ahead: i64,
 }
 
@@ -21,14 +23,21 @@ pub struct PauseConditions<T> {
     pub is_restored: bool,
     /// The last recorded time, if the clock is outside the [`ClockWindow`] around it.
     pub clock_jumped_from: Option<T>,
+    /// Whether the operator has paused the work.
     pub is_paused_by_operator: bool,
 }
 
 /// The cause of a pause that is reported to the operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PauseCause<T> {
+    /// A restore or a recovery.
     Restore,
-    ClockJump { recorded: T },
+    /// The clock is outside its window.
+    ClockJump {
+        /// The last recorded time.
+        recorded: T,
+    },
+    /// The operator's command.
     Operator,
 }
 

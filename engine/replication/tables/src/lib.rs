@@ -1,6 +1,6 @@
 //! Services that keep their state in SQL tables, driven by a replicated log.
 //!
-//! A [`Service`] consists of a schema, a command type, and a function that applies a command to the tables. [`Tables`]
+//! A [`TableService`] consists of a schema, a command type, and a function that applies a command to the tables. [`Tables`]
 //! stores the tables of several services in one SQLite database and is the
 //! [`DiskMachine`](holdfast_replica::DiskMachine) of a replica. It applies each batch of commands in one transaction,
 //! together with the applied index. [`TablesHandle`] proposes commands and reads tables. A service requests external
@@ -12,13 +12,11 @@
 mod apply;
 mod call;
 mod change;
-mod compat;
 mod deferred;
 mod handle;
-#[doc(hidden)]
 pub mod interlock;
+pub mod merge;
 mod monitor;
-mod mutant;
 mod outbox;
 mod pool;
 mod records;
@@ -33,7 +31,6 @@ mod witness;
 
 pub use call::{Batch, Caller, End, Idempotency};
 pub use change::Change;
-pub use compat::*;
 pub use deferred::OUTBOX;
 pub use handle::{AskVersion, CallError, Proposed, TablesHandle};
 pub use holdfast_sqlite::{
@@ -41,11 +38,10 @@ pub use holdfast_sqlite::{
     rusqlite::{Row, params},
     verify as verify_database,
 };
-pub use mutant::Mutant;
 pub use outbox::{Effect, MAX_ATTEMPTS};
 pub use pool::{OutboxBounds, Performer, Pool, PoolSettings};
 pub use records::{AuditEntry, DeadLetter, MAX_RECORDS, audit_entries, dead_letters};
-pub use service::{Fault, Service};
+pub use service::{ApplyError, TableService};
 pub use services::Services;
 pub use sql::{Reader, SqlError};
 pub use tables::{Tables, TablesOptions};

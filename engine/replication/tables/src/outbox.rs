@@ -115,7 +115,7 @@ pub(crate) fn settle(
     match end {
         End::Done(result) => {
             change.execute("DELETE FROM outbox WHERE id = ?1", [id])?;
-            service.performed(change, effect, &result)
+            service.on_effect_done(change, effect, &result)
         }
         End::Retry { reason, .. } if attempt + 1 >= MAX_ATTEMPTS => {
             move_to_dead_letters(change, service, effect, &reason)
@@ -143,7 +143,7 @@ fn move_to_dead_letters(
         params![effect.id, reason, change.time().as_nanos().cast_signed()],
     )?;
     change.execute("DELETE FROM outbox WHERE id = ?1", [effect.id])?;
-    service.buried(change, effect, reason)
+    service.on_dead_letter(change, effect, reason)
 }
 
 /// Moves a dead letter back to the outbox under a new id. Returns whether it existed.
@@ -157,7 +157,7 @@ pub(crate) fn revive(reader: Reader<'_>, id: i64) -> Result<bool, SqlError> {
     Ok(revived > 0)
 }
 
-/// Resets the id sequence to the highest existing id. See [`Mutant::IdsReused`](crate::Mutant::IdsReused).
+/// Resets the id sequence to the highest existing id. Only the planted bug `row-ids-reused` does this.
 pub(crate) fn forget_last_id(reader: Reader<'_>) -> Result<(), SqlError> {
     let sql = "UPDATE sqlite_sequence SET seq = (SELECT ifnull(max(id), 0) FROM outbox) WHERE name = 'outbox'";
     reader.execute(sql, [])?;

@@ -1,6 +1,6 @@
 //! A generic error for services whose clients need only an error kind and a message.
 
-use crate::{Fault, SqlError};
+use crate::{ApplyError, SqlError};
 use serde::{Deserialize, Serialize};
 
 /// The reason that a command was rejected, with a message for the client.
@@ -25,19 +25,21 @@ impl CommandError {
 }
 
 /// A state machine's error that the API can report. Every such error converts into a problem document.
-#[doc(hidden)]
 pub trait Rejection {
     /// Returns the class of the error, and its message for the client.
     fn classify(self) -> (Class, String);
 }
 
 /// The class of a [`Rejection`], which determines the status of the response.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
+    /// The command refers to something that does not exist.
     NotFound,
+    /// The command is invalid.
     Invalid,
+    /// The command conflicts with the current state.
     Conflict,
+    /// The command would exceed a limit.
     QuotaReached,
     /// Another attempt, or another node, may succeed.
     Unavailable,
@@ -54,28 +56,28 @@ impl Rejection for CommandError {
 }
 
 /// The result of one step of a command.
-pub type Applied<T = ()> = Result<T, Fault<CommandError>>;
+pub type Applied<T = ()> = Result<T, ApplyError<CommandError>>;
 
 /// Rejects the command with [`CommandError::NotFound`].
-pub fn not_found(message: impl Into<String>) -> Fault<CommandError> {
-    Fault::Refused(CommandError::NotFound(message.into()))
+pub fn not_found(message: impl Into<String>) -> ApplyError<CommandError> {
+    ApplyError::Rejected(CommandError::NotFound(message.into()))
 }
 
 /// Rejects the command with [`CommandError::Invalid`].
-pub fn invalid(message: impl Into<String>) -> Fault<CommandError> {
-    Fault::Refused(CommandError::Invalid(message.into()))
+pub fn invalid(message: impl Into<String>) -> ApplyError<CommandError> {
+    ApplyError::Rejected(CommandError::Invalid(message.into()))
 }
 
 /// Rejects the command with [`CommandError::Conflict`].
-pub fn conflict(message: impl Into<String>) -> Fault<CommandError> {
-    Fault::Refused(CommandError::Conflict(message.into()))
+pub fn conflict(message: impl Into<String>) -> ApplyError<CommandError> {
+    ApplyError::Rejected(CommandError::Conflict(message.into()))
 }
 
 /// Separates a rejection from an SQL error.
 pub fn separated<T>(applied: Applied<T>) -> Result<Result<T, CommandError>, SqlError> {
     match applied {
         Ok(value) => Ok(Ok(value)),
-        Err(Fault::Refused(rejection)) => Ok(Err(rejection)),
-        Err(Fault::Sql(error)) => Err(error),
+        Err(ApplyError::Rejected(rejection)) => Ok(Err(rejection)),
+        Err(ApplyError::Sql(error)) => Err(error),
     }
 }

@@ -7,13 +7,13 @@ use serde::{Serialize, de::DeserializeOwned};
 /// It consists of a schema, a command type, and a function that applies a command to the tables. The inputs of `apply`
 /// are the same on every replica, and it must be a pure function of the tables and the command. Time and ids come from
 /// the [`Change`], any other randomness must be part of the command, and external effects go through the outbox.
-pub trait Service: Send + Sync + 'static {
+pub trait TableService: Send + Sync + 'static {
     /// The type of client commands.
     type Command: Serialize + DeserializeOwned + Send + Sync + 'static;
     /// The result of a successful command.
     type Outcome: Serialize + DeserializeOwned + Send + 'static;
     /// The error of a rejected command. A rejected command has no effect.
-    type Refusal: Serialize + DeserializeOwned + Send + 'static;
+    type Rejection: Serialize + DeserializeOwned + Send + 'static;
 
     /// The service's tables and its name, which must never change.
     const SCHEMA: Schema;
@@ -26,20 +26,20 @@ pub trait Service: Send + Sync + 'static {
         &self,
         change: &mut Change<'_>,
         command: Self::Command,
-    ) -> Result<Self::Outcome, Fault<Self::Refusal>>;
+    ) -> Result<Self::Outcome, ApplyError<Self::Rejection>>;
 
     /// Handles the result of an external effect. Called once per outbox row, which is then deleted.
-    fn performed(
+    fn on_effect_done(
         &self,
         _change: &mut Change<'_>,
         _effect: Effect,
         _result: &[u8],
     ) -> Result<(), SqlError> {
-        unreachable!("a service that enqueues external effects must implement `performed`")
+        unreachable!("a service that enqueues external effects must implement `on_effect_done`")
     }
 
     /// Handles an external effect that failed permanently. Its row is now a dead letter.
-    fn buried(
+    fn on_dead_letter(
         &self,
         _change: &mut Change<'_>,
         _effect: Effect,
@@ -56,7 +56,6 @@ pub trait Service: Send + Sync + 'static {
 
     /// Called after [`restored`](Self::restored) if the cluster's time has moved back to that of the change. Corrects the
     /// stored times that would block new work, and returns the number of changed records of each kind.
-    #[doc(hidden)]
     fn reset_time(&self, _change: &mut Change<'_>) -> Result<Vec<(&'static str, usize)>, SqlError> {
         Ok(Vec::new())
     }
@@ -64,20 +63,20 @@ pub trait Service: Send + Sync + 'static {
 
 /// An error from applying a command.
 #[derive(Debug)]
-pub enum Fault<R> {
+pub enum ApplyError<R> {
     /// The service rejected the command.
-    Refused(R),
+    Rejected(R),
     /// An SQL statement failed, because of a bug in the service or a local failure such as an I/O error.
     Sql(SqlError),
 }
 
-impl<R> From<SqlError> for Fault<R> {
+impl<R> From<SqlError> for ApplyError<R> {
     fn from(error: SqlError) -> Self {
-        Fault::Sql(error)
+        ApplyError::Sql(error)
     }
 }
 
-/// A type-erased [`Service`].
+/// A type-erased [`TableService`].
 pub(crate) trait AnyService: Send + Sync + 'static {
     fn schema(&self) -> Schema;
     fn since(&self) -> u32;
@@ -88,20 +87,24 @@ pub(crate) trait AnyService: Send + Sync + 'static {
         &self,
         change: &mut Change<'_>,
         command: &[u8],
-    ) -> Result<Option<Vec<u8>>, Fault<Vec<u8>>>;
-    fn performed(
+    ) -> Result<Option<Vec<u8>>, ApplyError<Vec<u8>>>;
+    fn on_effect_done(
         &self,
         change: &mut Change<'_>,
         effect: Effect,
         result: &[u8],
     ) -> Result<(), SqlError>;
-    fn buried(&self, change: &mut Change<'_>, effect: Effect, reason: &str)
-    -> Result<(), SqlError>;
+    fn on_dead_letter(
+        &self,
+        change: &mut Change<'_>,
+        effect: Effect,
+        reason: &str,
+    ) -> Result<(), SqlError>;
     fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError>;
     fn reset_time(&self, change: &mut Change<'_>) -> Result<Vec<(&'static str, usize)>, SqlError>;
 }
 
-impl<V: Service> AnyService for V {
+impl<V: TableService> AnyService for V {
     fn schema(&self) -> Schema {
         V::SCHEMA
     }
@@ -118,41 +121,41 @@ impl<V: Service> AnyService for V {
         &self,
         change: &mut Change<'_>,
         command: &[u8],
-    ) -> Result<Option<Vec<u8>>, Fault<Vec<u8>>> {
+    ) -> Result<Option<Vec<u8>>, ApplyError<Vec<u8>>> {
         let Ok(command) = postcard::from_bytes(command) else {
             return Ok(None);
         };
-        match Service::apply(self, change, command) {
+        match TableService::apply(self, change, command) {
             Ok(outcome) => Ok(Some(encode(&outcome))),
-            Err(Fault::Refused(rejection)) => Err(Fault::Refused(encode(&rejection))),
-            Err(Fault::Sql(error)) => Err(Fault::Sql(error)),
+            Err(ApplyError::Rejected(rejection)) => Err(ApplyError::Rejected(encode(&rejection))),
+            Err(ApplyError::Sql(error)) => Err(ApplyError::Sql(error)),
         }
     }
 
-    fn performed(
+    fn on_effect_done(
         &self,
         change: &mut Change<'_>,
         effect: Effect,
         result: &[u8],
     ) -> Result<(), SqlError> {
-        Service::performed(self, change, effect, result)
+        TableService::on_effect_done(self, change, effect, result)
     }
 
-    fn buried(
+    fn on_dead_letter(
         &self,
         change: &mut Change<'_>,
         effect: Effect,
         reason: &str,
     ) -> Result<(), SqlError> {
-        Service::buried(self, change, effect, reason)
+        TableService::on_dead_letter(self, change, effect, reason)
     }
 
     fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
-        Service::restored(self, change)
+        TableService::restored(self, change)
     }
 
     fn reset_time(&self, change: &mut Change<'_>) -> Result<Vec<(&'static str, usize)>, SqlError> {
-        Service::reset_time(self, change)
+        TableService::reset_time(self, change)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The set of services in one database.
 
-use crate::{Service, service::AnyService};
+use crate::{TableService, service::AnyService};
 use holdfast_host::{Host, Probe, Supervisor};
 use holdfast_sqlite::{Error, Migration, Schema};
 use std::{
@@ -43,7 +43,7 @@ impl Services {
     ///
     /// # Panics
     /// Panics if a service with the same name already exists.
-    pub fn with<V: Service>(mut self, service: V) -> Self {
+    pub fn with<V: TableService>(mut self, service: V) -> Self {
         let name = V::SCHEMA.name;
         let before = self.by_name.insert(name, Box::new(service));
         assert!(

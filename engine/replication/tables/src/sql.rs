@@ -118,7 +118,6 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the highest data version that any applied command required, or 0 if none required a version above 3.
-    #[doc(hidden)]
     pub fn version(&self) -> Result<u32, SqlError> {
         self.connection
             .prepare_cached("PRAGMA user_version")?

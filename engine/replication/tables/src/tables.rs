@@ -1,5 +1,5 @@
 use crate::{
-    Change, Mutant, Reader, Services, SqlError, When, Witness,
+    Change, Reader, Services, SqlError, When, Witness,
     apply::{apply_one, replay},
     call::Reply,
     deferred, outbox,
@@ -34,8 +34,6 @@ pub struct TablesOptions {
     pub path: PathBuf,
     /// Maximum size of the page cache, in KiB.
     pub cache_kib: u32,
-    /// The planted bug to enable. Has an effect only in builds with debug assertions.
-    pub mutant: Option<Mutant>,
     /// A hook that observes the tables.
     pub witness: Option<Arc<dyn Witness>>,
 }
@@ -95,7 +93,6 @@ impl Tables {
         let options = Options {
             schemas: std::iter::once(BASE).chain(own).collect(),
             cache_kib: self.options.cache_kib,
-            mutant: self.options.mutant.and_then(Mutant::sqlite),
         };
         let path = &self.options.path;
         let mut database = Database::open(disk, now, path, self.rng.clone(), &options)?;
@@ -213,7 +210,6 @@ impl Tables {
 
     /// Notifies all services that the cluster's time has moved back to `now`, under the conditions of
     /// [`restored`](Self::restored). Returns the number of changed records of each kind.
-    #[doc(hidden)]
     pub fn reset_time(
         &mut self,
         disk: &mut dyn Disk,
@@ -306,9 +302,8 @@ impl DiskMachine for Tables {
             commands[0].index > self.applied && commands.is_sorted_by(|a, b| a.index < b.index),
             "commands must arrive in log order, each once"
         );
-        let unfenced = planted!(self.options.mutant, Unfenced);
-        let apart = planted!(self.options.mutant, AppliedIndexApart);
-        let reuses_ids = planted!(self.options.mutant, IdsReused);
+        let apart = planted!("applied-index-apart");
+        let reuses_ids = planted!("row-ids-reused");
         let revoked = Cell::new(0);
         let Tables {
             database, services, ..
@@ -321,7 +316,7 @@ impl DiskMachine for Tables {
                     outbox::forget_last_id(Reader::new(transaction))?;
                 }
                 let reader = Reader::new(transaction);
-                let reply = apply_one(services, reader, command, unfenced, &revoked)?;
+                let reply = apply_one(services, reader, command, &revoked)?;
                 if reply == Reply::Unknown
                     && let Ok(call) = postcard::from_bytes(&command.payload)
                 {

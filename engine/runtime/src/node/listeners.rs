@@ -1,9 +1,10 @@
 //! The additional listeners of `[etcd]`: those for clients, and those for metrics and health checks only.
 
-use crate::{Api, BaseConfig};
+use crate::Api;
 use holdfast_api::{
     Acceptor, Handler, Problem, ProblemKind, ReplyBody, Server, ServerStats, launch::LaunchError,
 };
+use holdfast_cluster::config::Config;
 use holdfast_host::{BoxFuture, Host, Listener, race::both};
 use http::{Request, Response};
 use hyper::body::Incoming;
@@ -27,7 +28,7 @@ pub(super) struct Servers {
 }
 
 impl Listeners {
-    pub async fn new(host: &Host, config: &BaseConfig) -> Result<Listeners, LaunchError> {
+    pub async fn new(host: &Host, config: &Config) -> Result<Listeners, LaunchError> {
         let etcd = &config.etcd;
         Ok(Listeners {
             clients: listen(host, "etcd.listen", &etcd.listen).await?,
@@ -39,7 +40,7 @@ impl Listeners {
     pub fn serve(
         self,
         host: &Host,
-        config: &BaseConfig,
+        config: &Config,
         acceptor: Option<&Arc<dyn Acceptor>>,
         stats: &Arc<ServerStats>,
         api: &Arc<Api>,

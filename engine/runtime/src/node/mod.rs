@@ -1,10 +1,11 @@
 mod listeners;
 mod start;
 
-use crate::{BaseConfig, Hooks, LaunchFailure, NodeConfig, config::reloadable_settings};
+use crate::{Hooks, LaunchFailure, NodeConfig, config::reloadable_settings};
 use holdfast_api::budget::Capacity;
 use holdfast_cluster::{
     bootstrap, budgets,
+    config::Config,
     credentials::Credentials,
     data_dir::{DataDir, Identity},
     known_peers, repair,
@@ -15,7 +16,8 @@ use holdfast_host::{
     BoxFuture, Host, TaskHandle,
     race::{First, both, first},
 };
-use holdfast_kv::{Kv, etcd::Etcd};
+use holdfast_kv::etcd::Etcd;
+use holdfast_kv_core::Kv;
 use holdfast_replica::{ClusterClock, ReplicaHandle, StateMachine};
 use holdfast_tables::TablesHandle;
 use start::{JoinInfo, Parts, load, serve};
@@ -39,10 +41,18 @@ impl Node {
     /// is a leader. A node that must [find its members](crate::Services::find_members) acquires no resources until then.
     pub fn launch(
         host: Host,
-        config: NodeConfig,
+        config: impl Into<NodeConfig>,
+    ) -> BoxFuture<'static, Result<Node, LaunchFailure>> {
+        Node::launch_with(host, config, Hooks::default())
+    }
+
+    /// Like [`launch`](Self::launch), with the hooks of a test or a simulator.
+    pub fn launch_with(
+        host: Host,
+        config: impl Into<NodeConfig>,
         hooks: Hooks,
     ) -> BoxFuture<'static, Result<Node, LaunchFailure>> {
-        Box::pin(Node::start(host, config, hooks))
+        Box::pin(Node::start(host, config.into(), hooks))
     }
 
     /// Returns this node's replica of the store.
@@ -66,11 +76,10 @@ impl Node {
         let host = budgets::attach(&host, &config, capacity);
         let (clock, host) = ClusterClock::attach(&host);
 
-        let credentials = Credentials::load(&host, &config, hooks.node_mutant).await?;
+        let credentials = Credentials::load(&host, &config).await?;
         let among_peers = credentials.among_peers();
         let configured_members: Vec<u64> = config.cluster.peers.keys().copied().collect();
-        let planted = hooks.for_services();
-        let found = config.services.find_members(&host, &config, &planted);
+        let found = config.services.find_members(&host, &config);
         if let Some(members) = found.await? {
             config.cluster.peers = members;
         }
@@ -114,8 +123,7 @@ impl Node {
         capacity: Capacity,
         (configured_members, credentials, hooks): (Vec<u64>, Credentials, Hooks),
     ) -> Result<Node, LaunchFailure> {
-        let (data_dir, start) =
-            bootstrap::open(&host, &credentials.among_peers(), config, hooks.mutant).await?;
+        let (data_dir, start) = bootstrap::open(&host, &credentials.among_peers(), config).await?;
         if !config.services.discovers_members() {
             known_peers::save(&host, config).await;
         }
@@ -180,7 +188,7 @@ impl Node {
 
     /// Applies the reloadable parts of a configuration: `[kv]`, and the files of `[tls]` and `[peer_tls]`, which are
     /// read again.
-    pub fn reconfigure(&self, config: BaseConfig) -> BoxFuture<'_, ()> {
+    pub fn reconfigure(&self, config: Config) -> BoxFuture<'_, ()> {
         self.parts.api.maintenance.keeper.set_bounds(config.kv);
         self.parts
             .api
@@ -202,7 +210,7 @@ impl Node {
     ) -> BoxFuture<'a, Result<Vec<String>, LaunchFailure>> {
         Box::pin(async move {
             config.validate()?;
-            let credentials = Credentials::load(host, config, None).await?;
+            let credentials = Credentials::load(host, config).await?;
             credentials.certificate_error().map_or(Ok(()), Err)?;
             let address = config.node.listen;
             if address == config.node.peer_listen && address.port() != 0 {

@@ -2,7 +2,7 @@
 
 use super::listeners::{Listeners, Servers};
 use crate::{
-    Api, ApiKeys, BaseConfig, Hooks, KeyMutant, LaunchFailure, Launchers, NodeConfig,
+    Api, ApiKeys, Hooks, LaunchFailure, Launchers, NodeConfig,
     setup::{open_tables, replica_config},
 };
 use holdfast_api::{
@@ -14,6 +14,7 @@ use holdfast_api::{
 use holdfast_cluster::{
     agreement::Agreement,
     bootstrap::{persist_data_id, same_cluster_check},
+    config::Config,
     credentials::Credentials,
     data_dir::{DataDir, DataDirError},
     groups::{Groups, Starter},
@@ -22,8 +23,9 @@ use holdfast_cluster::{
     replica::version_query,
 };
 use holdfast_host::{Host, TaskHandle};
-use holdfast_kv::{Kv, etcd::Pulse};
-use holdfast_planted::{minority::Mutant, planted};
+use holdfast_kv::etcd::Pulse;
+use holdfast_kv_core::Kv;
+use holdfast_planted::planted;
 use holdfast_replica::{ClusterClock, Extras, ReplicaHandle};
 use holdfast_tables::TablesHandle;
 use std::sync::Arc;
@@ -58,14 +60,14 @@ pub(super) struct Parts {
 /// Reads the files named in the services' configuration.
 pub(super) async fn load(
     host: &Host,
-    config: &BaseConfig,
+    config: &Config,
     launchers: &Launchers<'_>,
     hooks: &Hooks,
 ) -> Result<Setup, LaunchFailure> {
     let mut setup = Setup {
         host: host.clone(),
         node: config.settings(),
-        planted: hooks.for_services(),
+        overrides: hooks.overrides.clone(),
         resources: Default::default(),
         capacity: Capacity::default(),
     };
@@ -119,17 +121,16 @@ pub(super) async fn serve(
         config.services.catalog(),
         credentials,
         agreement,
-        hooks.node_mutant,
     );
     if config.has_auth {
         config.keys.warn_without_admin_key(host);
     }
     let mut keys = config.keys.clone();
-    if planted!(hooks.planted.get(), KeyMutant::CacheTtlIgnored) {
+    if planted!("key-cache-ttl-ignored") {
         keys.cache_ttl = ApiKeys::default().cache_ttl;
     }
     let authenticator = keys
-        .authenticator_with_mutant(host, &tables, hooks.planted.get())
+        .authenticator(host, &tables)
         .with_tokens(setup.resources.remove::<Arc<TokenVerifier>>())
         .with_signer(setup.resources.remove::<Arc<TokenSigner>>())
         .required_while(maintenance.agreement.requires_keys());
@@ -139,7 +140,6 @@ pub(super) async fn serve(
         tables.clone(),
         authenticator,
         stats.clone(),
-        &hooks.planted,
         (pulse, address),
     );
     dispatcher.audit = hooks.audit;
@@ -215,26 +215,19 @@ async fn join(
         disk_machine: Some(Box::new(tables)),
         observer: Some(pulse.clone()),
         recovery: data_dir.recovery(),
-        birth: data_dir.identity().data_id(),
-        folder: data_dir.identity().directory_id(),
+        data_id: data_dir.identity().data_id(),
+        directory_id: data_dir.identity().directory_id(),
         is_settled: join_info.is_settled,
         has_begun: join_info.has_begun || was_repaired,
-        kin: Some(same_cluster_check(config)),
+        same_cluster_check: Some(same_cluster_check(config)),
     };
-    let store = Kv::new()
-        .with_mutant(hooks.kv_mutant)
-        .with_etcd_mutant(hooks.planted.get())
-        .with_memory(config.kv.memory_bytes);
+    let store = Kv::new().with_memory(config.kv.memory_bytes);
 
     let among_peers = credentials.among_peers();
     let replica = replica_config(config, data_dir, hooks);
     let settings = replica.settings.clone();
     let replica = ReplicaHandle::start_with(among_peers, replica, store, extras).await?;
-    let mutant = hooks.planted.get::<Mutant>();
-    if let Some(mutant) = mutant {
-        replica.disk().plant(mutant);
-    }
-    if !hooks.trusts_own_clock && !planted!(mutant, OwnClockTrusted) {
+    if !hooks.trusts_own_clock && !planted!("own-clock-trusted") {
         replica.set_clock(join_info.clock);
     }
 
@@ -279,7 +272,7 @@ async fn join(
     Ok((starter, tables, agreement))
 }
 
-fn announce(config: &BaseConfig, server: &Server, replica: &ReplicaHandle<Kv>) {
+fn announce(config: &Config, server: &Server, replica: &ReplicaHandle<Kv>) {
     if config.has_auth && !config.tls.is_on() && !config.node.listen.ip().is_loopback() {
         tracing::warn!(
             "API keys are sent in plaintext, unless a proxy in front of this node terminates TLS"

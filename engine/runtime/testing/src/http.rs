@@ -12,10 +12,12 @@ use std::{
 /// The client address of a node.
 #[derive(Clone, Copy, Debug)]
 pub struct Endpoint {
+    /// The address of the client port.
     pub address: SocketAddr,
 }
 
 impl Endpoint {
+    /// Opens a connection.
     pub fn connect(&self) -> TcpStream {
         connect(self.address)
     }
@@ -37,19 +39,23 @@ impl Endpoint {
         response
     }
 
+    /// Sends a `GET` request.
     pub fn get(&self, target: &str) -> Response {
         self.request("GET", target, &[], b"")
     }
 
+    /// Writes a key of the key-value store.
     pub fn put(&self, key: &str, value: &str) -> Response {
         self.request("PUT", &format!("/v1/kv/keys/{key}"), &[], value.as_bytes())
     }
 
+    /// Sends a `POST` request with a JSON body.
     pub fn post(&self, target: &str, body: &str) -> Response {
         let json = "Content-Type: application/json";
         self.request("POST", target, &[json], body.as_bytes())
     }
 
+    /// Sends a request on a new connection, and reads the response.
     pub fn request(&self, method: &str, target: &str, headers: &[&str], body: &[u8]) -> Response {
         let mut request = format!(
             "{method} {target} HTTP/1.1\r\nHost: node\r\nConnection: close\r\nContent-Length: {}\r\n",
@@ -111,6 +117,7 @@ pub fn wait_for(description: &str, mut condition: impl FnMut() -> bool) {
     }
 }
 
+/// Opens a connection with read and write timeouts.
 pub fn connect(address: SocketAddr) -> TcpStream {
     let stream = TcpStream::connect(address).expect("connects");
     stream.set_read_timeout(Some(TIMEOUT)).expect("set");
@@ -135,8 +142,11 @@ pub fn raw(address: SocketAddr, bytes: &[u8]) -> Vec<u8> {
 /// An HTTP response.
 #[derive(Debug)]
 pub struct Response {
+    /// The status code.
     pub status: u16,
+    /// The headers, by name.
     pub headers: BTreeMap<String, String>,
+    /// The body.
     pub body: Vec<u8>,
 }
 
@@ -169,6 +179,7 @@ impl Response {
         }
     }
 
+    /// Parses the body as JSON.
     pub fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }
@@ -190,6 +201,7 @@ impl Response {
         document
     }
 
+    /// Asserts that the status is 200, and parses the body as JSON.
     #[track_caller]
     pub fn expect_json(&self) -> Value {
         assert_eq!(self.status, 200, "{self:?}");
@@ -197,6 +209,7 @@ impl Response {
     }
 }
 
+/// Reads the status code and the headers of a response.
 pub fn read_head(reader: &mut impl BufRead) -> (u16, BTreeMap<String, String>) {
     let mut line = String::new();
     reader.read_line(&mut line).expect("a status line");

@@ -10,7 +10,6 @@
 //! node.restart();
 //! assert_eq!(node.get("/v1/kv/keys/greeting").status, 200);
 //! ```
-#![doc(hidden)]
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,

@@ -1,29 +1,32 @@
 //! A node in the test's own process.
 
 use crate::{Endpoint, TIMEOUT};
+use holdfast_cluster::config::Config;
 use holdfast_fixtures::free_ports;
 use holdfast_host::{Host, tokio_host};
-use holdfast_runtime::{BaseConfig, Hooks, Node, NodeConfig, ServiceList, Services, catalog};
+use holdfast_runtime::{Node, NodeConfig, ServiceList, Services, catalog};
 use std::{net::SocketAddr, ops::Deref, path::Path, time::Duration};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 /// A cluster of one, on free ports and in a temporary directory. It dereferences to its [`Endpoint`].
 pub struct TestNode {
+    /// The runtime that runs the node.
     pub runtime: Runtime,
+    /// The address of the peer port.
     pub peer_address: SocketAddr,
     endpoint: Endpoint,
     node: Option<Node>,
     host: Host,
-    base: BaseConfig,
+    base: Config,
     /// Adds the services to the configuration of each start.
     add_services: Box<dyn Fn(&mut NodeConfig) + Send + Sync>,
     _directory: TempDir,
 }
 
 /// Returns the configuration of a node in `directory` that starts and stops quickly.
-pub fn base_config(directory: &Path) -> BaseConfig {
-    let mut base = BaseConfig::default();
+pub fn base_config(directory: &Path) -> Config {
+    let mut base = Config::default();
     base.node.data = directory.join("data");
     // A test may start the node again at the same address.
     base.node.listen.set_port(free_ports(1)[0]);
@@ -41,7 +44,7 @@ impl TestNode {
     }
 
     /// Like [`start`](Self::start), with a changed configuration.
-    pub fn start_with(configure: impl FnOnce(&mut BaseConfig)) -> TestNode {
+    pub fn start_with(configure: impl FnOnce(&mut Config)) -> TestNode {
         TestNode::with_services(|base| {
             configure(base);
             ServiceList::new(&catalog::MINIMAL)
@@ -50,7 +53,7 @@ impl TestNode {
 
     /// Starts a node with the services that `configure` returns, and waits until it is ready.
     pub fn with_services<S: Services + Clone + 'static>(
-        configure: impl FnOnce(&mut BaseConfig) -> S,
+        configure: impl FnOnce(&mut Config) -> S,
     ) -> TestNode {
         let node = TestNode::launch(configure);
         node.wait_until_ready();
@@ -59,7 +62,7 @@ impl TestNode {
 
     /// Like [`with_services`](Self::with_services), but does not wait for a leader.
     pub fn launch<S: Services + Clone + 'static>(
-        configure: impl FnOnce(&mut BaseConfig) -> S,
+        configure: impl FnOnce(&mut Config) -> S,
     ) -> TestNode {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let mut base = base_config(directory.path());
@@ -87,7 +90,7 @@ impl TestNode {
         config.base = self.base.clone();
         (self.add_services)(&mut config);
 
-        let launch = Node::launch(self.host.clone(), config, Hooks::default());
+        let launch = Node::launch(self.host.clone(), config);
         let node = self.runtime.block_on(launch).expect("the node starts");
         self.peer_address = node.peer_address();
         self.node = Some(node);

@@ -28,6 +28,7 @@ impl Site {
     /// Links that are broken: two dead ones, of which one stands on two pages, and a fragment.
     pub const BROKEN: u64 = 4;
 
+    /// Starts the site on a free port.
     pub fn start() -> Site {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = listener.local_addr().expect("an address");
@@ -42,6 +43,7 @@ impl Site {
         Site { address, state }
     }
 
+    /// Returns the URL of a path.
     pub fn url(&self, path: &str) -> String {
         format!("http://{}{path}", self.address)
     }

@@ -50,6 +50,7 @@ impl Read for Chunks {
 }
 
 impl Watch {
+    /// Starts a watch. Each line of `headers` ends with CRLF.
     pub fn open(node: &Endpoint, query: &str, headers: &str) -> Watch {
         let mut stream = node.connect();
         let request = format!("GET /v1/kv/watch?{query} HTTP/1.1\r\nHost: n\r\n{headers}\r\n");
@@ -80,6 +81,7 @@ impl Watch {
         }
     }
 
+    /// Reads the next line as JSON.
     pub fn line(&mut self) -> Value {
         let text = self.text().expect("a line before the end");
         serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error}: {text}"))

@@ -9,7 +9,7 @@ use crate::{
     events::{self, LogPosition},
     extended::Extended,
     journal::JournalWrites,
-    keys::{self, QuorumMutant, context},
+    keys::{self, context},
     problem::to_problem,
     riak, service,
 };
@@ -20,13 +20,14 @@ use holdfast_api::{
     launch::Manifest,
     operations,
     page::{ListRequest, Position},
-    table::{Operation, Parameter, Reply, Service},
-    time, typed, typed_paths,
+    table::{Operation, Parameter, Reply, Routes},
+    typed, typed_paths,
 };
 use holdfast_causality::{Clock, token};
 use holdfast_journal::{Merge, Merger, Quorum};
 use holdfast_planted::planted;
-use holdfast_tables::{Reader, Service as _};
+use holdfast_tables::{Reader, TableService as _};
+use holdfast_units::time;
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -35,14 +36,14 @@ use std::{fmt::Write, time::Duration};
 
 holdfast_api::export_service!(DEFINITION);
 
-#[doc(hidden)]
+/// The service's routes, tables and tasks.
 pub const MANIFEST: Manifest = Manifest {
     has_alarm: true,
     journal: Some(holdfast_journal::verify),
     ..Manifest::new(&SERVICE)
 };
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: SERVICE_NAME,
     about: "Keys that keep concurrent writes as siblings, and event logs with vector clocks. A write replaces only the values \
      that the client has read, as identified by its `context`.",
@@ -53,14 +54,12 @@ const DEFINITION: Service = Service {
         Order;
     ),
     foreign: riak::PATHS,
-    tables: Some(|services, planted| {
-        let clocks = Clocks {
-            mutant: planted.get(),
-        };
+    tables: Some(|services| {
+        let clocks = Clocks {};
         services
             .with(clocks)
             .with(Conditional(clocks))
-            .with(Merger::<JournalWrites>::new(planted.get()))
+            .with(Merger::<JournalWrites>::new())
             .with(Extended)
             .with(CounterDeletes(clocks))
             .coupled(&[
@@ -204,10 +203,7 @@ async fn list_keys(
     context: RequestContext<'_>,
     mut request: ListRequest,
 ) -> HandlerResult<KeysReply> {
-    if planted!(
-        keys::Keys::of(context.parts).mutant,
-        QuorumMutant::StaleKeyList
-    ) {
+    if planted!("stale-key-list") {
         request.consistency = Consistency::Stale;
     }
     let read = |reader: Reader<'_>, from: Option<KeyPosition>, limit| {
@@ -266,9 +262,7 @@ async fn get(context: RequestContext<'_>, request: GetRequest) -> HandlerResult<
     let keys = keys::Keys::of(context.parts);
     let quorum = match request.consistency {
         Consistency::Linearizable => Quorum::Majority,
-        Consistency::Stale if planted!(keys.mutant, keys::QuorumMutant::StaleReadConfirmed) => {
-            Quorum::Majority
-        }
+        Consistency::Stale if planted!("stale-read-needs-majority") => Quorum::Majority,
         Consistency::Stale => Quorum::Nodes(1),
     };
     let found = keys.values(&request.key, quorum).await?;
@@ -548,10 +542,7 @@ async fn record(
 ) -> HandlerResult<RecordedReply> {
     let RecordRequest { log, events } = request;
     let command = Command::Record { log, events };
-    if planted!(
-        keys::Keys::of(context.parts).mutant,
-        QuorumMutant::EventsAcknowledgedEarly
-    ) {
+    if planted!("events-acknowledged-early") {
         let commit = Box::pin(context.propose::<Clocks>(&command));
         let _ = context
             .backend

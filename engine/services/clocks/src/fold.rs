@@ -4,7 +4,6 @@
 //! applies only the writes that have arrived since.
 
 use crate::{Values, merge::Write, rules, storage::Storage};
-use holdfast_causality::Mutant;
 use holdfast_journal::Pending;
 use holdfast_planted::planted;
 use holdfast_tables::SqlError;
@@ -100,7 +99,6 @@ impl Fold {
     }
 
     fn apply(mut self, storage: &impl Storage, pending: &[Pending]) -> Result<Fold, SqlError> {
-        let mutant = storage.mutant();
         for pending in pending {
             let entry = &pending.entry;
             let merged = match self.merged.get(&entry.actor) {
@@ -112,15 +110,15 @@ impl Fold {
             self.writes += 1;
 
             // A context that covered a write after a gap would also cover those in the gap, which its client has not seen.
-            let is_visible = pending.follows(merged)
-                || (planted!(mutant, HalfCopied) && entry.sequence > merged);
+            let is_visible =
+                pending.follows(merged) || (planted!("half-copied") && entry.sequence > merged);
             if !is_visible {
                 continue;
             }
             let KeyState { values, counter } = &mut self.state;
             match Write::of(entry) {
                 Write::Replace { context, value } => {
-                    rules::replace(values, entry, &context, value, mutant);
+                    rules::replace(values, entry, &context, value);
                 }
                 Write::Count(increment) => *counter = Some(rules::count(*counter, increment)),
             }
@@ -191,7 +189,7 @@ mod tests {
     use super::*;
     use crate::Stored;
     use holdfast_causality::Clock;
-    use holdfast_journal::Entry;
+    use holdfast_tables::merge::Entry;
 
     const ACTOR: u64 = 7;
 

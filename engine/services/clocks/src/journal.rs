@@ -1,8 +1,8 @@
 //! Connects the keys to their journal.
 
 use crate::{SERVICE_NAME, merge, rules};
-use holdfast_journal::{Entry, Merge};
-use holdfast_tables::{Change, Schema, SqlError};
+use holdfast_journal::Merge;
+use holdfast_tables::{Change, Schema, SqlError, merge::Entry};
 
 pub(crate) struct JournalWrites;
 

@@ -16,26 +16,8 @@ use holdfast_api::{
 use holdfast_causality::{Clock, token};
 use holdfast_journal::{Journal, Quorum};
 use holdfast_planted::planted;
-use holdfast_tables::{CallError, Reader};
+use holdfast_tables::Reader;
 use std::sync::{Arc, Mutex, MutexGuard};
-
-/// A planted bug in the quorum of an operation.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum QuorumMutant {
-    /// A default read does not confirm that the node is up to date.
-    StaleRead,
-    /// Preconditions are evaluated before the write enters the log.
-    PreconditionCheckedEarly,
-    /// A key list does not confirm that the node is up to date.
-    StaleKeyList,
-    /// Events are acknowledged after a short wait for their commit, like a write with a small quorum.
-    EventsAcknowledgedEarly,
-    /// The read that precedes a write needs a majority, whatever the write's quorum.
-    MajorityReadBeforeWrite,
-    /// A stale read confirms that the node is up to date.
-    StaleReadConfirmed,
-}
 
 /// This node's access to the keys.
 #[derive(Clone)]
@@ -43,11 +25,9 @@ pub(crate) struct Keys {
     backend: Arc<Backend>,
     pub journal: Journal,
     cache: Arc<Mutex<FoldCache>>,
-    pub mutant: Option<QuorumMutant>,
 }
 
 /// Starts the journal of the service.
-#[doc(hidden)]
 pub struct ClocksLauncher;
 
 impl Launcher for ClocksLauncher {
@@ -73,7 +53,6 @@ impl Keys {
             backend: node.backend.clone(),
             journal,
             cache: Arc::default(),
-            mutant: node.planted.get(),
         });
     }
 
@@ -96,14 +75,12 @@ impl Keys {
     pub async fn read(&self, key: &str, quorum: Quorum) -> Result<KeyState, Problem> {
         let nodes = self.journal.count(quorum);
         let majority = self.journal.count(Quorum::Majority);
-        let consistency = if nodes >= majority
-            && quorum != Quorum::Nodes(1)
-            && !planted!(self.mutant, QuorumMutant::StaleRead)
-        {
-            Consistency::Linearizable
-        } else {
-            Consistency::Stale
-        };
+        let consistency =
+            if nodes >= majority && quorum != Quorum::Nodes(1) && !planted!("stale-siblings") {
+                Consistency::Linearizable
+            } else {
+                Consistency::Stale
+            };
         if nodes == majority && quorum != Quorum::Nodes(1) {
             let key = key.to_owned();
             let read = move |reader: Reader<'_>| KeyState::read(&reader, &key);
@@ -148,18 +125,18 @@ impl Keys {
         Ok(self.read(key, quorum).await?.counter)
     }
 
-    /// Fails unless the log can take a write with this context. Replacing a pending write needs a tombstone, which older versions lack.
+    /// Fails unless the log can take a write with this context. Replacing a pending write needs a tombstone, and so an active journal.
     pub async fn check_context(&self, context: &Clock<u64>) -> Result<(), Problem> {
-        if context.iter().all(|(actor, _)| *actor == 0) || self.journal.is_active().await {
+        if context.iter().all(|(actor, _)| *actor == 0) {
             return Ok(());
         }
-        Err(self.backend.not_applied(CallError::NotUpgraded))
+        self.journal.require_active().await
     }
 
     /// Returns the quorum of the read that precedes a write. One that needs a majority fails there, without an effect, if there is none.
     pub fn read_before(&self, write: Quorum) -> Quorum {
         if self.journal.count(write) >= self.journal.count(Quorum::Majority)
-            || planted!(self.mutant, QuorumMutant::MajorityReadBeforeWrite)
+            || planted!("local-write-reads-majority")
         {
             Quorum::Majority
         } else {

@@ -5,8 +5,6 @@
 //! Riak-compatible HTTP interface to the same keys.
 
 pub mod api;
-mod compat;
-#[doc(hidden)]
 pub mod fold;
 mod journal;
 mod keys;
@@ -15,12 +13,9 @@ pub mod riak;
 mod scopes;
 
 pub use command::{ClocksError, Command, Event, Outcome, Stored, Values};
-pub use compat::*;
-pub use keys::{ClocksLauncher, QuorumMutant};
-pub use mutant::Mutant;
+pub use keys::ClocksLauncher;
 pub use service::Clocks;
 
 use holdfast_clocks_state::{
-    SERVICE_NAME, command, conditional, counters, events, extended, merge, mutant, rules, service,
-    storage,
+    SERVICE_NAME, command, conditional, counters, events, extended, merge, rules, service, storage,
 };

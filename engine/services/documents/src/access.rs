@@ -4,7 +4,7 @@
 //! token, and issue one, without a quorum. A node rejects a token once it has applied its revocation, or that of its issuer.
 
 use crate::{
-    LifecycleMutant, Rooms,
+    Rooms,
     extended::{Extended, ExtendedCommand},
     lifecycle,
 };
@@ -15,7 +15,6 @@ use holdfast_api::{
 };
 use holdfast_host::Execution;
 use holdfast_planted::planted;
-use holdfast_tables::CallError;
 use http::{HeaderMap, HeaderValue, header};
 use rand_chacha::rand_core::Rng;
 use ring::hmac;
@@ -137,7 +136,7 @@ async fn verify(rooms: &Rooms, token: &str, name: &str) -> Result<Access, Proble
 async fn is_revoked(rooms: &Rooms, claims: &Claims, origin: Origin) -> Result<bool, Problem> {
     let backend = rooms.backend();
     if let Some(issuer) = origin.issuer.and_then(|id| id.parse().ok())
-        && !planted!(rooms.planted(), LifecycleMutant::IssuerNotChecked)
+        && !planted!("issuer-not-checked")
         && backend.authenticator.is_revoked(issuer).await?
     {
         return Ok(true);
@@ -171,7 +170,7 @@ pub(crate) async fn issue(
     claims: &Claims,
 ) -> Result<String, Problem> {
     let backend = rooms.backend();
-    if planted!(rooms.planted(), LifecycleMutant::LocalTokenKey) && !rooms.journal().has_leader() {
+    if planted!("local-token-key") && !rooms.journal().has_leader() {
         let secret = backend.host.rng("document-secret").next_u64();
         rooms.secret().get_or_init(|| secret.to_le_bytes().into());
     }
@@ -179,9 +178,7 @@ pub(crate) async fn issue(
         if let Some(key) = key(rooms).await? {
             break key;
         }
-        if !rooms.journal().is_active().await {
-            return Err(backend.not_applied(CallError::NotUpgraded));
-        }
+        rooms.journal().require_active().await?;
         let mut secret = [0; 32];
         backend.host.rng("document-secret").fill_bytes(&mut secret);
         let proposed = backend

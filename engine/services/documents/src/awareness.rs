@@ -23,7 +23,7 @@ pub struct AwarenessGossip {
     /// The document.
     pub document: String,
     /// An awareness update for the sending node's clients. `None` requests the states of all other nodes' clients.
-    pub people: Option<Vec<u8>>,
+    pub states: Option<Vec<u8>>,
 }
 
 impl AwarenessGossip {
@@ -185,9 +185,9 @@ mod tests {
         assert_eq!(all.take_in(&near, now, 1), Ok(Some(near.clone())));
         let message = AwarenessGossip {
             document: "notes".to_owned(),
-            people: all.near(),
+            states: all.near(),
         };
-        assert_eq!(message.people, Some(near));
+        assert_eq!(message.states, Some(near));
         assert_eq!(AwarenessGossip::read(&message.write()), Some(message));
         assert_eq!(AwarenessGossip::read(b"\x05other"), None);
     }

@@ -111,7 +111,8 @@ pub enum Change {
         strict: bool,
     },
     /// Inserts a node into a tree, moves it, or changes its value. Omitted fields are left unchanged.
-    Place {
+    #[serde(rename = "place")]
+    PutNode {
         /// The tree's name.
         r#in: String,
         /// The node's ID in the tree.
@@ -230,7 +231,7 @@ impl Change {
         match self {
             Change::Insert { values, .. } => values,
             Change::Set { value, .. } | Change::Assign { value, .. } => std::slice::from_ref(value),
-            Change::Place { value, .. } => value.as_slice(),
+            Change::PutNode { value, .. } => value.as_slice(),
             _ => &[],
         }
     }
@@ -305,7 +306,7 @@ impl Change {
                 edit.remove(from, value, wins(*strict));
                 return Ok(());
             }
-            Change::Place {
+            Change::PutNode {
                 r#in,
                 id,
                 under,

@@ -4,41 +4,32 @@
 //! the next one. A task makes the proposals, because any of their requests may be cancelled.
 
 use crate::{
-    Command, Documents, DocumentsError, Rooms,
+    DocumentsError, Rooms,
     apply::{Changes, MAX_CLOCK, apply, author_in, new_author},
     cache::View,
-    extended::{Extended, ExtendedCommand},
     lifecycle::{Lifecycle, LifecycleCommand},
     load::refresh,
     problem::to_problem,
     replica::Replica,
 };
 use holdfast_api::{Problem, ProblemKind};
-use holdfast_host::{Moment, contained, race::yield_now};
-use holdfast_tables::{Batch, Caller, Service};
+use holdfast_host::{contained, race::yield_now};
+use holdfast_tables::{Batch, Caller};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::{Mutex, MutexGuard, atomic::Ordering},
-    time::Duration,
 };
 use tokio::sync::oneshot;
 
 const MAX_BATCH_EDITS: usize = 64;
 /// The size of updates at which a batch is full. With one more of the maximum size, it still fits into a log entry.
 const BATCH_BYTES: usize = 256 << 10;
-/// The minimum time between two queries of the members' versions.
-const VERSION_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
-/// The edits that wait for a proposal.
+/// The edits that wait for a proposal. A document has an entry exactly while it has a [`Committer`].
 #[derive(Default)]
 pub(crate) struct EditQueues(Mutex<Queues>);
 
-#[derive(Default)]
-struct Queues {
-    /// A document has an entry exactly while it has a [`Committer`].
-    by_document: BTreeMap<String, Vec<Queued>>,
-    next_version_check: Option<Moment>,
-}
+type Queues = BTreeMap<String, Vec<Queued>>;
 
 impl EditQueues {
     fn lock(&self) -> MutexGuard<'_, Queues> {
@@ -85,7 +76,7 @@ pub(crate) async fn submit(
         reply,
     };
     let has_committer = {
-        let queues = &mut rooms.edits().lock().by_document;
+        let mut queues = rooms.edits().lock();
         let has_committer = queues.contains_key(name);
         queues.entry(name.to_owned()).or_default().push(edit);
         has_committer
@@ -95,7 +86,7 @@ pub(crate) async fn submit(
             rooms: rooms.clone(),
             name: name.to_owned(),
             edits: VecDeque::new(),
-            generation: None,
+            generation: 0,
             is_finished: false,
         };
         rooms.backend().host.spawn("document", committer.run());
@@ -110,8 +101,8 @@ struct Committer {
     rooms: Rooms,
     name: String,
     edits: VecDeque<Queued>,
-    /// The generation of the staged edits, if all members understand commands that name one.
-    generation: Option<i64>,
+    /// The generation of the staged edits.
+    generation: i64,
     is_finished: bool,
 }
 
@@ -129,8 +120,7 @@ impl Committer {
             }
 
             let mut cached = lease.take().expect("it was loaded");
-            let generation = cached.replica.tombstone.generation;
-            self.generation = self.supports_generations().await.then_some(generation);
+            self.generation = cached.replica.tombstone.generation;
             let mut staged = self.stage(&mut cached.replica).await;
             let outcome = match &mut staged[..] {
                 [only] => self.propose_one(only).await,
@@ -147,7 +137,7 @@ impl Committer {
 
     /// Takes the queued edits whose requests still wait. Returns false if there is nothing left to do.
     fn take_queued(&mut self) -> bool {
-        let queues = &mut self.rooms.edits().lock().by_document;
+        let mut queues = self.rooms.edits().lock();
         let queue = queues
             .get_mut(&self.name)
             .expect("only its committer removes it");
@@ -168,7 +158,7 @@ impl Committer {
         }
 
         let document = &mut replica.document;
-        let is_batch = self.edits.len() > 1 && !self.edits[0].is_retry && self.supports_batches();
+        let is_batch = self.edits.len() > 1 && !self.edits[0].is_retry;
         let mut staged = Vec::new();
         let mut bytes = 0;
         while let Some(edit) = self.edits.pop_front() {
@@ -197,67 +187,24 @@ impl Committer {
         staged
     }
 
-    /// Returns whether the cluster has recorded a data version with generations. No other member is queried.
-    async fn supports_generations(&self) -> bool {
-        let tables = &self.rooms.backend().tables;
-        tables.is_supported(Lifecycle::SINCE)
-            || (tables.required_version().await).is_ok_and(|version| version >= Lifecycle::SINCE)
-    }
-
-    /// Returns whether all members are known to support batches. A member may be down, so no edit waits to find out.
-    fn supports_batches(&self) -> bool {
-        let backend = self.rooms.backend();
-        if backend.tables.is_supported(Batch::SINCE) {
-            return true;
-        }
-
-        let now = backend.host.now();
-        let next_check = &mut self.rooms.edits().lock().next_version_check;
-        if next_check.is_none_or(|due| due <= now) {
-            *next_check = Some(now.saturating_add(VERSION_CHECK_INTERVAL));
-            let tables = backend.tables.clone();
-            backend.host.spawn("document", async move {
-                // After an error, a later edit starts another check.
-                let _ = tables.require(Batch::SINCE).await;
-            });
-        }
-        false
-    }
-
     /// Moves an edit's update, if it has one, into a command.
-    fn command(&self, staged: &mut Staged) -> Option<EditCommand> {
+    fn command(&self, staged: &mut Staged) -> Option<LifecycleCommand> {
         let update = staged.update.as_mut().ok()?.take()?;
-        let name = self.name.clone();
-        Some(match (self.generation, staged.edit.user.clone()) {
-            (Some(generation), user) => EditCommand::OfGeneration(LifecycleCommand::Edit {
-                name,
-                generation,
-                update,
-                user,
-            }),
-            (None, Some(user)) => EditCommand::OfUser(ExtendedCommand::Edit { name, update, user }),
-            (None, None) => EditCommand::Anonymous(Command::Append {
-                name,
-                updates: vec![update],
-            }),
+        Some(LifecycleCommand::Edit {
+            name: self.name.clone(),
+            generation: self.generation,
+            update,
+            user: staged.edit.user.clone(),
         })
     }
 
     async fn propose_one(&self, staged: &mut Staged) -> Result<Outcome, Problem> {
         let backend = self.rooms.backend();
         let caller = staged.edit.caller.clone();
-        let proposed = match self.command(staged) {
-            Some(EditCommand::OfGeneration(command)) => {
-                backend.propose_to::<Lifecycle>(caller, &command).await?
-            }
-            Some(EditCommand::OfUser(command)) => {
-                backend.propose_to::<Extended>(caller, &command).await?
-            }
-            Some(EditCommand::Anonymous(command)) => {
-                backend.propose_to::<Documents>(caller, &command).await?
-            }
-            None => return Ok(Outcome::Applied),
+        let Some(command) = self.command(staged) else {
+            return Ok(Outcome::Applied);
         };
+        let proposed = backend.propose_to::<Lifecycle>(caller, &command).await?;
         match proposed.outcome {
             Ok(_) if proposed.replayed => Ok(Outcome::Replayed),
             Ok(_) => Ok(Outcome::Applied),
@@ -272,13 +219,8 @@ impl Committer {
         let mut batch = Batch::default();
         for entry in staged {
             let caller = entry.edit.caller.clone();
-            match self.command(entry) {
-                Some(EditCommand::OfGeneration(command)) => {
-                    batch.push::<Lifecycle>(caller, &command)
-                }
-                Some(EditCommand::OfUser(command)) => batch.push::<Extended>(caller, &command),
-                Some(EditCommand::Anonymous(command)) => batch.push::<Documents>(caller, &command),
-                None => {}
+            if let Some(command) = self.command(entry) {
+                batch.push::<Lifecycle>(caller, &command);
             }
         }
 
@@ -330,14 +272,7 @@ impl Drop for Committer {
     fn drop(&mut self) {
         if !self.is_finished {
             self.replace_author();
-            self.rooms.edits().lock().by_document.remove(&self.name);
+            self.rooms.edits().lock().remove(&self.name);
         }
     }
-}
-
-/// The last two are for clusters in which a member may be older than data version 29.
-enum EditCommand {
-    OfGeneration(LifecycleCommand),
-    OfUser(ExtendedCommand),
-    Anonymous(Command),
 }

@@ -11,7 +11,6 @@ use holdfast_api::{Consistency, Problem, rfc3339};
 use holdfast_host::BoxFuture;
 use holdfast_http::{Client, webhook};
 use holdfast_replica::tasks::{Next, Task, TaskError, TaskResult};
-use holdfast_tables::CallError;
 use serde_json::json;
 use std::sync::Arc;
 
@@ -19,7 +18,6 @@ use std::sync::Arc;
 const MAX_INDEXED_BYTES: usize = 256 << 10;
 
 /// A search service.
-#[doc(hidden)]
 pub trait SearchIndex: Send + Sync {
     /// Stores JSON documents under their ids, and deletes those without a source.
     fn write<'a>(
@@ -71,9 +69,11 @@ impl Task for Consumer {
             if page.changes.is_empty() {
                 return Ok(Next::Idle);
             }
-            if !self.rooms.journal().is_active().await {
-                return Err(CallError::NotUpgraded.into());
-            }
+            self.rooms
+                .journal()
+                .require_active()
+                .await
+                .map_err(detail)?;
 
             self.process(offset + after.cast_unsigned(), &page).await?;
             let number = (page.position - offset).cast_signed();

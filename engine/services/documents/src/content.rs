@@ -168,7 +168,7 @@ fn written(content: &Content) -> Value {
             [] => Value::String(String::new()),
             [
                 Span {
-                    held: Content::Value(Any::Text(text)),
+                    content: Content::Value(Any::Text(text)),
                     marks,
                 },
             ] if marks.is_empty() => Value::String(text.clone()),
@@ -180,9 +180,9 @@ fn written(content: &Content) -> Value {
 
 fn span_to_json(span: &Span) -> Value {
     if span.marks.is_empty() {
-        json!({"insert": written(&span.held)})
+        json!({"insert": written(&span.content)})
     } else {
-        json!({"insert": written(&span.held), "attributes": span.marks})
+        json!({"insert": written(&span.content), "attributes": span.marks})
     }
 }
 

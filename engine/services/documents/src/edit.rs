@@ -1,7 +1,7 @@
 //! Edits that arrive as requests.
 
 use crate::{
-    DocumentsError, LifecycleMutant, Rooms, SERVICE_NAME,
+    DocumentsError, Rooms, SERVICE_NAME,
     access::user_of,
     apply::{Changes, MAX_CLOCK, apply, new_author},
     cache::View,
@@ -70,8 +70,8 @@ async fn edit_through_log(
 async fn prepare(ctx: &RequestContext<'_>, name: &str, quorum: Quorum) -> Result<u64, Problem> {
     let rooms = Rooms::of(ctx.parts);
     let journal = rooms.journal();
-    let needs_majority = journal.count(quorum) >= journal.count(Quorum::Majority)
-        || planted!(rooms.planted(), LifecycleMutant::EditNeedsQuorum);
+    let needs_majority =
+        journal.count(quorum) >= journal.count(Quorum::Majority) || planted!("edit-needs-quorum");
     let consistency = if needs_majority {
         Consistency::Linearizable
     } else {
@@ -137,11 +137,11 @@ pub(crate) async fn import(
                  import a whole copy with undelete=true",
             ));
         }
-        // The rule of earlier releases would drop the update when it is merged.
+        // Without generations, the update would be dropped when it is merged.
         let enabled = generation::enable(rooms).await;
         enabled.map_err(|error| ctx.backend.not_applied(error))?;
     }
-    if replica.check(rooms, update, &extent).await? {
+    if replica.check(rooms, update, &extent)? {
         let accepted = replica.accept(rooms.journal(), update, user_of(&ctx.identity).as_deref());
         lease.take_if(|cached| cached.replica.has_diverged);
         accepted?;

@@ -4,7 +4,7 @@
 //! that a follower has seen. It therefore changes the offset, so that earlier positions are recognised and rejected.
 
 use crate::{
-    LifecycleMutant, Rooms,
+    Rooms,
     lifecycle::{Lifecycle, LifecycleCommand, feed_epoch},
     store,
 };
@@ -28,7 +28,6 @@ const OFFSETS: u64 = 1 << 52;
 
 /// A page of the change feed.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct ChangesReply {
     /// The documents that have changed, in the order of their last changes.
     pub changes: Vec<ChangedDocument>,
@@ -38,7 +37,6 @@ pub struct ChangesReply {
 
 /// A document that has changed.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct ChangedDocument {
     /// The document.
     pub name: String,
@@ -55,21 +53,16 @@ pub struct ChangedDocument {
 /// # Errors
 /// The error of the proposal.
 pub async fn restart_feed(tables: &TablesHandle) -> Result<(), CallError> {
-    match tables
-        .propose::<Lifecycle>(None, &LifecycleCommand::RestartFeed)
-        .await
-    {
-        // Until the upgrade is complete, only a position beyond the last update is rejected.
-        Ok(_) | Err(CallError::NotUpgraded) => Ok(()),
-        Err(error) => Err(error),
-    }
+    let command = LifecycleCommand::RestartFeed;
+    tables.propose::<Lifecycle>(None, &command).await?;
+    Ok(())
 }
 
 /// Returns a function that reads the difference between positions and update numbers.
 pub(crate) fn offset(rooms: &Rooms) -> impl Fn(Reader<'_>) -> Result<u64, SqlError> + use<> {
     // Two restores of one backup have the same epoch, but different data ids.
-    let data_id = rooms.backend().tables.standing().borrow().birth;
-    let is_ignored = planted!(rooms.planted(), LifecycleMutant::FeedIgnoresRestore);
+    let data_id = rooms.backend().tables.standing().borrow().data_id;
+    let is_ignored = planted!("feed-ignores-restore");
     move |reader| {
         let epoch = feed_epoch(reader)?;
         if epoch == 0 || is_ignored {

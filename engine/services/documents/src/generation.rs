@@ -4,7 +4,7 @@
 //! a unit that was deleted with the document, and that no import has brought back.
 
 use crate::{
-    LifecycleMutant, Rooms,
+    Rooms,
     lifecycle::{Lifecycle, LifecycleCommand},
     store::{Tombstone, has_generations},
 };
@@ -45,7 +45,7 @@ pub(crate) fn is_earlier_state(tombstone: &Tombstone, extent: &Extent) -> bool {
 /// Makes the cluster merge edits by generation, unless it does already.
 pub(crate) async fn enable(rooms: &Rooms) -> Result<(), CallError> {
     let tables = &rooms.backend().tables;
-    if planted!(rooms.planted(), LifecycleMutant::EditsMergedSingly)
+    if planted!("edits-merged-singly")
         || tables
             .read(Consistency::Stale.into(), has_generations)
             .await?
@@ -56,7 +56,7 @@ pub(crate) async fn enable(rooms: &Rooms) -> Result<(), CallError> {
     tables.propose::<Lifecycle>(None, &command).await.map(drop)
 }
 
-/// Enables generations once the journal is used and all members support them.
+/// Enables generations once the journal is used.
 pub(crate) async fn enable_when_used(rooms: Rooms) {
     let mut progress = rooms.journal().progress();
     if progress

@@ -7,7 +7,7 @@ use crate::{
     journal::JournalWrites,
 };
 use holdfast_api::{
-    SocketAuthentication,
+    ConfigError, SocketAuthentication,
     launch::{LaunchError, Launcher, NodeSettings, Outbound, StartContext, Step},
 };
 use holdfast_http::{Client, ClientConfig, webhook};
@@ -21,7 +21,7 @@ const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(15);
 const MAX_AUTOMATIC_VERSIONS: u32 = 1000;
 
 impl Launcher for DocumentsSection {
-    fn validate(&self, _node: &NodeSettings) -> Option<String> {
+    fn validate(&self, _node: &NodeSettings) -> Result<(), ConfigError> {
         let is_url = |url: &String| {
             url.parse::<http::Uri>()
                 .is_ok_and(|url| matches!(url.scheme_str(), Some("http" | "https")))
@@ -41,9 +41,9 @@ impl Launcher for DocumentsSection {
         {
             "documents.webhook_secret must be `whsec_` followed by at least 24 bytes in Base64"
         } else {
-            return None;
+            return Ok(());
         };
-        Some(error.to_owned())
+        Err(ConfigError::new(error))
     }
 
     fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {

@@ -11,7 +11,6 @@ mod awareness;
 mod cache;
 mod change;
 mod commit;
-mod compat;
 mod consumers;
 pub mod content;
 mod edit;
@@ -21,7 +20,6 @@ mod journal;
 mod launch;
 mod load;
 mod member;
-mod mutant;
 mod problem;
 mod protocol;
 mod replica;
@@ -33,13 +31,8 @@ mod sync_reply;
 
 pub use change::Change;
 pub use command::{Command, DocumentsError, Outcome};
-pub use compat::*;
 pub use consumers::SearchIndex;
-#[doc(hidden)]
 pub use feed::restart_feed;
-#[doc(hidden)]
-pub use mutant::LifecycleMutant;
-pub use mutant::Mutant;
 pub use rooms::Rooms;
 pub use section::{DocumentsSection, Secret};
 pub use service::Documents;

@@ -1,7 +1,7 @@
 //! Loads a document for a request, within the node's memory budget.
 
 use crate::{
-    DocumentsError, LifecycleMutant, Rooms,
+    DocumentsError, Rooms,
     cache::{Cached, Lease, View},
     problem::to_problem,
     replica::Replica,
@@ -82,7 +82,7 @@ async fn await_stored(rooms: &Rooms, name: &str) -> Result<(), Problem> {
     let Some(ticket) = rooms.journal().last_pending(name) else {
         return Ok(());
     };
-    if planted!(rooms.planted(), LifecycleMutant::ReadBeforeStored) {
+    if planted!("read-before-stored") {
         return Ok(());
     }
 

@@ -2,7 +2,7 @@
 
 use crate::{
     DocumentsError, Rooms, SERVICE_NAME,
-    command::{MAX_DOCUMENT_BYTES, MAX_UPDATE_BYTES},
+    command::MAX_DOCUMENT_BYTES,
     generation::is_deleted_copy,
     merge::Write,
     problem::to_problem,
@@ -14,7 +14,8 @@ use holdfast_api::{
 };
 use holdfast_crdt::{ApplyError, Document, Extent, StateVector};
 use holdfast_host::Execution;
-use holdfast_journal::{Journal, Ticket, merged};
+use holdfast_journal::{Journal, Ticket};
+use holdfast_tables::merge::merged;
 
 pub(crate) struct Replica {
     pub name: String,
@@ -155,7 +156,7 @@ impl Replica {
     }
 
     /// Checks a client's update against the limits. Returns whether it changes the document.
-    pub async fn check(
+    pub fn check(
         &mut self,
         rooms: &Rooms,
         update: &[u8],
@@ -166,10 +167,7 @@ impl Replica {
         }
 
         let journal = rooms.journal();
-        if extent.inserts && self.would_be_too_large(update)
-            || update.len() > MAX_DOCUMENT_BYTES
-            || update.len() > MAX_UPDATE_BYTES && !journal.is_active().await
-        {
+        if extent.inserts && self.would_be_too_large(update) || update.len() > MAX_DOCUMENT_BYTES {
             return Err(Rejection::Invalid(DocumentsError::TooLarge));
         }
         let disk = &Budgets::of(&rooms.backend().host).disk;

@@ -4,7 +4,7 @@
 //! sends the batch's messages.
 
 use crate::{
-    DocumentsError, LifecycleMutant, Rooms, SERVICE_NAME,
+    DocumentsError, Rooms, SERVICE_NAME,
     access::Access,
     awareness::{Awareness, AwarenessGossip, ELSEWHERE},
     member::{Dialect, Member},
@@ -171,7 +171,7 @@ impl Room {
                 return self.members.values().for_each(|member| member.close(close));
             }
             let mut reached = *progress.borrow_and_update();
-            if planted!(self.rooms.planted(), LifecycleMutant::SavedBeforeCommit) {
+            if planted!("saved-before-commit") {
                 reached.committed = reached.stored;
             }
             self.members
@@ -240,7 +240,7 @@ impl Room {
             return;
         }
         let stored = self.rooms.journal().stored(self.position());
-        if !planted!(self.rooms.planted(), LifecycleMutant::ShownBeforeStored)
+        if !planted!("shown-before-stored")
             && self.host.timeout(SYNC_TIMEOUT, stored).await.is_err()
         {
             self.closing = Some(Close::OVERLOADED);
@@ -353,7 +353,7 @@ impl Room {
                         .take_in(reader.buffer()?, self.host.now(), id)?
                 {
                     self.send_awareness(Recipients::All, Some(changes.clone()));
-                    if !planted!(self.rooms.planted(), LifecycleMutant::AwarenessNotForwarded) {
+                    if !planted!("awareness-not-forwarded") {
                         self.gossip(Some(changes));
                     }
                 }
@@ -397,7 +397,7 @@ impl Room {
 
     /// Responds to a client's first sync step.
     async fn handle_sync(&mut self, id: u64, known: StateVector) -> Result<(), Close> {
-        if !planted!(self.rooms.planted(), LifecycleMutant::CopyNotChecked) {
+        if !planted!("copy-not-checked") {
             self.check_generation(&known).await?;
         }
         let messages = (self.replies).messages(&self.host, &self.replica.document, &known)?;
@@ -436,7 +436,7 @@ impl Room {
             return Ok(());
         }
 
-        if self.replica.check(&self.rooms, update, &extent).await? {
+        if self.replica.check(&self.rooms, update, &extent)? {
             if extent.inserts && !self.try_resize(self.replica.document.size() + update.len()) {
                 return Err(Close::OVERLOADED);
             }
@@ -505,9 +505,9 @@ impl Room {
     fn gossip(&self, states: Option<Vec<u8>>) {
         let message = AwarenessGossip {
             document: self.replica.name.clone(),
-            people: states,
+            states,
         };
-        if planted!(self.rooms.planted(), LifecycleMutant::AwarenessJournaled) {
+        if planted!("awareness-journaled") {
             let _ = (self.rooms.journal()).append(&message.document, message.write());
         }
         self.rooms.gossip().broadcast(&message.write());
@@ -516,7 +516,7 @@ impl Room {
     /// Expires silent clients, and keeps the connections alive. Returns the time.
     fn beat(&mut self) -> Moment {
         let now = self.host.now();
-        let gone = if planted!(self.rooms.planted(), LifecycleMutant::SilentClientsRemain) {
+        let gone = if planted!("silent-clients-remain") {
             None
         } else {
             self.awareness.leave(now, None)

@@ -1,7 +1,7 @@
 //! The open rooms of a node, and the task that feeds them with the edits of other nodes.
 
 use crate::{
-    LifecycleMutant, Mutant, SERVICE_NAME,
+    SERVICE_NAME,
     apply::new_author,
     awareness::AwarenessGossip,
     cache::{Cache, MEMORY_FACTOR},
@@ -64,8 +64,6 @@ struct Shared {
     author: AtomicU64,
     /// The key that signs tokens, once it has been read.
     secret: OnceLock<Vec<u8>>,
-    mutant: OnceLock<Mutant>,
-    lifecycle_mutant: OnceLock<Option<LifecycleMutant>>,
 }
 
 #[derive(Default)]
@@ -91,24 +89,7 @@ impl Rooms {
             last_member: AtomicU64::new(0),
             unauthenticated: Listeners::new(MAX_UNAUTHENTICATED),
             secret: OnceLock::new(),
-            mutant: OnceLock::new(),
-            lifecycle_mutant: OnceLock::new(),
         }))
-    }
-
-    /// Plants a bug.
-    pub fn plant(&self, mutant: Option<Mutant>) {
-        if let Some(mutant) = mutant {
-            self.0.mutant.get_or_init(|| mutant);
-        }
-    }
-
-    pub(crate) fn plant_in_lifecycle(&self, mutant: Option<LifecycleMutant>) {
-        self.0.lifecycle_mutant.get_or_init(|| mutant);
-    }
-
-    pub(crate) fn planted(&self) -> Option<LifecycleMutant> {
-        self.0.lifecycle_mutant.get().copied().flatten()
     }
 
     /// Limits the rooms and the cache to their shares of the node's memory.
@@ -242,7 +223,7 @@ impl Rooms {
             if position.replace(end).is_none() {
                 // A room may have read its document before this task's first read.
                 stale = self.open().rooms.keys().cloned().collect();
-            } else if planted!(self.0.mutant.get().copied(), MergedNotTold) {
+            } else if planted!("merged-not-told") {
                 stale.clear();
             }
             for (name, changes) in stale
@@ -294,7 +275,7 @@ impl Rooms {
                 .map(|message| AwarenessGossip::read(&message))
             {
                 Ok(Some(message)) => {
-                    self.notify(&message.document, Event::Awareness(message.people))
+                    self.notify(&message.document, Event::Awareness(message.states))
                         .await
                 }
                 // Clients resend their awareness state.

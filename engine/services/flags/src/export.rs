@@ -3,10 +3,10 @@
 //! No library buckets users as an experiment does. One that cannot evaluate an experiment's rule gets the rules below it,
 //! so that starting an experiment never takes a flag away.
 
-use crate::holds::Hold;
 use holdfast_flags::{
     FlagSet, Given, LeftOut, Library, overlay::Shipped, retarget, rules_and_variants,
 };
+use holdfast_flags_state::holds::Hold;
 use serde_json::Value;
 
 /// A flag file for a client library.

@@ -8,7 +8,7 @@ mod messages {
 
 use crate::{
     LiveFlags, LiveSet, Sets,
-    ofrep::{ResponseMutant, selected, selector},
+    ofrep::{selected, selector},
     scopes::{EVALUATES, READS},
 };
 use holdfast_api::{
@@ -316,9 +316,7 @@ impl FlagdService {
                 let updates = flags.next_change(&mut changed);
                 match first(over, updates).await {
                     First::Other(true) => {}
-                    First::Other(false)
-                        if flags.has_bug(ResponseMutant::UnconfirmedStreamEmpty) =>
-                    {
+                    First::Other(false) if planted!("unconfirmed-stream-empty") => {
                         next = Some(A::default());
                     }
                     _ => return,

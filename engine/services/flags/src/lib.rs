@@ -6,7 +6,6 @@
 //! GrowthBook client libraries.
 
 pub mod api;
-mod compat;
 mod connect;
 mod events;
 mod export;
@@ -18,13 +17,11 @@ mod scopes;
 mod subscribers;
 mod usage;
 
-pub use compat::*;
 pub use definitions::MAX_SETS;
 pub use drafts::{Drafts, MAX_DRAFTS};
 pub use error::FlagsError;
-pub use holdfast_flags_state::holds;
+use holdfast_flags_state::holds;
 pub use live::{FRESH, LiveFlags, LiveSet, Sets, Witness};
-pub use mutant::Mutant;
 pub use service::{Command, DEFAULT_SET, Flags, MAX_VERSIONS};
 
-use holdfast_flags_state::{definitions, drafts, error, mutant, service, usage_tables};
+use holdfast_flags_state::{definitions, drafts, error, service, usage_tables};

@@ -1,17 +1,15 @@
 //! A node's in-memory copy of the flag sets, which follows the tables.
 
 use crate::{
-    Mutant,
     definitions::{changes, definition_of, sets},
     export::{Export, Written},
-    holds::{self, Hold},
-    ofrep::ResponseMutant,
     subscribers::Subscribers,
     usage::Usage,
     usage_tables::Counts,
 };
 use holdfast_api::{Backend, Consistency, Parts, Problem, ProblemKind as P};
 use holdfast_flags::{AttributeTypes, Flag, FlagEvaluation, FlagSet, Format, Library, Step};
+use holdfast_flags_state::holds::{self, Hold};
 use holdfast_host::{Execution, Moment};
 use holdfast_planted::planted;
 use serde_json::Value;
@@ -57,8 +55,6 @@ struct State {
     is_confirming: bool,
     /// The time of the last request, while the task that follows the tables is running.
     followed: Option<Moment>,
-    mutant: Option<Mutant>,
-    response_mutant: Option<ResponseMutant>,
 }
 
 /// The outcome of waiting for a change.
@@ -249,19 +245,6 @@ impl LiveFlags {
         &self.0.usage
     }
 
-    /// Plants a bug.
-    pub fn plant(&self, mutant: Option<Mutant>) {
-        self.state().mutant = mutant;
-    }
-
-    pub(crate) fn plant_in_responses(&self, mutant: Option<ResponseMutant>) {
-        self.state().response_mutant = mutant;
-    }
-
-    pub(crate) fn has_bug(&self, bug: ResponseMutant) -> bool {
-        holdfast_planted::ENABLED && self.state().response_mutant == Some(bug)
-    }
-
     /// Returns the sets, including every change acknowledged at least [`FRESH`] ago.
     ///
     /// # Errors
@@ -271,7 +254,7 @@ impl LiveFlags {
         let (is_fresh, confirm, is_followed) = {
             let mut state = self.state();
             let age = state.confirmed.map(|at| now.since(at));
-            let is_forgotten = planted!(state.mutant, NeverConfirmed);
+            let is_forgotten = planted!("never-confirmed");
             let is_fresh = age.is_some_and(|age| age < FRESH || is_forgotten);
             let is_due = age.is_none_or(|age| age > FRESH / 4 && !is_forgotten);
             let is_due = is_due && !state.is_confirming;
@@ -299,7 +282,7 @@ impl LiveFlags {
     /// # Errors
     /// Fails if the set or the version is not found.
     pub async fn set(&self, name: &str, at_least: Option<u64>) -> Result<Arc<LiveSet>, Problem> {
-        let at_least = at_least.filter(|_| !planted!(self.mutant(), OlderVersionTold));
+        let at_least = at_least.filter(|_| !planted!("older-version-told"));
         let is_enough =
             |set: &Arc<LiveSet>| at_least.is_none_or(|min_version| set.version >= min_version);
         let known = self.sets().await?.get(name).cloned();
@@ -394,10 +377,6 @@ impl LiveFlags {
         self.0.sets.subscribe()
     }
 
-    pub(crate) fn mutant(&self) -> Option<Mutant> {
-        self.state().mutant
-    }
-
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.state.lock().expect("no panic under this lock")
     }
@@ -421,14 +400,14 @@ impl LiveFlags {
             return Err(unresponsive());
         }
         let now = host.now();
-        let consistency = if planted!(self.mutant(), AskedItself) {
+        let consistency = if planted!("asked-itself") {
             Consistency::Stale
         } else {
             Consistency::Linearizable
         };
         let refresh = host.timeout(FRESH, self.load_changes(consistency));
         let mut result = refresh.await.unwrap_or_else(|_| Err(unresponsive()));
-        if confirmed.is_some() && planted!(self.mutant(), SilenceForgiven) {
+        if confirmed.is_some() && planted!("silence-forgiven") {
             result = Ok(());
         }
         let mut state = self.state();
@@ -481,9 +460,7 @@ impl LiveFlags {
                     FlagSet::default()
                 }
             };
-            let before = all
-                .get(&name)
-                .filter(|_| planted!(self.mutant(), RulesKept));
+            let before = all.get(&name).filter(|_| planted!("rules-kept"));
             let live = LiveSet {
                 version: set.version,
                 flags: before.map_or_else(|| Arc::new(flags), |before| before.flags.clone()),
@@ -494,7 +471,7 @@ impl LiveFlags {
                 projects: OnceLock::new(),
                 written: Default::default(),
                 rng: self.0.backend.host.unix_time().as_nanos().into(),
-                is_salted: planted!(self.mutant(), SaltedByVersion),
+                is_salted: planted!("salted-by-version"),
             };
             all.insert(name, Arc::new(live));
         }

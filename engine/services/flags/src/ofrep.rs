@@ -1,8 +1,7 @@
 //! The OpenFeature Remote Evaluation Protocol (OFREP), for its official clients.
 
 use crate::{
-    DEFAULT_SET, LiveSet, Mutant, events::listen, live::live, scopes::EVALUATES,
-    subscribers::EventFormat,
+    DEFAULT_SET, LiveSet, events::listen, live::live, scopes::EVALUATES, subscribers::EventFormat,
 };
 use data_encoding::BASE64URL_NOPAD;
 use holdfast_api::{
@@ -24,20 +23,6 @@ use sha2::{Digest, Sha256};
 
 /// The header that selects the flag set, as sent by flagd's clients.
 const SELECTOR: &str = "flagd-selector";
-
-/// A planted bug in a response.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ResponseMutant {
-    /// A bulk evaluation has no metadata of its own, and so names no version.
-    VersionOmitted,
-    /// A node that cannot confirm its flags evaluates each to `false`.
-    UnconfirmedFlagHasValue,
-    /// A node that cannot confirm its flags sends GrowthBook an empty file.
-    UnconfirmedFileEmpty,
-    /// A node that cannot confirm its flags sends an empty message on flagd's streams.
-    UnconfirmedStreamEmpty,
-}
 
 /// Evaluates a flag.
 pub(crate) const EVALUATE_FLAG: Path = Path {
@@ -89,7 +74,7 @@ pub(crate) const fn operation(id: &'static str, method: Method, run: Run) -> Ope
         types: None,
         request: if is_get { None } else { Some(body) },
         reply: Reply::text("application/json", "The response defined by the protocol."),
-        refusals: &[READ, &[P::NotFound]],
+        errors: &[READ, &[P::NotFound]],
         method,
         run,
     }
@@ -237,7 +222,7 @@ async fn evaluate_flag(mut call: Call<'_>) -> Result<Response<ReplyBody>, Proble
                 json!({"key": key, "errorCode": "FLAG_NOT_FOUND", "errorDetails": problem.detail});
             return Ok(response(StatusCode::NOT_FOUND, fault.to_string()));
         }
-        Err(_) if live(call.parts).has_bug(ResponseMutant::UnconfirmedFlagHasValue) => {
+        Err(_) if planted!("unconfirmed-flag-has-value") => {
             let metadata = json!({"flagSetVersion": live(call.parts).version(name)});
             let result = json!({"key": key, "value": false, "metadata": metadata});
             return Ok(response(StatusCode::OK, result.to_string()));
@@ -282,7 +267,7 @@ async fn all(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         set.version
     );
     let stream = json!({"type": "sse", "endpoint": {"requestUri": events}});
-    let metadata = if live(call.parts).has_bug(ResponseMutant::VersionOmitted) {
+    let metadata = if planted!("flag-version-omitted") {
         json!({})
     } else {
         json!({"flagSetVersion": set.version})
@@ -330,7 +315,7 @@ async fn events(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let _ = live(call.parts).sets().await;
     let known = live(call.parts).version(&name);
     let seen = last_event_id(&call.head.headers)?.or(shown);
-    let seen = seen.filter(|_| !planted!(live(call.parts).mutant(), ResumedFromNow));
+    let seen = seen.filter(|_| !planted!("resumed-from-now"));
     let known = seen.unwrap_or(known);
     let format = EventFormat::Events(None, |id| {
         json!({"type": "refetchEvaluation", "etag": id}).to_string()

@@ -10,7 +10,6 @@ const REQUEST_TIMEOUTS: u64 = 4;
 
 impl<S: StateMachine> Replica<S> {
     /// Makes replicas that have no leader exchange their committed entries.
-    #[doc(hidden)]
     pub fn enable_catch_up(&mut self) {
         self.raft.enable_catch_up();
     }

@@ -2,7 +2,7 @@
 
 use super::{Output, Replica};
 use crate::{
-    GroupCommand, Mutant, Rejection, RequestId, State, StateMachine, Target, membership::Step,
+    GroupCommand, Rejection, RequestId, State, StateMachine, Target, membership::Step,
     state::control::Control,
 };
 use bytes::Bytes;
@@ -45,7 +45,7 @@ impl<S: StateMachine> Replica<S> {
         self.controls.pop_front_if(|(index, ..)| *index < before)
     }
 
-    /// Records that `peer` has connected and supports membership changes.
+    /// Records that `peer` has accepted a connection.
     pub fn handle_met(&mut self, peer: NodeId) {
         self.capable_peers.insert(peer);
     }
@@ -63,7 +63,7 @@ impl<S: StateMachine> Replica<S> {
         self.propose_change(now, wall, command)
     }
 
-    /// Proposes [`GroupCommand::AllAble`] once all members are known to support membership changes.
+    /// Proposes [`GroupCommand::AllAble`] once every member has accepted a connection.
     fn propose_all_able(&mut self, now: Nanos) {
         let own = self.raft.id();
         let term = self.raft.term();
@@ -72,10 +72,9 @@ impl<S: StateMachine> Replica<S> {
             return;
         }
         let is_capable = |id: &NodeId| *id == own || self.capable_peers.contains(id);
-        let is_guessed = planted!(self.settings.mutant, AbleUnasked);
         let all_met =
             self.state.group().members().iter().all(is_capable) && !self.capable_peers.is_empty();
-        if all_met || is_guessed {
+        if all_met {
             self.all_able_term = term;
             // A timestamp of zero keeps the previous command's time, so no clock is needed.
             let _ = self.propose_change(now, 0, &GroupCommand::AllAble);
@@ -97,7 +96,7 @@ impl<S: StateMachine> Replica<S> {
         }
         self.directory_ids_term = term;
         self.directory_ids_until = self.raft.last_index();
-        if planted!(self.settings.mutant, FoldersFromHearsay) {
+        if planted!("folders-from-hearsay") {
             return;
         }
         self.directory_ids.retain(|node, _| *node == own);
@@ -127,8 +126,7 @@ impl<S: StateMachine> Replica<S> {
     /// Requests the missing directory ids of caught-up learners, at most once per election timeout. A peer sends its id
     /// only when it connects, and the leader may have dropped it since, after an election, a removal or an admission.
     fn request_learner_directory_ids(&mut self, now: Nanos) {
-        let is_planted = planted!(self.settings.mutant, FolderNotAsked);
-        if now < self.next_directory_id_request || is_planted {
+        if now < self.next_directory_id_request || planted!("folder-not-asked") {
             return;
         }
 
@@ -189,7 +187,7 @@ impl<S: StateMachine> Replica<S> {
                 0,
                 &GroupCommand::Know {
                     node,
-                    folder: directory,
+                    directory_id: directory,
                 },
             );
             self.directory_ids_until = self.raft.last_index();
@@ -205,7 +203,7 @@ impl<S: StateMachine> Replica<S> {
             self.propose_directory_id(now, node, 0);
         }
         // An unapplied entry may contain the old directory id, which would lock out the new directory.
-        let trusts_unverified_ids = planted!(self.settings.mutant, FoldersFromHearsay);
+        let trusts_unverified_ids = planted!("folders-from-hearsay");
         is_vacant && (self.state.applied() >= self.directory_ids_until || trusts_unverified_ids)
     }
 
@@ -218,7 +216,7 @@ impl<S: StateMachine> Replica<S> {
         if !is_done {
             self.marked = self.raft.term();
             let data_id = self.origin.max(1);
-            let _ = self.propose_change(now, 0, &GroupCommand::Mark { birth: data_id });
+            let _ = self.propose_change(now, 0, &GroupCommand::Mark { data_id });
         }
     }
 
@@ -244,7 +242,7 @@ impl<S: StateMachine> Replica<S> {
         let own = self.raft.id();
         if !self.state.members().is_able() {
             self.propose_all_able(now);
-            // A single member's log stays readable by version 1 until it has additional groups.
+            // A single member needs a data id only for its additional groups.
             if group.is_alone(own) && !self.state.members().groups().is_empty() {
                 self.mark_data(now);
             }
@@ -311,7 +309,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// Handles an event from the Raft core and forwards it to the host.
     pub(super) fn handle_raft_event(&mut self, event: Event) {
-        if event == Event::SnapshotWanted {
+        if event == Event::SnapshotRequested {
             self.want_snapshot();
         }
         self.outputs

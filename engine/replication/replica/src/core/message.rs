@@ -49,13 +49,13 @@ impl Message {
         }
     }
 
-    /// Returns whether only versions that support membership changes understand this message.
+    /// Returns whether this message is about membership.
     pub fn is_about_group(&self) -> bool {
         use holdfast_raft::Body;
         match self {
             Message::Raft(message) => matches!(
                 message.body,
-                Body::Ask { .. } | Body::Answer { .. } | Body::Admit { .. }
+                Body::Ask { .. } | Body::AskResponse { .. } | Body::Admit { .. }
             ),
             Message::SnapshotChunk { .. } | Message::SnapshotReceived { .. } => false,
         }

@@ -16,12 +16,11 @@ pub use output::{DiskApplied, Event, Output};
 pub use settings::{Consistency, Rejection, Settings};
 
 use crate::{
-    Applied, DiskCommand, Envelope, Mutant, Outcome, Recovered, RequestId, SnapshotFile, State,
+    Applied, DiskCommand, Envelope, Outcome, Recovered, RequestId, SnapshotFile, State,
     StateMachine, StoreCommand, StoreDone, Target,
     state::{control::Control, envelope::ENVELOPE_BYTES},
 };
 use bytes::Bytes;
-use holdfast_planted::planted;
 use holdfast_raft::{
     Body, ConfigError, Entry, Index, Nanos, NodeId, Proposal, ProposeError, Raft, Role, Term,
 };
@@ -190,7 +189,6 @@ impl<S: StateMachine> Replica<S> {
         let group = replica.raft.configuration().clone();
         // Without a snapshot, only Raft knows the initial members.
         replica.state.set_group(group.clone());
-        replica.state.plant(replica.settings.mutant);
         replica.update_sendable();
         if group.is_alone(replica.raft.id()) {
             // The only voter can campaign immediately, unless it must query other replicas first.
@@ -388,7 +386,6 @@ impl<S: StateMachine> Replica<S> {
 
     /// Reports that part of a large message was delivered to `peer`. Only a leader counts that as contact: a follower's
     /// upload does not show that the peer still leads it. The peer may have been deposed, or have removed this node.
-    #[doc(hidden)]
     pub fn handle_delivered(&mut self, now: Nanos, peer: NodeId) {
         if self.raft.role() == Role::Leader {
             self.handle_partial(now, peer);
@@ -663,8 +660,8 @@ impl<S: StateMachine> Replica<S> {
                     // The index is committed, but may not be applied here yet. Serving the read now could miss a write.
                     self.ready_reads.insert((index, context));
                 }
-                holdfast_raft::Output::ProposalRefused { number } => self.reject_forwarded(number),
-                holdfast_raft::Output::ReadRefused { context } => {
+                holdfast_raft::Output::ProposalRejected { number } => self.reject_forwarded(number),
+                holdfast_raft::Output::ReadRejected { context } => {
                     self.reject(context, Rejection::Overloaded);
                 }
                 holdfast_raft::Output::Event(event) => self.handle_raft_event(event),
@@ -713,17 +710,7 @@ impl<S: StateMachine> Replica<S> {
             if entry.term > self.state.applied_term() {
                 self.reject_older_than(entry.term);
             }
-            let is_unknown = planted!(self.settings.mutant, VersionOne)
-                && Envelope::decode(&entry.payload).is_some_and(|e| e.target == Target::Group);
-            let applied = if is_unknown {
-                self.state.apply(&Entry {
-                    payload: Bytes::new(),
-                    ..entry.clone()
-                })
-            } else {
-                self.state.apply(entry)
-            };
-            match applied {
+            match self.state.apply(entry) {
                 Applied::Nothing => {}
                 Applied::Here(request, outcome) => {
                     self.handle_applied_command(entry.index, request, outcome)
@@ -753,7 +740,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     fn handle_applied_command(&mut self, index: Index, request: RequestId, outcome: Outcome) {
-        if matches!(outcome, Outcome::Duplicate(_) | Outcome::NotKept) {
+        if matches!(outcome, Outcome::Duplicate(_) | Outcome::NotRetained) {
             let event = Event::DuplicateSuppressed { index };
             self.outputs.push_back(Output::Event(event));
         }

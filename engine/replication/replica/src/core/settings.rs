@@ -1,6 +1,5 @@
 //! The core's timeouts and limits, the consistency of reads, and the reasons for rejecting a request.
 
-use crate::Mutant;
 use holdfast_raft::{Config, Nanos};
 
 /// The settings of a replica.
@@ -30,8 +29,6 @@ pub struct Settings {
     /// Maximum snapshot bytes in flight to one follower, rounded up to a whole chunk. At least one chunk is always
     /// allowed.
     pub snapshot_window: u64,
-    /// The planted bug to enable.
-    pub mutant: Option<Mutant>,
 }
 
 /// The consistency level of a read.

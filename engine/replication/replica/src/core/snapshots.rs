@@ -1,7 +1,7 @@
 //! Taking, sending, receiving and installing snapshots.
 
 use super::{Event, Output, Replica, transfer::ChunkRead};
-use crate::{Message, Mutant, SnapshotFile, State, StateFiles, StateMachine, StoreCommand};
+use crate::{Message, SnapshotFile, State, StateFiles, StateMachine, StoreCommand};
 use bytes::Bytes;
 use holdfast_planted::planted;
 use holdfast_raft::{Body, Configuration, Index, Nanos, NodeId, Role, Term};
@@ -43,14 +43,12 @@ impl<S: StateMachine> Replica<S> {
         self.bytes_since_snapshot = 0;
         self.state.seal();
         let mut state = Box::new(self.state.clone());
-        let planted =
-            planted!(self.settings.mutant, AppliedIndexBehindState) && self.applied_before.0 > last;
-        if planted {
+        if planted!("applied-index-behind-state") && self.applied_before.0 > last {
             let (applied, term) = self.applied_before;
             *state = state.with_applied_index_behind(applied, term);
         }
         let mut meta = state.meta();
-        if planted!(self.settings.mutant, FoundersInSnapshot) {
+        if planted!("founders-in-snapshot") {
             meta.membership = Arc::new(self.settings.raft.membership.clone());
         }
         self.outputs
@@ -316,7 +314,6 @@ impl<S: StateMachine> Replica<S> {
             return;
         }
         self.state.install(state);
-        self.state.plant(self.settings.mutant);
         let meta = &file.meta;
         let group = Configuration::join(&meta.membership, meta.joint.as_deref());
         self.state.set_group(Arc::new(group));

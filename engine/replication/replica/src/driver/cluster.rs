@@ -6,7 +6,7 @@ use crate::{
     transport::{Introduction, PeerEvent},
 };
 use holdfast_host::{Host, Moment};
-use holdfast_planted::{minority::Mutant, planted};
+use holdfast_planted::planted;
 use holdfast_raft::{Configuration, NodeId, Role};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
@@ -106,7 +106,7 @@ impl<S: StateMachine> Driver<S> {
     /// Connects with the members that were added after this replica's last entry. Only the log changes the membership.
     pub(super) fn learn_members(&mut self, introduction: Introduction) {
         let is_outdated = introduction.since <= self.replica.state().members().changed();
-        if is_outdated || planted!(self.port.link().node.planted(), NewLeaderUnknown) {
+        if is_outdated || planted!("new-leader-unknown") {
             return;
         }
         for (peer, address) in introduction.addresses {

@@ -58,10 +58,10 @@ pub struct Extras<S> {
     pub recovery: RecoveryId,
     /// The [data id](crate::Members::data_id) saved by a previous run, or zero if none was saved. The log also
     /// contains it, but it may not be applied until after the replica has connected to its peers.
-    pub birth: u64,
+    pub data_id: u64,
     /// The random id of the node's data directory, or zero if it has none. Once the cluster has recorded it, any other
     /// directory with the same node id is rejected.
-    pub folder: u64,
+    pub directory_id: u64,
     /// Whether members with the same data that have been running for a while were contacted before this start. If so,
     /// the replica continues even if a peer has a newer recovery id.
     pub is_settled: bool,
@@ -70,7 +70,7 @@ pub struct Extras<S> {
     pub has_begun: bool,
     /// Checks whether a group belongs to this node's cluster. If set, a replica without data that finds such a group
     /// [restarts](crate::ReplicaHandle::starts_again) so that the node can join it.
-    pub kin: Option<SameClusterCheck>,
+    pub same_cluster_check: Option<SameClusterCheck>,
 }
 
 impl<S> Default for Extras<S> {
@@ -79,11 +79,11 @@ impl<S> Default for Extras<S> {
             disk_machine: None,
             observer: None,
             recovery: RecoveryId::default(),
-            birth: 0,
-            folder: 0,
+            data_id: 0,
+            directory_id: 0,
             is_settled: false,
             has_begun: false,
-            kin: None,
+            same_cluster_check: None,
         }
     }
 }

@@ -6,7 +6,6 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_host::{Execution, Host, contained, resume_panic};
-use holdfast_planted::minority::Mutant;
 use holdfast_raft::Index;
 use std::sync::{Arc, atomic::Ordering};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -97,37 +96,22 @@ impl DiskHandle {
     /// Returns an id that changes when a restore or a recovery may have discarded writes. It is `None` until all members
     /// have met, and in a single-member cluster until that has an additional group.
     pub fn history_id(&self) -> Option<u64> {
-        let data_id = self.standing.borrow().birth;
+        let data_id = self.standing.borrow().data_id;
         (data_id != 0).then(|| data_id ^ self.node.recovery.load(Ordering::Relaxed))
     }
 
     /// Returns whether the data has been through a recovery.
-    #[doc(hidden)]
     pub fn is_recovered(&self) -> bool {
         self.node.recovery.load(Ordering::Relaxed) != 0
     }
 
     /// Returns whether this node knows that it is not, or no longer, a member of the cluster.
-    #[doc(hidden)]
     pub fn is_outside(&self) -> bool {
         *self.node.is_outside.borrow()
     }
 
     /// Returns a watch on [`is_outside`](Self::is_outside).
-    #[doc(hidden)]
     pub fn outside(&self) -> watch::Receiver<bool> {
         self.node.is_outside.subscribe()
-    }
-
-    /// Plants a bug in the node.
-    #[doc(hidden)]
-    pub fn plant(&self, mutant: Mutant) {
-        self.node.mutant.get_or_init(|| mutant);
-    }
-
-    /// Returns the bug that is planted in the node.
-    #[doc(hidden)]
-    pub fn planted(&self) -> Option<Mutant> {
-        self.node.planted()
     }
 }

@@ -98,7 +98,7 @@ impl<S: StateMachine> DiskTask<S> {
                 .execute(execution, move |disk| self.work(disk, work))
                 .await;
             self = task;
-            if let Some(reason) = self.machine.damage() {
+            if let Some(reason) = self.machine.repairable_corruption() {
                 self.starts_again.store(true, Ordering::Relaxed);
                 let _ = self
                     .done

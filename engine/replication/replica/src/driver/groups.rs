@@ -98,7 +98,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let own = config.settings.raft.id;
         let mut settings = config.settings;
         settings.raft.membership = Membership {
-            voters: record.founders.clone(),
+            voters: record.initial_members.clone(),
             learners: Vec::new(),
         };
         // The identity is unique per group, so files of another group fail validation.
@@ -109,10 +109,9 @@ impl<S: StateMachine> ReplicaHandle<S> {
             group: identity,
             node: own,
             snapshot_chunk_bytes: config.snapshot_chunk_bytes,
-            mutant: settings.mutant,
         };
         let directory = config.directory.clone();
-        let initial_members = record.founders.clone();
+        let initial_members = record.initial_members.clone();
         let recovery = link.recovery;
         let template = machine.clone();
         let recovered = self.host.blocking(move |disk| {
@@ -131,7 +130,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         // An initial member that has left the cluster may still be needed for this group's quorum.
         let mut peers = self.cluster.borrow().members.clone();
         for (peer, address) in self.configured.iter() {
-            if peers.contains_key(peer) || record.founders.contains(peer) {
+            if peers.contains_key(peer) || record.initial_members.contains(peer) {
                 peers.insert(*peer, address.clone());
             }
         }
@@ -145,7 +144,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             settings,
         };
         let extras = Extras {
-            has_begun: extras.has_begun || !record.founders.contains(&own),
+            has_begun: extras.has_begun || !record.initial_members.contains(&own),
             ..extras
         };
         let extra_group = ExtraGroup {
@@ -190,7 +189,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             if self.disk.standing().borrow().leads {
                 let status = self.status().await.ok()?;
                 let responsive = status.members.iter().filter(|member| {
-                    member.role == MemberRole::Voter && member.answers != Some(false)
+                    member.role == MemberRole::Voter && member.is_responsive != Some(false)
                 });
                 let initial_members: Vec<NodeId> = responsive.map(|member| member.id).collect();
                 let name = config.name.clone();
@@ -198,7 +197,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 let _ = self
                     .change_group(GroupCommand::Found {
                         name,
-                        founders: initial_members,
+                        initial_members,
                     })
                     .await;
             }
@@ -251,7 +250,13 @@ pub fn reach_of_groups<S: StateMachine>(
                 ..options.clone()
             };
             let reach = if existing.contains(name) {
-                reach(disk, &directory.join(name), options, (), &record.founders)
+                reach(
+                    disk,
+                    &directory.join(name),
+                    options,
+                    (),
+                    &record.initial_members,
+                )
             } else {
                 Err(StoreError::Inconsistent(
                     "this node has no data for this group".to_owned(),

@@ -99,7 +99,6 @@ impl<S: StateMachine> ReplicaHandle<S> {
     }
 
     /// Makes every member delay its clients' commands, in all groups, for at most `duration`. Zero ends the delay.
-    /// Members that run a data version before 18 ignore it.
     pub async fn pause_proposals(&self, duration: Duration) -> Result<(), RequestError> {
         let millis = duration.as_millis().try_into().unwrap_or(u32::MAX);
         self.control(Control::Pause { millis }).await

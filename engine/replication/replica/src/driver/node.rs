@@ -17,7 +17,6 @@ const CLOCK_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 impl<S> ReplicaHandle<S> {
     /// Replaces the connections of all groups without losing a message, so that they use the node's current keys.
-    #[doc(hidden)]
     pub fn reconnect(&self) {
         self.port.reconnect();
     }
@@ -48,7 +47,6 @@ impl<S> ReplicaHandle<S> {
     }
 
     /// Returns the number of members that could tell this node's data directory from a copy that predates this run.
-    #[doc(hidden)]
     pub fn peers_with_epoch(&self) -> usize {
         self.port.link().node.epochs.announced().len()
     }
@@ -81,7 +79,6 @@ impl<S> ReplicaHandle<S> {
     }
 
     /// Keeps `clock` supplied with the other members' times until this replica of the first group stops.
-    #[doc(hidden)]
     pub fn set_clock(&self, clock: Arc<ClusterClock>) {
         let link = self.port.link().clone();
         let is_first = link.node.clock.set(clock.clone()).is_ok();
@@ -113,7 +110,6 @@ impl<S> ReplicaHandle<S> {
 
     /// Returns the lowest data version that the members reported before the cluster had a data id, or 0 if one did not. A
     /// bootstrap needs a response from every member, so this holds even for one that stops right afterwards.
-    #[doc(hidden)]
     pub fn bootstrap_version(&self) -> u32 {
         let link = self.port.link();
         let cluster = self.cluster.borrow();
@@ -124,7 +120,6 @@ impl<S> ReplicaHandle<S> {
     }
 
     /// Returns the clock of [`set_clock`](Self::set_clock).
-    #[doc(hidden)]
     pub fn clock(&self) -> Option<&ClusterClock> {
         self.port.link().node.clock.get().map(|clock| &**clock)
     }

@@ -9,7 +9,7 @@ use super::{
 use crate::{
     Event, FIRST_MACHINE, Message, Output, RequestError, RequestId, StateMachine, StoreCommand,
 };
-use holdfast_planted::{minority::Mutant, planted};
+use holdfast_planted::planted;
 use holdfast_raft::{Body, Index, NodeId};
 
 impl<S: StateMachine> Driver<S> {
@@ -143,8 +143,7 @@ impl<S: StateMachine> Driver<S> {
 
     fn send(&mut self, to: NodeId, message: Message) {
         let is_catch_up = matches!(&message, Message::Raft(message) if message.term == 0 && matches!(message.body, Body::Heartbeat { .. }));
-        let is_withheld =
-            is_catch_up && planted!(self.port.link().node.planted(), CommittedEntriesNotShared);
+        let is_withheld = is_catch_up && planted!("committed-entries-not-shared");
         if is_withheld || self.acks.is_redundant(&message) {
             return;
         }

@@ -2,7 +2,7 @@
 
 use super::disk_task;
 use crate::{
-    DiskMachine, Mark, Mutant, Recovered, StateMachine, Store, StoreError, StoreOptions, snapshot,
+    DiskMachine, Mark, Recovered, StateMachine, Store, StoreError, StoreOptions, snapshot,
     storage::exclusion,
 };
 use holdfast_host::{Disk, UnixTime};
@@ -19,9 +19,9 @@ pub(super) fn open<S: StateMachine>(
 ) -> Result<(Store<S>, Recovered<S>), StoreError> {
     disk.create_dir(directory)?;
     if let Some(reason) = exclusion::unusable_reason(disk, directory)?
-        && !planted!(options.mutant, RefusalForgotten)
+        && !planted!("refusal-forgotten")
     {
-        return Err(StoreError::Refused(reason));
+        return Err(StoreError::Rejected(reason));
     }
     if let Some((Mark::RolledBack | Mark::Unusable, reason)) = Mark::find(disk, directory)? {
         return Err(StoreError::Inconsistent(reason));
@@ -33,7 +33,7 @@ pub(super) fn open<S: StateMachine>(
     {
         // The first error is the one to report.
         let _ = store.close(disk, 0);
-        let corruption = machine.corruption().or(machine.damage());
+        let corruption = machine.corruption().or(machine.repairable_corruption());
         return Err(corruption.map_or(error, StoreError::Inconsistent));
     }
     Ok((store, recovered))

@@ -138,7 +138,7 @@ impl<S: StateMachine> Driver<S> {
 
     fn report_raft_event(&self, event: RaftEvent) {
         match event {
-            RaftEvent::Newcomer { node } => tracing::info!(
+            RaftEvent::Joining { node } => tracing::info!(
                 group = self.name(),
                 node,
                 "a member has no data; it will be admitted once a majority of the other members has all committed entries"
@@ -159,7 +159,7 @@ impl<S: StateMachine> Driver<S> {
                     "a member is not responding. If its address has changed, update it with `engine cluster add NUMBER HOST:PORT`"
                 );
             }
-            RaftEvent::Answers { node } => {
+            RaftEvent::Responsive { node } => {
                 tracing::info!(group = self.name(), node, "a member is responding again");
             }
             RaftEvent::LostQuorum => {
@@ -218,7 +218,7 @@ impl<S: StateMachine> Driver<S> {
             clock.record_last_command(self.replica.state().last_time());
         }
         let is_outside =
-            self.is_outside() || self.waiting().is_some_and(|waiting| waiting.is_stranger);
+            self.is_outside() || self.waiting().is_some_and(|waiting| waiting.is_unknown);
         if *node.is_outside.borrow() != is_outside {
             node.is_outside.send_replace(is_outside);
         }
@@ -233,10 +233,10 @@ impl<S: StateMachine> Driver<S> {
             leads: raft.role() == Role::Leader
                 && self.replica.state().applied_term() == raft.term(),
             leader: raft.leader(),
-            is_upgraded: self.replica.state().members().is_able()
+            accepts_changes: self.replica.state().members().is_able()
                 || raft.configuration().is_alone(raft.id()),
             is_alone: raft.configuration().is_alone(raft.id()),
-            birth: self.data_id.load(Ordering::Relaxed),
+            data_id: self.data_id.load(Ordering::Relaxed),
         }
     }
 
@@ -249,7 +249,7 @@ impl<S: StateMachine> Driver<S> {
         if !has_begun || *state.members() != Members::default() {
             return Ok(());
         }
-        Err(StoreError::Refused(format!(
+        Err(StoreError::Rejected(format!(
             "node {peer} already belongs to this cluster, but this data directory bootstrapped it again; its data may \
              have been lost. Start with an empty data directory and the current members (--peer)"
         )))
@@ -263,7 +263,7 @@ impl<S: StateMachine> Driver<S> {
         if !self.is_new || !is_sole_voter || self.host.now() >= self.settled_at {
             return Ok(());
         }
-        Err(StoreError::Refused(format!(
+        Err(StoreError::Rejected(format!(
             "node {peer} belongs to a running cluster that includes this node, but this data directory has just \
              bootstrapped a different cluster; the disk may have been lost. Start with an empty data directory and the \
              current members (--peer)"
@@ -281,7 +281,7 @@ impl<S: StateMachine> Driver<S> {
                 "node {peer} was recovered with `engine cluster recover`"
             ));
         }
-        Err(StoreError::Refused(left_behind(&[peer])))
+        Err(StoreError::Rejected(left_behind(&[peer])))
     }
 
     /// Restarts a replica without data because `peer` is running in this cluster with different initial members than
@@ -312,7 +312,7 @@ impl<S: StateMachine> Driver<S> {
     /// Returns why this replica is not yet participating, or `None` if it is.
     fn waiting(&self) -> Option<Waiting> {
         let mut waiting = self.replica.raft().waiting()?;
-        waiting.is_stranger |= self.is_rejected;
+        waiting.is_unknown |= self.is_rejected;
         Some(waiting)
     }
 
@@ -382,7 +382,7 @@ impl<S: StateMachine> Driver<S> {
                 leader,
                 "this node has no data, and the leader's address is unknown: start it with the current members (--peer)"
             );
-        } else if waiting.is_stranger {
+        } else if waiting.is_unknown {
             tracing::warn!(
                 "this node has no data and is not a member of the cluster: add it with `engine cluster add`"
             );
@@ -475,7 +475,7 @@ impl<S: StateMachine> Driver<S> {
                     () => MemberRole::Coming,
                 },
                 matched: progress.map(|p| p.matched()),
-                answers: progress.map(|p| !p.is_silent()),
+                is_responsive: progress.map(|p| !p.is_silent()),
             }
         };
         ids.into_iter().map(member).collect()

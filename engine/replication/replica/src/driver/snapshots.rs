@@ -21,11 +21,10 @@ impl<S: StateMachine> Driver<S> {
         }
         let directory = self.directory.clone();
         let group = self.group;
-        let mutant = self.replica.settings().mutant;
         let Due { meta, state } = due;
         self.spawn_disk_work("replica-snapshot", move |disk| {
             let applied = on_disk.applied;
-            let own = snapshot::write(disk, &directory, group, &meta, &state, applied, mutant)?;
+            let own = snapshot::write(disk, &directory, group, &meta, &state, applied)?;
             let full_snapshot = match on_disk.pinned {
                 Some(pinned) => WholeSnapshot::new(disk, &directory, &own, pinned)?,
                 None => None,
@@ -42,12 +41,11 @@ impl<S: StateMachine> Driver<S> {
         let directory = self.directory.clone();
         let group = self.group;
         let stop = self.files.stop.clone();
-        let mutant = self.replica.settings().mutant;
         let chunk_bytes = self.snapshot_chunk_bytes / 4;
         let (Due { meta, mut state }, OnDisk { applied, pinned }) = (due, on_disk);
         let work = async move {
             let written = host.blocking(move |disk| {
-                let own = snapshot::write(disk, &directory, group, &meta, &state, applied, mutant)?;
+                let own = snapshot::write(disk, &directory, group, &meta, &state, applied)?;
                 state.refresh_files();
                 Ok::<_, StoreError>((own, state))
             });

@@ -5,8 +5,8 @@ use super::{
     disk_task::DiskTask, groups::ExtraGroup, recover, storage_task::Storage,
 };
 use crate::{
-    DiskHandle, Extras, Mutant, Replica, ReplicaConfig, Standing, StartError, StateMachine,
-    StorageStatus, StoreOptions,
+    DiskHandle, Extras, Replica, ReplicaConfig, Standing, StartError, StateMachine, StorageStatus,
+    StoreOptions,
     node::{hints::PeerHints, writes::Writes},
     state::control::Comparison,
     transport::{
@@ -65,13 +65,13 @@ impl<S: StateMachine> ReplicaHandle<S> {
             mut disk_machine,
             observer,
             recovery,
-            birth: data_id,
-            folder: directory_id,
+            data_id,
+            directory_id,
             is_settled,
             has_begun,
-            kin: same_cluster_check,
+            same_cluster_check,
         } = extras;
-        let directory_id = if planted!(config.settings.mutant, FolderNotTold) {
+        let directory_id = if planted!("folder-not-told") {
             0
         } else {
             directory_id
@@ -84,7 +84,6 @@ impl<S: StateMachine> ReplicaHandle<S> {
             group: config.cluster,
             node: config.settings.raft.id,
             snapshot_chunk_bytes: config.snapshot_chunk_bytes,
-            mutant: config.settings.mutant,
         };
         let files = Arc::new((config.directory.clone(), options.clone()));
         let node = extra_group
@@ -195,7 +194,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             group: 0,
             idle: None,
             host: host.clone(),
-            cluster: if planted!(config.settings.mutant, RecoveryNotTold) {
+            cluster: if planted!("recovery-not-told") {
                 config.cluster
             } else {
                 // The logs before and after a recovery have diverged, so their members must see each other as different
@@ -205,7 +204,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             id: config.settings.raft.id,
             initial_members: Arc::new(config.settings.raft.membership.voters.clone()),
             recovery,
-            data_id: if planted!(config.settings.mutant, BirthNotTold) {
+            data_id: if planted!("birth-not-told") {
                 Arc::default()
             } else {
                 data_id.clone()
@@ -263,7 +262,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let configured = Arc::new(config.peers.clone());
         // Without these addresses the replica could not respond to the leader, and so would never apply the entries
         // that contain them.
-        if !planted!(config.settings.mutant, AddressesNotRead) {
+        if !planted!("addresses-not-read") {
             for (peer, address) in replica.state().members().addresses() {
                 outboxes.note(peer, address);
             }
@@ -281,7 +280,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             }
             (None, listener) => {
                 let listener = listener.expect("the first group listens");
-                let port = PeerPort::new(listener.local_addr(), endpoint, config.settings.mutant);
+                let port = PeerPort::new(listener.local_addr(), endpoint);
                 let accepting = port.clone().accept(listener);
                 (port, Some(host.spawn("replica-accept", accepting)))
             }

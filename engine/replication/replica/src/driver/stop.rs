@@ -1,9 +1,7 @@
 //! Leadership transfer, shutdown and fatal errors.
 
 use super::{Driver, disk_task::Work, storage_task::Stored};
-use crate::{
-    Mark, Mutant, StateMachine, StoreError, membership::EMPTY_DIRECTORY, storage::exclusion,
-};
+use crate::{Mark, StateMachine, StoreError, membership::EMPTY_DIRECTORY, storage::exclusion};
 use holdfast_host::{Disk, Moment};
 use holdfast_planted::planted;
 use holdfast_raft::{Index, NodeId, Role};
@@ -121,13 +119,13 @@ impl<S: StateMachine> Driver<S> {
         let directory = self.directory.clone();
         let reason = error.clone();
         let marked = match failure {
-            Failure::Contradicted(_) | Failure::Decision(StoreError::Refused(_)) => {
+            Failure::Contradicted(_) | Failure::Decision(StoreError::Rejected(_)) => {
                 if matches!(failure, Failure::Contradicted(_)) {
                     self.findings.is_contradicted.store(true, Ordering::Relaxed);
                     link.announce_divergence().await;
                 }
                 // Without a durable marker, a restart would let this data vote again.
-                let forgets = planted!(self.replica.settings().mutant, RefusalForgotten);
+                let forgets = planted!("refusal-forgotten");
                 let mark_unusable = move |disk: &mut dyn Disk| {
                     if forgets {
                         Ok(())

@@ -120,7 +120,7 @@ pub trait SharedFiles: Debug + Send + Sync {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KnownParts {
     /// A prefix of this many bytes is needed to determine the parts.
-    Wanted(usize),
+    Needs(usize),
     /// Byte ranges, each with the local file that may contain it.
     Found(Vec<(Range<u64>, PathBuf)>),
 }
@@ -220,7 +220,7 @@ pub trait DiskMachine: Any + Send {
 
     /// Returns the reason if the state machine has found corruption that a restart can repair. The replica then stops
     /// and [restarts](crate::ReplicaHandle::starts_again).
-    fn damage(&self) -> Option<String> {
+    fn repairable_corruption(&self) -> Option<String> {
         None
     }
 
@@ -232,7 +232,6 @@ pub trait DiskMachine: Any + Send {
 
     /// Returns the reason if a call has left the state machine unusable, as a failed sync does. The replica then stops,
     /// as if a command had failed.
-    #[doc(hidden)]
     fn failure(&self) -> Option<DiskMachineError> {
         None
     }

@@ -42,7 +42,7 @@ pub trait StateFiles {
 
     /// Returns a chunk of about `bytes` of the output of [`write_snapshot`](crate::StateMachine::write_snapshot), and
     /// the cursor of the next chunk. The first chunk has cursor 0.
-    fn piece(&self, cursor: u64, bytes: usize) -> (Vec<u8>, Option<u64>);
+    fn chunk(&self, cursor: u64, bytes: usize) -> (Vec<u8>, Option<u64>);
 
     /// Reads all files, and fails if any is corrupt.
     fn verify(&self) -> io::Result<()>;

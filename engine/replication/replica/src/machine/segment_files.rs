@@ -25,23 +25,23 @@ pub struct SegmentFiles {
     /// The identity of the store.
     pub identity: u64,
     /// Whether corrupt files are recorded, so that the next start fetches them from other members.
-    pub mends: bool,
+    pub repairs: bool,
     /// The first corruption that was recorded.
-    pub damage: Arc<OnceLock<String>>,
+    pub repairable_corruption: Arc<OnceLock<String>>,
 }
 
 impl SegmentFiles {
     /// Converts an error to a state machine error, and records a corrupt file if the next start can repair it.
     pub fn fail(&self, disk: &mut dyn Disk, error: &SegmentsError) -> DiskMachineError {
         let message = format!("{}: {error}", self.owner);
-        if let SegmentsError::Damaged { file, .. } = error
-            && self.mends
+        if let SegmentsError::Corrupt { file, .. } = error
+            && self.repairs
             && mark_corrupt(disk, &self.directory, file).unwrap_or(false)
         {
             let reason = format!(
                 "{message}. The file will be fetched from another member at the next start"
             );
-            let _ = self.damage.set(reason);
+            let _ = self.repairable_corruption.set(reason);
         }
         DiskMachineError(message)
     }
@@ -120,9 +120,9 @@ fn read_manifest(
     file: FileId,
     identity: u64,
 ) -> Result<(Manifest, u64), SegmentsError> {
-    let corrupt = |reason| SegmentsError::Damaged {
+    let corrupt = |reason| SegmentsError::Corrupt {
         file: "received from another replica".into(),
-        why: reason,
+        reason,
     };
     let mut length = [0; 8];
     read_exact_at(disk, file, 0, &mut length)?;
@@ -145,11 +145,11 @@ impl SharedFiles for SegmentFiles {
     /// Parses a prefix of the file that `DiskMachine::hold` returns.
     fn parts_of(&self, begin: &[u8]) -> KnownParts {
         let Some((length, rest)) = begin.split_first_chunk::<8>() else {
-            return KnownParts::Wanted(8);
+            return KnownParts::Needs(8);
         };
         let length = u64::from_le_bytes(*length).min(MAX_MANIFEST_BYTES);
         let Some(manifest) = rest.get(..length as usize) else {
-            return KnownParts::Wanted(8 + length as usize);
+            return KnownParts::Needs(8 + length as usize);
         };
         let mut at = 8 + length;
         // A corrupt manifest is detected later, when the complete file is used.

@@ -110,8 +110,8 @@ impl<M: SegmentMachine> DiskMachine for M {
         self.cached_bytes() as u64
     }
 
-    fn damage(&self) -> Option<String> {
-        self.files().damage.get().cloned()
+    fn repairable_corruption(&self) -> Option<String> {
+        self.files().repairable_corruption.get().cloned()
     }
 
     fn scrub(
@@ -134,7 +134,7 @@ impl<M: SegmentMachine> DiskMachine for M {
         _: UnixTime,
     ) -> Result<(), DiskMachineError> {
         // A new version must not refer to a corrupt file.
-        let saved = match DiskMachine::damage(&*self) {
+        let saved = match DiskMachine::repairable_corruption(&*self) {
             Some(_) => Ok(()),
             None => self.save(disk),
         };

@@ -43,7 +43,7 @@ pub enum GroupCommand {
     /// Sets the data id, unless one is already set.
     Mark {
         /// A random nonzero id.
-        birth: u64,
+        data_id: u64,
     },
     /// Records a member's data directory id. Zero means that the member starts with an empty directory, whose id is
     /// recorded later.
@@ -51,14 +51,14 @@ pub enum GroupCommand {
         /// The member's node id.
         node: NodeId,
         /// The data directory id.
-        folder: u64,
+        directory_id: u64,
     },
     /// Creates an additional group, unless one with this name exists.
     Found {
         /// The group's name.
         name: String,
         /// The initial members: the voters of the first group that are currently responsive.
-        founders: Vec<NodeId>,
+        initial_members: Vec<NodeId>,
     },
     /// Sets an additional group's members to those of the cluster.
     Follow {
@@ -75,7 +75,7 @@ pub struct GroupRecord {
     /// The group's number: the index of the entry in the first group's log that created it.
     pub number: u64,
     /// The initial members, in ascending order.
-    pub founders: Vec<NodeId>,
+    pub initial_members: Vec<NodeId>,
 }
 
 /// The reason that a membership change was rejected.
@@ -258,7 +258,7 @@ impl Members {
                 self.is_able = true;
                 return Ok(());
             }
-            GroupCommand::Mark { birth: data_id } => {
+            GroupCommand::Mark { data_id } => {
                 if self.data_id == 0 {
                     self.data_id = data_id;
                 }
@@ -266,7 +266,7 @@ impl Members {
             }
             GroupCommand::Know {
                 node,
-                folder: directory,
+                directory_id: directory,
             } => {
                 match directory {
                     0 => self.directories.remove(&node),
@@ -276,7 +276,7 @@ impl Members {
             }
             GroupCommand::Found {
                 name,
-                founders: initial_members,
+                initial_members,
             } => {
                 return self.found(name, initial_members, group, index);
             }
@@ -341,7 +341,7 @@ impl Members {
         }
         let record = GroupRecord {
             number: index,
-            founders: initial_members,
+            initial_members,
         };
         self.groups.insert(name, record);
         Ok(())
@@ -567,12 +567,12 @@ mod tests {
         let mut members = able();
         let group = three();
         for data_id in [7, 8] {
-            let marked = members.apply(GroupCommand::Mark { birth: data_id }, &group, 1);
+            let marked = members.apply(GroupCommand::Mark { data_id }, &group, 1);
             assert_eq!((marked, members.data_id()), (Ok(()), 7));
         }
         let found = |initial_members| GroupCommand::Found {
             name: "ledger".to_owned(),
-            founders: initial_members,
+            initial_members,
         };
         for (initial_members, expected) in [
             (vec![1, 4], Err(MembershipError::Invalid)),
@@ -584,11 +584,14 @@ mod tests {
         }
         let record = GroupRecord {
             number: 9,
-            founders: vec![1, 3],
+            initial_members: vec![1, 3],
         };
         assert_eq!(members.groups()["ledger"], record);
         members.change_at(9);
-        let known = GroupCommand::Know { node: 2, folder: 5 };
+        let known = GroupCommand::Know {
+            node: 2,
+            directory_id: 5,
+        };
         assert_eq!(members.apply(known, &group, 9), Ok(()));
         assert_eq!(members.directory_ids()[&2], 5);
         members.reset_to_sole_member();

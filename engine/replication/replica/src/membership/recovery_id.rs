@@ -38,7 +38,6 @@ pub(crate) const EMPTY_DIRECTORY: &str = "empty one";
 
 /// Returns whether a failure's message already advises replacing the data directory. A stopped replica reports and stores
 /// its failure only as text.
-#[doc(hidden)]
 pub fn advises_empty_directory(message: &str) -> bool {
     message.contains(EMPTY_DIRECTORY)
 }

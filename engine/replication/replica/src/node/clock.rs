@@ -14,14 +14,12 @@ use std::{
 };
 
 /// The largest difference between a member's clock and the median of all that is tolerated.
-#[doc(hidden)]
 pub const MAX_CLOCK_OFFSET: Duration = Duration::from_secs(10);
 
 /// The node's own wall clock if that is close to the median of the members' clocks, and otherwise that median.
 ///
 /// A peer's clock is extrapolated from its last reading with the local monotonic clock. A step of the local wall clock is
 /// therefore detected at once, and a peer that is down keeps its say.
-#[doc(hidden)]
 pub struct ClusterClock {
     local: Arc<dyn Clock>,
     /// Each peer's wall clock minus the local monotonic clock, in wrapping nanoseconds.

@@ -11,10 +11,9 @@ pub use epochs::EPOCHS_FILE;
 
 use epochs::Epochs;
 use holdfast_host::{Host, Moment};
-use holdfast_planted::minority::Mutant;
 use holdfast_raft::NodeId;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc, OnceLock,
         atomic::{AtomicU32, AtomicU64},
@@ -42,18 +41,15 @@ pub(crate) struct NodeState {
     pub clock: OnceLock<Arc<ClusterClock>>,
     /// See [`ReplicaHandle::bootstrap_version`](crate::ReplicaHandle::bootstrap_version).
     pub bootstrap_versions: watch::Sender<BTreeMap<NodeId, u32>>,
+    /// The peers that are known to be older than [`OLDEST_PEER_VERSION`](crate::OLDEST_PEER_VERSION).
+    pub outdated_peers: watch::Sender<BTreeSet<NodeId>>,
     /// See [`DiskHandle::outside`](crate::DiskHandle::outside).
     pub is_outside: watch::Sender<bool>,
     /// See [`ReplicaHandle::reconnect`](crate::ReplicaHandle::reconnect).
     pub reconnect: watch::Sender<()>,
-    pub mutant: OnceLock<Mutant>,
 }
 
 impl NodeState {
-    pub fn planted(&self) -> Option<Mutant> {
-        self.mutant.get().copied()
-    }
-
     /// Waits while proposals are paused.
     pub async fn unpaused(&self, host: &Host) {
         let Some(until) = *self.paused_until.borrow() else {

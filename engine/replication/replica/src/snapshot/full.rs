@@ -86,7 +86,7 @@ impl WholeSnapshot {
                 return Ok(None);
             };
             let mut prelude = Vec::new();
-            state.write_prelude(&mut prelude, None)?;
+            state.write_prelude(&mut prelude)?;
             let head = Head {
                 identity,
                 meta,

@@ -6,7 +6,7 @@ use super::{
     local_parts::OwnParts,
     publish, publish_machine_file, read, read_state, write,
 };
-use crate::{CorruptSnapshot, Mutant, SharedFiles, StateMachine, StoreError, state::State};
+use crate::{CorruptSnapshot, SharedFiles, StateMachine, StoreError, state::State};
 use bytes::Bytes;
 use holdfast_host::{Disk, FileId, OpenMode, write_all_at};
 use holdfast_raft::Index;
@@ -303,7 +303,6 @@ impl Incoming {
         disk: &mut dyn Disk,
         identity: u64,
         template: &S,
-        mutant: Option<Mutant>,
     ) -> Result<(SnapshotFile, State<S>), StoreError> {
         assert!(self.is_complete());
         // `append` does not sync the last bytes, and a file must be durable before it gets its final name.
@@ -327,7 +326,7 @@ impl Incoming {
         };
         match result {
             Ok((on_disk, state)) => {
-                let file = self.publish(disk, identity, on_disk, &state, mutant)?;
+                let file = self.publish(disk, identity, on_disk, &state)?;
                 Ok((file, state))
             }
             Err(error) => {
@@ -383,7 +382,6 @@ impl Incoming {
         identity: u64,
         on_disk: OnDisk,
         state: &State<S>,
-        mutant: Option<Mutant>,
     ) -> Result<SnapshotFile, StoreError> {
         let directory = &self.directory;
         let meta = &self.file.meta;
@@ -397,15 +395,7 @@ impl Incoming {
         }
         // The received file does not have the layout of a local snapshot, which only references the state machines'
         // files. Write one before removing it.
-        let file = write(
-            disk,
-            directory,
-            identity,
-            meta,
-            state,
-            on_disk.applied,
-            mutant,
-        )?;
+        let file = write(disk, directory, identity, meta, state, on_disk.applied)?;
         disk.remove(&self.path)?;
         Ok(file)
     }

@@ -41,8 +41,8 @@ impl OwnParts {
             let mut begin = vec![0; self.needed];
             read_exact_at(disk, come, 0, &mut begin)?;
             match self.files.parts_of(&begin) {
-                KnownParts::Wanted(more) if more > self.needed => self.needed = more,
-                KnownParts::Wanted(_) => self.parts = Some(Vec::new()),
+                KnownParts::Needs(more) if more > self.needed => self.needed = more,
+                KnownParts::Needs(_) => self.parts = Some(Vec::new()),
                 KnownParts::Found(parts) => self.parts = Some(parts),
             }
         }

@@ -31,7 +31,7 @@ mod machine_file;
 mod serialized;
 
 use crate::{
-    CorruptSnapshot, Mutant, ReadError, SnapshotSource, StateMachine, StoreError,
+    CorruptSnapshot, ReadError, SnapshotSource, StateMachine, StoreError,
     machine::files::{STATE_DIRECTORY, read_error, state_directory},
     state::State,
 };
@@ -122,7 +122,6 @@ pub fn write<S: StateMachine>(
     meta: &SnapshotMeta,
     state: &State<S>,
     on_disk: Index,
-    mutant: Option<Mutant>,
 ) -> Result<SnapshotFile, StoreError> {
     let write_files = |files: &dyn crate::StateFiles| {
         contained(|| files.write_files(disk, &state_directory(directory)))
@@ -149,7 +148,7 @@ pub fn write<S: StateMachine>(
             buffer: Vec::new(),
         };
         sink.write_all(&head.encode()?)?;
-        state.write_prelude(&mut sink, mutant)?;
+        state.write_prelude(&mut sink)?;
         match &in_files {
             Some(named) => sink.write_all(named)?,
             None => state.machine().write_snapshot(&mut sink)?,

@@ -35,7 +35,7 @@ impl GeneratedPart {
     ) -> io::Result<Option<GeneratedPart>> {
         let chunk = move |cursor| {
             let files = machine.files().expect("the state machine has files");
-            contained(|| files.piece(cursor, chunk_bytes)).map_err(|panic| read_error(files, panic))
+            contained(|| files.chunk(cursor, chunk_bytes)).map_err(|panic| read_error(files, panic))
         };
         let mut starts = Vec::new();
         let mut bytes = 0;

@@ -11,8 +11,8 @@ pub use envelope::{ENVELOPE_BYTES, Envelope, RequestId, Session, Target};
 pub use sessions::{MAX_CACHED_OUTCOME, MAX_SESSION_BYTES, MAX_SESSIONS, Sessions, Verdict};
 
 use crate::{
-    Command, CorruptSnapshot, DiskCommand, GroupRecord, Members, MembershipError, Mutant,
-    ReadError, SnapshotSource, StateFiles, StateMachine, membership::SOLE_MEMBER,
+    Command, CorruptSnapshot, DiskCommand, GroupRecord, Members, MembershipError, ReadError,
+    SnapshotSource, StateFiles, StateMachine, membership::SOLE_MEMBER,
 };
 use bytes::Bytes;
 use holdfast_host::contained;
@@ -39,7 +39,7 @@ pub enum Outcome {
     /// The command was already applied under the same session and sequence number, with this result.
     Duplicate(Bytes),
     /// The command was already applied, but its result was too large to cache.
-    NotKept,
+    NotRetained,
     /// Rejected: the session has advanced to a later sequence number.
     StaleSequence,
     /// Rejected: the session already used this sequence number for a different command.
@@ -71,7 +71,6 @@ pub struct State<S> {
     applied: Index,
     applied_term: Term,
     last_time: u64,
-    mutant: Option<Mutant>,
     panics: Panics,
 }
 
@@ -88,8 +87,7 @@ enum Panics {
     Halted(Arc<str>),
 }
 
-/// The first part of a serialized state. It is followed by the [`Members`], unless they are empty; older versions
-/// ignore those trailing bytes.
+/// The first part of a serialized state. It is followed by the [`Members`], unless they are empty.
 #[derive(Serialize, Deserialize)]
 struct Prelude {
     applied: Index,
@@ -109,7 +107,6 @@ impl<S: StateMachine> State<S> {
             applied: 0,
             applied_term: 0,
             last_time: 0,
-            mutant: None,
             panics: Panics::Propagate,
         }
     }
@@ -157,11 +154,6 @@ impl<S: StateMachine> State<S> {
         outcome.ok()
     }
 
-    /// Enables a planted bug.
-    pub(crate) fn plant(&mut self, mutant: Option<Mutant>) {
-        self.mutant = mutant;
-    }
-
     /// Creates the initial state of a group with a known membership.
     pub fn of_group(machine: S, membership: &Membership) -> Self {
         State {
@@ -177,7 +169,7 @@ impl<S: StateMachine> State<S> {
             learners: Vec::new(),
         };
         State {
-            members: Members::restored(restored.birth, restored.groups, restored.index),
+            members: Members::restored(restored.data_id, restored.groups, restored.index),
             applied: restored.index,
             applied_term: restored.term,
             last_time: restored.time,
@@ -302,8 +294,7 @@ impl<S: StateMachine> State<S> {
         let Some(envelope) = Envelope::decode(&entry.payload) else {
             return Applied::Nothing;
         };
-        // Version 1 ignores membership commands. While any member may run it, they must have no effect, not even on the
-        // timestamp.
+        // Before `AllAble`, a membership command has no effect, not even on the timestamp.
         if envelope.target != Target::Group || self.members.is_able() {
             // A new leader's wall clock may be behind the old one's.
             self.last_time = self.last_time.max(envelope.time);
@@ -344,8 +335,8 @@ impl<S: StateMachine> State<S> {
                 let Some(outcome) = self.apply_to_machine(command) else {
                     return Applied::Nothing;
                 };
-                let is_forgotten = planted!(self.mutant, LargeOutcomeForgotten)
-                    && outcome.len() > MAX_CACHED_OUTCOME;
+                let is_forgotten =
+                    planted!("large-outcome-forgotten") && outcome.len() > MAX_CACHED_OUTCOME;
                 if let Some(session) = session.filter(|_| !is_forgotten) {
                     self.sessions
                         .record(session, &envelope.payload, entry.index, &outcome);
@@ -353,7 +344,7 @@ impl<S: StateMachine> State<S> {
                 Outcome::Applied(outcome)
             }
             Verdict::Duplicate(outcome) => Outcome::Duplicate(outcome),
-            Verdict::OutcomeNotKept => Outcome::NotKept,
+            Verdict::OutcomeNotRetained => Outcome::NotRetained,
             Verdict::Stale => Outcome::StaleSequence,
             Verdict::Reused => Outcome::SequenceReused,
             Verdict::Unknown => Outcome::UnknownSession,
@@ -362,18 +353,14 @@ impl<S: StateMachine> State<S> {
     }
 
     /// Writes the sessions, the applied index and the state machine.
-    pub fn write(&self, sink: &mut dyn Write, mutant: Option<Mutant>) -> io::Result<()> {
-        self.write_prelude(sink, mutant)?;
+    pub fn write(&self, sink: &mut dyn Write) -> io::Result<()> {
+        self.write_prelude(sink)?;
         self.machine.write_snapshot(sink)
     }
 
     /// Writes the part that precedes the state machine.
-    pub(crate) fn write_prelude(
-        &self,
-        sink: &mut dyn Write,
-        mutant: Option<Mutant>,
-    ) -> io::Result<()> {
-        let forget_sessions = planted!(mutant, SessionsNotInSnapshot);
+    pub(crate) fn write_prelude(&self, sink: &mut dyn Write) -> io::Result<()> {
+        let forget_sessions = planted!("sessions-not-in-snapshot");
         let prelude = Prelude {
             applied: self.applied,
             applied_term: self.applied_term,
@@ -436,12 +423,11 @@ impl<S: StateMachine> State<S> {
             applied: prelude.applied,
             applied_term: prelude.applied_term,
             last_time: prelude.last_time,
-            mutant: None,
             panics: Panics::Propagate,
         })
     }
 
-    /// Plants bug R17: sets the applied index one entry back, as if it had been saved separately from the data.
+    /// For the planted bug `applied-index-behind-state`: sets the applied index one entry back, as if it had been saved separately from the data.
     pub(crate) fn with_applied_index_behind(mut self, applied: Index, term: Term) -> Self {
         self.applied = applied;
         self.applied_term = term;
@@ -463,7 +449,7 @@ pub struct Restored<S> {
     /// The index of the last entry for the disk state machine.
     pub on_disk: Index,
     /// A new [data id](crate::Members::data_id), which keeps members of the source cluster from connecting.
-    pub birth: u64,
+    pub data_id: u64,
     /// The additional groups, if this is the first group.
     pub groups: BTreeMap<String, GroupRecord>,
 }

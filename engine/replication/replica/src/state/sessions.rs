@@ -13,7 +13,7 @@ pub const MAX_SESSIONS: usize = 65_536;
 pub const MAX_SESSION_BYTES: u64 = 64 << 20;
 
 /// Maximum size of an outcome that is cached for retries. A command with a larger outcome is still applied only once,
-/// but a retry gets [`Verdict::OutcomeNotKept`].
+/// but a retry gets [`Verdict::OutcomeNotRetained`].
 pub const MAX_CACHED_OUTCOME: usize = 16 * 1024;
 
 /// Approximate size of a session in bytes, excluding its outcome.
@@ -63,7 +63,7 @@ pub enum Verdict {
     /// The command was already applied, with this outcome.
     Duplicate(Bytes),
     /// The command was already applied, but its outcome was too large to cache.
-    OutcomeNotKept,
+    OutcomeNotRetained,
     /// The session has already advanced to a later sequence number.
     Stale,
     /// The sequence number was already used for a different command.
@@ -92,7 +92,7 @@ impl Sessions {
         } else {
             match &known.outcome {
                 Some(outcome) => Verdict::Duplicate(outcome.clone()),
-                None => Verdict::OutcomeNotKept,
+                None => Verdict::OutcomeNotRetained,
             }
         }
     }
@@ -196,7 +196,7 @@ mod tests {
         sessions.record(session(1, 2), b"a", 11, &large);
         assert_eq!(
             sessions.check(session(1, 2), b"a", 12),
-            Verdict::OutcomeNotKept
+            Verdict::OutcomeNotRetained
         );
         assert_eq!(sessions.check(session(1, 1), b"a", 12), Verdict::Stale);
         assert_eq!(sessions.check(session(2, 5), b"a", 12), Verdict::Unknown);

@@ -84,7 +84,7 @@ pub struct MemberStatus {
     /// The member's match index. Available only on the leader, and only for other members.
     pub matched: Option<Index>,
     /// Whether the member has responded recently. Available only on the leader, and only for other members.
-    pub answers: Option<bool>,
+    pub is_responsive: Option<bool>,
 }
 
 /// The role of a node in its group.
@@ -126,11 +126,10 @@ pub struct Standing {
     pub leads: bool,
     /// The leader, if known.
     pub leader: Option<NodeId>,
-    /// Whether all members are known to run a version later than 1. Version 1 ignores command types that were added
-    /// later.
-    pub is_upgraded: bool,
+    /// Whether the group accepts membership changes and new groups: its leader has reached every member once.
+    pub accepts_changes: bool,
     /// Whether this replica is the only member.
     pub is_alone: bool,
     /// The [data id](crate::Members::data_id), or zero while it is unknown.
-    pub birth: u64,
+    pub data_id: u64,
 }

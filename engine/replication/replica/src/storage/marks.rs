@@ -7,7 +7,6 @@ const MAX_BYTES: u64 = 64 << 10;
 
 /// A finding about a replica's data. Its file, in the replica's directory, contains the reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Mark {
     /// The node's whole data directory is an older copy. Only the first group has this mark, and it does not start.
     RolledBack,

@@ -99,7 +99,6 @@ pub fn force_new_cluster<S: StateMachine>(
 type RecoveryCommands<S> = fn(&S) -> Vec<Bytes>;
 
 /// Like [`force_new_cluster`], and commits `commands` before any client's. Returns the index of the last one.
-#[doc(hidden)]
 pub fn recover_with_commands<S: StateMachine>(
     disk: &mut dyn Disk,
     directory: &Path,

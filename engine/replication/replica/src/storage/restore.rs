@@ -30,7 +30,7 @@ impl<S: StateMachine> Restored<S> {
         let checksum = snapshot::file_checksum(disk, file)?;
         // The same order as for a received snapshot: each step makes durable what the next one refers to.
         snapshot::publish_machine_file(disk, file, checksum, directory, &meta)?;
-        snapshot::write(disk, directory, group, &meta, &state, on_disk, None)?;
+        snapshot::write(disk, directory, group, &meta, &state, on_disk)?;
         let hard_state = HardState {
             term: meta.term,
             vote: None,

@@ -2,7 +2,7 @@
 
 use super::exclusion;
 use crate::{
-    Mutant, SharedFiles, StateMachine, StoreError,
+    SharedFiles, StateMachine, StoreError,
     snapshot::{self, Incoming, SnapshotFile},
     state::State,
 };
@@ -40,8 +40,6 @@ pub struct StoreOptions {
     pub node: NodeId,
     /// The chunk size in bytes for snapshot transfers, normally [`SNAPSHOT_CHUNK_BYTES`].
     pub snapshot_chunk_bytes: usize,
-    /// The planted bug to enable.
-    pub mutant: Option<Mutant>,
 }
 
 impl StoreOptions {
@@ -189,7 +187,7 @@ impl<S: StateMachine> Store<S> {
         template: S,
     ) -> Result<(Self, Recovered<S>), StoreError> {
         // Check before the register is opened, because that creates the missing file.
-        if !planted!(options.mutant, LostVoteForgiven) {
+        if !planted!("lost-vote-forgiven") {
             check_vote_not_lost(disk, directory)?;
         }
         let (mut register, value) = Register::open(
@@ -214,7 +212,7 @@ impl<S: StateMachine> Store<S> {
         template: S,
         (register, value): (Register, Option<Vec<u8>>),
     ) -> Result<(Self, Recovered<S>), StoreError> {
-        if value.is_some() && !planted!(options.mutant, LostLogForgiven) {
+        if value.is_some() && !planted!("lost-log-forgiven") {
             check_log_not_lost(disk, directory)?;
         }
         let hard_state = value.map_or(Ok(HardState::default()), |bytes| decode(&bytes))?;
@@ -315,8 +313,7 @@ impl<S: StateMachine> Store<S> {
             }
             StoreCommand::TakeSnapshot { meta, state } => {
                 let group = self.options.group;
-                let mutant = self.options.mutant;
-                let file = snapshot::write(disk, &self.directory, group, &meta, &state, 0, mutant)?;
+                let file = snapshot::write(disk, &self.directory, group, &meta, &state, 0)?;
                 self.done.push(StoreDone::SnapshotTaken(file));
             }
             StoreCommand::Compact {
@@ -471,8 +468,7 @@ impl<S: StateMachine> Store<S> {
                 .take()
                 .expect("the transfer was started above");
             let group = self.options.group;
-            let mutant = self.options.mutant;
-            match incoming.finish(disk, group, &self.template, mutant) {
+            match incoming.finish(disk, group, &self.template) {
                 Ok((own, state)) => (file, complete) = (own, Some(Box::new(state))),
                 // The snapshot was corrupted in transit or locally, and the leader resends it. A local file may be the
                 // cause, so stop reusing local files.
@@ -557,7 +553,7 @@ pub fn check_files(
         listed => listed?,
     };
     if let Some(reason) = exclusion::unusable_reason(disk, directory)? {
-        return Err(StoreError::Refused(reason));
+        return Err(StoreError::Rejected(reason));
     }
     check_vote_not_lost(disk, directory)?;
     let hard_state = directory.join("hard-state");
@@ -692,14 +688,12 @@ pub(crate) fn log_options(options: &StoreOptions) -> holdfast_log::Options {
         segment_bytes: options.segment_bytes,
         max_record_bytes: options.max_entry_bytes + 8,
         identity: options.identity(),
-        mutant: options.mutant.and_then(Mutant::log),
     }
 }
 
 fn register_options(options: &StoreOptions) -> holdfast_log::RegisterOptions {
     holdfast_log::RegisterOptions {
         identity: options.identity(),
-        mutant: options.mutant.and_then(Mutant::log),
     }
 }
 

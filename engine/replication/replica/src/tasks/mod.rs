@@ -54,7 +54,6 @@ pub type TaskResult = Result<Next, TaskError>;
 
 /// The schedule for a task's next run. A new term always starts a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Next {
     /// Run immediately.
     Now,

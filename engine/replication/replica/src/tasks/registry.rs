@@ -8,7 +8,6 @@ const WARN_AFTER: u32 = 3;
 
 /// The state of a background task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum TaskState {
     /// The task runs only on the leader, and this member is not the leader.
     Standby,
@@ -20,7 +19,6 @@ pub enum TaskState {
 
 /// The state and last result of a background task.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TaskStatus {
     /// The task's name, such as `invoices-scheduler`.
     pub name: String,

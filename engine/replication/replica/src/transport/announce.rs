@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 use tokio::{io::AsyncReadExt, sync::watch};
 
-/// The group number in the [`Hello`] of an exchange. Older versions have no such group, and close the connection.
+/// The group number in the [`Hello`] of an exchange.
 pub(super) const ANNOUNCING: u64 = u64::MAX;
 /// The minimum interval between epochs of a run.
 const EPOCH_INTERVAL: Duration = Duration::from_secs(10);

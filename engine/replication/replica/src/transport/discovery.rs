@@ -2,6 +2,7 @@
 
 use super::{
     MAX_INBOUND, OTHER_GROUP, call, read_frame, read_hello,
+    versions::own_version,
     wire::{self, Hello},
 };
 use crate::{Message, RecoveryId};
@@ -25,13 +26,10 @@ use tokio::{
     sync::mpsc,
 };
 
-/// The data version that this build can write. Older versions ignore command types that were added later.
-pub const DATA_VERSION: u32 = 32;
-
 /// The group identity in the [`Hello`] of a caller that only requests a description of the group.
 pub(super) const PROBE_GROUP: u64 = u64::MAX;
 
-/// The flags in the state byte of a response. Earlier versions write 1 if there is a leader.
+/// The flags in the state byte of a response.
 const HAS_LEADER: u8 = 1;
 const IS_SETTLED: u8 = 2;
 const IS_WAITING: u8 = 4;
@@ -43,7 +41,7 @@ pub struct Met {
     /// The group's identity, including the recovery id.
     pub group: u64,
     /// The group's initial members.
-    pub founders: Vec<NodeId>,
+    pub initial_members: Vec<NodeId>,
     /// The id of the group's last recovery. The group's identity without it is `group ^ recovery`.
     pub recovery: RecoveryId,
     /// Whether the replica knows of a leader.
@@ -52,14 +50,14 @@ pub struct Met {
     pub is_settled: bool,
     /// Whether the replica was recovered and is waiting in [`await_members`].
     pub is_waiting: bool,
-    /// Whether the replica is the only member of its group. Earlier versions do not report this.
+    /// Whether the replica is the only member of its group.
     pub is_alone: bool,
     /// The term and index of the last log entry. While the replica is waiting, this is the last entry before the
     /// recovery.
     pub last: (Term, Index),
     /// The replica's [data id](crate::Members::data_id), or zero if it is unknown.
-    pub birth: u64,
-    /// The replica's [data version](DATA_VERSION), or 0 for versions before 4, which do not report it.
+    pub data_id: u64,
+    /// The replica's [data version](crate::DATA_VERSION), or 0 for versions before 4, which do not report it.
     pub version: u32,
 }
 
@@ -68,8 +66,8 @@ impl Met {
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut response = vec![OTHER_GROUP];
         response.extend(self.group.to_le_bytes());
-        response.push(self.founders.len() as u8);
-        response.extend(self.founders.iter().flat_map(|id| id.to_le_bytes()));
+        response.push(self.initial_members.len() as u8);
+        response.extend(self.initial_members.iter().flat_map(|id| id.to_le_bytes()));
         response.extend(self.recovery.0.to_le_bytes());
         let bits = [
             (self.has_leader, HAS_LEADER),
@@ -80,7 +78,7 @@ impl Met {
         response.push(bits.iter().map(|(is_so, bit)| u8::from(*is_so) * bit).sum());
         response.extend(self.last.0.to_le_bytes());
         response.extend(self.last.1.to_le_bytes());
-        response.extend(self.birth.to_le_bytes());
+        response.extend(self.data_id.to_le_bytes());
         response.push(self.version as u8);
         response
     }
@@ -92,7 +90,7 @@ impl Met {
         for _ in 0..stream.read_u8().await? {
             initial_members.push(stream.read_u64_le().await?);
         }
-        // Earlier versions end here.
+        // The response of an outdated peer may end early.
         let recovery = RecoveryId(stream.read_u64_le().await.unwrap_or(0));
         let state = stream.read_u8().await.unwrap_or(0);
         let term = stream.read_u64_le().await.unwrap_or(0);
@@ -101,14 +99,14 @@ impl Met {
         let version = stream.read_u8().await.unwrap_or(0).into();
         Ok(Met {
             group,
-            founders: initial_members,
+            initial_members,
             recovery,
             has_leader: state & HAS_LEADER != 0,
             is_settled: state & IS_SETTLED != 0,
             is_waiting: state & IS_WAITING != 0,
             is_alone: state & IS_ALONE != 0,
             last: (term, index),
-            birth: data_id,
+            data_id,
             version,
         })
     }
@@ -117,7 +115,7 @@ impl Met {
 /// Requests a description of the group from the peer at `address` (`host:port`).
 ///
 /// # Errors
-/// Returns an error if the peer does not respond. Version 1 never responds.
+/// Returns an error if the peer does not respond.
 pub async fn meet(host: &Host, from: NodeId, to: NodeId, address: &str) -> io::Result<Met> {
     meet_group(host, from, to, address, 0).await
 }
@@ -134,7 +132,7 @@ pub async fn meet_group(
 }
 
 /// Requests the peer's [report](crate::ReplicaHandle::set_report), which follows the description of its first group. It
-/// is empty if the peer has none or runs an older release.
+/// is empty if the peer has none.
 ///
 /// # Errors
 /// Returns an error if the peer does not respond.
@@ -178,13 +176,7 @@ async fn open_handshake(
     }
 }
 
-/// Returns the data version that this process reports. In a simulated rolling upgrade, it may be an older one.
-pub(crate) fn own_version(host: &Host) -> u32 {
-    let simulated = host.probe().and_then(|probe| probe.data_version());
-    simulated.unwrap_or(DATA_VERSION)
-}
-
-/// Returns the lowest [data version](DATA_VERSION) among `members`. Node `from` queries each of the others. A member
+/// Returns the lowest [data version](crate::DATA_VERSION) among `members`. Node `from` queries each of the others. A member
 /// that does not respond within `timeout` counts as version 0.
 pub async fn lowest_version(
     host: &Host,

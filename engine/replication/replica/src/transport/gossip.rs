@@ -28,7 +28,7 @@ const MAX_QUEUED: usize = 256;
 pub const MAX_GOSSIP_BYTES: usize = 64 << 10;
 /// The delay before reconnecting to an unreachable peer.
 const RECONNECT_DELAY: Duration = Duration::from_secs(1);
-/// The delay before reconnecting to a peer that rejected the connection. Earlier versions do not support gossip.
+/// The delay before reconnecting to a peer that rejected the connection.
 const REJECTED_DELAY: Duration = Duration::from_secs(300);
 /// The idle timeout of a connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -84,15 +84,13 @@ impl Gossip {
     }
 
     fn send_where(&self, message: &Bytes, is_recipient: impl Fn(NodeId) -> bool) {
-        // After a restart without a quorum, only the data id shows that no member has version 1.
-        let standing = *self.0.link.standing.borrow();
-        if message.len() > MAX_GOSSIP_BYTES || !standing.is_upgraded && standing.birth == 0 {
+        if message.len() > MAX_GOSSIP_BYTES {
             return;
         }
         let now = self.0.link.host.now();
         let mut peers = self.0.peers.lock().expect("no panic under this lock");
         for (id, peer) in peers.iter_mut() {
-            if peer.not_before > now || !is_recipient(*id) {
+            if peer.not_before > now || !is_recipient(*id) || self.0.link.is_outdated(*id) {
                 continue;
             }
             let queue = peer.queue.get_or_insert_with(|| {

@@ -36,6 +36,27 @@ pub(super) async fn receive(
     let hello = hello
         .await
         .map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
+    // Requests for the time and for a description are always served, because they report this node's version.
+    let is_query = hello.group == READING_CLOCK || hello.cluster == discovery::PROBE_GROUP;
+    let served = serve(port, stream, from, hello, body);
+    if is_query {
+        return served.await;
+    }
+    match first_of(first.wait_until_outdated(hello.from), served).await {
+        First::One(()) => Err(io::Error::other("the peer's version is too old")),
+        First::Other(result) => result,
+    }
+}
+
+/// Serves a connection after its handshake.
+async fn serve(
+    port: &PeerPort,
+    mut stream: Stream,
+    from: SocketAddr,
+    hello: Hello,
+    mut body: Vec<u8>,
+) -> io::Result<()> {
+    let first = port.link();
     if port.is_from_member(&hello) {
         if let Some(seen) = hello.seen {
             first.check_epoch(hello.from, seen).await;

@@ -8,7 +8,7 @@ use holdfast_raft::{Index, NodeId};
 use serde::{Deserialize, Serialize};
 use std::io;
 
-/// The group number in the [`Hello`] of an introduction. Older versions close the connection.
+/// The group number in the [`Hello`] of an introduction.
 pub(super) const INTRODUCING: u64 = u64::MAX - 2;
 const MAX_FRAME_BYTES: usize = 32 << 10;
 

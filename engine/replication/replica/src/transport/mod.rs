@@ -1,13 +1,14 @@
 //! Connections between replicas, one from each replica to each other replica. Messages flow in one direction. The
 //! receiver sends back one byte before the first batch, one to acknowledge the batches of a short interval, and more
-//! while a large message is arriving. That byte is its protocol version: 2 if it supports membership changes,
-//! otherwise 1. Membership messages are sent only to version 2. A connection without acknowledgements is closed and reopened,
+//! while a large message is arriving. Membership messages are sent only after the first of these
+//! bytes. A connection without acknowledgements is closed and reopened,
 //! because TCP alone can take minutes to recover after a partition heals.
 
 use crate::{
     Message, RecoveryId, SharedFiles, Standing,
     node::{NodeState, hints::PeerHints},
 };
+use acks::{AckState, Acks};
 use holdfast_host::{
     Host, Moment, Stream, TaskHandle,
     race::{First, first},
@@ -21,17 +22,18 @@ use std::{
     pin::Pin,
     sync::{
         Arc, Mutex, MutexGuard,
-        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
+        atomic::{AtomicU64, AtomicUsize, Ordering},
     },
     task::Poll,
     time::Duration,
 };
 use tokio::{
-    io::{AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf},
+    io::{AsyncWrite, AsyncWriteExt, WriteHalf},
     sync::{mpsc, watch},
 };
 use wire::Hello;
 
+mod acks;
 mod announce;
 mod clocks;
 mod discovery;
@@ -42,20 +44,20 @@ mod introduction;
 mod port;
 #[cfg(test)]
 mod tests;
-#[doc(hidden)]
+mod versions;
 pub mod wire;
 
 pub(crate) use announce::announce_epochs;
-pub(crate) use discovery::own_version;
 pub use discovery::{
-    DATA_VERSION, Met, SameClusterCheck, await_members, lowest_version, meet, meet_group,
-    query_report,
+    Met, SameClusterCheck, await_members, lowest_version, meet, meet_group, query_report,
 };
 pub use files::Fetched;
 pub(crate) use files::FileFetcher;
 pub use gossip::{Gossip, MAX_GOSSIP_BYTES};
 pub(crate) use introduction::Introduction;
 pub(crate) use port::{Callers, GroupEndpoint, PeerPort};
+pub(crate) use versions::own_version;
+pub use versions::{DATA_VERSION, OLDEST_PEER_VERSION};
 
 /// Maximum number of messages queued for one peer. Further messages are dropped, which Raft treats as message loss.
 const OUTBOX_MESSAGES: usize = 4096;
@@ -70,6 +72,8 @@ const SILENT_BYTES: usize = 64 * 1024;
 const READ_AHEAD: usize = 64 * 1024;
 /// The byte that acknowledges a batch.
 const ACKNOWLEDGED: u8 = 2;
+/// The acknowledgement of data version 1, which reports its version in no other way.
+const ACKNOWLEDGED_BY_VERSION_1: u8 = 1;
 /// The response byte for a caller that uses this group's identity but is not a member.
 const NO_MEMBER: u8 = 4;
 /// The response byte for a caller from a different group. It is followed by these little-endian fields: the group's
@@ -94,7 +98,7 @@ pub(crate) enum PeerEvent {
     Called(NodeId, u64),
     /// A peer is unreachable.
     Unreachable(NodeId),
-    /// A connection was established to a peer that supports membership changes.
+    /// A peer has accepted a connection.
     Met(NodeId),
     /// A peer rejected this replica as a non-member.
     Rejected(NodeId),
@@ -462,6 +466,9 @@ impl Sender {
         let stream = call(&self.link.host, &address, hello).await?;
         // Before the call, this would miss a peer that starts to listen between the two.
         self.link.read_unknown_clock(self.peer, &address).await;
+        if self.link.is_outdated(self.peer) {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
         Ok((address, stream))
     }
 
@@ -498,11 +505,14 @@ impl Sender {
                     Err(error) => break Err(error),
                 },
             };
+            if self.link.is_outdated(self.peer) {
+                break Err(io::ErrorKind::Unsupported.into());
+            }
             buffer.clear();
-            let knows_changes = ack_state.knows_changes.load(Ordering::Relaxed);
+            let is_accepted = ack_state.is_accepted.load(Ordering::Relaxed);
             let mut message = Some(message);
             while let Some(current) = message.take() {
-                if knows_changes || !current.is_about_group() {
+                if is_accepted || !current.is_about_group() {
                     wire::encode(&current, &mut buffer);
                 }
                 if buffer.len() < BATCH_BYTES {
@@ -514,13 +524,14 @@ impl Sender {
             let known = ack_state.acknowledged.load(Ordering::Relaxed);
             let now = self.link.host.now();
             if known != seen {
-                (seen, waiting) = (known, None);
+                seen = known;
+                waiting = None;
             }
             if now.since(*waiting.get_or_insert(now)) > self.link.ack_timeout {
                 break Err(io::ErrorKind::TimedOut.into());
             }
-            // Skip an empty batch only after the timeout check. A connection that was dead from the start never reports
-            // support for membership changes, so its batches may all be empty.
+            // Skip an empty batch only after the timeout check. A connection that was dead from the start is never
+            // accepted, so its batches may all be empty.
             if buffer.is_empty() {
                 continue;
             }
@@ -638,29 +649,30 @@ impl Link {
     fn described(&self) -> Met {
         Met {
             group: self.cluster,
-            founders: self.initial_members.to_vec(),
+            initial_members: self.initial_members.to_vec(),
             recovery: self.recovery,
             has_leader: self.standing.borrow().leader.is_some(),
             is_settled: self.host.now() >= self.settled_at,
             is_waiting: false,
             is_alone: self.standing.borrow().is_alone,
             last: self.last.get(),
-            birth: self.data_id.load(Ordering::Relaxed),
-            version: discovery::own_version(&self.host),
+            data_id: self.data_id.load(Ordering::Relaxed),
+            version: own_version(&self.host),
         }
     }
 
     /// Returns whether the other group is the same as this one, apart from its recovery id.
     fn is_related(&self, other: &Met) -> bool {
         other.group ^ other.recovery.0 == self.cluster ^ self.recovery.0
-            && !self.is_foreign(other.birth)
+            && !self.is_foreign(other.data_id)
     }
 
     /// Returns true if this replica has no data, and the other group belongs to this node's cluster but has different
     /// initial members.
     fn has_other_initial_members(&self, other: &Met) -> bool {
-        let is_same_cluster =
-            |check: &SameClusterCheck| other.founders != *self.initial_members && check(other);
+        let is_same_cluster = |check: &SameClusterCheck| {
+            other.initial_members != *self.initial_members && check(other)
+        };
         self.last.get().1 == 0
             && other.has_leader
             && self
@@ -697,100 +709,5 @@ impl Link {
             }
         }
         Ok(())
-    }
-}
-
-/// The responses received from a peer on one connection.
-#[derive(Default)]
-struct AckState {
-    acknowledged: AtomicU64,
-    knows_changes: AtomicBool,
-    /// Whether the last batch is large enough to be acknowledged in parts.
-    is_long: AtomicBool,
-}
-
-/// The reading side of a connection to a peer.
-struct Acks {
-    link: Link,
-    peer: NodeId,
-    rejections: LogLimiter,
-    ack_state: Arc<AckState>,
-}
-
-impl Acks {
-    /// Counts acknowledgements until the connection closes.
-    async fn listen(self, mut read: ReadHalf<Stream>) {
-        let ack_state = &self.ack_state;
-        let peer = self.peer;
-        let mut buffer = [0; 256];
-        loop {
-            let bytes = match read.read(&mut buffer).await {
-                Ok(0) | Err(_) => break,
-                Ok(n) => &buffer[..n],
-            };
-            // A different protocol is served on this port, such as a node's client API. Do not count this as a
-            // response.
-            if bytes[0] > NO_MEMBER {
-                break;
-            }
-            ack_state
-                .acknowledged
-                .fetch_add(bytes.len() as u64, Ordering::Relaxed);
-            if bytes[0] == OTHER_GROUP {
-                if let Ok(other) = Met::read(&mut (&bytes[1..]).chain(read)).await {
-                    self.log_other_group(&other);
-                    let is_newer = self.link.recovery.is_before(other.recovery);
-                    if self.link.is_related(&other) && is_newer {
-                        let _ = self.link.arrivals.send(PeerEvent::LeftBehind(peer)).await;
-                    } else if self.link.has_other_initial_members(&other) {
-                        let _ = self.link.arrivals.send(PeerEvent::Elsewhere(peer)).await;
-                    }
-                }
-                break;
-            }
-            if bytes[0] == NO_MEMBER {
-                let _ = self.link.arrivals.send(PeerEvent::Rejected(peer)).await;
-                break;
-            }
-            let knows_changes = bytes.iter().all(|byte| *byte == ACKNOWLEDGED);
-            if ack_state.is_long.load(Ordering::Relaxed) {
-                let _ = self.link.arrivals.send(PeerEvent::Delivered(peer)).await;
-            }
-            if knows_changes && !ack_state.knows_changes.swap(true, Ordering::Relaxed) {
-                let _ = self.link.arrivals.send(PeerEvent::Met(peer)).await;
-            }
-        }
-    }
-
-    fn log_other_group(&self, other: &Met) {
-        if !self.rejections.is_due(self.peer, self.link.host.now()) {
-            return;
-        }
-        let (_, last_index) = self.link.last.get();
-        let joining = match last_index {
-            0 => "This node has no data and can join the peer",
-            _ => {
-                "Keep the directory that has your data, and start the other node with an empty one so that it can join"
-            }
-        };
-        let (reason, advice) = match () {
-            () if self.link.is_foreign(other.birth) => (
-                "has the data of another cluster with the same name and initial members",
-                "Keep the directory that has this cluster's data, and start the other node with an empty one so that it can join",
-            ),
-            () if self.link.is_related(other) => (
-                "has data from before or after `engine cluster recover`",
-                joining,
-            ),
-            () if other.founders == *self.link.initial_members => (
-                "belongs to a cluster with a different name",
-                "Start both with the same --cluster-name (cluster.name)",
-            ),
-            () => (
-                "belongs to a cluster with different initial members",
-                joining,
-            ),
-        };
-        tracing::warn!(peer = self.peer, "a peer {reason}. {advice}");
     }
 }

@@ -2,7 +2,6 @@
 //! connection.
 
 use super::{Callable, Gossip, Link, MAX_INBOUND, receive, wire::Hello};
-use crate::Mutant;
 use holdfast_host::Listener;
 use holdfast_planted::planted;
 use holdfast_raft::NodeId;
@@ -27,7 +26,6 @@ struct Shared {
     first: GroupEndpoint,
     /// The endpoints of the additional groups, by group number.
     endpoints: Mutex<BTreeMap<u64, GroupEndpoint>>,
-    mutant: Option<Mutant>,
 }
 
 /// The endpoint that accepts connections for one group.
@@ -91,12 +89,11 @@ impl Callers {
 
 impl PeerPort {
     /// Creates the port at `address`, with the first group's endpoint.
-    pub fn new(address: SocketAddr, first: GroupEndpoint, mutant: Option<Mutant>) -> PeerPort {
+    pub fn new(address: SocketAddr, first: GroupEndpoint) -> PeerPort {
         PeerPort(Arc::new(Shared {
             address,
             first,
             endpoints: Mutex::default(),
-            mutant,
         }))
     }
 
@@ -137,7 +134,7 @@ impl PeerPort {
     /// id.
     pub fn set_directory_ids(&self, directory_ids: &BTreeMap<NodeId, u64>) {
         let forgotten = self.link().directory_ids.set(directory_ids);
-        if planted!(self.0.mutant, FolderNotAsked) {
+        if planted!("folder-not-asked") {
             return;
         }
         let callers = &self.0.first.callers;
@@ -149,7 +146,7 @@ impl PeerPort {
     /// Makes a member resend its data directory id.
     pub fn request_directory_id(&self, peer: NodeId) {
         let callers = &self.0.first.callers;
-        if planted!(self.0.mutant, MessagesCutOff) {
+        if planted!("messages-cut-off") {
             callers.disconnect(peer)
         } else {
             callers.request_again(peer)
@@ -183,7 +180,7 @@ impl PeerPort {
     pub fn endpoint_for(&self, hello: &Hello) -> Option<GroupEndpoint> {
         match hello.group {
             0 => Some(self.0.first.clone()),
-            _ if planted!(self.0.mutant, GroupUnnamed) => self.endpoints().values().next().cloned(),
+            _ if planted!("group-unnamed") => self.endpoints().values().next().cloned(),
             group => self.endpoints().get(&group).cloned(),
         }
     }

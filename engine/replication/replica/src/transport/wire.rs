@@ -31,7 +31,7 @@ pub struct Hello {
     /// The intended recipient's node id.
     pub to: NodeId,
     /// The caller's [data id](crate::Members::data_id), or zero if it is unknown. In that case the frame ends before
-    /// this field, as in version 1. No member of a cluster that has an id runs version 1.
+    /// this field.
     pub data_id: u64,
     /// The number of the requested group. The first group is 0.
     pub group: u64,

@@ -73,7 +73,6 @@ pub(crate) fn config(directory: &std::path::Path) -> ReplicaConfig {
                 check_quorum: true,
                 lease_reads: false,
                 max_clock_drift_ppm: 500,
-                mutant: None,
             },
             max_command_bytes: 1 << 16,
             max_pending: 100,
@@ -84,7 +83,6 @@ pub(crate) fn config(directory: &std::path::Path) -> ReplicaConfig {
             snapshot_retry: 500 * MS,
             hold_bytes: 1 << 20,
             snapshot_window: 1 << 20,
-            mutant: None,
         },
     }
 }

@@ -68,7 +68,6 @@ fn settings(id: NodeId) -> Settings {
             check_quorum: true,
             lease_reads: false,
             max_clock_drift_ppm: 0,
-            mutant: None,
         },
         max_command_bytes: 1 << 10,
         max_pending: 16,
@@ -79,7 +78,6 @@ fn settings(id: NodeId) -> Settings {
         snapshot_retry: 1_000 * MS,
         snapshot_window: 1 << 20,
         hold_bytes: 1 << 20,
-        mutant: None,
     }
 }
 

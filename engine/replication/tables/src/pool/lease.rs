@@ -1,5 +1,5 @@
 use super::PoolSettings;
-use crate::{Mutant, call::LeaseView};
+use crate::call::LeaseView;
 use holdfast_host::{Moment, UnixTime};
 use holdfast_planted::planted;
 use std::time::Duration;
@@ -57,7 +57,7 @@ impl LeaseObserver {
         let Some((lease, since, wall)) = self.seen else {
             return false;
         };
-        if planted!(settings.mutant, LeaseByWallClock) {
+        if planted!("lease-by-wall-clock") {
             let elapsed = now.1.as_nanos().saturating_sub(wall.as_nanos());
             return lease.holder == 0 || elapsed >= expiry_timeout(settings).as_nanos() as u64;
         }
@@ -113,11 +113,9 @@ mod tests {
 
     #[test]
     fn wall_clock_jump_does_not_expire_a_lease() {
-        let may_take = |mutant| {
-            let settings = PoolSettings {
-                mutant,
-                ..PoolSettings::default()
-            };
+        let may_take = |bug| {
+            let _bug = holdfast_planted::select(bug);
+            let settings = PoolSettings::default();
             let mut observer = LeaseObserver::default();
             let view = LeaseView {
                 holder: 7,
@@ -130,7 +128,7 @@ mod tests {
             observer.may_take((now, set), &settings)
         };
         assert!(!may_take(None));
-        assert!(may_take(Some(Mutant::LeaseByWallClock)), "planted");
+        assert!(may_take(Some("lease-by-wall-clock")), "planted");
     }
 
     #[test]

@@ -4,7 +4,7 @@ mod lease;
 mod work_queue;
 
 use crate::{
-    CallError, Effect, End, Mutant, Reader, TablesHandle,
+    CallError, Effect, End, Reader, TablesHandle,
     call::{Call, Reply, Settled},
     outbox,
 };
@@ -59,8 +59,6 @@ pub struct PoolSettings {
     pub linger: Duration,
     /// Limits on the rows that a worker holds in memory.
     pub bounds: OutboxBounds,
-    /// The planted bug to enable.
-    pub mutant: Option<Mutant>,
 }
 
 impl Default for PoolSettings {
@@ -71,7 +69,6 @@ impl Default for PoolSettings {
             lease: Duration::from_secs(3),
             linger: Duration::from_millis(2),
             bounds: OutboxBounds::default(),
-            mutant: None,
         }
     }
 }
@@ -335,8 +332,7 @@ impl LeaseHolder<'_> {
                     });
             let (revocations, results) = query.await??;
             let before = self.revocations.replace(revocations);
-            if before.is_some_and(|before| before != revocations)
-                && !planted!(self.worker.settings.mutant, RevokedPerformed)
+            if before.is_some_and(|before| before != revocations) && !planted!("revoked-performed")
             {
                 self.work_queue.forget_waiting();
                 continue;
@@ -367,7 +363,7 @@ impl LeaseHolder<'_> {
                 attempt = effect.attempts + 1,
                 "outbox effect started"
             );
-            if planted!(settings.mutant, RowForgottenAtStart) {
+            if planted!("outbox-row-forgotten") {
                 let tables = self.worker.tables.clone();
                 let ids = vec![id];
                 self.worker.host.spawn(self.worker.service, async move {

@@ -28,7 +28,7 @@ fn a_batch_is_atomic_and_records_each_caller() {
                 (
                     [
                         ("c", add("word")),
-                        ("d", Command::AddAndRefuse("word".into())),
+                        ("d", Command::AddAndReject("word".into())),
                     ],
                     false,
                 ),

@@ -7,17 +7,19 @@ use crate::{
 };
 use holdfast_host::{Disk, Host, Owner, Supervisor};
 use holdfast_replica::{DiskCommand, DiskMachine};
-use holdfast_tables::{Change, Fault, Migration, Schema, Service, Services, Tables, TablesOptions};
+use holdfast_tables::{
+    ApplyError, Change, Migration, Schema, Services, TableService, Tables, TablesOptions,
+};
 
 /// Appends numbers to a list. With the bug, it panics after appending 13.
 struct List {
     has_bug: bool,
 }
 
-impl Service for List {
+impl TableService for List {
     type Command = u32;
     type Outcome = u64;
-    type Refusal = ();
+    type Rejection = ();
 
     const SCHEMA: Schema = Schema {
         name: "list",
@@ -28,7 +30,7 @@ impl Service for List {
         }],
     };
 
-    fn apply(&self, change: &mut Change<'_>, number: u32) -> Result<u64, Fault<()>> {
+    fn apply(&self, change: &mut Change<'_>, number: u32) -> Result<u64, ApplyError<()>> {
         let values = (number, change.time().as_nanos().cast_signed());
         let id = change.insert("INSERT INTO list (number, time) VALUES (?1, ?2)", values)?;
         assert!(!self.has_bug || number != 13, "unlucky number");
@@ -67,7 +69,6 @@ fn open(disk: &mut dyn Disk, host: &Host, path: &str, services: Services) -> (Ta
     let options = TablesOptions {
         path: path.into(),
         cache_kib: 1024,
-        mutant: None,
         witness: None,
     };
     let services = services.with(Tally).supervised_by(host.supervisor());
@@ -189,7 +190,6 @@ fn a_partial_build_rejects_the_commands_and_tables_of_a_missing_service() {
         let options = TablesOptions {
             path: "a.db".into(),
             cache_kib: 1024,
-            mutant: None,
             witness: None,
         };
         let services = Services::new().with(Tally).partial();

@@ -8,7 +8,9 @@ use holdfast_host::{
     BoxFuture, Disk, Host, Injection, Job, Moment, Probe, TaskHandle, Tasks, contained,
 };
 use holdfast_replica::{DiskCommand, DiskMachine};
-use holdfast_tables::{Change, Fault, Migration, Schema, Service, Services, Tables, TablesOptions};
+use holdfast_tables::{
+    ApplyError, Change, Migration, Schema, Services, TableService, Tables, TablesOptions,
+};
 use std::sync::Arc;
 
 /// Appends two blobs of a given size to a table of at most 64 pages, and returns the number of rows.
@@ -16,10 +18,10 @@ struct Blobs {
     ignores_errors: bool,
 }
 
-impl Service for Blobs {
+impl TableService for Blobs {
     type Command = u32;
     type Outcome = u64;
-    type Refusal = ();
+    type Rejection = ();
 
     const SCHEMA: Schema = Schema {
         name: "blobs",
@@ -30,7 +32,7 @@ impl Service for Blobs {
         }],
     };
 
-    fn apply(&self, change: &mut Change<'_>, bytes: u32) -> Result<u64, Fault<()>> {
+    fn apply(&self, change: &mut Change<'_>, bytes: u32) -> Result<u64, ApplyError<()>> {
         change.one("PRAGMA max_page_count = 64", [], |_| Ok(()))?;
         let rows = change.insert("INSERT INTO blobs VALUES (zeroblob(1))", [])?;
         match change.insert("INSERT INTO blobs VALUES (zeroblob(?1))", [bytes]) {
@@ -93,7 +95,6 @@ fn with_tables(service: Blobs, adapt: fn(Host) -> Host, test: fn(&mut Tables, &m
             let options = TablesOptions {
                 path: "a.db".into(),
                 cache_kib: 1024,
-                mutant: None,
                 witness: None,
             };
             let rng = host.rng("tables");

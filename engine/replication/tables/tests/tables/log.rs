@@ -1,9 +1,9 @@
 //! What commands do to tables, and what is remembered of them.
 
-use crate::{Command, TooMany, open, open_with, run};
+use crate::{Command, TooMany, open, run};
 use holdfast_host::{Disk, UnixTime};
 use holdfast_replica::{DiskCommand, DiskMachine};
-use holdfast_tables::{Mutant, Tables};
+use holdfast_tables::Tables;
 use std::{
     assert_matches,
     path::Path,
@@ -54,7 +54,7 @@ pub(crate) struct Caller<'a> {
 pub(crate) enum Reply {
     Done(Vec<u8>),
     Replayed(Vec<u8>),
-    Refused(Vec<u8>),
+    Rejected(Vec<u8>),
     KeyReused,
     Unknown,
     Failed(String),
@@ -127,13 +127,13 @@ fn commands_are_applied_atomically_with_the_log_index() {
                     disk,
                     &[
                         command(3, &add("a"), None),
-                        command(4, &Command::AddAndRefuse("b".into()), None),
+                        command(4, &Command::AddAndReject("b".into()), None),
                         command(7, &Command::Break, None),
                         command(8, &add("a"), None),
                     ],
                 );
                 assert_eq!(replies[0], done(1));
-                assert_eq!(replies[1], Reply::Refused(rejection));
+                assert_eq!(replies[1], Reply::Rejected(rejection));
                 assert_matches!(&replies[2], Reply::Failed(reason) if reason.contains("CHECK"));
                 assert_eq!(replies[3], done(2));
                 let garbage = DiskCommand {
@@ -254,7 +254,8 @@ fn replicas_match_regardless_of_batching_and_after_installing_a_copy() {
 }
 
 /// Two holders, one after the other, and what the first says of a row of the outbox when the second has the lease.
-fn settle_late(mutant: Option<Mutant>) -> Vec<Reply> {
+fn settle_late(bug: Option<&'static str>) -> Vec<Reply> {
+    let _bug = holdfast_planted::select(bug);
     let replies = Arc::new(Mutex::new(Vec::new()));
     let recorded = replies.clone();
     run(|host| {
@@ -262,7 +263,7 @@ fn settle_late(mutant: Option<Mutant>) -> Vec<Reply> {
             let same = host.clone();
             let seen = recorded.clone();
             let work = move |disk: &mut dyn Disk| {
-                let mut tables = open_with(disk, &same, "tables.db", mutant);
+                let mut tables = open(disk, &same, "tables.db");
                 let say_command = Command::Say(vec![("lane".into(), "word".into())]);
                 let service = "tally";
                 let settle = |epoch, attempt| Call::Settle {
@@ -312,5 +313,5 @@ fn a_holder_of_an_older_lease_is_fenced() {
         Settled,
     ];
     assert_eq!(replies, expected);
-    assert_eq!(settle_late(Some(Mutant::Unfenced))[5], Settled, "planted");
+    assert_eq!(settle_late(Some("unfenced"))[5], Settled, "planted");
 }

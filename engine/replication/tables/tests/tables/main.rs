@@ -9,7 +9,7 @@ mod upgrade;
 
 use holdfast_host::{BoxFuture, Disk, Host, tokio_host};
 use holdfast_tables::{
-    Change, Effect, Fault, Migration, Mutant, Schema, Service, Services, SqlError, Tables,
+    ApplyError, Change, Effect, Migration, Schema, Services, SqlError, TableService, Tables,
     TablesOptions, params,
 };
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
@@ -25,20 +25,22 @@ pub(crate) enum Command {
     /// One more of a word.
     Add(String),
     /// Adds a word, then thinks better of it.
-    AddAndRefuse(String),
+    AddAndReject(String),
     /// Breaks a constraint.
     Break,
     /// Has words said outside, each in its lane.
     Say(Vec<(String, String)>),
+    /// Records that the tables need this data version.
+    RequireVersion(u32),
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TooMany(pub(crate) u32);
 
-impl Service for Tally {
+impl TableService for Tally {
     type Command = Command;
     type Outcome = u64;
-    type Refusal = TooMany;
+    type Rejection = TooMany;
 
     const SINCE: u32 = 4;
     const SCHEMA: Schema = Schema {
@@ -52,7 +54,7 @@ impl Service for Tally {
         }],
     };
 
-    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<u64, Fault<TooMany>> {
+    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<u64, ApplyError<TooMany>> {
         match command {
             Command::Add(word) => {
                 change.concerns(word.clone());
@@ -67,9 +69,9 @@ impl Service for Tally {
                     })?;
                 Ok(seen.cast_unsigned())
             }
-            Command::AddAndRefuse(word) => {
+            Command::AddAndReject(word) => {
                 self.apply(change, Command::Add(word))?;
-                Err(Fault::Refused(TooMany(3)))
+                Err(ApplyError::Rejected(TooMany(3)))
             }
             Command::Break => {
                 change.execute("INSERT INTO words (word, seen) VALUES ('x', 1)", [])?;
@@ -82,10 +84,14 @@ impl Service for Tally {
                 }
                 Ok(words.len() as u64)
             }
+            Command::RequireVersion(version) => {
+                change.require_version(version)?;
+                Ok(0)
+            }
         }
     }
 
-    fn performed(
+    fn on_effect_done(
         &self,
         change: &mut Change<'_>,
         effect: Effect,
@@ -99,7 +105,7 @@ impl Service for Tally {
         Ok(())
     }
 
-    fn buried(
+    fn on_dead_letter(
         &self,
         change: &mut Change<'_>,
         effect: Effect,
@@ -115,19 +121,9 @@ impl Service for Tally {
 }
 
 pub(crate) fn open(disk: &mut dyn Disk, host: &Host, path: &str) -> Tables {
-    open_with(disk, host, path, None)
-}
-
-pub(crate) fn open_with(
-    disk: &mut dyn Disk,
-    host: &Host,
-    path: &str,
-    mutant: Option<Mutant>,
-) -> Tables {
     let options = TablesOptions {
         path: PathBuf::from(path),
         cache_kib: 1024,
-        mutant,
         witness: None,
     };
     let rng = ChaCha8Rng::seed_from_u64(7);

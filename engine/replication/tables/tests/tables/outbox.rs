@@ -67,7 +67,6 @@ fn config() -> ReplicaConfig {
                 check_quorum: true,
                 lease_reads: false,
                 max_clock_drift_ppm: 0,
-                mutant: None,
             },
             max_command_bytes: 1 << 20,
             max_pending: 1000,
@@ -78,7 +77,6 @@ fn config() -> ReplicaConfig {
             hold_bytes: 1 << 20,
             snapshot_retry: 100 * millis,
             snapshot_window: 1 << 20,
-            mutant: None,
         },
     }
 }

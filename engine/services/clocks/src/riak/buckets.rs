@@ -85,26 +85,15 @@ async fn change(
     properties: Vec<(String, Option<String>)>,
 ) -> Result<Response<ReplyBody>, Problem> {
     check_options(call)?;
-    // Clients often confirm the defaults, which also works during an upgrade.
-    let only_resets = properties.iter().all(|(_, value)| value.is_none());
-    if !only_resets
-        || call
-            .backend
-            .tables
-            .required_version()
-            .await
-            .is_ok_and(|version| version >= holdfast_journal::SINCE)
-    {
-        let command = ExtendedCommand::SetProperties {
-            bucket: parts(call)?.0,
-            properties,
-        };
-        let proposed = call
-            .backend
-            .propose_to::<Extended>(call.caller(body)?, &command)
-            .await?;
-        proposed.outcome.map_err(to_problem)?;
-    }
+    let command = ExtendedCommand::SetProperties {
+        bucket: parts(call)?.0,
+        properties,
+    };
+    let proposed = call
+        .backend
+        .propose_to::<Extended>(call.caller(body)?, &command)
+        .await?;
+    proposed.outcome.map_err(to_problem)?;
     Ok(response(
         Response::builder().status(StatusCode::NO_CONTENT),
         "",

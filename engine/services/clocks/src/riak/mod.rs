@@ -10,7 +10,7 @@ use crate::{
     Clocks, Command, Stored, Values,
     conditional::{Conditional, ConditionalCommand, ConditionalError, Precondition, tag},
     fold::KeyState,
-    keys::{Keys, QuorumMutant},
+    keys::Keys,
     problem::to_problem,
     scopes::{READS, WRITES},
     service::{MAX_KEYS, keys_and_counters},
@@ -140,7 +140,7 @@ const fn operation(method: Method, has_body: bool, run: Run) -> Operation {
         types: None,
         request: if has_body { Some(body) } else { None },
         reply: Reply::text("*/*", "The Riak-compatible response."),
-        refusals: &[
+        errors: &[
             READ,
             COMMAND,
             &[P::PreconditionFailed, P::QuotaReached, P::WrongStatus],
@@ -455,7 +455,7 @@ async fn write(
     }
 
     keys.check_context(&context).await?;
-    if planted!(keys.mutant, QuorumMutant::PreconditionCheckedEarly) {
+    if planted!("precondition-checked-early") {
         let current = keys.values(key, keys.read_before(options.write)).await?;
         preconditions.retain(|precondition| !precondition.holds(&current));
     }

@@ -1,3 +1,5 @@
+//! The commands, outcomes and errors of the service.
+
 use holdfast_causality::{Clock, Siblings};
 use serde::{Deserialize, Serialize};
 
@@ -123,6 +125,7 @@ pub(crate) fn invalid(field: &str, reason: impl Into<String>) -> ClocksError {
     }
 }
 
+/// Checks a name. `field` identifies it in the error.
 pub fn check_name(field: &str, name: &str) -> Result<(), ClocksError> {
     if (1..=MAX_NAME_BYTES).contains(&name.len()) {
         Ok(())

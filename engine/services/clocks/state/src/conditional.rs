@@ -2,7 +2,7 @@
 
 use crate::{Clocks, ClocksError, Command, Outcome, Values, rules::values_with_tombstones};
 use holdfast_causality::Clock;
-use holdfast_tables::{Change, Fault, Schema, Service};
+use holdfast_tables::{ApplyError, Change, Schema, TableService};
 use serde::{Deserialize, Serialize};
 
 const NANOS_PER_SECOND: u64 = 1_000_000_000;
@@ -30,6 +30,7 @@ pub fn tag((actor, number): (u64, u64)) -> u64 {
 }
 
 impl Precondition {
+    /// Returns whether a key with these values satisfies the precondition.
     pub fn holds(&self, current: &Values) -> bool {
         let values = current.values();
         let is_one_of =
@@ -50,15 +51,20 @@ impl Precondition {
 /// A command that is applied only if all preconditions hold for `key`.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ConditionalCommand {
+    /// The key that is checked.
     pub key: String,
+    /// The conditions on its values.
     pub preconditions: Vec<Precondition>,
+    /// The command to apply.
     pub command: Command,
 }
 
 /// The reason a [`ConditionalCommand`] was not applied.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum ConditionalError {
+    /// This precondition does not hold.
     Failed(Precondition),
+    /// The command itself was rejected.
     Command(ClocksError),
 }
 
@@ -66,10 +72,10 @@ pub enum ConditionalError {
 /// version.
 pub struct Conditional(pub Clocks);
 
-impl Service for Conditional {
+impl TableService for Conditional {
     type Command = ConditionalCommand;
     type Outcome = Outcome;
-    type Refusal = ConditionalError;
+    type Rejection = ConditionalError;
 
     const SINCE: u32 = 17;
     const SCHEMA: Schema = Schema {
@@ -81,17 +87,17 @@ impl Service for Conditional {
         &self,
         change: &mut Change<'_>,
         conditional: ConditionalCommand,
-    ) -> Result<Outcome, Fault<ConditionalError>> {
+    ) -> Result<Outcome, ApplyError<ConditionalError>> {
         let current = values_with_tombstones(change, &conditional.key)?;
         let mut preconditions = conditional.preconditions.into_iter();
         if let Some(failed) = preconditions.find(|precondition| !precondition.holds(&current)) {
-            return Err(Fault::Refused(ConditionalError::Failed(failed)));
+            return Err(ApplyError::Rejected(ConditionalError::Failed(failed)));
         }
 
         let applied = self.0.apply(change, conditional.command);
         applied.map_err(|fault| match fault {
-            Fault::Refused(error) => Fault::Refused(ConditionalError::Command(error)),
-            Fault::Sql(error) => Fault::Sql(error),
+            ApplyError::Rejected(error) => ApplyError::Rejected(ConditionalError::Command(error)),
+            ApplyError::Sql(error) => ApplyError::Sql(error),
         })
     }
 }

@@ -5,32 +5,39 @@ use crate::{
     command::check_name,
     storage::{StorageMut, counter},
 };
-use holdfast_tables::{Change, Fault, Reader, Schema, Service, SqlError};
+use holdfast_tables::{ApplyError, Change, Reader, Schema, SqlError, TableService};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+/// A command for bucket properties or counters.
 #[derive(Serialize, Deserialize)]
 pub enum ExtendedCommand {
     /// Sets properties of a bucket to JSON values, and resets those without a value.
     SetProperties {
+        /// The bucket's name.
         bucket: String,
+        /// The names and values.
         properties: Vec<(String, Option<String>)>,
     },
+    /// Adds to a counter.
     Count {
+        /// The counter's key.
         key: String,
+        /// The amount, which may be negative.
         increment: i64,
     },
 }
 
+/// The table service for [`ExtendedCommand`].
 pub struct Extended;
 
-impl Service for Extended {
+impl TableService for Extended {
     type Command = ExtendedCommand;
     /// The counter's new value.
     type Outcome = Option<i64>;
-    type Refusal = ClocksError;
+    type Rejection = ClocksError;
 
-    const SINCE: u32 = holdfast_merge::SINCE;
+    const SINCE: u32 = holdfast_tables::merge::SINCE;
     const SCHEMA: Schema = Schema {
         name: "clocks-extended",
         migrations: &[],
@@ -40,13 +47,13 @@ impl Service for Extended {
         &self,
         change: &mut Change<'_>,
         command: ExtendedCommand,
-    ) -> Result<Option<i64>, Fault<ClocksError>> {
+    ) -> Result<Option<i64>, ApplyError<ClocksError>> {
         match command {
             ExtendedCommand::SetProperties {
                 bucket,
                 properties: changed,
             } => {
-                check_name("bucket", &bucket).map_err(Fault::Refused)?;
+                check_name("bucket", &bucket).map_err(ApplyError::Rejected)?;
                 let mut all = properties(**change, &bucket)?;
                 for (name, value) in changed {
                     match value.and_then(|value| serde_json::from_str(&value).ok()) {
@@ -63,7 +70,7 @@ impl Service for Extended {
                 Ok(None)
             }
             ExtendedCommand::Count { key, increment } => {
-                let sum = add(counter(**change, &key)?, increment).map_err(Fault::Refused)?;
+                let sum = add(counter(**change, &key)?, increment).map_err(ApplyError::Rejected)?;
                 change.set_counter(&key, Some(sum))?;
                 change.concerns(format!("counter {key}"));
                 Ok(Some(sum))
@@ -81,6 +88,7 @@ pub fn properties(reader: Reader<'_>, bucket: &str) -> Result<Map<String, Value>
     }))
 }
 
+/// Adds to a counter, which starts at 0. Fails on overflow.
 pub fn add(counter: Option<i64>, increment: i64) -> Result<i64, ClocksError> {
     counter
         .unwrap_or(0)

@@ -2,7 +2,7 @@
 
 use crate::Stored;
 use holdfast_causality::Clock;
-use holdfast_merge::{Entry, MIGRATION};
+use holdfast_tables::merge::{Entry, MIGRATION};
 use holdfast_tables::{Migration, Schema};
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +11,9 @@ use serde::{Deserialize, Serialize};
 pub enum Write {
     /// Replaces the values that `context` covers, with `value` or with nothing.
     Replace {
+        /// The writes that the client has seen.
         context: Clock<u64>,
+        /// The new value, or `None` for a delete.
         value: Option<Stored>,
     },
     /// Adds to the counter of this name.
@@ -19,6 +21,7 @@ pub enum Write {
 }
 
 impl Write {
+    /// Decodes an entry's payload.
     pub fn of(entry: &Entry) -> Write {
         postcard::from_bytes(&entry.payload).expect("a journal has checksums")
     }

@@ -7,32 +7,26 @@ use crate::{
     merge::Write,
     storage::{Storage, StorageMut},
 };
-use holdfast_causality::{Clock, Mutant};
-use holdfast_merge::Entry;
+use holdfast_causality::Clock;
 use holdfast_planted::planted;
 use holdfast_tables::SqlError;
+use holdfast_tables::merge::Entry;
 
 /// The number of actors beyond which a key's clock is pruned. Until then, its contexts also replace the values of lagging nodes.
 const MAX_ACTORS: usize = 16;
 
 /// Applies a journaled write to a key. A value that a later write has already replaced stays replaced.
-pub fn replace(
-    values: &mut Values,
-    entry: &Entry,
-    context: &Clock<u64>,
-    value: Option<Stored>,
-    mutant: Option<Mutant>,
-) {
+pub fn replace(values: &mut Values, entry: &Entry, context: &Clock<u64>, value: Option<Stored>) {
     let dot = (entry.actor, entry.sequence);
     let known = values.context();
     let Some(value) = value.filter(|_| !known.covers(&dot)) else {
         return values.delete(context);
     };
 
-    if planted!(mutant, LastWriteWins) {
+    if planted!("last-write-wins") {
         values.delete(&known);
     }
-    if planted!(mutant, NoDots) && known.partial_cmp(context).is_none() {
+    if planted!("no-dots") && known.partial_cmp(context).is_none() {
         return values.put(dot, &Clock::default(), value);
     }
     values.put(dot, context, value);
@@ -57,7 +51,7 @@ pub fn store(
     context: &Clock<u64>,
     values: &mut Values,
 ) -> Result<(), SqlError> {
-    if !(planted!(storage.mutant(), DeletedForgotten) && values.values().is_empty()) {
+    if !(planted!("deleted-forgotten") && values.values().is_empty()) {
         add_tombstones(storage, key, context)?;
     }
 
@@ -98,7 +92,7 @@ fn add_tombstones(
     context: &Clock<u64>,
 ) -> Result<(), SqlError> {
     let mut dots = Vec::from_iter(context.iter().filter(|(actor, _)| **actor != 0));
-    if planted!(storage.mutant(), Pruned) {
+    if planted!("clocks-pruned") {
         dots.sort_by_key(|(_, number)| std::cmp::Reverse(*number));
         dots.truncate(2);
     }
@@ -117,7 +111,7 @@ pub fn merge(storage: &mut impl StorageMut, entries: &[Entry]) -> Result<(), Sql
         match Write::of(entry) {
             Write::Replace { context, value } => {
                 let mut values = values_with_tombstones(storage, key)?;
-                replace(&mut values, entry, &context, value, storage.mutant());
+                replace(&mut values, entry, &context, value);
                 store(storage, key, &context, &mut values)?;
             }
             Write::Count(increment) => {
@@ -128,7 +122,7 @@ pub fn merge(storage: &mut impl StorageMut, entries: &[Entry]) -> Result<(), Sql
     }
 
     for entry in entries {
-        let cut = if planted!(storage.mutant(), SlowestLeftOut) {
+        let cut = if planted!("slowest-left-out") {
             u64::MAX
         } else {
             entry.sequence

@@ -1,24 +1,25 @@
+//! The table service that applies the commands, and its queries.
+
 use crate::{
-    ClocksError, Command, Event, Mutant, Outcome, SERVICE_NAME, Stored, Values,
+    ClocksError, Command, Event, Outcome, SERVICE_NAME, Stored, Values,
     command::{MAX_HOSTS, MAX_KEY_BYTES, MAX_SIBLINGS, MAX_TEXT_BYTES, check_name, invalid},
     events, rules,
     storage::values,
 };
 use holdfast_causality::Clock;
 use holdfast_planted::planted;
-use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
+use holdfast_tables::{
+    ApplyError, Change, Migration, Reader, Schema, SqlError, TableService, params,
+};
 
 /// The state machine that applies commands to the key and event tables.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Clocks {
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
-}
+pub struct Clocks;
 
-impl Service for Clocks {
+impl TableService for Clocks {
     type Command = Command;
     type Outcome = Outcome;
-    type Refusal = ClocksError;
+    type Rejection = ClocksError;
 
     const SCHEMA: Schema = Schema {
         name: SERVICE_NAME,
@@ -33,7 +34,7 @@ impl Service for Clocks {
         &self,
         change: &mut Change<'_>,
         command: Command,
-    ) -> Result<Outcome, Fault<ClocksError>> {
+    ) -> Result<Outcome, ApplyError<ClocksError>> {
         match command {
             Command::Put {
                 key,
@@ -57,7 +58,7 @@ impl Service for Clocks {
 impl Clocks {
     /// Returns a key's next write number if the planted bug numbers writes per key.
     fn per_key_number(self, reader: Reader<'_>, key: &str) -> Result<Option<u64>, SqlError> {
-        if !planted!(self.mutant, NumbersBeginAnew) {
+        if !planted!("numbers-begin-anew") {
             return Ok(None);
         }
         Ok(Some(values(reader, key)?.context().get(&0) + 1))
@@ -91,13 +92,13 @@ fn put(
     mut value: Stored,
     is_new: bool,
     per_key_number: Option<u64>,
-) -> Result<Outcome, Fault<ClocksError>> {
+) -> Result<Outcome, ApplyError<ClocksError>> {
     check_name("key", key)
         .and(check_value(&value))
-        .map_err(Fault::Refused)?;
+        .map_err(ApplyError::Rejected)?;
     let mut values = values(**change, key)?;
     if is_new && !values.values().is_empty() {
-        return Err(Fault::Refused(ClocksError::Exists));
+        return Err(ApplyError::Rejected(ClocksError::Exists));
     }
     value.written_at = change.time().as_nanos();
     change.execute(
@@ -108,10 +109,11 @@ fn put(
     let number: i64 = change.one("SELECT last FROM clock_writes", [], |row| row.get(0))?;
     let number = per_key_number.unwrap_or(number.cast_unsigned());
     values.put((0, number), context, value);
-    check_limits(&values).map_err(Fault::Refused)?;
+    check_limits(&values).map_err(ApplyError::Rejected)?;
     keep(change, key, context, values)
 }
 
+/// Checks the content type of a value.
 pub fn check_value(value: &Stored) -> Result<(), ClocksError> {
     let kind = value.content_type.as_bytes();
     if kind.len() > 255 || !kind.iter().all(|byte| (b' '..=b'~').contains(byte)) {
@@ -123,6 +125,7 @@ pub fn check_value(value: &Stored) -> Result<(), ClocksError> {
     Ok(())
 }
 
+/// Checks the number and the total size of a key's values.
 pub fn check_limits(values: &Values) -> Result<(), ClocksError> {
     let bytes: usize = values
         .values()
@@ -141,7 +144,7 @@ fn keep(
     key: &str,
     context: &Clock<u64>,
     mut values: Values,
-) -> Result<Outcome, Fault<ClocksError>> {
+) -> Result<Outcome, ApplyError<ClocksError>> {
     change.concerns(format!("key {key}"));
     rules::store_command(change, key, context, &mut values)?;
     Ok(Outcome::Key {
@@ -154,19 +157,22 @@ fn record(
     change: &mut Change<'_>,
     log: &str,
     events: &[Event],
-) -> Result<Outcome, Fault<ClocksError>> {
-    check_name("log", log).map_err(Fault::Refused)?;
+) -> Result<Outcome, ApplyError<ClocksError>> {
+    check_name("log", log).map_err(ApplyError::Rejected)?;
     change.concerns(format!("log {log}"));
     let mut new = 0;
     for event in events {
-        check_event(event).map_err(Fault::Refused)?;
+        check_event(event).map_err(ApplyError::Rejected)?;
         let number = event.clock.get(&event.host);
         match events::find(**change, log, &event.host, number)? {
             // A duplicate.
             Some(known) if known == *event => {}
             Some(_) => {
                 let host = event.host.clone();
-                return Err(Fault::Refused(ClocksError::OtherEvent { host, number }));
+                return Err(ApplyError::Rejected(ClocksError::OtherEvent {
+                    host,
+                    number,
+                }));
             }
             None => new += events::insert(change, log, number, event)? as u64,
         }

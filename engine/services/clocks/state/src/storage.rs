@@ -1,7 +1,7 @@
 //! The rows that the [rules](crate::rules) read and write. Production has them in SQL tables, and the simulator's fast lane in memory.
 
 use crate::{SERVICE_NAME, Values};
-use holdfast_causality::{Clock, Mutant};
+use holdfast_causality::Clock;
 use holdfast_tables::{Change, Reader, SqlError, params};
 
 /// Reads committed state.
@@ -10,21 +10,19 @@ pub trait Storage {
     fn values(&self, key: &str) -> Result<Values, SqlError>;
     /// Returns the writes to a key that were replaced before they were merged.
     fn tombstones(&self, key: &str) -> Result<Clock<u64>, SqlError>;
+    /// Returns a key's counter, if it has one.
     fn counter(&self, key: &str) -> Result<Option<i64>, SqlError>;
     /// Returns the sequence number of the actor's last merged write, or 0.
     fn merged(&self, actor: u64) -> Result<u64, SqlError>;
-    /// Returns whether all members support journals, and so tombstones.
+    /// Returns whether the journal is active, and so tombstones are stored.
     fn has_journals(&self) -> Result<bool, SqlError>;
-
-    /// Returns the bug to plant in the rules.
-    fn mutant(&self) -> Option<Mutant> {
-        None
-    }
 }
 
 /// Changes committed state. `None` deletes a row.
 pub trait StorageMut: Storage {
+    /// Replaces a key's values.
     fn set_values(&mut self, key: &str, values: Option<&Values>) -> Result<(), SqlError>;
+    /// Replaces a key's counter.
     fn set_counter(&mut self, key: &str, value: Option<i64>) -> Result<(), SqlError>;
     /// Raises the key's tombstone for an actor to at least `number`.
     fn raise_tombstone(&mut self, key: &str, actor: u64, number: u64) -> Result<(), SqlError>;
@@ -34,6 +32,7 @@ pub trait StorageMut: Storage {
 
 /// A transaction on the SQL tables.
 pub trait Sql {
+    /// Returns the reader of the tables.
     fn reader(&self) -> Reader<'_>;
 }
 
@@ -70,11 +69,11 @@ impl<T: Sql> Storage for T {
     }
 
     fn merged(&self, actor: u64) -> Result<u64, SqlError> {
-        holdfast_merge::merged(self.reader(), SERVICE_NAME, actor)
+        holdfast_tables::merge::merged(self.reader(), SERVICE_NAME, actor)
     }
 
     fn has_journals(&self) -> Result<bool, SqlError> {
-        holdfast_merge::is_active(self.reader(), SERVICE_NAME)
+        holdfast_tables::merge::is_active(self.reader(), SERVICE_NAME)
     }
 }
 
@@ -123,6 +122,7 @@ pub fn values(reader: Reader<'_>, key: &str) -> Result<Values, SqlError> {
     }))
 }
 
+/// Reads a key's counter, if it has one.
 pub fn counter(reader: Reader<'_>, key: &str) -> Result<Option<i64>, SqlError> {
     reader.first(
         "SELECT value FROM clock_counters WHERE name = ?1",

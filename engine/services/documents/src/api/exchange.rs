@@ -2,7 +2,7 @@
 
 use super::{GetRequest, escape_name, load};
 use crate::{
-    LifecycleMutant, Rooms,
+    Rooms,
     access::{READS, WRITES},
     command::MAX_DOCUMENT_BYTES,
     content,
@@ -31,7 +31,6 @@ use serde_json::{Map, Value};
 
 operations! {
     /// Reads a document as lossless JSON.
-    #[non_exhaustive]
     Tree: GetRequest => TreeReply, at "/v1/document-trees/{+name}", by tree,
         Operation::read::<Self>("documentsTree", READS, "Get a document as lossless JSON", "The document's nodes.")
             .with_errors(&[&[P::NotFound], READ])
@@ -39,7 +38,6 @@ operations! {
         show: |reply| format!("{:#}\n", Value::Object(reply.roots.clone()));
 
     /// Reads the change feed.
-    #[non_exhaustive]
     Changes: ChangesRequest => ChangesReply, at "/v1/document-changes", by changes,
         Operation::read::<Self>("documentsChanges", READS, "List the documents that have changed since a position", "A page of changes.")
             .with_errors(&[&[P::Compacted], READ])
@@ -49,7 +47,6 @@ operations! {
 
 /// A document as lossless JSON.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct TreeReply {
     /// The root types that are not empty, by name. Each is a node: an object whose field `$yjs` names its type.
     pub roots: Map<String, Value>,
@@ -63,7 +60,6 @@ async fn tree(ctx: RequestContext<'_>, request: GetRequest) -> HandlerResult<Tre
 /// A request for a page of the change feed.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ChangesRequest {
     /// The `position` of the previous page. From 0, the feed lists every document. A position from before a restore or
     /// a recovery gets 410.
@@ -103,7 +99,7 @@ pub(super) const UPDATES: Path = Path {
     label: "documents",
     parameters: &[Parameter {
         name: "name",
-        place: ParameterLocation::Path,
+        location: ParameterLocation::Path,
         kind: Kind::Text,
         about: "The document.",
     }],
@@ -132,7 +128,7 @@ pub(super) const UPDATES: Path = Path {
                 headers: &[],
                 caching: Caching::No,
             },
-            refusals: &[&[P::NotFound], READ],
+            errors: &[&[P::NotFound], READ],
             run: |call| Box::pin(export(call)),
         },
         Operation {
@@ -158,7 +154,7 @@ pub(super) const UPDATES: Path = Path {
                 about: "The result of `Y.encodeStateAsUpdate`, or any other update in format v1. Repeating it is harmless.",
             }),
             reply: Reply::nothing("The update is stored."),
-            refusals: &[&[P::QuotaReached], COMMAND, READ],
+            errors: &[&[P::QuotaReached], COMMAND, READ],
             run: |call| Box::pin(import(call)),
         },
     ],
@@ -166,9 +162,8 @@ pub(super) const UPDATES: Path = Path {
 
 async fn export(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let (ctx, request) = typed::decode_request::<Tree>(&mut call).await?;
-    let mutant = Rooms::of(ctx.parts).planted();
     let update = match request.version.clone() {
-        Some(version) if !planted!(mutant, LifecycleMutant::UnmergedEditsDecoded) => {
+        Some(version) if !planted!("unmerged-edits-decoded") => {
             stored_version(&ctx, request, version).await?
         }
         _ => {

@@ -13,17 +13,16 @@ use holdfast_api::{
     backend::{COMMAND, READ},
     operations,
     table::{Operation, Reply},
-    time,
 };
 use holdfast_crdt::Edit;
 use holdfast_journal::Quorum;
+use holdfast_units::time;
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 operations! {
     /// Lists the versions of a document with their authors.
-    #[non_exhaustive]
     History: VersionsRequest => HistoryReply, at "/v1/document-history/{+name}", by history,
         Operation::read::<Self>("documentsHistory", READS, "List the versions of a document with their authors", "All versions.")
             .with_errors(&[&[P::NotFound], READ])
@@ -32,7 +31,6 @@ operations! {
         show: show_history;
 
     /// Returns a document to the content of a version.
-    #[non_exhaustive]
     Restore: VersionRequest => (), at History::PATH, by restore,
         Operation::change::<Self>(
             Method::POST,
@@ -49,7 +47,6 @@ operations! {
 
 /// The history of a document.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct HistoryReply {
     /// The versions, oldest first.
     pub versions: Vec<HistoryEntry>,
@@ -57,13 +54,13 @@ pub struct HistoryReply {
 
 /// A version in a document's history.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct HistoryEntry {
     /// The version's name.
     pub version: String,
     /// The time at which the version was saved.
     #[schemars(extend("format" = "date-time"))]
-    pub kept_at: String,
+    #[serde(rename = "kept_at")]
+    pub saved_at: String,
     /// Whether it was saved because of `documents.version_interval`.
     pub is_automatic: bool,
     /// The users of tokens, and the ids of API keys, that had edited the document since the previous version.
@@ -73,7 +70,7 @@ pub struct HistoryEntry {
 async fn history(ctx: RequestContext<'_>, request: VersionsRequest) -> HandlerResult<HistoryReply> {
     let entry = |version: Version| HistoryEntry {
         version: version.version,
-        kept_at: time::format(version.saved_at),
+        saved_at: time::format(version.saved_at),
         is_automatic: version.origin == Origin::Automatic,
         authors: version.authors,
     };
@@ -85,7 +82,7 @@ fn show_history(reply: &HistoryReply) -> String {
     let row = |entry: &HistoryEntry| {
         let version = escape_name(&entry.version);
         let authors = escape_name(&entry.authors.join(", "));
-        format!("{version}\t{}\t{authors}\n", entry.kept_at)
+        format!("{version}\t{}\t{authors}\n", entry.saved_at)
     };
     reply.versions.iter().map(row).collect()
 }

@@ -10,12 +10,12 @@ pub use exchange::{Changes, ChangesRequest, Tree, TreeReply};
 pub use history::{History, HistoryEntry, HistoryReply, Restore};
 pub use tokens::{Revoke, RevokeRequest, Token, TokenReply, TokenRequest};
 pub use versions::{
-    Compare, CompareReply, CompareRequest, Forget, Keep, Piece, Values, VersionInfo,
+    Compare, CompareReply, CompareRequest, DiffSpan, Forget, Keep, Values, VersionInfo,
     VersionRequest, Versions, VersionsReply, VersionsRequest,
 };
 
 use crate::{
-    Change, Command, Documents, LifecycleMutant, Rooms, SERVICE_NAME,
+    Change, Command, Documents, Rooms, SERVICE_NAME,
     access::{READS, WRITES},
     content,
     extended::Extended,
@@ -35,12 +35,13 @@ use holdfast_api::{
     launch::Manifest,
     operations,
     page::{ListRequest, Position},
-    table::{Call, Operation, Parameter, Path, Reply, ResponseFuture, Service, joined},
-    time, typed, typed_paths, wants_socket,
+    table::{Call, Operation, Parameter, Path, Reply, ResponseFuture, Routes, joined},
+    typed, typed_paths, wants_socket,
 };
 use holdfast_journal::{Merge, Merger, Quorum};
 use holdfast_planted::planted;
-use holdfast_tables::{CallError, Reader, Service as _};
+use holdfast_tables::{Reader, TableService as _};
+use holdfast_units::time;
 use http::{Method, Response};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -48,7 +49,7 @@ use serde_json::{Map, Value};
 
 holdfast_api::export_service!(DEFINITION);
 
-#[doc(hidden)]
+/// The service's routes, tables and tasks.
 pub const MANIFEST: Manifest = Manifest {
     aliases: &["document"],
     request_tasks: &["document"],
@@ -68,15 +69,15 @@ const TYPED: &[Path] = typed_paths!("documents":
     Changes;
 );
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: SERVICE_NAME,
     about: "Collaboratively edited documents: plain text, rich text, maps, arrays and XML. Yjs clients edit them over \
      WebSocket: `new WebsocketProvider(\"ws://HOST:7480/v1/documents\", NAME, doc)`.",
     paths: &joined::<{ TYPED.len() + 1 }>(TYPED, &[exchange::UPDATES]),
-    tables: Some(|services, planted| {
+    tables: Some(|services| {
         services
             .with(Documents)
-            .with(Merger::<JournalWrites>::new(planted.get()))
+            .with(Merger::<JournalWrites>::new())
             .with(Extended)
             .with(Lifecycle)
             .coupled(&[
@@ -88,12 +89,10 @@ const DEFINITION: Service = Service {
     }),
     begin: Some(|node| {
         let rooms = Rooms::new(node.backend.clone(), node.gossip);
-        rooms.plant(node.planted.get());
-        rooms.plant_in_lifecycle(node.planted.get());
         node.parts.insert(rooms);
     }),
     page: Some(include_str!("../console.js")),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 /// The start of a page of documents.
@@ -207,7 +206,7 @@ async fn list(context: RequestContext<'_>, request: ListRequest) -> HandlerResul
         .list(&request, store::MAX_DOCUMENTS, read, position)
         .await?;
     let rooms = Rooms::of(context.parts);
-    if planted!(rooms.planted(), LifecycleMutant::PendingEditsListed) {
+    if planted!("pending-edits-listed") {
         for document in &mut found.0 {
             for pending in rooms.journal().pending(&document.name, 0) {
                 document.bytes += pending.entry.payload.len() as u64;
@@ -369,14 +368,10 @@ async fn delete(
     ctx: RequestContext<'_>,
     DeleteRequest { name }: DeleteRequest,
 ) -> HandlerResult<()> {
-    match generation::enable(Rooms::of(ctx.parts)).await {
-        // Deletes also work during an upgrade, by the rules of the earlier release.
-        Ok(()) | Err(CallError::NotUpgraded) => {}
+    if let Err(error) = generation::enable(Rooms::of(ctx.parts)).await {
         // The delete itself has not been proposed, whatever became of that command.
-        Err(error) => {
-            let detail = ctx.backend.not_applied(error).detail;
-            return Err(Problem::new(P::Unavailable, detail));
-        }
+        let detail = ctx.backend.not_applied(error).detail;
+        return Err(Problem::new(P::Unavailable, detail));
     }
     let proposed = ctx.propose::<Documents>(&Command::Delete { name }).await?;
     proposed.outcome.map_err(to_problem)?;

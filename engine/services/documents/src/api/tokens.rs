@@ -1,7 +1,7 @@
 //! Issuing and revoking the tokens of WebSocket clients.
 
 use crate::{
-    LifecycleMutant, Rooms,
+    Rooms,
     access::{self, Claims, READS, WRITES},
     command::check_name,
     lifecycle::{Lifecycle, LifecycleCommand},
@@ -12,9 +12,9 @@ use holdfast_api::{
     backend::{COMMAND, READ},
     operations,
     table::{Operation, Reply},
-    time,
 };
 use holdfast_planted::planted;
+use holdfast_units::time;
 use http::{Method, header};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -25,7 +25,6 @@ const MAX_USER_BYTES: usize = 256;
 
 operations! {
     /// Issues a token for one user and one document.
-    #[non_exhaustive]
     Token: TokenRequest => TokenReply, at "/v1/document-tokens/{+name}", by token,
         Operation::change::<Self>(
             Method::POST,
@@ -41,7 +40,6 @@ operations! {
         show: |reply| format!("{}\n", reply.token);
 
     /// Revokes the tokens that have been issued for a document.
-    #[non_exhaustive]
     Revoke: RevokeRequest => (), at Token::PATH, by revoke,
         Operation::change::<Self>(
             Method::DELETE,
@@ -58,7 +56,6 @@ operations! {
 /// A request for a token.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct TokenRequest {
     /// The document. It need not exist yet.
     pub name: String,
@@ -74,7 +71,6 @@ pub struct TokenRequest {
 
 /// A token.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct TokenReply {
     /// The token. Revoking the API key that requested it also revokes it.
     pub token: String,
@@ -115,7 +111,6 @@ async fn token(ctx: RequestContext<'_>, request: TokenRequest) -> HandlerResult<
 /// A request to revoke tokens.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct RevokeRequest {
     /// The document.
     pub name: String,
@@ -130,9 +125,8 @@ async fn revoke(
 ) -> HandlerResult<()> {
     user.as_deref().map(check_user).transpose()?;
     let command = LifecycleCommand::RevokeTokens { name, user };
-    let mutant = Rooms::of(ctx.parts).planted();
     let proposed = match ctx.propose::<Lifecycle>(&command).await {
-        Err(_) if planted!(mutant, LifecycleMutant::RevocationErrorIgnored) => return Ok(().into()),
+        Err(_) if planted!("revocation-error-ignored") => return Ok(().into()),
         proposed => proposed?,
     };
     proposed.outcome.map_err(to_problem)?;

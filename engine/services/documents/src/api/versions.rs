@@ -14,10 +14,10 @@ use holdfast_api::{
     backend::{COMMAND, READ},
     operations,
     table::{Operation, Reply},
-    time,
 };
 use holdfast_crdt::{Changed, Document, Shape};
 use holdfast_tables::Reader;
+use holdfast_units::time;
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -50,7 +50,8 @@ pub struct VersionInfo {
     pub version: String,
     /// The time at which the version was saved.
     #[schemars(extend("format" = "date-time"))]
-    pub kept_at: String,
+    #[serde(rename = "kept_at")]
+    pub saved_at: String,
     /// The stored size in bytes.
     pub bytes: u64,
 }
@@ -116,7 +117,7 @@ async fn handle_versions(
     let found = list(&context, request).await?;
     let info = |version: versions::Version| VersionInfo {
         version: version.version,
-        kept_at: time::format(version.saved_at),
+        saved_at: time::format(version.saved_at),
         bytes: version.bytes,
     };
     let versions = found.into_iter().map(info).collect();
@@ -140,7 +141,7 @@ pub(super) async fn list(
 fn show_versions(reply: &VersionsReply) -> String {
     let row = |version: &VersionInfo| {
         let name = escape_name(&version.version);
-        format!("{name}\t{}\t{}\n", version.bytes, version.kept_at)
+        format!("{name}\t{}\t{}\n", version.bytes, version.saved_at)
     };
     reply.versions.iter().map(row).collect()
 }
@@ -198,7 +199,7 @@ pub struct CompareRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CompareReply {
     /// The changed texts, by name. Each is given in full, split into kept, inserted and deleted spans.
-    pub texts: BTreeMap<String, Vec<Piece>>,
+    pub texts: BTreeMap<String, Vec<DiffSpan>>,
     /// All other changed values, by name.
     pub values: BTreeMap<String, Values>,
 }
@@ -206,9 +207,11 @@ pub struct CompareReply {
 /// A span in a text diff.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Piece {
+#[schemars(rename = "Piece")]
+pub enum DiffSpan {
     /// Unchanged text.
-    Kept(String),
+    #[serde(rename = "kept")]
+    Unchanged(String),
     /// Inserted text.
     Inserted(String),
     /// Deleted text.
@@ -253,12 +256,12 @@ fn show_compare(reply: &CompareReply) -> String {
         let _ = writeln!(shown, "{}:", escape_name(name));
         for (index, span) in spans.iter().enumerate() {
             let _ = match span {
-                Piece::Kept(text) => {
+                DiffSpan::Unchanged(text) => {
                     let is_last = index + 1 == spans.len();
                     write!(shown, "{}", around(text, index == 0, is_last))
                 }
-                Piece::Inserted(text) => write!(shown, "{{+{text}+}}"),
-                Piece::Deleted(text) => write!(shown, "[-{text}-]"),
+                DiffSpan::Inserted(text) => write!(shown, "{{+{text}+}}"),
+                DiffSpan::Deleted(text) => write!(shown, "[-{text}-]"),
             };
         }
         shown.push('\n');
@@ -326,12 +329,14 @@ fn compare(earlier: &Document, later: &Document) -> CompareReply {
         let shape = later.shape_of(&name).or(earlier.shape_of(&name));
         if shape == Some(Shape::Text) {
             let spans = later.changes_since(earlier, &name[..].into());
-            let has_new_text = spans.iter().any(|span| !matches!(span, Changed::Kept(_)));
+            let has_new_text = spans
+                .iter()
+                .any(|span| !matches!(span, Changed::Unchanged(_)));
             if has_new_text {
                 let spans = spans.into_iter().map(|span| match span {
-                    Changed::Kept(text) => Piece::Kept(text),
-                    Changed::Inserted(text) => Piece::Inserted(text),
-                    Changed::Deleted(text) => Piece::Deleted(text),
+                    Changed::Unchanged(text) => DiffSpan::Unchanged(text),
+                    Changed::Inserted(text) => DiffSpan::Inserted(text),
+                    Changed::Deleted(text) => DiffSpan::Deleted(text),
                 });
                 reply.texts.insert(name.clone(), spans.collect());
             }

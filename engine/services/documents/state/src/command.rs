@@ -1,3 +1,5 @@
+//! The commands, outcomes and errors of the service.
+
 use serde::{Deserialize, Serialize};
 
 /// The maximum length of a document name, in bytes.
@@ -15,6 +17,7 @@ pub const MAX_VERSIONS: usize = 100;
 /// The maximum size of an update that is stored by a single command, in bytes.
 pub const MAX_UPDATE_BYTES: usize = 7 << 20;
 
+/// Checks a document's name.
 pub fn check_name(name: &str) -> Result<(), DocumentsError> {
     if name.is_empty() || name.len() > MAX_NAME_BYTES {
         return Err(DocumentsError::Name);

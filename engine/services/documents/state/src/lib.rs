@@ -1,7 +1,6 @@
 //! The tables of documents' updates and versions, and the commands that change them.
 //!
 //! `holdfast-documents` has the handlers, and re-exports the stable items.
-#![doc(hidden)]
 
 pub mod command;
 pub mod extended;
@@ -13,4 +12,5 @@ pub mod versions;
 
 use command::{Command, DocumentsError, Outcome};
 
+/// The name of the service and of its schema.
 pub const SERVICE_NAME: &str = "documents";

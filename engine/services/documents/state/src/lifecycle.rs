@@ -5,35 +5,48 @@
 //! that one.
 
 use crate::{DocumentsError, Outcome, command::check_name, service, store};
-use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
+use holdfast_tables::{
+    ApplyError, Change, Migration, Reader, Schema, SqlError, TableService, params,
+};
 use serde::{Deserialize, Serialize};
 
 /// The time for which a revocation is kept, in nanoseconds: twice the maximum lifetime of a token.
 const REVOCATION_NANOS: i64 = 2 * 86_400_000_000_000;
 
+/// A command for generations, the change feed or revocations.
 #[derive(Serialize, Deserialize)]
 pub enum LifecycleCommand {
     /// Makes all later merges of journals go by generation.
     EnableGenerations,
     /// Appends an update, unless its generation has ended.
     Edit {
+        /// The document.
         name: String,
+        /// The generation that was edited.
         generation: i64,
+        /// The Yjs update.
         update: Vec<u8>,
+        /// Its author, if known.
         user: Option<String>,
     },
     /// Invalidates all positions of the change feed.
     RestartFeed,
     /// Revokes the tokens that have been issued for a document, to one user or to all.
-    RevokeTokens { name: String, user: Option<String> },
+    RevokeTokens {
+        /// The document.
+        name: String,
+        /// The user, or `None` for all.
+        user: Option<String>,
+    },
 }
 
+/// The table service for [`LifecycleCommand`].
 pub struct Lifecycle;
 
-impl Service for Lifecycle {
+impl TableService for Lifecycle {
     type Command = LifecycleCommand;
     type Outcome = Outcome;
-    type Refusal = DocumentsError;
+    type Rejection = DocumentsError;
 
     const SINCE: u32 = 29;
     const SCHEMA: Schema = Schema {
@@ -49,7 +62,7 @@ impl Service for Lifecycle {
         &self,
         change: &mut Change<'_>,
         command: LifecycleCommand,
-    ) -> Result<Outcome, Fault<DocumentsError>> {
+    ) -> Result<Outcome, ApplyError<DocumentsError>> {
         match command {
             LifecycleCommand::EnableGenerations => {
                 change.execute("INSERT OR IGNORE INTO document_generations VALUES (1)", [])?;
@@ -61,7 +74,7 @@ impl Service for Lifecycle {
                 user,
             } => {
                 if !store::tombstone(**change, &name)?.is_current(generation) {
-                    return Err(Fault::Refused(DocumentsError::Deleted));
+                    return Err(ApplyError::Rejected(DocumentsError::Deleted));
                 }
                 service::append(change, &name, &[update], &store::Tombstone::default())?;
                 if let Some(user) = user {
@@ -70,7 +83,7 @@ impl Service for Lifecycle {
             }
             LifecycleCommand::RestartFeed => restart_feed(change)?,
             LifecycleCommand::RevokeTokens { name, user } => {
-                check_name(&name).map_err(Fault::Refused)?;
+                check_name(&name).map_err(ApplyError::Rejected)?;
                 revoke_tokens(change, &name, &user.unwrap_or_default())?;
                 change.concerns(name);
             }

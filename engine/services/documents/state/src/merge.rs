@@ -5,7 +5,7 @@ use crate::{
     store::{self, Tombstone, has_generations},
     versions,
 };
-use holdfast_merge::{Entry, MIGRATION};
+use holdfast_tables::merge::{Entry, MIGRATION};
 use holdfast_tables::{Change, Migration, Schema, SqlError};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +18,7 @@ pub struct Write<'a> {
     /// Whether the document existed in that node's tables.
     pub was_stored: bool,
     pub user: Option<&'a str>,
+    /// The Yjs update.
     pub update: &'a [u8],
 }
 

@@ -7,8 +7,8 @@ use crate::{
     versions,
 };
 use holdfast_crdt::{StateVector, authors};
-use holdfast_merge::is_active;
-use holdfast_tables::{Change, Fault, Migration, Schema, Service, SqlError, params};
+use holdfast_tables::merge::is_active;
+use holdfast_tables::{ApplyError, Change, Migration, Schema, SqlError, TableService, params};
 
 /// Unmerged updates are merged once they exceed both this many bytes and half the size of the merged state.
 const MAX_REST: usize = 64 << 10;
@@ -21,10 +21,10 @@ const REMEMBERED: i64 = 10_000_000;
 /// The state machine that applies commands to the document tables.
 pub struct Documents;
 
-impl Service for Documents {
+impl TableService for Documents {
     type Command = Command;
     type Outcome = Outcome;
-    type Refusal = DocumentsError;
+    type Rejection = DocumentsError;
 
     const SCHEMA: Schema = Schema {
         name: SERVICE_NAME,
@@ -46,7 +46,7 @@ impl Service for Documents {
         &self,
         change: &mut Change<'_>,
         command: Command,
-    ) -> Result<Outcome, Fault<DocumentsError>> {
+    ) -> Result<Outcome, ApplyError<DocumentsError>> {
         match command {
             Command::Append { name, updates } => {
                 let tombstone = store::tombstone(**change, &name)?;
@@ -68,9 +68,9 @@ impl Service for Documents {
         }
         // Versions keep their order, which decides which automatic ones are deleted first.
         let versions = change.execute(
-            "UPDATE document_versions SET kept_at = ?1 - future.age FROM (
-                 SELECT name, version, row_number() OVER (PARTITION BY name ORDER BY kept_at DESC, version DESC) AS age
-                 FROM document_versions WHERE kept_at > ?1) AS future
+            "UPDATE document_versions SET saved_at = ?1 - future.age FROM (
+                 SELECT name, version, row_number() OVER (PARTITION BY name ORDER BY saved_at DESC, version DESC) AS age
+                 FROM document_versions WHERE saved_at > ?1) AS future
              WHERE document_versions.name = future.name AND document_versions.version = future.version",
             now,
         )?;
@@ -87,17 +87,17 @@ pub(crate) fn append(
     name: &str,
     updates: &[Vec<u8>],
     tombstone: &Tombstone,
-) -> Result<Outcome, Fault<DocumentsError>> {
-    check_name(name).map_err(Fault::Refused)?;
+) -> Result<Outcome, ApplyError<DocumentsError>> {
+    check_name(name).map_err(ApplyError::Rejected)?;
     let mut inserts = false;
     for update in updates {
-        inserts |= tombstone.check(update).map_err(Fault::Refused)?;
+        inserts |= tombstone.check(update).map_err(ApplyError::Rejected)?;
     }
 
     let new = updates.iter().map(Vec::len).sum::<usize>();
     let known = make_room(change, name, new)?;
     if known.bytes + known.rest + new > MAX_STORED_BYTES && inserts {
-        return Err(Fault::Refused(DocumentsError::TooLarge));
+        return Err(ApplyError::Rejected(DocumentsError::TooLarge));
     }
     insert(change, name, known, updates)?;
     change.concerns(name);
@@ -209,9 +209,9 @@ pub(crate) fn note_author(change: &Change<'_>, name: &str, user: &str) -> Result
         .map(drop)
 }
 
-fn delete(change: &mut Change<'_>, name: &str) -> Result<Outcome, Fault<DocumentsError>> {
+fn delete(change: &mut Change<'_>, name: &str) -> Result<Outcome, ApplyError<DocumentsError>> {
     let Some(encoded) = store::read(**change, name)? else {
-        return Err(Fault::Refused(DocumentsError::NotFound));
+        return Err(ApplyError::Rejected(DocumentsError::NotFound));
     };
     let mut units = store::tombstone(**change, name)?.units;
     units.0.extend(encoded.decode().state_vector().0);

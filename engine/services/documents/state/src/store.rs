@@ -21,6 +21,7 @@ pub struct Stored {
     pub merged_at: Option<i64>,
 }
 
+/// Reads a document's sizes and positions, if it exists.
 pub fn stored(reader: Reader<'_>, name: &str) -> Result<Option<Stored>, SqlError> {
     let sql = "SELECT length(documents.state), merged, dropped, rest, length(document_states.state), merged_at
                FROM documents LEFT JOIN document_states USING (name) WHERE name = ?1";
@@ -72,6 +73,7 @@ impl Tombstone {
     }
 }
 
+/// Reads what remains of the deleted generations of a document.
 pub fn tombstone(reader: Reader<'_>, name: &str) -> Result<Tombstone, SqlError> {
     let sql = "SELECT number, authors FROM document_graves WHERE name = ?1";
     let tombstone = reader.first(sql, [name], |row| {
@@ -93,6 +95,7 @@ pub fn state(reader: Reader<'_>, name: &str) -> Result<Vec<u8>, SqlError> {
         .unwrap_or_default())
 }
 
+/// Reads a document's updates after update number `after`, with their numbers.
 pub fn updates(
     reader: Reader<'_>,
     name: &str,
@@ -117,16 +120,20 @@ pub fn decode<'a>(state: &'a [u8], updates: &'a [(i64, Vec<u8>)]) -> (Document, 
 /// A document as it is stored. Decoding it takes far longer than reading it, so requests do that without the tables.
 #[derive(Default)]
 pub struct Encoded {
+    /// The merged state.
     pub state: Vec<u8>,
+    /// The later updates, with their numbers.
     pub updates: Vec<(i64, Vec<u8>)>,
 }
 
 impl Encoded {
+    /// Builds the document.
     pub fn decode(self) -> Document {
         decode(&self.state, &self.updates).0
     }
 }
 
+/// Reads a document, if it exists.
 pub fn read(reader: Reader<'_>, name: &str) -> Result<Option<Encoded>, SqlError> {
     read_after(reader, name, -1)
 }
@@ -273,7 +280,7 @@ fn list_from(
     })
 }
 
-/// Returns whether journals are merged by generation. Before that, replicas must agree with those of earlier releases.
+/// Returns whether journals are merged by generation. Entries before that are replayed by the rule without them.
 pub fn has_generations(reader: Reader<'_>) -> Result<bool, SqlError> {
     let sql = "SELECT count(*) FROM document_generations";
     reader.one(sql, [], |row| row.get(0))

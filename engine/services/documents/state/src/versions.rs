@@ -6,8 +6,8 @@ use crate::{
     store::{self, Encoded},
 };
 use holdfast_crdt::{StateVector, merge_updates};
-use holdfast_merge::is_active;
-use holdfast_tables::{Change, Fault, Reader, SqlError, params};
+use holdfast_tables::merge::is_active;
+use holdfast_tables::{ApplyError, Change, Reader, SqlError, params};
 use holdfast_units::time;
 
 /// A version in a list.
@@ -18,14 +18,18 @@ pub struct Version {
     pub saved_at: u64,
     /// The stored size.
     pub bytes: u64,
+    /// What caused it to be saved.
     pub origin: Origin,
     /// The users who had edited the document since the previous version.
     pub authors: Vec<String>,
 }
 
+/// The cause of a saved version.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
+    /// A client requested it.
     Request,
+    /// The service saved it on its schedule.
     Automatic,
 }
 
@@ -33,8 +37,8 @@ pub(crate) fn keep(
     change: &mut Change<'_>,
     name: &str,
     version: &str,
-) -> Result<Outcome, Fault<DocumentsError>> {
-    let reject = |rejection| Err(Fault::Refused(rejection));
+) -> Result<Outcome, ApplyError<DocumentsError>> {
+    let reject = |rejection| Err(ApplyError::Rejected(rejection));
     if version.is_empty() || version.len() > MAX_VERSION_BYTES {
         return reject(DocumentsError::VersionName);
     }
@@ -102,7 +106,7 @@ pub(crate) fn keep_unmerged(
         .chain(updates.iter().copied());
     let state = merge_updates(all).expect("the accepting node has decoded each update");
     change.execute(
-        "INSERT OR REPLACE INTO document_versions (name, version, kept_at, state) VALUES (?1, ?2, ?3, ?4)",
+        "INSERT OR REPLACE INTO document_versions (name, version, saved_at, state) VALUES (?1, ?2, ?3, ?4)",
         params![name, version, change.time().as_nanos().cast_signed(), state],
     )?;
     tracing::warn!(
@@ -128,7 +132,7 @@ fn insert(
 ) -> Result<(), SqlError> {
     let state = document.decode().encode(&StateVector::default());
     change.execute(
-        "INSERT INTO document_versions (name, version, kept_at, state) VALUES (?1, ?2, ?3, ?4)",
+        "INSERT INTO document_versions (name, version, saved_at, state) VALUES (?1, ?2, ?3, ?4)",
         params![name, version, change.time().as_nanos() as i64, state],
     )?;
     if is_active(**change, SERVICE_NAME)? {
@@ -158,9 +162,9 @@ pub(crate) fn forget(
     change: &mut Change<'_>,
     name: &str,
     version: &str,
-) -> Result<Outcome, Fault<DocumentsError>> {
+) -> Result<Outcome, ApplyError<DocumentsError>> {
     if !remove(change, name, version)? {
-        return Err(Fault::Refused(DocumentsError::NoVersion));
+        return Err(ApplyError::Rejected(DocumentsError::NoVersion));
     }
     change.concerns(name);
     Ok(Outcome)
@@ -169,9 +173,9 @@ pub(crate) fn forget(
 /// Lists the versions of a document, oldest first.
 pub fn list(reader: Reader<'_>, name: &str) -> Result<Vec<Version>, SqlError> {
     let sql =
-        "SELECT version, kept_at, length(state), coalesce(is_automatic, 0), coalesce(authors, '[]')
+        "SELECT version, saved_at, length(state), coalesce(is_automatic, 0), coalesce(authors, '[]')
                FROM document_versions LEFT JOIN document_history USING (name, version)
-               WHERE name = ?1 ORDER BY kept_at, version";
+               WHERE name = ?1 ORDER BY saved_at, version";
     reader.all(sql, [name], |row| {
         Ok(Version {
             version: row.get(0)?,

@@ -140,7 +140,7 @@ impl FlagSet {
     /// Returns the reasons to reject a new file even though it parses: members that would be ignored, and rules that
     /// are too large to evaluate. `definition` is the file that the set was parsed from.
     pub fn audit(&self, definition: &str) -> Vec<Fault> {
-        let source = Source(definition.trim_start_matches('\u{feff}'));
+        let source = Source::new(definition);
         // Client libraries are sent the file as a `Value`, which cannot represent all syntactically valid JSON.
         if let Err(error) = serde_json::from_str::<Value>(source.0) {
             return vec![Fault {

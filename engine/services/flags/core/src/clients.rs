@@ -5,6 +5,7 @@ use crate::{
     bucket::Algorithm,
     growthbook,
     set::Rules,
+    source::Source,
     unleash,
     unsupported::Unsupported,
     value::{Val, is_wide},
@@ -69,7 +70,7 @@ impl FlagSet {
     /// Exports the set for a library, so that it produces the same values as [`evaluate`](FlagSet::evaluate).
     /// `definition` is the file that the set was parsed from.
     pub fn give(&self, definition: &str, library: Library) -> Given {
-        let definition = definition.trim_start_matches('\u{feff}');
+        let definition = Source::new(definition).0;
         let mut file: Value = serde_json::from_str(definition).unwrap_or_default();
         match (library, self.format) {
             (Library::Unleash, Format::Unleash) => {

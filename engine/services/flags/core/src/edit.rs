@@ -9,7 +9,7 @@ use serde_json::{Value, json, value::RawValue};
 /// # Errors
 /// Fails if the text is not a valid flag file or the flag is not found.
 pub fn switch(text: &str, key: &str, is_on: bool) -> Result<String, Fault> {
-    let source = Source(text.trim_start_matches('\u{feff}'));
+    let source = Source::new(text);
     let root = source.read()?;
     let Some((flag, members)) = Members::of(root).and_then(|all| find(&all, key)) else {
         return Err(source.fault(root, key, "flag not found"));
@@ -29,7 +29,7 @@ pub fn switch(text: &str, key: &str, is_on: bool) -> Result<String, Fault> {
 /// Returns the rules (`{}` if it has none) and the variants of a flag. Returns `None` if the flag is not found, or the
 /// file does not use flagd's format and bucketing.
 pub fn rules_and_variants(text: &str, key: &str) -> Option<(Value, Value)> {
-    let file = Members::of(Source(text.trim_start_matches('\u{feff}')).read().ok()?)?;
+    let file = Members::of(Source::new(text).read().ok()?)?;
     let is_flagd = file
         .get("$bucketing")
         .is_none_or(|name| name.get() == "\"flagd\"");
@@ -44,7 +44,7 @@ pub fn rules_and_variants(text: &str, key: &str) -> Option<(Value, Value)> {
 
 /// Replaces the rules of a flag in flagd's format, preserving all other text. Returns `None` if the flag is not found.
 pub fn retarget(text: &str, key: &str, rules: &Value) -> Option<String> {
-    let source = Source(text.trim_start_matches('\u{feff}'));
+    let source = Source::new(text);
     let (flag, members) = find(&Members::of(source.read().ok()?)?, key)?;
     Some(with_member(
         source,
@@ -59,7 +59,7 @@ pub fn retarget(text: &str, key: &str, rules: &Value) -> Option<String> {
 /// # Errors
 /// Returns the reason if the file has another format or already has the flag.
 pub fn add_flag(text: &str, key: &str) -> Result<String, &'static str> {
-    let source = Source(text.trim_start_matches('\u{feff}'));
+    let source = Source::new(text);
     let file = source.read().ok().and_then(Members::of);
     let flags = file.and_then(|file| file.get("flags"));
     let (flags, members) = flags
@@ -90,10 +90,7 @@ pub fn set_percentage(
     variant: &str,
     percent: u8,
 ) -> Result<String, &'static str> {
-    let file = Source(text.trim_start_matches('\u{feff}'))
-        .read()
-        .ok()
-        .and_then(Members::of);
+    let file = Source::new(text).read().ok().and_then(Members::of);
     let flag = file
         .filter(|file| file.get("flags").is_some())
         .and_then(|file| find(&file, key));
@@ -173,17 +170,14 @@ fn fall_through(rules: &mut Value) -> &mut Value {
 
 /// Returns the line on which a flag begins, starting at 1.
 pub fn line_of(text: &str, key: &str) -> Option<usize> {
-    let source = Source(text.trim_start_matches('\u{feff}'));
+    let source = Source::new(text);
     let (flag, _) = find(&Members::of(source.read().ok()?)?, key)?;
     Some(source.fault(flag, "", "").line)
 }
 
 /// Returns whether a flag in flagd's format is disabled, without compiling the file.
 pub fn is_disabled(text: &str, key: &str) -> bool {
-    let file = Source(text.trim_start_matches('\u{feff}'))
-        .read()
-        .ok()
-        .and_then(Members::of);
+    let file = Source::new(text).read().ok().and_then(Members::of);
     let state = file.and_then(|file| find(&file, key)?.1.get("state"));
     state.is_some_and(|state| state.get() == "\"DISABLED\"")
 }

@@ -35,7 +35,6 @@ const PREDICATES: [&str; 17] = [
 
 /// The state of a flag that determines which users an experiment may enrol.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Eligibility {
     /// The flag.
     pub flag: String,
@@ -49,7 +48,6 @@ pub struct Eligibility {
 
 /// The rules that an experiment replaces.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Selection {
     /// Their numbers, in ascending order.
     pub numbers: Vec<usize>,
@@ -59,7 +57,6 @@ pub struct Selection {
 
 /// The reason why no rules can be selected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum SelectionError {
     /// No rule was named, and the flag has a choice of them.
     Unnamed,

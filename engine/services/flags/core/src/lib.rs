@@ -10,13 +10,11 @@ mod audit;
 pub mod bucket;
 mod cases;
 mod clients;
-mod compat;
 mod compile;
 mod cost;
 mod depend;
 mod difference;
 mod edit;
-#[doc(hidden)]
 pub mod eligibility;
 mod evaluate;
 mod flagd;
@@ -36,7 +34,6 @@ mod yaml;
 
 pub use attributes::{AttributeTypes, Filter};
 pub use clients::{Given, LeftOut, Library};
-pub use compat::*;
 pub use difference::{Difference, Move, difference};
 pub use edit::{
     add_flag, is_disabled, line_of, retarget, rules_and_variants, set_percentage, switch,

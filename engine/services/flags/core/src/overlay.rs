@@ -12,7 +12,6 @@ const MARKER: &str = "shipped by experiment ";
 
 /// The overlay of a shipped variant.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Shipped<'a> {
     /// The experiment.
     pub experiment: &'a str,

@@ -218,7 +218,7 @@ impl FlagSet {
     /// # Errors
     /// Fails if the file as a whole is unusable.
     pub fn read(text: &str) -> Result<(FlagSet, Vec<Fault>), Fault> {
-        let source = Source(text.trim_start_matches('\u{feff}'));
+        let source = Source::new(text);
         let root = source.read()?;
         let Some(members) = Members::of(root) else {
             return Err(source.fault(root, "", "a flag file must be a JSON object with `flags`"));
@@ -249,12 +249,6 @@ impl FlagSet {
     /// Returns the set's metadata.
     pub fn metadata(&self) -> &Map<String, Value> {
         &self.metadata
-    }
-
-    /// Returns whether the file uses only standard flagd features.
-    pub fn is_plain(&self) -> bool {
-        let is_independent = |flag: &Flag| flag.needs.is_empty();
-        self.algorithm == Algorithm::default() && self.flags.iter().all(is_independent)
     }
 
     /// Returns the format of the flag file.

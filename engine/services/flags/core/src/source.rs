@@ -32,6 +32,11 @@ impl fmt::Display for Fault {
 pub(crate) struct Source<'t>(pub &'t str);
 
 impl<'t> Source<'t> {
+    /// Skips the byte order mark. A file arrives as a JSON string, and stored files may begin with one.
+    pub fn new(text: &'t str) -> Self {
+        Source(text.trim_start_matches('\u{feff}'))
+    }
+
     /// Checks that the text is JSON, and returns the root value.
     pub fn read(self) -> Result<&'t RawValue, Fault> {
         serde_json::from_str(self.0).map_err(|error| {

@@ -1,6 +1,6 @@
 //! Converts YAML to JSON.
 
-use crate::{Fault, unleash::export::for_clients};
+use crate::{Fault, source::Source, unleash::export::for_clients};
 use saphyr::Scalar;
 use saphyr_parser::{Event, Parser, ScalarStyle};
 use serde_json::json;
@@ -23,7 +23,7 @@ pub fn to_json(text: &str) -> Result<Cow<'_, str>, Fault> {
 }
 
 fn written_as_json(text: &str) -> Result<Cow<'_, str>, Fault> {
-    let text = text.trim_start_matches('\u{feff}');
+    let text = Source::new(text).0;
     let first = text.trim_start().chars().next();
     if matches!(first, None | Some('{' | '[')) {
         return Ok(text.into());

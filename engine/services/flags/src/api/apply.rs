@@ -1,7 +1,7 @@
 //! Operations that change a flag set.
 
 use super::{
-    definition::{Checked, FaultReply, check_nodes, read, read_stored},
+    definition::{Checked, FaultReply, read, read_stored},
     effects::{Policy, review},
     read::find,
     sets::{check_name, check_unprotected, default_set, newest},
@@ -37,7 +37,6 @@ pub(super) const CHANGE_ERRORS: &[&[P]] = &[
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ApplyRequest")]
-#[non_exhaustive]
 pub struct ApplyFileRequest {
     /// The flag file, in flagd (JSON or YAML), Unleash or GrowthBook format.
     #[schemars(extend("format" = "file"))]
@@ -70,7 +69,8 @@ pub struct InForceReply {
     /// Flags that were disabled and that this change re-enabled.
     pub switched_on: Vec<String>,
     /// Warnings about parts of the file that are valid but may not behave as intended.
-    pub doubts: Vec<FaultReply>,
+    #[serde(rename = "doubts")]
+    pub warnings: Vec<FaultReply>,
 }
 
 operations! {
@@ -197,7 +197,7 @@ pub(super) async fn or_replay(
         is_new,
         count: flags.flags().count() as u64,
         switched_on: Vec::new(),
-        doubts: warnings,
+        warnings,
     };
     Ok(TypedResponse::from(reply).replayed(true))
 }
@@ -217,7 +217,7 @@ pub(super) fn show_apply(reply: &InForceReply) -> String {
         line,
         field,
         reason,
-    } in &reply.doubts
+    } in &reply.warnings
     {
         let _ = writeln!(text, "warning: line {line}: {field}: {reason}");
     }
@@ -231,7 +231,6 @@ async fn apply(
     note: String,
     expected: Option<u64>,
 ) -> Result<TypedResponse<InForceReply>, Problem> {
-    check_nodes(context, &flags).await?;
     let before = live(context.parts).set(&set, None).await.ok();
     let switched_on = switched_on(before.as_ref(), &flags);
     let command = Command::Apply {
@@ -257,7 +256,7 @@ async fn apply(
         is_new,
         count: flags.flags().count() as u64,
         switched_on,
-        doubts: warnings,
+        warnings,
     };
     Ok(TypedResponse::from(reply).replayed(proposed.replayed))
 }
@@ -281,7 +280,7 @@ pub(super) fn to_problem(rejection: FlagsError) -> Problem {
             Problem::new(P::PreconditionFailed, detail).with("version", version)
         }
         FlagsError::TooManySets => Problem::new(P::QuotaReached, rejection.to_string()),
-        FlagsError::Held { .. } | FlagsError::Ended { .. } => {
+        FlagsError::Locked { .. } | FlagsError::Ended { .. } => {
             Problem::new(P::WrongStatus, rejection.to_string())
         }
     }
@@ -291,7 +290,6 @@ pub(super) fn to_problem(rejection: FlagsError) -> Problem {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "RollbackRequest")]
-#[non_exhaustive]
 pub struct RestoreRequest {
     /// The version to restore.
     pub version: u64,

@@ -4,7 +4,7 @@ use super::{
     definition::read,
     sets::{default_set, newest},
 };
-use crate::{holds, live::live, scopes::WRITES};
+use crate::{live::live, scopes::WRITES};
 use holdfast_api::{
     HandlerResult, Problem, ProblemKind as P, RequestContext, TypedResponse,
     backend::READ,
@@ -12,12 +12,12 @@ use holdfast_api::{
     table::{Operation, Reply},
 };
 use holdfast_flags::{Difference, FlagSet, difference};
+use holdfast_flags_state::holds;
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-use std::borrow::Cow;
-use std::fmt::Write;
+use std::{borrow::Cow, fmt::Write};
 
 /// Maximum number of contexts per comparison.
 const MAX_CONTEXTS: usize = 10_000;

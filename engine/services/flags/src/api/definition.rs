@@ -1,13 +1,10 @@
 //! Validates flag files.
 
-use holdfast_api::{Problem, RequestContext};
+use holdfast_api::Problem;
 use holdfast_flags::{Fault, FlagSet, to_json};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-
-/// The data version from which nodes support all flag file features.
-const FULL_FORMAT_VERSION: u32 = 5;
 
 /// An error or warning in a flag file.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -59,18 +56,6 @@ fn check(definition: &str, grade: fn(Fault) -> Fault) -> Result<Checked, Problem
     }
     let warnings = warnings.into_iter().map(FaultReply::from).collect();
     Ok((definition.into_owned(), flags, warnings))
-}
-
-/// Checks that all nodes can read a flag set.
-pub(super) async fn check_nodes(
-    context: &RequestContext<'_>,
-    flags: &FlagSet,
-) -> Result<(), Problem> {
-    if flags.is_plain() {
-        return Ok(());
-    }
-    let known = context.backend.tables.require(FULL_FORMAT_VERSION).await;
-    known.map_err(|error| context.backend.not_applied(error))
 }
 
 /// Returns the problem for a rejected flag file, listing all errors.

@@ -4,7 +4,7 @@ use super::{
     ComparedReply,
     apply::{CHANGE_ERRORS, InForceReply, show_apply, switched_on, to_problem},
     compare::{Compare, compare},
-    definition::{check_nodes, read, read_stored},
+    definition::{read, read_stored},
     effects::{self, Policy},
     sets::{check_name, default_set},
 };
@@ -20,8 +20,8 @@ use holdfast_api::{
     backend::{COMMAND, READ},
     operations,
     table::{Operation, Reply},
-    time,
 };
+use holdfast_units::time;
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -30,7 +30,6 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ProposeRequest")]
-#[non_exhaustive]
 pub struct ProposeFileRequest {
     /// The flag file, as for `apply`.
     #[schemars(extend("format" = "file"))]
@@ -241,7 +240,6 @@ async fn propose(
     };
     let ((definition, flags, _), _) =
         effects::review(&context, &set, read(&definition)?, policy).await?;
-    check_nodes(&context, &flags).await?;
     let command = Command::Propose {
         set,
         definition,
@@ -349,7 +347,7 @@ async fn approve(
         is_new,
         count: flags.flags().count() as u64,
         switched_on,
-        doubts: warnings,
+        warnings,
     };
     Ok(TypedResponse::from(reply).replayed(proposed.replayed))
 }

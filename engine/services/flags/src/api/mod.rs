@@ -4,7 +4,6 @@ mod apply;
 mod browse;
 mod clients;
 mod compare;
-mod compat;
 mod definition;
 mod drafts;
 mod edit;
@@ -18,7 +17,6 @@ pub use crate::scopes::{EVALUATES, READS, WRITES};
 pub use apply::{InForceReply, SwitchOff, SwitchOn, SwitchRequest};
 pub use clients::{Clients, ClientsReply, LeftOutReply};
 pub use compare::{Compare, CompareRequest, ComparedReply, DifferenceReply, MoveReply};
-pub use compat::{Apply, ApplyRequest, Propose, ProposeRequest, Rollback, RollbackRequest};
 pub use definition::FaultReply;
 pub use drafts::{
     Approve, DraftReply, DraftRequest, DraftsReply, ListDrafts, Protect, ProtectRequest, Review,
@@ -31,19 +29,19 @@ pub use read::{
 };
 
 use crate::{
-    Drafts, Flags, LiveFlags, grpc::with_flagd, holds::Holds, libraries::PATHS,
-    usage_tables::UsageTables,
+    Drafts, Flags, LiveFlags, grpc::with_flagd, libraries::PATHS, usage_tables::UsageTables,
 };
 use apply::{ApplyFile, Restore};
 use browse::{ListSets, ShowTargeting};
 use drafts::ProposeFile;
 use edit::{Create, SetPercentage};
-use holdfast_api::{launch::Manifest, table::Service, typed_paths};
+use holdfast_api::{launch::Manifest, table::Routes, typed_paths};
+use holdfast_flags_state::holds::Holds;
 use usage::{ListStale, ShowUsage};
 
 holdfast_api::export_service!(DEFINITION);
 
-#[doc(hidden)]
+/// The service's routes, tables and tasks.
 pub const MANIFEST: Manifest = Manifest {
     aliases: &["flag", "flagd"],
     request_tasks: &["flagd-stream"],
@@ -51,7 +49,7 @@ pub const MANIFEST: Manifest = Manifest {
     ..Manifest::new(&SERVICE)
 };
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: "flags",
     about: "Feature flags in flagd format, with targeting rules and variants. Official OpenFeature clients use `/ofrep/v1`.",
     paths: typed_paths!("flags":
@@ -75,10 +73,9 @@ const DEFINITION: Service = Service {
         ListStale;
     ),
     foreign: PATHS,
-    tables: Some(|services, planted| {
-        let mutant = planted.get();
+    tables: Some(|services| {
         services
-            .with(Flags { mutant })
+            .with(Flags)
             .with(Drafts)
             .with(Holds)
             .with(UsageTables)
@@ -86,8 +83,6 @@ const DEFINITION: Service = Service {
     }),
     begin: Some(|node| {
         let flags = LiveFlags::new(node.backend.clone());
-        flags.plant(node.planted.get());
-        flags.plant_in_responses(node.planted.get());
         *node.grpc = with_flagd(std::mem::take(node.grpc), &flags, node.backend);
         node.parts.insert(flags);
     }),

@@ -9,9 +9,10 @@ use crate::{
 };
 use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, TypedResponse,
-    backend::READ, list_request, operations, page::Position, table::Operation, time,
+    backend::READ, list_request, operations, page::Position, table::Operation,
 };
 use holdfast_tables::Reader;
+use holdfast_units::time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt::Write;

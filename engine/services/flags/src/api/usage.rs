@@ -13,10 +13,11 @@ use crate::{
 };
 use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, backend::READ,
-    operations, show, table::Operation, time,
+    operations, show, table::Operation,
 };
 use holdfast_flags::{FlagSet, Library, difference};
 use holdfast_tables::{Reader, SqlError};
+use holdfast_units::time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, sync::Arc};

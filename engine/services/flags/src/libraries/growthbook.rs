@@ -3,7 +3,7 @@
 use crate::{
     events::listen,
     live::live,
-    ofrep::{ResponseMutant, finish, json_body, tagged},
+    ofrep::{finish, json_body, tagged},
     subscribers::EventFormat,
 };
 use holdfast_api::{
@@ -34,8 +34,7 @@ pub(super) async fn features(call: Call<'_>) -> Result<Response<ReplyBody>, Prob
     let name = set_name(&call)?;
     let set = match flags.set(&name, None).await {
         Err(problem)
-            if problem.kind != ProblemKind::NotFound
-                && flags.has_bug(ResponseMutant::UnconfirmedFileEmpty) =>
+            if problem.kind != ProblemKind::NotFound && planted!("unconfirmed-file-empty") =>
         {
             let file = json!({"features": {}, "flagSetVersion": flags.version(&name)});
             return Ok(tagged(&call.head.headers, file.to_string()));

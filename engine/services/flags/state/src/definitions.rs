@@ -8,9 +8,13 @@ pub const MAX_SETS: usize = 100;
 /// A definition as it was applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied {
+    /// The version number.
     pub version: u64,
+    /// The flag file.
     pub definition: String,
+    /// The description of the change.
     pub note: String,
+    /// The client that made the change.
     pub author: String,
     /// Nanoseconds since the epoch.
     pub at: u64,

@@ -5,7 +5,9 @@ use crate::{
     error::FlagsError,
     service::{NewVersion, count_change, put},
 };
-use holdfast_tables::{Change, Fault, Migration, Reader, Row, Schema, Service, SqlError, params};
+use holdfast_tables::{
+    ApplyError, Change, Migration, Reader, Row, Schema, SqlError, TableService, params,
+};
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of pending drafts.
@@ -85,10 +87,10 @@ pub enum DraftError {
     Set(FlagsError),
 }
 
-impl Service for Drafts {
+impl TableService for Drafts {
     type Command = Command;
     type Outcome = Outcome;
-    type Refusal = DraftError;
+    type Rejection = DraftError;
 
     const SINCE: u32 = 5;
     const SCHEMA: Schema = Schema {
@@ -104,7 +106,7 @@ impl Service for Drafts {
         &self,
         change: &mut Change<'_>,
         command: Command,
-    ) -> Result<Outcome, Fault<DraftError>> {
+    ) -> Result<Outcome, ApplyError<DraftError>> {
         match command {
             Command::Propose {
                 set,
@@ -114,7 +116,7 @@ impl Service for Drafts {
             } => {
                 change.concerns(format!("flag set {set}"));
                 if drafts(**change)?.len() >= MAX_DRAFTS {
-                    return Err(Fault::Refused(DraftError::TooMany));
+                    return Err(ApplyError::Rejected(DraftError::TooMany));
                 }
                 let current = definition_of(**change, &set, None)?;
                 let base = current.map_or(0, |current| current.version);
@@ -135,8 +137,8 @@ impl Service for Drafts {
             }
             Command::Approve { draft, by } => approve(change, draft, &by),
             Command::Withdraw { draft } => {
-                let found =
-                    find(**change, draft)?.ok_or(Fault::Refused(DraftError::Unknown(draft)))?;
+                let found = find(**change, draft)?
+                    .ok_or(ApplyError::Rejected(DraftError::Unknown(draft)))?;
                 change.concerns(format!("flag set {}, draft {draft}", found.set));
                 delete(change, draft)?;
                 Ok(Outcome::Done)
@@ -155,10 +157,14 @@ impl Service for Drafts {
     }
 }
 
-fn approve(change: &mut Change<'_>, draft: u64, by: &str) -> Result<Outcome, Fault<DraftError>> {
-    let found = find(**change, draft)?.ok_or(Fault::Refused(DraftError::Unknown(draft)))?;
+fn approve(
+    change: &mut Change<'_>,
+    draft: u64,
+    by: &str,
+) -> Result<Outcome, ApplyError<DraftError>> {
+    let found = find(**change, draft)?.ok_or(ApplyError::Rejected(DraftError::Unknown(draft)))?;
     if found.author == by && is_protected(**change, &found.set)? {
-        return Err(Fault::Refused(DraftError::OwnDraft));
+        return Err(ApplyError::Rejected(DraftError::OwnDraft));
     }
     let author = if found.author == by {
         found.author
@@ -173,8 +179,8 @@ fn approve(change: &mut Change<'_>, draft: u64, by: &str) -> Result<Outcome, Fau
         expected: Some(found.base),
     };
     let (version, is_new) = put(change, new).map_err(|fault| match fault {
-        Fault::Refused(rejection) => Fault::Refused(DraftError::Set(rejection)),
-        Fault::Sql(error) => Fault::Sql(error),
+        ApplyError::Rejected(rejection) => ApplyError::Rejected(DraftError::Set(rejection)),
+        ApplyError::Sql(error) => ApplyError::Sql(error),
     })?;
     if is_new {
         count_change(change)?;
@@ -196,11 +202,17 @@ fn delete(change: &Change<'_>, draft: u64) -> Result<(), SqlError> {
 /// A flag file awaiting approval.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Draft {
+    /// The draft's id.
     pub id: u64,
+    /// The flag set.
     pub set: String,
+    /// The flag file.
     pub definition: String,
+    /// The description of the change.
     pub note: String,
+    /// The client that proposed it.
     pub author: String,
+    /// The version of the set that it is based on.
     pub base: u64,
     /// Nanoseconds since the epoch.
     pub at: u64,

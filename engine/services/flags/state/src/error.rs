@@ -17,7 +17,7 @@ pub enum FlagsError {
         "flag `{flag}` is in use by the running experiment `{holder}`: leave its rules and variants unchanged, or stop \
          the experiment"
     )]
-    Held {
+    Locked {
         /// The flag.
         flag: String,
         /// The experiment.

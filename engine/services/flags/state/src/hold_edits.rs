@@ -9,7 +9,7 @@ use crate::{
     service::{NewVersion, count_change, put},
 };
 use holdfast_flags::{retarget, rules_and_variants};
-use holdfast_tables::{Change, Fault, Reader, params};
+use holdfast_tables::{ApplyError, Change, Reader, params};
 use serde_json::{Map, Value, json};
 
 /// A rule to prepend to a flag's own rules.
@@ -41,16 +41,16 @@ pub struct Edit<'a> {
 }
 
 impl Edit<'_> {
-    fn current(&self, reader: Reader<'_>) -> Result<String, Fault<String>> {
+    fn current(&self, reader: Reader<'_>) -> Result<String, ApplyError<String>> {
         let set = self.set;
         if !self.is_approved && is_protected(reader, set)? {
-            return Err(Fault::Refused(format!(
+            return Err(ApplyError::Rejected(format!(
                 "flag set `{set}` is protected: this operation requires a key with the `admin` scope"
             )));
         }
         let found = definition_of(reader, set, None)?.map(|applied| applied.definition);
         found.ok_or_else(|| {
-            Fault::Refused(format!(
+            ApplyError::Rejected(format!(
                 "flag set `{set}` not found: create it with `engine flags apply FILE`"
             ))
         })
@@ -61,16 +61,16 @@ impl Edit<'_> {
         &self,
         definition: &mut String,
         overlay: &Overlay<'_>,
-    ) -> Result<Hold, Fault<String>> {
+    ) -> Result<Hold, ApplyError<String>> {
         let set = self.set;
         let flag = overlay.flag;
         let (before, available) = rules_and_variants(definition, flag).ok_or_else(|| {
-            Fault::Refused(format!("flag set `{set}` has no flag `{flag}`, or does not use the flagd format and flagd bucketing"))
+            ApplyError::Rejected(format!("flag set `{set}` has no flag `{flag}`, or does not use the flagd format and flagd bucketing"))
         })?;
         let mut variants = Map::new();
         for name in overlay.variants {
             let lacking = || {
-                Fault::Refused(format!(
+                ApplyError::Rejected(format!(
                     "flag `{flag}` has no variant `{name}` (available: {available})"
                 ))
             };
@@ -93,7 +93,7 @@ impl Edit<'_> {
         })
     }
 
-    fn put(&self, change: &mut Change<'_>, definition: &str) -> Result<(), Fault<String>> {
+    fn put(&self, change: &mut Change<'_>, definition: &str) -> Result<(), ApplyError<String>> {
         let new = NewVersion {
             set: self.set,
             definition,
@@ -103,8 +103,10 @@ impl Edit<'_> {
         };
         match put(change, new) {
             Ok(_) => Ok(count_change(change)?),
-            Err(Fault::Refused(rejection)) => Err(Fault::Refused(rejection.to_string())),
-            Err(Fault::Sql(error)) => Err(Fault::Sql(error)),
+            Err(ApplyError::Rejected(rejection)) => {
+                Err(ApplyError::Rejected(rejection.to_string()))
+            }
+            Err(ApplyError::Sql(error)) => Err(ApplyError::Sql(error)),
         }
     }
 
@@ -118,7 +120,7 @@ impl Edit<'_> {
         change: &mut Change<'_>,
         overlays: &[Overlay<'_>],
         terms: &str,
-    ) -> Result<(), Fault<String>> {
+    ) -> Result<(), ApplyError<String>> {
         let definition = self.current(**change)?;
         self.hold_in(change, definition, overlays, terms)
     }
@@ -133,7 +135,7 @@ impl Edit<'_> {
         overlays: &[Overlay<'_>],
         terms: &str,
         phase: &str,
-    ) -> Result<(), Fault<String>> {
+    ) -> Result<(), ApplyError<String>> {
         let definition = self.restore(change, &format!("{} ({phase})", self.holder))?;
         self.hold_in(change, definition, overlays, terms)
     }
@@ -144,13 +146,13 @@ impl Edit<'_> {
         mut definition: String,
         overlays: &[Overlay<'_>],
         terms: &str,
-    ) -> Result<(), Fault<String>> {
+    ) -> Result<(), ApplyError<String>> {
         let others = of_set(**change, self.set)?;
         for overlay in overlays {
             if let Some(Hold { flag, holder, .. }) =
                 others.iter().find(|hold| hold.flag == overlay.flag)
             {
-                return Err(Fault::Refused(format!(
+                return Err(ApplyError::Rejected(format!(
                     "flag `{flag}` is in use by the running experiment `{holder}`"
                 )));
             }
@@ -171,7 +173,7 @@ impl Edit<'_> {
         &self,
         change: &mut Change<'_>,
         lasting: &[Overlay<'_>],
-    ) -> Result<(), Fault<String>> {
+    ) -> Result<(), ApplyError<String>> {
         let mut definition = self.restore(change, self.holder)?;
         lasting
             .iter()
@@ -180,7 +182,7 @@ impl Edit<'_> {
     }
 
     /// Ends the experiment's holds, and records their rules under `name`. Returns the file without them.
-    fn restore(&self, change: &mut Change<'_>, name: &str) -> Result<String, Fault<String>> {
+    fn restore(&self, change: &mut Change<'_>, name: &str) -> Result<String, ApplyError<String>> {
         let mut definition = self.current(**change)?;
         for hold in of_set(**change, self.set)?
             .iter()

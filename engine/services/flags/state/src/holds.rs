@@ -7,7 +7,9 @@ use crate::{
 use holdfast_flags::{
     eligibility::Eligibility, is_disabled, overlay::layers, retarget, rules_and_variants,
 };
-use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
+use holdfast_tables::{
+    ApplyError, Change, Migration, Reader, Schema, SqlError, TableService, params,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::borrow::Cow;
@@ -22,10 +24,10 @@ pub struct Holds;
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum Never {}
 
-impl Service for Holds {
+impl TableService for Holds {
     type Command = Never;
     type Outcome = ();
-    type Refusal = Never;
+    type Rejection = Never;
 
     const SINCE: u32 = 11;
     const SCHEMA: Schema = Schema {
@@ -37,23 +39,28 @@ impl Service for Holds {
         }],
     };
 
-    fn apply(&self, _: &mut Change<'_>, command: Never) -> Result<(), Fault<Never>> {
+    fn apply(&self, _: &mut Change<'_>, command: Never) -> Result<(), ApplyError<Never>> {
         match command {}
     }
 }
 
+/// A flag whose rules another service controls, such as for an experiment.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Hold {
+    /// The flag's key.
     pub flag: String,
+    /// The name of the holder.
     pub holder: String,
+    /// The holder's terms.
     pub terms: String,
+    /// The flag's rules before the hold.
     pub before: Value,
+    /// Its rules during the hold.
     pub rules: Value,
     pub(crate) variants: Value,
 }
 
-#[doc(hidden)]
+/// Reads the holds of a flag set, ordered by flag.
 pub fn of_set(reader: Reader<'_>, set: &str) -> Result<Vec<Hold>, SqlError> {
     let sql = "SELECT flag, holder, terms, rules_before, rules, variants FROM flag_holds WHERE set_name = ?1 ORDER BY flag";
     reader.all(sql, params![set], |row| {
@@ -79,9 +86,9 @@ pub(crate) fn admitted<'d>(
     reader: Reader<'_>,
     set: &str,
     definition: &'d str,
-) -> Result<Cow<'d, str>, Fault<FlagsError>> {
+) -> Result<Cow<'d, str>, ApplyError<FlagsError>> {
     let holds = of_set(reader, set)?;
-    let definition = with_holds(&holds, definition).map_err(Fault::Refused)?;
+    let definition = with_holds(&holds, definition).map_err(ApplyError::Rejected)?;
     let sql = "SELECT flag, holder, rules FROM flag_ended_holds WHERE set_name = ?1 ORDER BY flag, holder";
     let ended = reader.all(sql, params![set], |row| {
         Ok((row.get(0)?, row.get(1)?, row.get(2)?))
@@ -94,7 +101,7 @@ pub(crate) fn admitted<'d>(
         if let Some((flag, holder, _)) = of_flag.iter().find(|(_, _, rules)| {
             new_rules.is_some() && new_rules == serde_json::from_str(rules).ok()
         }) {
-            return Err(Fault::Refused(FlagsError::Ended {
+            return Err(ApplyError::Rejected(FlagsError::Ended {
                 flag: flag.clone(),
                 holder: holder.clone(),
             }));
@@ -104,7 +111,6 @@ pub(crate) fn admitted<'d>(
 }
 
 /// Returns the file with the rules of `holds` applied. Each held flag must have either its original or its held rules.
-#[doc(hidden)]
 pub fn with_holds<'d>(holds: &[Hold], definition: &'d str) -> Result<Cow<'d, str>, FlagsError> {
     let mut definition = Cow::Borrowed(definition);
     for hold in holds {
@@ -125,7 +131,7 @@ pub fn with_holds<'d>(holds: &[Hold], definition: &'d str) -> Result<Cow<'d, str
                     .into();
             }
             _ => {
-                return Err(FlagsError::Held {
+                return Err(FlagsError::Locked {
                     flag: hold.flag.clone(),
                     holder: hold.holder.clone(),
                 });

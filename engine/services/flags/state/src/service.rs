@@ -1,13 +1,12 @@
 //! The command that applies a flag file.
 
 use crate::{
-    Mutant,
     definitions::{MAX_SETS, definition_of, sets},
     error::FlagsError,
     holds,
 };
 use holdfast_planted::planted;
-use holdfast_tables::{Change, Fault, Migration, Schema, Service, SqlError, params};
+use holdfast_tables::{ApplyError, Change, Migration, Schema, SqlError, TableService, params};
 use serde::{Deserialize, Serialize};
 
 /// The set used when a request names none.
@@ -17,10 +16,7 @@ pub const MAX_VERSIONS: u64 = 100;
 
 /// The flag set tables and the commands that change them.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Flags {
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
-}
+pub struct Flags;
 
 /// A command that changes a flag set.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -40,11 +36,11 @@ pub enum Command {
     },
 }
 
-impl Service for Flags {
+impl TableService for Flags {
     type Command = Command;
     /// The active version, and whether it is new. Reapplying the same definition creates no version.
     type Outcome = (u64, bool);
-    type Refusal = FlagsError;
+    type Rejection = FlagsError;
 
     const SINCE: u32 = 4;
     const SCHEMA: Schema = Schema {
@@ -60,7 +56,7 @@ impl Service for Flags {
         &self,
         change: &mut Change<'_>,
         command: Command,
-    ) -> Result<(u64, bool), Fault<FlagsError>> {
+    ) -> Result<(u64, bool), ApplyError<FlagsError>> {
         let Command::Apply {
             set,
             definition,
@@ -73,10 +69,10 @@ impl Service for Flags {
             definition: &definition,
             note: &note,
             author: &author,
-            expected: expected.filter(|_| !planted!(self.mutant, VersionIgnored)),
+            expected: expected.filter(|_| !planted!("version-ignored")),
         };
         let (version, is_new) = put(change, new)?;
-        if is_new && !(version > 1 && planted!(self.mutant, ChangeNotCounted)) {
+        if is_new && !(version > 1 && planted!("change-not-counted")) {
             count_change(change)?;
         }
         Ok((version, is_new))
@@ -97,20 +93,20 @@ pub(crate) struct NewVersion<'n> {
 pub(crate) fn put(
     change: &mut Change<'_>,
     new: NewVersion<'_>,
-) -> Result<(u64, bool), Fault<FlagsError>> {
+) -> Result<(u64, bool), ApplyError<FlagsError>> {
     let set = new.set;
     change.concerns(format!("flag set {set}"));
     let current = definition_of(**change, set, None)?;
     let version = current.as_ref().map_or(0, |current| current.version);
     if new.expected.is_some_and(|expected| expected != version) {
-        return Err(Fault::Refused(FlagsError::OtherVersion(version)));
+        return Err(ApplyError::Rejected(FlagsError::OtherVersion(version)));
     }
     let definition = holds::admitted(**change, set, new.definition)?;
     if current.is_some_and(|current| current.definition == definition) {
         return Ok((version, false));
     }
     if version == 0 && sets(**change)?.len() >= MAX_SETS {
-        return Err(Fault::Refused(FlagsError::TooManySets));
+        return Err(ApplyError::Rejected(FlagsError::TooManySets));
     }
     let version = version + 1;
     change.concerns(match new.note {

@@ -1,6 +1,8 @@
 //! The stored counts of evaluations, and the libraries that fetch each set.
 
-use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
+use holdfast_tables::{
+    ApplyError, Change, Migration, Reader, Schema, SqlError, TableService, params,
+};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -17,7 +19,9 @@ pub struct Counts {
 }
 
 impl Counts {
+    /// One evaluation of this flag alone.
     pub const SINGLE: Counts = Counts { single: 1, bulk: 0 };
+    /// One evaluation of all flags.
     pub const BULK: Counts = Counts { single: 0, bulk: 1 };
 }
 
@@ -27,16 +31,18 @@ pub struct UsageTables;
 /// The usage of one set on one node since its last batch.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Batch {
+    /// The flag set.
     pub set: String,
     /// The flag, the variant and the counts.
     pub counts: Vec<(String, String, Counts)>,
+    /// The client libraries that have fetched the set.
     pub libraries: Vec<String>,
 }
 
-impl Service for UsageTables {
+impl TableService for UsageTables {
     type Command = Batch;
     type Outcome = ();
-    type Refusal = crate::holds::Never;
+    type Rejection = crate::holds::Never;
 
     const SINCE: u32 = 23;
     const SCHEMA: Schema = Schema {
@@ -48,7 +54,11 @@ impl Service for UsageTables {
         }],
     };
 
-    fn apply(&self, change: &mut Change<'_>, batch: Batch) -> Result<(), Fault<Self::Refusal>> {
+    fn apply(
+        &self,
+        change: &mut Change<'_>,
+        batch: Batch,
+    ) -> Result<(), ApplyError<Self::Rejection>> {
         let now = change.time().as_nanos().cast_signed();
         for (flag, variant, Counts { single, bulk }) in batch.counts {
             change.execute(
@@ -74,10 +84,15 @@ impl Service for UsageTables {
 
 /// The stored usage of a variant. Times are nanoseconds since the epoch.
 pub struct Stored {
+    /// The flag's key.
     pub flag: String,
+    /// The variant's name.
     pub variant: String,
+    /// Its evaluations.
     pub counts: Counts,
+    /// The time of the last batch that counted it.
     pub updated_at: u64,
+    /// The time of the last single evaluation, if any.
     pub evaluated_at: Option<u64>,
 }
 

@@ -1,7 +1,8 @@
 //! The limits on versions, drafts and sets.
 
+use holdfast_cluster::Catalog;
 use holdfast_flags_service::api::MANIFEST;
-use holdfast_runtime::{Catalog, ServiceList, catalog};
+use holdfast_runtime::{ServiceList, catalog};
 use holdfast_test_node::{Response, TestNode};
 use serde_json::json;
 

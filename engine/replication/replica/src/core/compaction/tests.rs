@@ -39,7 +39,6 @@ fn settings() -> Settings {
             check_quorum: true,
             lease_reads: false,
             max_clock_drift_ppm: 0,
-            mutant: None,
         },
         max_command_bytes: COMMAND_BYTES,
         max_pending: 16,
@@ -50,7 +49,6 @@ fn settings() -> Settings {
         hold_bytes: RETAINED_COMMANDS * COMMAND_BYTES as u64,
         snapshot_retry: ELECTION_TIMEOUT,
         snapshot_window: 1 << 20,
-        mutant: None,
     }
 }
 

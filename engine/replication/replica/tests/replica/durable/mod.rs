@@ -82,7 +82,6 @@ fn options() -> StoreOptions {
         group: 7,
         node: 1,
         snapshot_chunk_bytes: 64,
-        mutant: None,
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::durable::Journal;
 use bytes::Bytes;
 use holdfast_raft::Entry;
-use holdfast_replica::{Applied, Envelope, Mutant, Outcome, RequestId, Session, State, Target};
+use holdfast_replica::{Applied, Envelope, Outcome, RequestId, Session, State, Target};
 
 /// Applies a command of client `client`, and returns the response to its proposer.
 fn apply(
@@ -35,11 +35,9 @@ fn apply(
     outcome
 }
 
-fn restored(state: &State<Journal>, mutant: Option<Mutant>) -> State<Journal> {
+fn restored(state: &State<Journal>) -> State<Journal> {
     let mut bytes = Vec::new();
-    state
-        .write(&mut bytes, mutant)
-        .expect("memory takes everything");
+    state.write(&mut bytes).expect("memory takes everything");
     State::read(&Journal::default(), &mut &bytes[..]).expect("what was written can be read")
 }
 
@@ -75,13 +73,13 @@ fn a_command_is_applied_once_and_its_retries_get_the_outcome() {
                 "large",
                 Outcome::Applied(vec![7; 16 * 1024 + 1].into()),
             ),
-            (2, 2, "large", Outcome::NotKept),
+            (2, 2, "large", Outcome::NotRetained),
             (2, 3, "f", applied("6")),
         ];
         for (step, (client, sequence, payload, expected)) in steps.into_iter().enumerate() {
             if with_snapshots {
                 let digest = state.digest();
-                state = restored(&state, None);
+                state = restored(&state);
                 assert_eq!(state.digest(), digest);
             }
             let outcome = apply(&mut state, client, sequence, payload);
@@ -99,13 +97,14 @@ fn a_command_is_applied_once_and_its_retries_get_the_outcome() {
 
 #[test]
 fn bug_r18_sessions_missing_from_snapshots_are_found() {
-    for (mutant, expected) in [
+    for (bug, expected) in [
         (None, duplicate("1")),
-        (Some(Mutant::SessionsNotInSnapshot), applied("2")),
+        (Some("sessions-not-in-snapshot"), applied("2")),
     ] {
+        let _bug = holdfast_planted::select(bug);
         let mut state = State::new(Journal::default());
         apply(&mut state, 1, 1, "a");
-        let mut state = restored(&state, mutant);
+        let mut state = restored(&state);
         assert_eq!(apply(&mut state, 1, 1, "a"), expected);
     }
 }
@@ -132,7 +131,7 @@ fn reading_truncated_or_corrupt_state_does_not_panic() {
         apply(&mut state, 1, sequence, "a");
     }
     let mut bytes = Vec::new();
-    state.write(&mut bytes, None).unwrap();
+    state.write(&mut bytes).unwrap();
     for at in 0..bytes.len() {
         let _ = State::read(&Journal::default(), &mut &bytes[..at]);
         for flip in [1, 0x10, 0x80, 0xff] {

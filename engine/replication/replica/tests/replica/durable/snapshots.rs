@@ -310,7 +310,7 @@ impl SharedFiles for OwnFile {
 
     fn parts_of(&self, begin: &[u8]) -> KnownParts {
         match begin.len() {
-            0..16 => KnownParts::Wanted(16),
+            0..16 => KnownParts::Needs(16),
             _ => KnownParts::Found(vec![(self.0.clone(), directory().join("own"))]),
         }
     }

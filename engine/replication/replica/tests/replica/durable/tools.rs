@@ -38,7 +38,7 @@ pub(super) fn check(disk: &mut dyn Disk) -> Result<bool, StoreError> {
 fn stopped_replica(has_snapshot: bool) -> CrashDisk {
     let found = GroupCommand::Found {
         name: "second".into(),
-        founders: vec![2],
+        initial_members: vec![2],
     };
     let envelope = Envelope {
         time: 7,
@@ -92,7 +92,7 @@ fn unusable_data_is_rejected_with_the_latest_reason() {
         });
         let error = check(&mut disk).unwrap_err();
         assert!(
-            matches!(&error, StoreError::Refused(found) if found == reason),
+            matches!(&error, StoreError::Rejected(found) if found == reason),
             "{error}"
         );
     }
@@ -158,7 +158,7 @@ fn restored_data_is_durable() {
             term: 2,
             time: 0,
             on_disk: 5,
-            birth: 1,
+            data_id: 1,
             groups: [].into(),
         };
         restored.write(disk, directory(), options(), &source)

@@ -85,10 +85,11 @@ fn a_numeric_id_is_bucketed_like_its_text() {
 }
 
 fn state(own: &Value) -> Eligibility {
-    let mut state = Eligibility::default();
-    state.flag = "f".to_owned();
-    state.own = Some(own.clone());
-    state
+    Eligibility {
+        flag: "f".to_owned(),
+        own: Some(own.clone()),
+        ..Eligibility::default()
+    }
 }
 
 #[test]

@@ -1,11 +1,13 @@
 //! Tests of the connections between replicas.
 
+mod peer_versions;
+
 use super::*;
 use bytes::Bytes;
 use holdfast_host::{Listener, tokio_host};
 use holdfast_raft::Body;
 use std::{net::SocketAddr, path::PathBuf, pin::pin};
-use tokio::runtime::Runtime;
+use tokio::{io::AsyncReadExt, runtime::Runtime};
 
 /// Far longer than anything takes.
 const LONG: Duration = Duration::from_secs(60);
@@ -43,7 +45,7 @@ fn port(link: &Link, callable: Callable, gossip: Gossip) -> PeerPort {
         gossip,
         callers: Callers::default(),
     };
-    PeerPort::new(SocketAddr::from(([127, 0, 0, 1], 0)), endpoint, None)
+    PeerPort::new(SocketAddr::from(([127, 0, 0, 1], 0)), endpoint)
 }
 
 /// Its port for peers, open.
@@ -154,9 +156,8 @@ fn reconnecting_peer_replaces_its_previous_connection() {
     });
 }
 
-/// A peer of an earlier version closes a connection on which it receives an unknown message.
 #[test]
-fn only_peers_that_support_membership_changes_are_notified_of_them() {
+fn membership_messages_are_sent_only_after_the_peer_has_accepted_the_connection() {
     let request = |from, to| {
         Message::Raft(holdfast_raft::Message {
             from,
@@ -170,20 +171,20 @@ fn only_peers_that_support_membership_changes_are_notified_of_them() {
     let hints = PeerHints::default();
     let gossip = Gossip::new(&link, &hints);
     runtime.block_on(async {
-        for acknowledgement in [1, ACKNOWLEDGED] {
+        for accepts in [false, true] {
             let anywhere = "127.0.0.1:0".parse().expect("an address");
             let listener = link.host.network.listen(anywhere).await;
             let mut listener = listener.expect("listens");
             let peers = BTreeMap::from([(2, listener.local_addr().to_string())]);
             let outboxes = Outboxes::start(&link, &peers, &hints, &Callable::default(), &gossip);
-            // Nobody knows yet what the peer understands.
+            // This one is dropped.
             assert!(outboxes.send(2, request(1, 2)));
             let (mut peer, _) = listener.accept().await.expect("a call");
             let mut body = Vec::new();
             let hello = read_hello(&mut peer, &mut body).await.expect("a hello");
             assert_eq!((hello.from, hello.to), (1, 2));
-            peer.write_all(&[acknowledgement]).await.expect("sent");
-            if acknowledgement == ACKNOWLEDGED {
+            if accepts {
+                peer.write_all(&[ACKNOWLEDGED]).await.expect("sent");
                 // Behind the news that the peer of before has gone.
                 while !matches!(arrived.recv().await, Some(PeerEvent::Met(2))) {}
             }
@@ -192,9 +193,10 @@ fn only_peers_that_support_membership_changes_are_notified_of_them() {
             assert!(outboxes.send(2, message(1, 3)));
             let limit = wire::MAX_BODY_BYTES;
             let first: Message = read_frame(&mut peer, &mut body, limit).await.expect("one");
-            match acknowledgement {
-                ACKNOWLEDGED => assert_eq!(first, request(1, 2)),
-                _ => assert_eq!(first, message(1, 3)),
+            if accepts {
+                assert_eq!(first, request(1, 2));
+            } else {
+                assert_eq!(first, message(1, 3));
             }
         }
     });
@@ -251,14 +253,14 @@ fn late_joiner_learns_the_initial_members() {
         let group_info = meet(&link.host, 4, 1, &address).await.expect("an answer");
         let expected = Met {
             group: 7,
-            founders: vec![1, 2, 3],
+            initial_members: vec![1, 2, 3],
             recovery: RecoveryId(5),
             has_leader: true,
             is_settled: true,
             is_waiting: false,
             is_alone: false,
             last: (2, 9),
-            birth: 0,
+            data_id: 0,
             version: DATA_VERSION,
         };
         assert_eq!(group_info, expected);
@@ -389,7 +391,7 @@ fn peer_with_a_different_data_id_is_rejected() {
             assert_eq!(response, expected, "{caller} calls {data_id}");
             if response == OTHER_GROUP {
                 let group_info = Met::read(&mut stream).await.expect("a group");
-                assert_eq!(group_info.birth, data_id);
+                assert_eq!(group_info.data_id, data_id);
                 assert!(!link_with_data_id(caller).is_related(&group_info));
             }
         }
@@ -399,12 +401,7 @@ fn peer_with_a_different_data_id_is_rejected() {
 #[test]
 fn gossip_reaches_all_other_members() {
     let runtime = Runtime::new().expect("a runtime");
-    let (mut first, _arrived) = link(&runtime, LONG);
-    let standing = Standing {
-        is_upgraded: true,
-        ..Standing::default()
-    };
-    first.standing = watch::channel(standing).1;
+    let (first, _arrived) = link(&runtime, LONG);
     runtime.block_on(async {
         let hints = PeerHints::default();
         let own = Gossip::new(&first, &hints);
@@ -702,42 +699,5 @@ fn a_node_that_is_about_to_run_alone_notices_the_members_that_still_count_on_it(
                 "{recovery:?}, {hello:?}, term {term}"
             );
         }
-    });
-}
-
-#[test]
-fn the_version_of_a_peer_that_has_just_started_is_read_before_it_gets_a_message() {
-    let runtime = Runtime::new().expect("a runtime");
-    let (link, _arrived) = link(&runtime, LONG);
-    let (clock, _) = crate::ClusterClock::attach(&link.host);
-    assert!(link.node.clock.set(clock).is_ok());
-    runtime.block_on(async {
-        let mut listener = listen(&link).await;
-        let outboxes = outboxes_to(&link, &listener, &PeerHints::default());
-        outboxes.send(2, message(1, 3));
-        let mut body = Vec::new();
-
-        // The peer serves no request for the time until it has accepted a connection for messages.
-        let mut messages = loop {
-            let (mut stream, _) = listener.accept().await.expect("a call");
-            if read_hello(&mut stream, &mut body)
-                .await
-                .expect("a hello")
-                .group
-                == 0
-            {
-                break stream;
-            }
-        };
-        let request = link.host.timeout(LONG / 4, listener.accept()).await;
-        let (mut request, _) = request.expect("a request for the time").expect("a call");
-        let hello = read_hello(&mut request, &mut body).await.expect("a hello");
-        assert_eq!(hello.group, clocks::READING_CLOCK);
-        let response = [&0_u64.to_le_bytes()[..], &DATA_VERSION.to_le_bytes()].concat();
-        request.write_all(&response).await.expect("sent");
-
-        messages.read_u8().await.expect("a message");
-        let versions = link.node.bootstrap_versions.borrow();
-        assert_eq!(versions.get(&2), Some(&DATA_VERSION));
     });
 }

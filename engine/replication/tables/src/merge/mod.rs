@@ -1,15 +1,13 @@
 //! Applies journal entries to the tables, each exactly once.
 //!
-//! This is the part of a journal that state machines need. `holdfast-journal` stores and exchanges the entries, and re-exports
-//! the stable items.
-#![doc(hidden)]
+//! This is the part of a journal that state machines need. `holdfast-journal` stores and exchanges the entries.
 
 mod entry;
 
 pub use entry::{Entry, Fragment};
 
+use crate::{Change, Migration, Reader, SqlError, params};
 use holdfast_planted::planted;
-use holdfast_tables::{Change, Migration, Reader, SqlError, params};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -23,16 +21,6 @@ pub const MIGRATION: Migration = Migration {
     sql: include_str!("001-journal.sql"),
 };
 
-/// A planted bug, used to check that the simulator detects it. Has an effect only with debug assertions enabled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Mutant {
-    /// A write is acknowledged without being written to the disk.
-    NotWritten,
-    /// A write that several nodes hold is merged once for each.
-    MergedTwice,
-}
-
 /// A merge command. An empty one only activates the journal.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Batch(pub Vec<Fragment>);
@@ -43,7 +31,6 @@ pub fn apply(
     service: &str,
     Batch(fragments): Batch,
     merge: fn(&mut Change<'_>, Vec<Entry>) -> Result<(), SqlError>,
-    mutant: Option<Mutant>,
 ) -> Result<BTreeMap<u64, u64>, SqlError> {
     if fragments.is_empty() {
         set_merged(change, service, 0, 0)?;
@@ -61,7 +48,7 @@ pub fn apply(
         };
         last.insert(actor, known);
         // A gap is not an error: the proposer has seen the missing writes committed, and a recovery has lost them.
-        if sequence <= known && !planted!(mutant, MergedTwice) {
+        if sequence <= known && !planted!("merged-twice") {
             continue;
         }
         if let Some(entry) = assemble(change, service, fragment)? {
@@ -142,8 +129,8 @@ pub fn merged(reader: Reader<'_>, service: &str, actor: u64) -> Result<u64, SqlE
     Ok(find(reader, service, actor)?.unwrap_or(0))
 }
 
-/// Returns whether a merge command of the service has been applied. All members then have [this data version](SINCE), so the
-/// service's older commands may use its newer tables.
+/// Returns whether a merge command of the service has been applied. The service's
+/// older commands then use its newer tables.
 pub fn is_active(reader: Reader<'_>, service: &str) -> Result<bool, SqlError> {
     Ok(find(reader, service, 0)?.is_some())
 }

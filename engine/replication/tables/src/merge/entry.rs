@@ -8,7 +8,6 @@ const OVERHEAD_BYTES: usize = 128;
 
 /// One write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Entry {
     /// The random id of the process that accepted the write. It is never zero, and never reused after a restart.
     pub actor: u64,
@@ -22,7 +21,6 @@ pub struct Entry {
 
 impl Entry {
     /// Creates an entry.
-    #[doc(hidden)]
     pub fn new(actor: u64, sequence: u64, key: String, payload: Bytes) -> Entry {
         Entry {
             actor,
@@ -32,13 +30,12 @@ impl Entry {
         }
     }
 
-    #[doc(hidden)]
+    /// Returns the entry's approximate size, in memory and on the wire.
     pub fn bytes(&self) -> usize {
         OVERHEAD_BYTES + self.key.len() + self.payload.len()
     }
 
     /// Returns the part of the payload that begins at `start`, with at most `max_bytes`.
-    #[doc(hidden)]
     pub fn fragment(&self, start: usize, max_bytes: usize) -> Fragment {
         let total = self.payload.len();
         let payload = self
@@ -58,6 +55,7 @@ impl Entry {
 /// A part of an entry, in a command or a message.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Fragment {
+    /// The entry, with only this part of its payload.
     pub part: Entry,
     /// The offset of the part in the payload.
     pub start: usize,
@@ -66,6 +64,7 @@ pub struct Fragment {
 }
 
 impl Fragment {
+    /// Returns whether the part ends the payload.
     pub fn is_last(&self) -> bool {
         self.start + self.part.payload.len() == self.total
     }
